@@ -12,7 +12,7 @@ from typing import Any
 
 import anyio
 
-from actors._core.owned import ELSEWHERE, when_asker_left
+from actors._core.owned import ELSEWHERE, call_when_asker_leaves
 from actors.actor import Actor
 from actors.errors import Refused
 from actors.exit import Exit
@@ -82,7 +82,7 @@ class BlockingPool(Actor):
         deadline = self.context.deadline
         seconds = math.inf if deadline is None else deadline - self.context.clock.monotonic()
         scope = anyio.CancelScope(deadline=anyio.current_time() + seconds)
-        when_asker_left(self.context._cell, scope.cancel)
+        call_when_asker_leaves(self.context._cell, scope.cancel)
         return self.context.later(self._run_in_worker(function, message.args, scope), message.function)
 
     async def _run_in_worker(

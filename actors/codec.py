@@ -19,7 +19,7 @@ import msgspec
 
 from actors._core.call import read_call
 from actors.errors import Unpackable
-from actors.message import Ask, Message, Shared, Turn, find_type, reply_type, type_name, watch_types
+from actors.message import Ask, Message, Shared, Turn, find_type, register_type_table, reply_type, type_name
 from actors.trace import Trace
 
 Frame = tuple[bytes, bytes, bytes]
@@ -89,9 +89,9 @@ class Codec:
         self.tables: dict[type, Routes] = {}
         """For each actor class, the table by which its actors decode messages."""
         self._accepted: dict[type, tuple[type, ...]] = {}
-        watch_types(self)
+        register_type_table(self)
 
-    def clear_caches(self) -> None:
+    def forget_merged_pages(self) -> None:
         self._decoders.clear()
         self.reply_decoders.clear()
         self._routes_by_type.clear()

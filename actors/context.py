@@ -14,7 +14,7 @@ from actors._core.abandon import Abandonable
 from actors._core.call import PLAIN, decode_call, read_call
 from actors._core.cell import State
 from actors._core.links import link, unlink
-from actors._core.owned import ELSEWHERE, Later, start_background, when_asker_left
+from actors._core.owned import ELSEWHERE, Later, call_when_asker_leaves, start_background
 from actors.clock import Clock
 from actors.codec import Frame, UrgentFrame
 from actors.errors import MailboxFull, StashFull
@@ -31,7 +31,7 @@ from actors.trace import Trace
 
 if TYPE_CHECKING:
     from actors._core.cell import Cell
-    from actors.durable.saver import Saver
+    from actors.durable.saver import StateSaver
     from actors.supervision import Args, ChildOptions, M, Receives, Tree
     from actors.system import System
 
@@ -46,7 +46,7 @@ class Context:
 
     __slots__ = ("_cell", "_saver", "_system")
 
-    _saver: Saver
+    _saver: StateSaver
 
     def __init__(self, cell: Cell) -> None:
         self._cell = cell
@@ -80,9 +80,9 @@ class Context:
         path.
         """
         cell = self._cell
-        if cell.source is None:
-            cell.source = cell.system.random_for(cell.path)
-        return cell.source
+        if cell.random_source is None:
+            cell.random_source = cell.system.random_for(cell.path)
+        return cell.random_source
 
     @property
     def log(self) -> Any:
@@ -115,7 +115,7 @@ class Context:
     @property
     def children(self) -> tuple[Ref[Any], ...]:
         """The living children, the eldest first."""
-        restart_manager = self._cell.keeper
+        restart_manager = self._cell.restart_manager
         return tuple(cell.ref for cell in restart_manager.children.values()) if restart_manager else ()
 
     @overload
@@ -162,7 +162,7 @@ class Context:
         """
         self._require_current_frame("abandon")
         block = Abandonable()
-        block.abandoned = when_asker_left(self._cell, block.abandon)()
+        block.abandoned = call_when_asker_leaves(self._cell, block.abandon)()
         return block
 
     def task(self, coroutine: Coroutine[Any, Any, Any], name: str) -> asyncio.Task[Any]:
@@ -312,9 +312,9 @@ class Context:
     def receive_timeout(self, seconds: float | None) -> None:
         """Receive ``ReceiveTimeout`` whenever no message has arrived for ``seconds``; None disables it."""
         cell = self._cell
-        if cell.silence is not None:
-            cell.silence.cancel()
-        cell.silence = None if seconds is None else IdleTimeout(cell, seconds)
+        if cell.idle_timer is not None:
+            cell.idle_timer.cancel()
+        cell.idle_timer = None if seconds is None else IdleTimeout(cell, seconds)
 
     def become(self, receive: Callable[[Any], Awaitable[Any]]) -> None:
         """Replace the message handler by ``receive`` until the instance ends or calls ``become`` again."""
@@ -347,7 +347,7 @@ class Context:
         self._require_saver().erase()
         self.stop()
 
-    def _require_saver(self) -> Saver:
+    def _require_saver(self) -> StateSaver:
         if not hasattr(self, "_saver"):
             raise RuntimeError(f"expected {self.path} to have Durable fields")
         return self._saver

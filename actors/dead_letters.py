@@ -69,11 +69,11 @@ class DeadLetters:
         receiver = header.receiver
         if reason in ("dropped", "full"):
             body = self._codec.encode_value((receiver, self._capacity_of(receiver)))
-            self._asks.answer(header.correlation, FULL, body)
+            self._asks.complete(header.correlation, FULL, body)
         elif reason != "expired":
             text = reason if self.logging else SYSTEM_STOPS
             body = self._codec.encode_value((receiver, MISSING, text, False))
-            self._asks.answer(header.correlation, DOWN, body)
+            self._asks.complete(header.correlation, DOWN, body)
 
     def _log_dead_letter(self, letter: DeadLetter) -> None:
         now = self._clock.monotonic()

@@ -15,7 +15,7 @@ from actors._core.abandon import Abandonable
 from actors._core.asks import OK
 from actors._core.call import read_call
 from actors._core.cell import State
-from actors._core.owned import ELSEWHERE, when_asker_left
+from actors._core.owned import ELSEWHERE, call_when_asker_leaves
 from actors.durable.journal import JournalEntry, wait_for_commit
 from actors.durable.key import state_key
 from actors.durable.store import Change
@@ -350,7 +350,7 @@ class Jobs(Pool):
         correlation = read_call(cell.frame[1])[0]
         if correlation:
             job.waiting_asks[correlation] = None
-            when_asker_left(cell, partial(self._on_asker_left, job, correlation))
+            call_when_asker_leaves(cell, partial(self._on_asker_left, job, correlation))
         if job.record.state.ended and self._find_pending_write(job) is None:
             self._reply_to_waiting_asks(job)
 
@@ -368,7 +368,7 @@ class Jobs(Pool):
         body = record.result if job.message is not None else system.codec.encode_value(record.result)
         for correlation in correlations:
             if record.refusal is None:
-                system.asks.answer(correlation, OK, body)
+                system.asks.complete(correlation, OK, body)
             else:
                 system.refuse(correlation, Refused(*record.refusal))
 
@@ -405,7 +405,11 @@ class Jobs(Pool):
 
     def _find_pending_write(self, job: ActiveJob) -> JournalEntry | None:
         journal = self.context.system.journal
-        return None if journal is None or job.message is not None else journal.pending(self._prefix + job.record.id)
+        return (
+            None
+            if journal is None or job.message is not None
+            else journal.find_pending_entry(self._prefix + job.record.id)
+        )
 
     def _reply_when_stored(self, job: ActiveJob, reply: Any) -> Any:
         """Reply when the changes of the job are stored."""

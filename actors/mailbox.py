@@ -62,7 +62,7 @@ EMPTY_QUEUE: Final[deque[Any]] = deque(maxlen=0)
 """Shared queue of actors without messages: an empty deque of its own would double the memory of an idle actor."""
 
 
-class Box:
+class MailboxQueue:
     """The queued messages of one actor; they survive restarts. Each of the two priorities has the full capacity."""
 
     __slots__ = ("capacity", "check", "dropped", "limit", "normal", "open_limit", "overflow", "urgent", "waiting")

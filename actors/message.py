@@ -18,7 +18,7 @@ _tables: weakref.WeakSet[TypeTable] = weakref.WeakSet()
 class TypeTable(Protocol):
     """A cache of objects compiled for message types, cleared when a type is redefined."""
 
-    def clear_caches(self) -> None: ...
+    def forget_merged_pages(self) -> None: ...
 
 
 def type_name(cls: type) -> str:
@@ -77,7 +77,7 @@ class Message(msgspec.Struct, metaclass=MessageMeta):
         _types[name] = cls
         if previous is not None:  # A module was reloaded or a notebook cell ran again: use the newest definition.
             for table in list(_tables):
-                table.clear_caches()
+                table.forget_merged_pages()
 
 
 class Tell(Message, wire_name="actors.message.Tell"):
@@ -132,7 +132,7 @@ def find_type(name: str) -> type[Message] | None:
     return _types.get(name)
 
 
-def watch_types(table: TypeTable) -> None:
+def register_type_table(table: TypeTable) -> None:
     """Call ``table.clear_caches`` whenever a message type is redefined. Only a weak reference to ``table`` is kept."""
     _tables.add(table)
 

@@ -17,7 +17,7 @@ import anyio.to_thread
 from actors._core import current, lifecycle
 from actors._core.cell import Cell, ChildManager, State
 from actors._core.drain import drain
-from actors._core.heap import keep_heap
+from actors._core.heap import retain_free_heap
 from actors._core.instances import Root, create_instance
 from actors._core.keyed import KeyedRestartManager
 from actors._core.names import Names
@@ -128,9 +128,9 @@ class System(Runtime):
         self._default_specs: dict[type, tuple[ChildSpec, str]] = {}
 
     async def __aenter__(self) -> System:
-        keep_heap()
+        retain_free_heap()
         self._create_services(self._clock_option)
-        self.asks.withdraw = self.remoting.withdraw
+        self.asks.withdraw = self.remoting.withdraw_ask
         self.spans = configured_spans() if self._spans_option == "configured" else self._spans_option
         if self._store is not None:
             await self._open_store(self._store)
@@ -290,7 +290,7 @@ class System(Runtime):
             spec, name = what, name or what.name
         else:
             spec = child(what, *args, **options)
-        restart_manager = parent.keeper or RestartManager(parent)
+        restart_manager = parent.restart_manager or RestartManager(parent)
         if not name:
             name = _generate_child_name(restart_manager, kind or spec.kind().lower())
         if "/" in name:
@@ -419,9 +419,9 @@ class System(Runtime):
     def create(self, path: str) -> Cell | None:
         parent_path, _, name = path.rpartition("/")
         parent = self.cells.get(parent_path)
-        if parent is None or not name or not isinstance(parent.keeper, KeyedRestartManager):
+        if parent is None or not name or not isinstance(parent.restart_manager, KeyedRestartManager):
             return None
-        return parent.keeper.create(name)
+        return parent.restart_manager.create(name)
 
     async def host(self, cell: Cell, spec: ChildSpec) -> ChildSpec:
         assert self.claims is not None, "only called with a shared store"
@@ -468,5 +468,5 @@ def _generate_child_name(restart_manager: ChildManager, kind: str) -> str:
 
 
 def _snapshot_tree(cell: Cell) -> Node:
-    children = tuple(map(_snapshot_tree, cell.keeper.children.values())) if cell.keeper else ()
+    children = tuple(map(_snapshot_tree, cell.restart_manager.children.values())) if cell.restart_manager else ()
     return Node(cell.path, cell.kind, cell.state.value, cell.statistics(), children)

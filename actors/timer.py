@@ -173,7 +173,7 @@ class Timer:
         context.run(current.actor.set, self._cell)
         context.run(current.cause.set, self._trace)
         receiver = None if self._activity else self._cell.system.cell_of(self._to)
-        if receiver is None or not isinstance(receiver.silence, IdleTimeout):
+        if receiver is None or not isinstance(receiver.idle_timer, IdleTimeout):
             context.run(self._to.tell_nowait, self._message)
         elif receiver.state is not State.ENDED:  # A message would start an ended keyed actor again.
-            receiver.silence.send_without_activity(lambda: context.run(self._to.tell_nowait, self._message))
+            receiver.idle_timer.send_without_activity(lambda: context.run(self._to.tell_nowait, self._message))

@@ -44,7 +44,7 @@ WAIT_SECONDS = 600
 Spec = dict[str, Any]
 
 
-class Sample(NamedTuple):
+class PodSample(NamedTuple):
     """The requests that create the containers of one pod, and the networks of its sandbox."""
 
     sandbox: Spec
@@ -52,7 +52,7 @@ class Sample(NamedTuple):
     networks: list[str]
 
 
-class Podium:
+class DeploymentClient:
     """Creates and deletes the Deployment. Each method returns the seconds until it has taken effect."""
 
     def __init__(self, transport: HttpTransport) -> None:
@@ -66,16 +66,16 @@ class Podium:
         spec = {"replicas": pods, "selector": {"matchLabels": labels}, "template": template}
         began = time.monotonic()
         await self._client.create(DEPLOYMENTS, {"metadata": {"name": NAME}, "spec": spec}, NAMESPACE)
-        await self._until(lambda event: event["object"].get("status", {}).get("readyReplicas") == pods)
+        await self._wait_for_event(lambda event: event["object"].get("status", {}).get("readyReplicas") == pods)
         return time.monotonic() - began
 
     async def delete(self) -> float:
         began = time.monotonic()
         await self._client.delete(DEPLOYMENTS, NAME, NAMESPACE, propagation="Foreground")
-        await self._until(lambda event: event["type"] == "DELETED")
+        await self._wait_for_event(lambda event: event["type"] == "DELETED")
         return time.monotonic() - began
 
-    async def _until(self, is_last: Callable[[Spec], bool]) -> None:
+    async def _wait_for_event(self, is_last: Callable[[Spec], bool]) -> None:
         watch = self._transport.iter_watch_lines(Request(Verb.LIST, DEPLOYMENTS.target(NAMESPACE)))
         async with asyncio.timeout(WAIT_SECONDS), contextlib.aclosing(watch):
             async for lines in watch:
@@ -84,32 +84,37 @@ class Podium:
         raise ConnectionError("the watch of Deployments ended")
 
 
-async def take_sample(podium: Podium, docker: aiodocker.Docker, folder: Path) -> Sample:
+async def take_sample(podium: DeploymentClient, docker: aiodocker.Docker, folder: Path) -> PodSample:
     """Run one pod and copy its containers' settings. The files that they mount are copied into ``folder``."""
     await podium.deploy(1)
     (pod, *_) = await docker.containers.list(filters=json.dumps({"label": [f"{POD_NAMESPACE}={NAMESPACE}"]}))
     listed = await docker.containers.list(filters=json.dumps({"label": [f"{POD_UID}={pod['Labels'][POD_UID]}"]}))
-    shown = [await one.show() for one in listed]
-    container, sandbox = sorted(shown, key=lambda one: is_sandbox(one["Config"]["Labels"]))
+    inspect_results = [await listed_container.show() for listed_container in listed]
+    container, sandbox = sorted(
+        inspect_results, key=lambda inspect_result: is_sandbox(inspect_result["Config"]["Labels"])
+    )
     host = container["HostConfig"]
-    host["Binds"] = [_copied(bind, folder / str(number)) for number, bind in enumerate(host["Binds"])]
+    host["Binds"] = [_copy_bind_source(bind, folder / str(number)) for number, bind in enumerate(host["Binds"])]
     await podium.delete()
-    return Sample(_request(sandbox), _request(container), network_names(sandbox["NetworkSettings"]))
+    return PodSample(
+        _build_create_request(sandbox), _build_create_request(container), network_names(sandbox["NetworkSettings"])
+    )
 
 
-def _copied(bind: str, copy: Path) -> str:
+def _copy_bind_source(bind: str, copy: Path) -> str:
     source, _, target = bind.partition(":")
     (shutil.copytree if Path(source).is_dir() else shutil.copy)(source, copy)
     return f"{copy}:{target}"
 
 
-def _request(shown: Spec) -> Spec:
-    """Without labels, so that the kubelet does not take the copies for its own."""
-    return {**shown["Config"], "Labels": {}, "Hostname": "", "HostConfig": shown["HostConfig"]}
+def _build_create_request(inspect_result: Spec) -> Spec:
+    """The request that creates a copy of a container. It has no labels, so that the kubelet does not take the copy for
+    its own."""
+    return {**inspect_result["Config"], "Labels": {}, "Hostname": "", "HostConfig": inspect_result["HostConfig"]}
 
 
-async def engine_alone(
-    engine: DockerEngine, docker: aiodocker.Docker, sample: Sample, pods: int
+async def measure_engine_alone(
+    engine: DockerEngine, docker: aiodocker.Docker, sample: PodSample, pods: int
 ) -> tuple[float, float]:
     """Seconds until all containers run, and until they are removed."""
     slots = asyncio.Semaphore(MAX_STARTS)
@@ -134,7 +139,7 @@ async def engine_alone(
     return running - began, time.monotonic() - running
 
 
-async def idle_share(podium: Podium, pid: int) -> float:
+async def measure_idle_cpu(podium: DeploymentClient, pid: int) -> float:
     """The share of a core that the whole daemon uses while nothing changes."""
     await podium.deploy(IDLE_PODS)
     before = cpu_seconds(pid)
@@ -149,16 +154,20 @@ async def measure(daemon: Daemon, folder: Path, pods: int, rounds: int) -> None:
         stack.push_async_callback(disconnect, docker)
         transport = HttpTransport(kubeconfig.load_kubeconfig(daemon.kubeconfig))
         stack.push_async_callback(transport.close)
-        podium = Podium(transport)
+        podium = DeploymentClient(transport)
         sample = await take_sample(podium, docker, folder)
         times = [
-            (await podium.deploy(pods), await podium.delete(), *await engine_alone(engine, docker, sample, pods))
+            (
+                await podium.deploy(pods),
+                await podium.delete(),
+                *await measure_engine_alone(engine, docker, sample, pods),
+            )
             for _ in range(rounds)
         ]
-        ready, gone, started, removed = map(statistics.median, zip(*times, strict=True))
+        ready, deleted, started, removed = map(statistics.median, zip(*times, strict=True))
         print(f"start:   Podium {ready:.1f} s, engine {started:.1f} s, ratio of rates {started / ready:.2f}")
-        print(f"removal: Podium {gone:.1f} s, engine {removed:.1f} s, ratio of rates {removed / gone:.2f}")
-        print(f"{IDLE_PODS} pods at rest: {await idle_share(podium, daemon.record().pid):.1%} of a core")
+        print(f"removal: Podium {deleted:.1f} s, engine {removed:.1f} s, ratio of rates {removed / deleted:.2f}")
+        print(f"{IDLE_PODS} pods at rest: {await measure_idle_cpu(podium, daemon.record().pid):.1%} of a core")
 
 
 def main() -> None:

@@ -13,36 +13,38 @@ from pathlib import Path
 
 from orchestrator.bench.cell import BenchmarkCell
 from orchestrator.bench.measure import measure_cell
-from orchestrator.cluster.host.loop import new_loop
+from orchestrator.cluster.host.loop import create_event_loop
 from orchestrator.daemon.process import configure_logging, tune_process
 from tests.store import etcd
 
 CELL = BenchmarkCell(nodes=100, pods=500, rounds=6)
 
 
-def report(name: str, folder: Path, store: str = "") -> None:
-    with asyncio.Runner(loop_factory=new_loop) as runner:
+def measure_and_print(name: str, folder: Path, store: str = "") -> None:
+    with asyncio.Runner(loop_factory=create_event_loop) as runner:
         rounds = runner.run(measure_cell(CELL, folder, store=store))
     if faults := [fault for row in rounds for fault in row["faults"]]:
         sys.exit(f"{name}: {faults}")
     for phase in ("ready", "deleted"):
         warm = [row for row in rounds if row["phase"] == phase and row["round"]]
-        rate, own, others = (
+        rate, podium_cpu, etcd_cpu = (
             statistics.median(row[key] for row in warm)
             for key in ("pods_per_second", "cpu_microseconds_per_pod", "workers_microseconds_per_pod")
         )
-        print(f"{name:9}{phase:8}{rate:7,.0f} pods/s; CPU per pod: Podium {own:,.0f} µs, etcd {others:,.0f} µs")
+        print(
+            f"{name:9}{phase:8}{rate:7,.0f} pods/s; CPU per pod: Podium {podium_cpu:,.0f} µs, etcd {etcd_cpu:,.0f} µs"
+        )
 
 
 def main() -> None:
-    if etcd.binary() is None:
+    if etcd.find_etcd_binary() is None:
         sys.exit("no etcd: install etcd-server, or set ETCD=path")
     configure_logging()
     tune_process()
     with tempfile.TemporaryDirectory(prefix="podium-bench-") as folder:
-        report("built in", Path(folder, "alone"))
-        with etcd.running(Path(folder, "etcd")) as url:
-            report("etcd", Path(folder, "podium"), url.replace("http://", "etcd://"))
+        measure_and_print("built in", Path(folder, "alone"))
+        with etcd.run_etcd(Path(folder, "etcd")) as url:
+            measure_and_print("etcd", Path(folder, "podium"), url.replace("http://", "etcd://"))
 
 
 if __name__ == "__main__":

@@ -29,18 +29,19 @@ LONG_TASKS = """() => {
 PAINT = "() => performance.getEntriesByName('first-contentful-paint')[0]?.startTime ?? 0"
 
 
-def podium(kubeconfig: str, *words: str, stdin: str = "") -> str:
-    command = [sys.executable, "-m", "orchestrator.cli.main", *words, "--kubeconfig", kubeconfig]
+def run_podium(kubeconfig: str, *arguments: str, stdin: str = "") -> str:
+    command = [sys.executable, "-m", "orchestrator.cli.main", *arguments, "--kubeconfig", kubeconfig]
     return subprocess.run(command, input=stdin, capture_output=True, text=True, check=True).stdout.strip()
 
 
 def main_thread_seconds(session: CDPSession) -> float:
     metrics: list[dict[str, Any]] = session.send("Performance.getMetrics")["metrics"]
-    return float(next(one["value"] for one in metrics if one["name"] == "TaskDuration"))
+    return float(next(metric["value"] for metric in metrics if metric["name"] == "TaskDuration"))
 
 
-def enter(page: Page, address: str) -> None:
-    """Chromium aborts its requests when an address of the machine changes, which other containers cause."""
+def navigate(page: Page, address: str) -> None:
+    """Open the address, with retries: Chromium aborts its requests when an address of the machine changes, which other
+    containers cause."""
     while True:
         try:
             page.goto(address, wait_until="commit")
@@ -50,10 +51,10 @@ def enter(page: Page, address: str) -> None:
                 raise
 
 
-def visit(page: Page, session: CDPSession, address: str) -> dict[str, float]:
-    """All in milliseconds."""
+def measure_screen(page: Page, session: CDPSession, address: str) -> dict[str, float]:
+    """Load and scroll one screen, and return its timings in milliseconds."""
     began = time.monotonic()
-    enter(page, address)
+    navigate(page, address)
     page.locator(CONTENT).first.wait_for()
     content = time.monotonic() - began
     page.evaluate(LONG_TASKS)
@@ -68,12 +69,12 @@ def visit(page: Page, session: CDPSession, address: str) -> dict[str, float]:
     }
 
 
-def update(page: Page, kubeconfig: str, address: str) -> float:
+def measure_update_delay(page: Page, kubeconfig: str, address: str) -> float:
     """Seconds from the end of the command that creates a ConfigMap until a list shows it."""
-    enter(page, f"{address}/ui/browse/-/v1/configmaps?ns=default")
+    navigate(page, f"{address}/ui/browse/-/v1/configmaps?ns=default")
     page.locator(CONTENT).first.wait_for()
     name = f"measured-{time.time_ns()}"
-    podium(
+    run_podium(
         kubeconfig,
         "apply",
         "-f",
@@ -95,14 +96,14 @@ def main() -> None:
         page.set_default_timeout(WAIT_MS)
         session = page.context.new_cdp_session(page)
         session.send("Performance.enable")
-        link = podium(options.kubeconfig, "ui", "--print")
-        enter(page, link)
+        link = run_podium(options.kubeconfig, "ui", "--print")
+        navigate(page, link)
         page.get_by_role("navigation", name="Screens").wait_for()
         address = link.partition("/ui/")[0]
         for name, path in SCREENS.items():
-            found = visit(page, session, f"{address}/ui/{path}")
-            print(f"{name:10}", ", ".join(f"{what} {value:.0f} ms" for what, value in found.items()), flush=True)
-        print(f"a new object is shown after {update(page, options.kubeconfig, address):.2f} s")
+            timings = measure_screen(page, session, f"{address}/ui/{path}")
+            print(f"{name:10}", ", ".join(f"{label} {value:.0f} ms" for label, value in timings.items()), flush=True)
+        print(f"a new object is shown after {measure_update_delay(page, options.kubeconfig, address):.2f} s")
         browser.close()
 
 

@@ -7,10 +7,10 @@ from collections.abc import Sequence
 from pathlib import Path
 from typing import Protocol
 
-from bench.store.servers import program
+from bench.store.servers import find_program
 
 
-class Loaded(Protocol):
+class LoadTarget(Protocol):
     @property
     def url(self) -> str: ...
 
@@ -18,13 +18,15 @@ class Loaded(Protocol):
         """CPU time since the start."""
 
 
-def load(server: Loaded, script: Path, options: Sequence[str], arguments: Sequence[str] = ()) -> dict[str, float]:
+def run_wrk(
+    server: LoadTarget, script: Path, options: Sequence[str], arguments: Sequence[str] = ()
+) -> dict[str, float]:
     """Run wrk once. ``arguments`` are those of the script. Raises ``RuntimeError`` if a request failed."""
-    command = [program("wrk", "WRK", "wrk"), "-t1", *options, "-s", str(script), server.url, "--", *arguments]
+    command = [find_program("wrk", "WRK", "wrk"), "-t1", *options, "-s", str(script), server.url, "--", *arguments]
     cpu = server.cpu_seconds()
-    said = subprocess.run(command, capture_output=True, text=True, check=True).stdout
+    output = subprocess.run(command, capture_output=True, text=True, check=True).stdout
     cpu = server.cpu_seconds() - cpu
-    line = next(line for line in said.splitlines() if line.startswith("RESULT "))
+    line = next(line for line in output.splitlines() if line.startswith("RESULT "))
     requests, micros, p50, p99, slowest, failed = map(float, line.split()[1:])
     if failed:
         raise RuntimeError(f"{failed:.0f} of {requests:.0f} requests to {server.url} failed")

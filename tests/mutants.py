@@ -50,20 +50,22 @@ class Verdict:
         return f"{word}  {self.suite}/{self.patch.stem}  {self.seconds:.0f} s  {self.said}"
 
 
-def judge(patch: Path, suite: str, *, full: bool = False) -> Verdict:
+def evaluate_mutant(patch: Path, suite: str, *, full: bool = False) -> Verdict:
     """Apply ``patch`` to a copy of the tree and let the suite's explorer look for it."""
-    began = time.monotonic()
+    started_at = time.monotonic()
     with tempfile.TemporaryDirectory(prefix="podium-mutant-") as folder:
         tree = Path(folder)
-        _copy(tree)
+        _copy_source_tree(tree)
         applied = subprocess.run(["git", "apply", "-p1", str(patch)], cwd=tree, capture_output=True, text=True)
         if applied.returncode:
-            return Verdict(patch, suite, False, f"does not apply: {applied.stderr.strip()}", time.monotonic() - began)
-        caught, said = _explore(tree, suite, *_range(patch, suite, full))
-    return Verdict(patch, suite, caught, said, time.monotonic() - began)
+            return Verdict(
+                patch, suite, False, f"does not apply: {applied.stderr.strip()}", time.monotonic() - started_at
+            )
+        caught, message = _run_explorer(tree, suite, *_select_seed_range(patch, suite, full))
+    return Verdict(patch, suite, caught, message, time.monotonic() - started_at)
 
 
-def _copy(tree: Path) -> None:
+def _copy_source_tree(tree: Path) -> None:
     ignore = shutil.ignore_patterns("__pycache__", ".*")
     for name in COPIED:
         source = ROOT / name
@@ -73,26 +75,28 @@ def _copy(tree: Path) -> None:
             shutil.copy(source, tree / name)
 
 
-def _range(patch: Path, suite: str, full: bool) -> tuple[int, int]:
-    named = SEEDS.search(patch.read_text().split("\ndiff ", 1)[0])
-    if full or named is None:
+def _select_seed_range(patch: Path, suite: str, full: bool) -> tuple[int, int]:
+    header_match = SEEDS.search(patch.read_text().split("\ndiff ", 1)[0])
+    if full or header_match is None:
         return 0, LIMITS[suite]
-    return int(named[1]), int(named[2])
+    return int(header_match[1]), int(header_match[2])
 
 
-def _explore(tree: Path, suite: str, first: int, count: int) -> tuple[bool, str]:
+def _run_explorer(tree: Path, suite: str, first: int, count: int) -> tuple[bool, str]:
     command = [sys.executable, "-m", f"tests.{suite}.explore", "--first", str(first), "--seeds", str(count)]
     environment = {**os.environ, "PYTHONPATH": str(tree)}
     try:
-        done = subprocess.run(command, cwd=tree, env=environment, capture_output=True, text=True, timeout=RUN_SECONDS)
+        process = subprocess.run(
+            command, cwd=tree, env=environment, capture_output=True, text=True, timeout=RUN_SECONDS
+        )
     except subprocess.TimeoutExpired:
         return False, f"no verdict within {RUN_SECONDS:.0f} s"
-    said = CAUGHT.search(done.stdout)
-    if done.returncode == 1 and said:
-        return True, said[0]
-    if done.returncode == 0:
+    failure_line = CAUGHT.search(process.stdout)
+    if process.returncode == 1 and failure_line:
+        return True, failure_line[0]
+    if process.returncode == 0:
         return False, f"{count} seeds from {first} on passed"
-    return False, f"the explorer ended with {done.returncode}: {(done.stdout + done.stderr).strip()[-400:]}"
+    return False, f"the explorer ended with {process.returncode}: {(process.stdout + process.stderr).strip()[-400:]}"
 
 
 def main() -> int:
@@ -105,14 +109,14 @@ def main() -> int:
     options = parser.parse_args()
     suites = options.suites or [suite for suite in LIMITS if (ROOT / "tests" / suite / "explore.py").exists()]
     if options.patch:
-        verdicts = [judge(options.patch.resolve(), suite, full=True) for suite in suites]
+        verdicts = [evaluate_mutant(options.patch.resolve(), suite, full=True) for suite in suites]
         print("\n".join(map(str, verdicts)))
         return 0 if any(verdict.caught for verdict in verdicts) else 1
     pairs = [(path, suite) for suite in suites for path in sorted((ROOT / "tests" / suite / "mutants").glob("*.patch"))]
     pairs = [(path, suite) for path, suite in pairs if any(text in path.stem for text in options.only)]
     with ThreadPoolExecutor(options.jobs) as pool:
         verdicts = []
-        for verdict in pool.map(lambda pair: judge(*pair, full=options.full), pairs):
+        for verdict in pool.map(lambda pair: evaluate_mutant(*pair, full=options.full), pairs):
             print(verdict, flush=True)
             verdicts.append(verdict)
     missed = sum(not verdict.caught for verdict in verdicts)

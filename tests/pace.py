@@ -1,20 +1,20 @@
-"""Limits of time in tests hold on slow and busy machines too."""
+"""Scales the time limits of tests, so that they also hold on slow and busy machines."""
 
 from __future__ import annotations
 
 import time
 
 REFERENCE_SECONDS = 0.02
-"""CPU time of ``_work`` on the machine on which the limits were set."""
+"""CPU time of ``_time_reference_workload`` on the machine on which the limits were set."""
 
 
-def _work() -> float:
-    began, total = time.process_time(), 0
+def _time_reference_workload() -> float:
+    started_at, total = time.process_time(), 0
     for number in range(200_000):
         total += number * number % 7
-    return time.process_time() - began
+    return time.process_time() - started_at
 
 
-def slowness() -> float:
+def measure_slowdown() -> float:
     """How many times longer than on the reference machine the same work takes at present; at least 1."""
-    return max(1.0, sorted(_work() for _ in range(3))[1] / REFERENCE_SECONDS)
+    return max(1.0, sorted(_time_reference_workload() for _ in range(3))[1] / REFERENCE_SECONDS)

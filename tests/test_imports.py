@@ -12,17 +12,17 @@ IMPORT = re.compile(r"^[ \t]*((?:from \.|(?:from|import) orchestrator\b)[^\n(]*(
 """An import statement. Parsing these alone is eight times as fast as parsing whole files."""
 
 
-def modules() -> dict[str, Path]:
+def find_modules() -> dict[str, Path]:
     """Every file of ``orchestrator`` by its module name, without generated ones, which import nothing."""
-    found = {}
+    paths = {}
     for path in (ROOT / "orchestrator").rglob("*.py"):
         parts = path.relative_to(ROOT).with_suffix("").parts
         if "generated" not in parts:
-            found[".".join(parts[:-1] if parts[-1] == "__init__" else parts)] = path
-    return found
+            paths[".".join(parts[:-1] if parts[-1] == "__init__" else parts)] = path
+    return paths
 
 
-def imports(text: str) -> Iterator[str]:
+def iter_imports(text: str) -> Iterator[str]:
     """Every module, and every name in a module, that a file imports from ``orchestrator``, anywhere in it."""
     for node in ast.parse("\n".join(IMPORT.findall(text))).body:
         if isinstance(node, ast.Import):
@@ -32,39 +32,39 @@ def imports(text: str) -> Iterator[str]:
             yield from (f"{node.module}.{alias.name}" for alias in node.names)
 
 
-def graph() -> dict[str, set[str]]:
+def build_import_graph() -> dict[str, set[str]]:
     """The files that each file imports."""
-    files = modules()
-    found: dict[str, set[str]] = {}
+    files = find_modules()
+    edges: dict[str, set[str]] = {}
     for module, path in files.items():
-        targets = {name if name in files else name.rpartition(".")[0] for name in imports(path.read_text())}
-        found[module] = targets & files.keys() - {module}
-    return found
+        targets = {name if name in files else name.rpartition(".")[0] for name in iter_imports(path.read_text())}
+        edges[module] = targets & files.keys() - {module}
+    return edges
 
 
-def circular(edges: dict[str, set[str]]) -> set[str]:
+def find_modules_in_cycles(edges: dict[str, set[str]]) -> set[str]:
     """The files that are part of an import cycle."""
-    left = dict(edges)
-    while ends := [module for module, targets in left.items() if not targets & left.keys()]:
-        for module in ends:
-            del left[module]
-    return {module for module in left if module in reached(left, module)}
+    remaining = dict(edges)
+    while leaves := [module for module, targets in remaining.items() if not targets & remaining.keys()]:
+        for module in leaves:
+            del remaining[module]
+    return {module for module in remaining if module in find_reachable(remaining, module)}
 
 
-def reached(edges: dict[str, set[str]], start: str) -> set[str]:
-    found: set[str] = set()
-    ahead = [start]
-    while ahead:
-        new = edges.get(ahead.pop(), set()) - found
-        found |= new
-        ahead += new
-    return found
+def find_reachable(edges: dict[str, set[str]], start: str) -> set[str]:
+    reachable: set[str] = set()
+    pending = [start]
+    while pending:
+        new = edges.get(pending.pop(), set()) - reachable
+        reachable |= new
+        pending += new
+    return reachable
 
 
 def test_no_two_files_import_each_other_in_a_circle() -> None:
-    assert sorted(circular(graph())) == []
+    assert sorted(find_modules_in_cycles(build_import_graph())) == []
 
 
 def test_only_the_files_of_a_circle_are_found() -> None:
     edges = {"a": {"b"}, "b": {"c"}, "c": {"a", "between"}, "between": {"d"}, "d": {"e"}, "e": {"d"}, "user": {"a"}}
-    assert circular(edges) == {"a", "b", "c", "d", "e"}
+    assert find_modules_in_cycles(edges) == {"a", "b", "c", "d", "e"}

@@ -10,7 +10,7 @@ from typing import Never, get_type_hints
 import pytest
 
 from actors import Actor, Ask, Refused
-from actors._core.accepted import annotated_types
+from actors._core.accepted import read_annotated_types
 from orchestrator.embedding import Cluster
 
 ROOT = Path(__file__).parents[1]
@@ -57,7 +57,7 @@ def test_every_receive_has_an_annotation_that_is_checked_at_run_time():
     unchecked = {
         cls.__name__
         for cls in actor_classes
-        if annotated_types(cls.receive) is None and get_type_hints(cls.receive).get("message") is not Never
+        if read_annotated_types(cls.receive) is None and get_type_hints(cls.receive).get("message") is not Never
     }
     assert len(actor_classes) > 30
     assert unchecked == ACCEPT_ANY_MESSAGE
@@ -69,7 +69,7 @@ async def test_components_refuse_an_unknown_request_and_continue():
         controller = "control-plane/controllers/deployment"
         paths = ("server/store", "server/apiserver", "control-plane/scheduler", "nodes/node-1", controller, informer)
         for path in paths:
-            with pytest.raises(Refused) as refusal:
+            with pytest.raises(Refused) as error:
                 await cluster.system.ref(path).ask(Unknown())
-            assert refusal.value.code == "unhandled", path
+            assert error.value.code == "unhandled", path
         assert cluster.system.statistics().restarts == 0

@@ -11,5 +11,5 @@ PATCHES = sorted((ROOT / "tests").glob("*/mutants/*.patch"))
 
 @pytest.mark.parametrize("patch", PATCHES, ids=lambda path: f"{path.parents[1].name}-{path.stem}")
 def test_each_planted_bug_still_applies(patch):
-    done = subprocess.run(["git", "apply", "--check", str(patch)], cwd=ROOT, capture_output=True, text=True)
-    assert done.returncode == 0, f"make the patch anew: {done.stderr}"
+    process = subprocess.run(["git", "apply", "--check", str(patch)], cwd=ROOT, capture_output=True, text=True)
+    assert process.returncode == 0, f"make the patch anew: {process.stderr}"

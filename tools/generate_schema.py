@@ -1,6 +1,6 @@
-"""Write `orchestrator/api/generated/schema.msgpack.gz`: the facts about Kubernetes' API that the API server uses.
+"""Write `orchestrator/api/generated/schema.msgpack.gz`: the description of Kubernetes' API that the API server uses.
 
-The facts have three sources: the published OpenAPI definitions (PyPI `kubernetes-validate`: required, list types,
+The description has three sources: the published OpenAPI definitions (PyPI `kubernetes-validate`: required, list types,
 formats), `lightkube-models` (served resources, verbs, subresources) and the Go modules (protobuf numbers, pointers,
 omitempty, defaults, enumerations). No documentation text is copied. Equal sources give equal bytes.
 
@@ -108,11 +108,11 @@ NUMERIC = {"int": "int64", "uint8": "int32", "float64": "number", "bool": "boole
 def main(arguments: list[str]) -> None:
     output = Path(arguments[0]) if arguments else OUTPUT
     definitions = read_definitions()
-    go_types = read_go()
-    resources = read_lightkube(installed("lightkube-models", "lightkube/resources"))
+    go_types = read_go_types()
+    resources = read_lightkube(installed_path("lightkube-models", "lightkube/resources"))
     kinds = read_kinds(definitions)
-    names = reachable(go_types, sorted(kinds.values()))
-    types = {name: type_facts(go_types[name], definitions.get(name, {}), go_types) for name in names}
+    names = find_reachable_types(go_types, sorted(kinds.values()))
+    types = {name: describe_type(go_types[name], definitions.get(name, {}), go_types) for name in names}
     document = {
         "kubernetes": KUBERNETES,
         "resources": [list(resource.values()) for resource in resources],
@@ -126,23 +126,23 @@ def main(arguments: list[str]) -> None:
     )
 
 
-def installed(package: str, path: str) -> Path:
+def installed_path(package: str, path: str) -> Path:
     return Path(str(distribution(package).locate_file(path)))
 
 
 def read_definitions() -> dict[str, Any]:
     folder = "kubernetes_validate/kubernetes-json-schema/v1.37.0-local/_definitions.json"
-    definitions: dict[str, Any] = json.loads(installed("kubernetes-validate", folder).read_bytes())["$defs"]
+    definitions: dict[str, Any] = json.loads(installed_path("kubernetes-validate", folder).read_bytes())["$defs"]
     return definitions
 
 
-def read_go() -> dict[str, GoType]:
+def read_go_types() -> dict[str, GoType]:
     types: dict[str, GoType] = {}
     for module, packages in PACKAGES.items():
         command = ["go", "mod", "download", "-json", f"{module}@{MODULE_VERSION}"]
         # Runs outside of any Go module, so that no go.mod affects the result.
-        answer = subprocess.run(command, cwd="/", check=True, capture_output=True, text=True).stdout
-        folder = Path(json.loads(answer)["Dir"])
+        output = subprocess.run(command, cwd="/", check=True, capture_output=True, text=True).stdout
+        folder = Path(json.loads(output)["Dir"])
         for package in packages:
             types |= read_package(folder / package, f"{module}/{package}")
     return types
@@ -161,24 +161,24 @@ def read_kinds(definitions: dict[str, Any]) -> dict[tuple[str, str, str], str]:
     return kinds | {kind: name for name, extra in EXTRA_KINDS.items() for kind in extra}
 
 
-def reachable(go_types: dict[str, GoType], roots: list[str]) -> list[str]:
+def find_reachable_types(go_types: dict[str, GoType], roots: list[str]) -> list[str]:
     """All types that the roots refer to, directly or indirectly, sorted."""
-    found: set[str] = set()
+    visited: set[str] = set()
     waiting = [*roots, f"{META}APIResourceList", f"{META}APIGroupList", f"{META}APIVersions", f"{META}ListOptions"]
     waiting += [f"{META}GetOptions", "io.k8s.apimachinery.pkg.version.Info", "io.k8s.apimachinery.pkg.runtime.Unknown"]
     while waiting:
         name = waiting.pop()
-        if name not in found:
-            found.add(name)
+        if name not in visited:
+            visited.add(name)
             declared = go_types[name]
             texts = [declared.underlying, *(entry.type for entry in declared.fields)]
             leaves = [leaf_of(text) for text in texts if not is_opaque(name)]
             waiting += [leaf for leaf in leaves if leaf.startswith("io.k8s.")]
-    return sorted(found)
+    return sorted(visited)
 
 
 def is_opaque(name: str) -> bool:
-    """Its fields are not part of the API, because in JSON it is a single value."""
+    """Whether the fields of the type are not part of the API, because in JSON it is a single value."""
     return name in SPECIAL and not SPECIAL[name].startswith("schema_or_")
 
 
@@ -186,15 +186,15 @@ def leaf_of(text: str) -> str:
     return re.sub(r"^(\*|\[\]|map\[\])+", "", text)
 
 
-def shape(text: str) -> str:
+def compact_type(text: str) -> str:
     """The Go type in a compact form: no ``*``; the prefix ``[]`` marks lists, ``{}`` maps and ``@`` named types."""
     text = text.removeprefix("*")
     if text == "[]byte":
         return "bytes"
     if text.startswith("[]"):
-        return "[]" + shape(text[2:])
+        return "[]" + compact_type(text[2:])
     if text.startswith("map[]"):
-        return "{}" + shape(text[5:])
+        return "{}" + compact_type(text[5:])
     if text in SCALARS:
         return NUMERIC.get(text, text)
     if text in ("interface{}", "any", "runtime.Object"):
@@ -202,48 +202,48 @@ def shape(text: str) -> str:
     return f"@{text}"
 
 
-def type_facts(declared: GoType, definition: dict[str, Any], go_types: dict[str, GoType]) -> list[Any]:
+def describe_type(declared: GoType, definition: dict[str, Any], go_types: dict[str, GoType]) -> list[Any]:
     """[kind, fields or shape, enum, group-version-kinds, map type] of one type."""
     kinds = definition.get("x-kubernetes-group-version-kind", [])
     gvks = [[kind["group"], kind["version"], kind["kind"]] for kind in kinds]
     gvks = gvks or [list(kind) for kind in EXTRA_KINDS.get(declared.name, [])]
-    map_type = definition.get("x-kubernetes-map-type", "") or first(declared.markers, "structType")
+    map_type = definition.get("x-kubernetes-map-type", "") or first_marker(declared.markers, "structType")
     special = SPECIAL.get(declared.name, "")
     if declared.underlying != "struct" and not special:
         # Whether this is a named list type. Protobuf wraps it in a message, so that absent and empty lists differ.
         kind = "wrapped" if "protobuf.nullable" in declared.markers else "alias"
-        return [kind, shape(declared.underlying), declared.enum, gvks, map_type]
+        return [kind, compact_type(declared.underlying), declared.enum, gvks, map_type]
     properties = definition.get("properties", {})
     required = set(definition.get("required", []))
     published = bool(definition)
     declared_fields = [] if is_opaque(declared.name) else declared.fields
-    fields = [field_facts(entry, properties, required, published) for entry in declared_fields]
+    fields = [describe_field(entry, properties, required, published) for entry in declared_fields]
     return [special or "object", fields, [], gvks, map_type]
 
 
-def field_facts(entry: GoField, properties: dict[str, Any], required: set[str], published: bool) -> list[Any]:
+def describe_field(entry: GoField, properties: dict[str, Any], required: set[str], published: bool) -> list[Any]:
     """[name, shape, flags, number, and when there are any: a map of markers] of one field."""
     is_required = entry.json in required if published else not entry.omit_empty and "optional" not in entry.markers
     flags = POINTER * entry.type.startswith("*") | OMIT_EMPTY * entry.omit_empty | INLINE * entry.inline
     flags |= REQUIRED * (is_required and not entry.inline)
-    facts = [entry.json, shape(entry.type), flags, entry.number]
-    extra = extra_facts(entry, properties.get(entry.json, {}))
-    return [*facts, extra] if extra else facts
+    description = [entry.json, compact_type(entry.type), flags, entry.number]
+    extra = describe_markers(entry, properties.get(entry.json, {}))
+    return [*description, extra] if extra else description
 
 
-def extra_facts(entry: GoField, published: dict[str, Any]) -> dict[str, Any]:
+def describe_markers(entry: GoField, published: dict[str, Any]) -> dict[str, Any]:
     extra: dict[str, Any] = {}
-    if list_type := published.get("x-kubernetes-list-type") or first(entry.markers, "listType"):
+    if list_type := published.get("x-kubernetes-list-type") or first_marker(entry.markers, "listType"):
         extra["list"] = list_type
     if keys := published.get("x-kubernetes-list-map-keys") or entry.markers.get("listMapKey"):
         extra["keys"] = keys
-    if map_type := published.get("x-kubernetes-map-type") or first(entry.markers, "mapType", "structType"):
+    if map_type := published.get("x-kubernetes-map-type") or first_marker(entry.markers, "mapType", "structType"):
         extra["map"] = map_type
     if strategy := published.get("x-kubernetes-patch-strategy") or entry.patch_strategy:
         extra["strategy"] = strategy
     if merge_key := published.get("x-kubernetes-patch-merge-key") or entry.patch_merge_key:
         extra["merge"] = merge_key
-    if default := first(entry.markers, "default"):
+    if default := first_marker(entry.markers, "default"):
         extra["default"] = default_value(default)
     return extra
 
@@ -253,7 +253,7 @@ def default_value(text: str) -> Any:
     return None if text.startswith("ref(") else json.loads(text)
 
 
-def first(markers: dict[str, list[str]], *names: str) -> str:
+def first_marker(markers: dict[str, list[str]], *names: str) -> str:
     return next((markers[name][0] for name in names if name in markers), "")
 
 

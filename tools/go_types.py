@@ -1,4 +1,4 @@
-"""The facts of Kubernetes' Go types: fields, JSON names, protobuf numbers, pointers and markers, read from source.
+"""The structure of Kubernetes' Go types: fields, JSON names, protobuf numbers, pointers and markers, read from source.
 
 Parses only the part of Go that API type files use: type declarations, struct tags, marker comments and the constants
 of enumerations. `generate_schema.py` combines the result with the OpenAPI definitions.
@@ -44,7 +44,7 @@ class GoType:
 
 
 def openapi_name(package: str) -> str:
-    """``k8s.io/api/core/v1`` is ``io.k8s.api.core.v1`` in OpenAPI."""
+    """The OpenAPI name of a Go package: ``k8s.io/api/core/v1`` becomes ``io.k8s.api.core.v1``."""
     domain, _, rest = package.partition("/")
     return ".".join([*reversed(domain.split(".")), *rest.split("/")]) if rest else domain
 
@@ -56,14 +56,14 @@ def read_package(folder: Path, package: str) -> dict[str, GoType]:
     for path in sorted(folder.glob("*.go")):
         if path.name.startswith(("zz_", "types_swagger")) or path.name.endswith(("_test.go", ".pb.go")):
             continue
-        _File(path.read_text(), openapi_name(package), types, constants).read()
+        _GoFileParser(path.read_text(), openapi_name(package), types, constants).read()
     for name, values in constants.items():
         if name in types and "enum" in types[name].markers:
             types[name].enum = sorted(set(values))
     return types
 
 
-class _File:
+class _GoFileParser:
     def __init__(self, text: str, package: str, types: dict[str, GoType], constants: dict[str, list[str]]) -> None:
         self.lines = re.sub(r"/\*.*?\*/", "", text, flags=re.DOTALL).splitlines()
         self.package = package
@@ -78,33 +78,33 @@ class _File:
             if marker := _MARKER.match(line):
                 markers.setdefault(marker[1], []).append((marker[2] or "").strip())
             elif line.strip() and not line.strip().startswith("//"):
-                struct = self._line(line, struct, markers)
+                struct = self._parse_line(line, struct, markers)
                 markers = {}
 
-    def _line(self, line: str, struct: GoType | None, markers: dict[str, list[str]]) -> GoType | None:
+    def _parse_line(self, line: str, struct: GoType | None, markers: dict[str, list[str]]) -> GoType | None:
         if struct is not None:
             if line.startswith("}"):
                 return None
-            self._field(line, struct, markers)
+            self._parse_field(line, struct, markers)
             return struct
         if imported := _IMPORT.match(line):
             self.imports[imported[1] or imported[2].rsplit("/", 1)[-1]] = openapi_name(imported[2])
         elif constant := _CONST.match(line):
             self.constants.setdefault(f"{self.package}.{constant[1]}", []).append(constant[2])
         elif declared := _TYPE.match(line):
-            return self._declare(declared[1], declared[3], markers)
+            return self._declare_type(declared[1], declared[3], markers)
         return None
 
-    def _declare(self, name: str, definition: str, markers: dict[str, list[str]]) -> GoType | None:
+    def _declare_type(self, name: str, definition: str, markers: dict[str, list[str]]) -> GoType | None:
         full = f"{self.package}.{name}"
         if definition.startswith("struct"):
             declared = self.types[full] = GoType(full, "struct", markers=markers)
             return None if definition.endswith("}") else declared
         if not definition.startswith(("interface", "func")):
-            self.types[full] = GoType(full, self._absolute(definition), markers=markers)
+            self.types[full] = GoType(full, self._qualify_type(definition), markers=markers)
         return None
 
-    def _field(self, line: str, struct: GoType, markers: dict[str, list[str]]) -> None:
+    def _parse_field(self, line: str, struct: GoType, markers: dict[str, list[str]]) -> None:
         match = _FIELD.match(line)
         if not match:
             return
@@ -118,7 +118,7 @@ class _File:
         struct.fields.append(
             GoField(
                 json=json_name,
-                type=self._absolute(match[2].strip()),
+                type=self._qualify_type(match[2].strip()),
                 number=int(protobuf[1]) if len(protobuf) > 1 else 0,
                 omit_empty="omitempty" in options or "omitzero" in options,
                 inline=json_name == "",
@@ -128,11 +128,11 @@ class _File:
             )
         )
 
-    def _absolute(self, text: str) -> str:
+    def _qualify_type(self, text: str) -> str:
         """The type's text with every package name made absolute: ``[]v1.Pod`` is ``[]io.k8s.api.core.v1.Pod``."""
         prefix = re.match(r"(\*|\[\]|map\[[\w.]+\])", text)
         if prefix:
-            return ("map[]" if prefix[1].startswith("map") else prefix[1]) + self._absolute(text[prefix.end() :])
+            return ("map[]" if prefix[1].startswith("map") else prefix[1]) + self._qualify_type(text[prefix.end() :])
         if "." in text:
             alias, _, name = text.partition(".")
             return f"{self.imports.get(alias, alias)}.{name}"

@@ -40,7 +40,7 @@ PROOFS: dict[str, list[tuple[str, ...]]] = {
     "placement": [(*PROVE, "tests/cluster/test_placement.py")],
 }
 """The parts of each proof in order: a module and its arguments."""
-LINES = 2
+SUMMARY_LINES = 2
 """Recorded lines of a part's output: the proof's own summary, and that of pytest."""
 
 
@@ -53,31 +53,31 @@ def main() -> int:
     if options.part is not None and not 1 <= options.part <= len(parts):
         parser.error(f"expected a part of 1 to {len(parts)} of {options.name}, found {options.part}")
     for number, command in enumerate(parts, 1):
-        if options.part in (None, number) and not run(f"{options.name} {number}", command):
+        if options.part in (None, number) and not run_part(f"{options.name} {number}", command):
             return 1
     return 0
 
 
-def run(name: str, command: tuple[str, ...]) -> bool:
+def run_part(name: str, command: tuple[str, ...]) -> bool:
     """Run one part, print its output, and record the result. Returns whether it passed."""
     print(" ".join(command), flush=True)
-    load, began, said = os.getloadavg()[0], time.monotonic(), list[str]()
+    load, began, last_lines = os.getloadavg()[0], time.monotonic(), list[str]()
     process = subprocess.Popen([sys.executable, "-m", *command], cwd=ROOT, stdout=subprocess.PIPE, text=True)
     assert process.stdout is not None
     for line in process.stdout:
         print(line, end="", flush=True)
-        if any(letter.isalpha() for letter in line):
-            said = [*said[1 - LINES :], line.strip()]
+        if any(character.isalpha() for character in line):
+            last_lines = [*last_lines[1 - SUMMARY_LINES :], line.strip()]
     passed = process.wait() == 0
-    note(
+    record_result(
         name,
         {
             "command": " ".join(["python -m", *command]),
             "passed": passed,
-            "said": said,
+            "said": last_lines,
             "seconds": round(time.monotonic() - began),
-            "commit": _git("rev-parse", "--short", "HEAD")
-            + ("+" if _git("status", "--porcelain", "actors", "orchestrator", "tests") else ""),
+            "commit": _run_git("rev-parse", "--short", "HEAD")
+            + ("+" if _run_git("status", "--porcelain", "actors", "orchestrator", "tests") else ""),
             "date": datetime.now(UTC).date().isoformat(),
             "machine": f"{os.cpu_count()} cores, load {load:.1f} before, Python {platform.python_version()}",
         },
@@ -85,21 +85,21 @@ def run(name: str, command: tuple[str, ...]) -> bool:
     return passed
 
 
-def note(name: str, part: dict[str, Any]) -> None:
+def record_result(name: str, part: dict[str, Any]) -> None:
     record = json.loads(RESULTS.read_text()) if RESULTS.exists() else {}
     record[name] = part
     record = dict(sorted(record.items()))
     RESULTS.write_text(json.dumps(record, indent=1) + "\n")
     lines = ["| proof | what it said | seconds | commit, day, machine |", "|---|---|---|---|"]
-    for each in record.values():
-        said = "; ".join(each["said"]) if each["passed"] else "**failed**: " + "; ".join(each["said"])
-        where = f"{each['commit']}, {each['date']}, {each['machine']}"
-        lines.append(f"| `{each['command']}` | {said} | {each['seconds']:,} | {where} |")
+    for entry in record.values():
+        summary = "; ".join(entry["said"]) if entry["passed"] else "**failed**: " + "; ".join(entry["said"])
+        origin = f"{entry['commit']}, {entry['date']}, {entry['machine']}"
+        lines.append(f"| `{entry['command']}` | {summary} | {entry['seconds']:,} | {origin} |")
     TABLE.write_text("\n".join(lines) + "\n")
 
 
-def _git(*words: str) -> str:
-    return subprocess.run(["git", *words], cwd=ROOT, capture_output=True, text=True, check=True).stdout.strip()
+def _run_git(*arguments: str) -> str:
+    return subprocess.run(["git", *arguments], cwd=ROOT, capture_output=True, text=True, check=True).stdout.strip()
 
 
 if __name__ == "__main__":

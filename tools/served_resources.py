@@ -114,12 +114,12 @@ def read_lightkube(folder: Path) -> list[dict[str, Any]]:
                 if "parent" in info:
                     subresources.append((info, bases))
                 elif info["resource"][:2] in GROUP_VERSIONS:
-                    resource = _resource(info, any(base.startswith("Namespaced") for base in bases))
+                    resource = _build_resource(info, any(base.startswith("Namespaced") for base in bases))
                     resources[(resource["group"], resource["version"], resource["plural"])] = resource
     for info, _bases in subresources:
         group, version, _kind = info["parent"]
         if parent := resources.get((group, version, info["plural"])):
-            parent["subresources"][info["action"]] = (_verbs(info), *info["resource"])
+            parent["subresources"][info["action"]] = (_list_verbs(info), *info["resource"])
     for (group, plural), extra in SUBRESOURCES.items():
         resources[(group, "v1", plural)]["subresources"].update(extra)
     return [resources[key] for key in sorted(resources)]
@@ -128,21 +128,21 @@ def read_lightkube(folder: Path) -> list[dict[str, Any]]:
 def _api_info(node: ast.ClassDef) -> dict[str, Any] | None:
     for statement in node.body:
         if isinstance(statement, ast.Assign) and isinstance(statement.value, ast.Call):
-            return {word.arg or "": _literal(word.value) for word in statement.value.keywords}
+            return {keyword.arg or "": _evaluate_literal(keyword.value) for keyword in statement.value.keywords}
     return None
 
 
-def _literal(node: ast.expr) -> Any:
+def _evaluate_literal(node: ast.expr) -> Any:
     if isinstance(node, ast.Call):
         return tuple(ast.literal_eval(argument) for argument in node.args)
     return ast.literal_eval(node)
 
 
-def _verbs(info: dict[str, Any]) -> list[str]:
+def _list_verbs(info: dict[str, Any]) -> list[str]:
     return sorted({_VERB_NAMES.get(verb, verb) for verb in info["verbs"]})
 
 
-def _resource(info: dict[str, Any], namespaced: bool) -> dict[str, Any]:
+def _build_resource(info: dict[str, Any], namespaced: bool) -> dict[str, Any]:
     group, version, kind = info["resource"]
     plural = info["plural"]
     return {
@@ -154,6 +154,6 @@ def _resource(info: dict[str, Any], namespaced: bool) -> dict[str, Any]:
         "namespaced": namespaced,
         "short_names": SHORT_NAMES.get(group, {}).get(plural, []),
         "categories": CATEGORIES.get(group, {}).get(plural, []),
-        "verbs": VERBS.get((group, plural), _verbs(info)),
+        "verbs": VERBS.get((group, plural), _list_verbs(info)),
         "subresources": {},
     }

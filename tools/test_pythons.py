@@ -24,20 +24,20 @@ SUITE = ("tests/actors", "--ignore", "tests/actors/test_typed.py")
 """Without the test that runs mypy, whose result does not depend on the interpreter."""
 
 
-def find(version: str) -> Path | None:
+def find_interpreter(version: str) -> Path | None:
     """The path of an interpreter of this version, or None."""
     on_path = shutil.which(f"python{version}")
     candidates = [Path(on_path)] if on_path else []
     candidates += sorted((Path.home() / ".pyenv/versions").glob(f"{version}.*/bin/python"))
     for candidate in candidates:
         command = [candidate, "-c", "import sys; print('%d.%d' % sys.version_info[:2])"]
-        done = subprocess.run(command, capture_output=True, text=True)
-        if done.stdout.strip() == version:
+        result = subprocess.run(command, capture_output=True, text=True)
+        if result.stdout.strip() == version:
             return candidate
     return None
 
 
-def prepare(version: str, interpreter: Path) -> Path:
+def prepare_environment(version: str, interpreter: Path) -> Path:
     """Create or update the virtual environment; returns its interpreter."""
     folder = ROOT / ".venv-pythons" / version
     python = folder / "bin/python"
@@ -57,11 +57,11 @@ def main() -> int:
     parser = argparse.ArgumentParser(description="run the tests of the actor library on another Python")
     parser.add_argument("version", help="such as 3.13")
     version = parser.parse_args().version
-    interpreter = find(version)
+    interpreter = find_interpreter(version)
     if interpreter is None:
         print(f"no Python {version} on the PATH or below ~/.pyenv/versions")
         return CANNOT_RUN_STATUS
-    command = [prepare(version, interpreter), "-m", "pytest", "-q", "-p", "no:cacheprovider", *SUITE]
+    command = [prepare_environment(version, interpreter), "-m", "pytest", "-q", "-p", "no:cacheprovider", *SUITE]
     if junit := os.environ.get("JUNIT"):
         command.append(f"--junitxml={junit}")
     return subprocess.run(command, cwd=ROOT, env={**os.environ, "PYTHONDONTWRITEBYTECODE": "1"}).returncode

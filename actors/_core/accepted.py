@@ -6,7 +6,7 @@ from types import UnionType
 from typing import Any, Union, get_args, get_origin, get_type_hints
 
 
-def accepted_types(cls: type, root: type) -> tuple[type, ...] | None:
+def find_accepted_types(cls: type, root: type) -> tuple[type, ...] | None:
     """The types accepted by ``receive`` of ``cls`` and its bases below ``root``; None if it may accept any.
 
     It may accept any type if it has no annotation, or if the annotation is ``Any`` or a type that is not known at run
@@ -17,14 +17,14 @@ def accepted_types(cls: type, root: type) -> tuple[type, ...] | None:
         receive = vars(base).get("receive")
         if receive is None:
             continue
-        types = annotated_types(receive)
+        types = read_annotated_types(receive)
         if types is None:
             return None
         accepted += types
     return tuple(accepted) or None
 
 
-def annotated_types(receive: Any) -> list[type] | None:
+def read_annotated_types(receive: Any) -> list[type] | None:
     """The types in the annotation of the method's argument; None if it has no annotation or accepts any type."""
     code = getattr(receive, "__code__", None)
     if code is None or code.co_argcount < 2:

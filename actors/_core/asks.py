@@ -79,7 +79,7 @@ class PendingAsks:
         if not deadlines.shared and not deadlines.by_ask and deadlines.timer is not None:
             deadlines.timer.cancel()
 
-    def answer(self, correlation: int, status: int, body: bytes) -> bool:
+    def complete(self, correlation: int, status: int, body: bytes) -> bool:
         """Complete an ask. Returns False if nobody waits for it any more."""
         future = self.waiting.pop(correlation, None)
         if future is None or future.done():
@@ -106,7 +106,7 @@ class PendingAsks:
         deadlines.timer = None
         for correlation in deadlines.find_expired(now):
             del deadlines.by_ask[correlation]
-            self.answer(correlation, TIMEOUT, b"")
+            self.complete(correlation, TIMEOUT, b"")
         if deadlines.by_ask:
             next_deadline = next(iter(deadlines.by_ask.values()))
             deadlines.timer = self._clock.call_later(next_deadline - now, lambda: self._expire_asks(deadlines))

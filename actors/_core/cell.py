@@ -18,7 +18,7 @@ from actors.codec import Frame, Routes, UrgentFrame
 from actors.errors import MailboxFull
 from actors.exit import CRASHED, KILLED, Exit
 from actors.log import log
-from actors.mailbox import Box, Policy
+from actors.mailbox import MailboxQueue, Policy
 from actors.message import Message
 from actors.ref import Down, Ref
 from actors.statistics import Statistics
@@ -80,7 +80,7 @@ class ChildManager(Protocol):
     children: dict[str, Cell]
     numbers: dict[str, int]
 
-    def ended(self, cell: Cell, exit_: Exit) -> None: ...
+    def on_instance_ended(self, cell: Cell, exit_: Exit) -> None: ...
     def remove(self, cell: Cell) -> None: ...
     async def finish_pending_restart(self, cell: Cell) -> None: ...
     async def stop_children(self) -> None: ...
@@ -103,23 +103,23 @@ class Cell:
         "frame",
         "handled",
         "handler_ended",
-        "held",
+        "idle_timer",
         "interrupted",
-        "keeper",
         "last_active",
         "links",
         "name",
         "parent",
         "path",
+        "paused_on",
         "pending_replies",
+        "random_source",
         "receive",
         "ref",
+        "restart_manager",
         "restarts",
         "routes",
         "scheduled",
         "signals",
-        "silence",
-        "source",
         "spec",
         "started",
         "stash",
@@ -140,7 +140,7 @@ class Cell:
         self._last_kind = ""  # the class of the last instance
         self.path = path
         self.spec = spec
-        self.box = Box(spec.mailbox, system.tap is not None)
+        self.box = MailboxQueue(spec.mailbox, system.tap is not None)
         self.ref: Ref[Any] = Ref(system, path, self)
         # Life cycle, written by this module only
         self.state = ENDED
@@ -160,19 +160,19 @@ class Cell:
         self.frame: Frame | None = None  # the frame being handled
         self.trace: Trace | None = None
         self.asking: Cell | Ref[Any] | None = None  # the actor that the handler waits for; a Ref if remote
-        self.held: Ref[Any] | None = None  # the actor that this actor waits for while paused, see ``pause``
+        self.paused_on: Ref[Any] | None = None  # the actor that this actor waits for while paused, see ``pause``
         self.asked = 0  # the correlation ID of the ask that the handler waits for
         self.cancelled = False  # by the library
         # The instance and what it owns, written by the modules that manage them
         self.actor: Instance | None = None
         self.receive: Callable[[Any], Any] = _receive_without_instance
         self.routes: Routes  # how to decode each message type that the instance accepts
-        self.keeper: ChildManager | None = None
+        self.restart_manager: ChildManager | None = None
         self.links: dict[Linked, None] | None = None
         self.tasks: dict[asyncio.Future[Any], bool] | None = None  # the value says whether a drain waits for the task
         self.timers: dict[Handle, None] | None = None
-        self.silence: IdleTimer | None = None
-        self.source: random.Random | None = None
+        self.idle_timer: IdleTimer | None = None
+        self.random_source: random.Random | None = None
         self.stash: deque[Frame] | None = None
         self.envelopes = NO_ENVELOPES  # the encoded envelope of each message type that the actor sends
         # Statistics, written by ``worker``, ``restart_manager`` and ``owned``
@@ -247,7 +247,7 @@ class Cell:
     def end(self, exit_: Exit, error: BaseException | None = None) -> None:
         """End the running instance: stop handling messages and hand it to the parent's restart manager."""
         if self.state is STARTING:
-            self.note_exit(exit_)
+            self.record_exit(exit_)
             return
         if self.state is not RUNNING:
             return
@@ -264,11 +264,11 @@ class Cell:
                 exc_info=None if getattr(error, "explained", False) else error,
             )
         self.cancel_handler()
-        restart_manager = self.parent and self.parent.keeper
+        restart_manager = self.parent and self.parent.restart_manager
         assert restart_manager, "only a child can end"
-        restart_manager.ended(self, exit_)
+        restart_manager.on_instance_ended(self, exit_)
 
-    def note_exit(self, exit_: Exit) -> None:
+    def record_exit(self, exit_: Exit) -> None:
         """Note how the instance ends; the first reason counts."""
         self.exit = self.exit or exit_
 
@@ -294,18 +294,18 @@ class Cell:
         """Detach and return the instance, after its tasks and children have ended."""
         self._last_kind = self.kind
         actor, self.actor = self.actor, None
-        self.keeper = self.signals = None
+        self.restart_manager = self.signals = None
         self.unstash()
         return actor
 
     def cancel_timers(self) -> None:
         for timer in list(self.timers or ()):
             timer.cancel()
-        self.timers = self.silence = None
+        self.timers = self.idle_timer = None
 
     def forget_tasks(self) -> None:
         """Abandon the remaining tasks, which ignore their cancellation: they no longer affect the actor."""
-        self.tasks = self.held = self.asking = None
+        self.tasks = self.paused_on = self.asking = None
         self.pending_replies = 0
 
     # The handler
@@ -318,7 +318,7 @@ class Cell:
         if box.waiting:
             box.admit_waiting()
         self.worker = self.trace = self.frame = None
-        self.asking = self.held
+        self.asking = self.paused_on
         if self.handler_ended is not None:
             self.release_worker()
         if self.state is not RUNNING:
@@ -355,19 +355,19 @@ class Cell:
 
     def end_reply(self) -> None:
         """Record that a pending ``context.later`` reply was sent or given up."""
-        if self.silence is not None:
-            self.silence.touch()
+        if self.idle_timer is not None:
+            self.idle_timer.touch()
         self._release_reply_slots(1)
 
     def pause(self, until: Ref[Any]) -> None:
         """Wait for ``until``: handle only signals until ``resume`` is called or the instance ends."""
-        self.held = until
+        self.paused_on = until
         self.pending_replies += self.spec.later
         self.interrupted = True
 
     def resume(self) -> None:
         """End a ``pause``."""
-        self.held = None
+        self.paused_on = None
         if self.worker is None:
             self.asking = None
         self._release_reply_slots(self.spec.later)

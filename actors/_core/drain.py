@@ -75,14 +75,14 @@ def count_handled_if_idle(root: Cell) -> int | None:
 def walk_subtree(root: Cell) -> Iterator[Cell]:
     """Yield ``root`` and all actors below it, parents first."""
     yield root
-    if root.keeper is not None:
-        for cell in root.keeper.children.values():
+    if root.restart_manager is not None:
+        for cell in root.restart_manager.children.values():
             yield from walk_subtree(cell)
 
 
 async def _count_handled_remotely(root: Cell, seconds: float) -> list[int | None]:
     """For each actor that was spawned on another node, ask that node for the actor's ``count_handled_if_idle``."""
-    queries = [getattr(cell.actor, "_handled_there", None) for cell in walk_subtree(root)]
+    queries = [getattr(cell.actor, "_count_handled_on_node", None) for cell in walk_subtree(root)]
     replies = [_await_remote_count(query(seconds)) for query in queries if query is not None]
     return await asyncio.gather(*replies) if replies else []
 

@@ -12,7 +12,7 @@ HEAP_BYTES = 4 << 20
 """The size of three full default mailboxes with 1.3 KiB frames. glibc keeps up to twice as much free memory."""
 
 
-def keep_heap() -> None:
+def retain_free_heap() -> None:
     """Make glibc keep up to ``2 * HEAP_BYTES`` of free memory at the top of the heap.
 
     glibc raises its thresholds to the size of the largest block that was mapped and freed. This function allocates and

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Any
 
-from actors._core.accepted import accepted_types
+from actors._core.accepted import find_accepted_types
 from actors._core.keyed import KeyedRestartManager
 from actors._core.restart_manager import RestartManager
 from actors.actor import Actor
@@ -74,5 +74,5 @@ def create_instance(cell: Cell) -> Actor:
 
         prepare_actor_class(cls, Actor)
         cls._starts = cls.start is not Actor.start
-        cell.routes = codec.add_table(cls, accepted_types(cls, Actor))
+        cell.routes = codec.add_table(cls, find_accepted_types(cls, Actor))
     return actor  # type: ignore[no-any-return]

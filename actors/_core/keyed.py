@@ -110,10 +110,10 @@ class KeyedRestartManager(RestartManager):
             self._set_idle_timeout(cell)
         return failure
 
-    def ended(self, cell: Cell, exit_: Exit) -> None:
+    def on_instance_ended(self, cell: Cell, exit_: Exit) -> None:
         """Restart an actor that crashed. One that ended by itself starts again only if it has messages."""
         if exit_.reason not in (NORMAL, MOVED):
-            super().ended(cell, exit_)
+            super().on_instance_ended(cell, exit_)
             return
         cell.notify_watchers(exit_, False)
         self._get_restart_state(cell).task = self._start_repair_task(self._finish_or_reactivate(cell, exit_), cell.path)
@@ -133,12 +133,12 @@ class KeyedRestartManager(RestartManager):
         """
         if self._claims is not None and not self._claims.holds(cell):
             return
-        if self._idle_seconds is not None and cell.silence is None and cell.state is State.RUNNING:
-            cell.silence = IdleTimeout(cell, self._idle_seconds, _end_if_idle)
+        if self._idle_seconds is not None and cell.idle_timer is None and cell.state is State.RUNNING:
+            cell.idle_timer = IdleTimeout(cell, self._idle_seconds, _end_if_idle)
 
 
 def _end_if_idle(cell: Cell) -> None:
     if not len(cell.box):
         cell.end(Exit(NORMAL))
-    elif isinstance(cell.silence, IdleTimeout):
-        cell.silence.postpone()
+    elif isinstance(cell.idle_timer, IdleTimeout):
+        cell.idle_timer.postpone()

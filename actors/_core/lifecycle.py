@@ -49,12 +49,12 @@ async def start(cell: Cell) -> None:
 
 async def tear_down_instance(cell: Cell, exit_: Exit) -> None:
     """End the instance: its handler, timers, tasks and children (the youngest first), then call its ``stop`` hook."""
-    cell.note_exit(exit_)
+    cell.record_exit(exit_)
     await _end_handler(cell)
     cell.cancel_timers()
     await _cancel_tasks(cell)
-    if cell.keeper is not None:
-        await cell.keeper.stop_children()
+    if cell.restart_manager is not None:
+        await cell.restart_manager.stop_children()
     actor = cell.release_instance()
     if actor is not None and actor._overrides_hook("stop"):
         await _run_stop_hook(cell, actor, exit_)
@@ -66,8 +66,8 @@ async def tear_down_instance(cell: Cell, exit_: Exit) -> None:
 async def stop(cell: Cell, exit_: Exit | None = None) -> None:
     """End the actor for good, whatever its state. Returns when it is dead."""
     cell.order_stop()
-    if cell.parent is not None and cell.parent.keeper is not None:
-        await cell.parent.keeper.finish_pending_restart(cell)
+    if cell.parent is not None and cell.parent.restart_manager is not None:
+        await cell.parent.restart_manager.finish_pending_restart(cell)
     if cell.state is State.STOPPING:
         await cell.until_dead()
     if cell.is_dead():
@@ -102,8 +102,8 @@ def mark_dead(cell: Cell, exit_: Exit) -> None:
     for frame in cell.box.drain():
         system.dead_letters.publish(cell.path, frame, "stopped")
     cell.notify_watchers(exit_, False)
-    if cell.parent is not None and cell.parent.keeper is not None:
-        cell.parent.keeper.remove(cell)
+    if cell.parent is not None and cell.parent.restart_manager is not None:
+        cell.parent.restart_manager.remove(cell)
         if not cell.stop_ordered:
             ref = cell.ref
             cell.parent.signal(lambda parent: parent.actor and parent.actor.on_child_exit(ref, exit_))
@@ -116,7 +116,7 @@ def abort(cell: Cell) -> list[asyncio.Future[Any]]:
     cell.order_stop()
     if cell.state is State.RUNNING:
         cell.become_stopping()
-    children = list(cell.keeper.children.values()) if cell.keeper is not None else []
+    children = list(cell.restart_manager.children.values()) if cell.restart_manager is not None else []
     tasks = [task for child in reversed(children) for task in abort(child)]
     cell.cancel_timers()
     cell.unstash()

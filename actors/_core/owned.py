@@ -97,7 +97,7 @@ async def wait_for_room(cell: Cell, forwarded: Later, frame: Frame) -> None:
         cell.asking = None
 
 
-def when_asker_left(cell: Cell, function: Callable[[], object]) -> Callable[[], bool]:
+def call_when_asker_leaves(cell: Cell, function: Callable[[], object]) -> Callable[[], bool]:
     """Call ``function`` when nobody waits for the reply to the current message any more, for whatever reason.
 
     Returns a function that tells whether the asker has stopped waiting. For a tell, ``function`` is never called.
@@ -111,7 +111,7 @@ def when_asker_left(cell: Cell, function: Callable[[], object]) -> Callable[[], 
     return lambda: correlation != 0 and (slot is None or slot.done())
 
 
-def start_later(cell: Cell, later: Later, correlation: int, frame: Frame) -> None:
+def start_deferred_reply(cell: Cell, later: Later, correlation: int, frame: Frame) -> None:
     """Reply to ``frame`` later. At the limit of pending replies the actor handles no messages until one is sent."""
     cell.begin_reply()
     work = later.reply
@@ -121,7 +121,7 @@ def start_later(cell: Cell, later: Later, correlation: int, frame: Frame) -> Non
         work = start_task(cell, work, later.name, cell.trace)
     work.add_done_callback(partial(_on_reply_task_done, cell, correlation, frame))
     if later.while_asked:
-        when_asker_left(cell, work.cancel)
+        call_when_asker_leaves(cell, work.cancel)
 
 
 def _on_background_task_done(cell: Cell, task: asyncio.Task[Any]) -> None:
@@ -159,7 +159,7 @@ def _send_later_reply(cell: Cell, correlation: int, frame: Frame, task: asyncio.
         cell.crashes += 1
         log.error("the task of a reply crashed", actor=cell.path, task=get_task_name(task), exc_info=error)
         system.refuse(correlation, Refused("crashed", describe_error(error)))
-    elif correlation and not system.asks.answer(correlation, OK, body):
+    elif correlation and not system.asks.complete(correlation, OK, body):
         system.dead_letters.publish(cell.path, frame, "late")
 
 

@@ -61,7 +61,7 @@ class RestartManager:
         self.children: dict[str, Cell] = {}
         self.numbers: dict[str, int] = {}
         """The last number given to a child without a name, by kind."""
-        cell.keeper = self
+        cell.restart_manager = self
 
     def remove(self, cell: Cell) -> None:
         """Forget a dead child."""
@@ -75,7 +75,7 @@ class RestartManager:
         for cell in reversed(list(self.children.values())):
             await lifecycle.stop(cell)
 
-    def ended(self, cell: Cell, exit_: Exit) -> None:
+    def on_instance_ended(self, cell: Cell, exit_: Exit) -> None:
         """Handle a child's instance that ended without a stop order."""
         should_restart = should_restart_after(cell.spec.restart, exit_) and not cell.stop_ordered
         cell.notify_watchers(exit_, should_restart)

@@ -189,19 +189,19 @@ class Runtime(ABC):
             body = self.codec.encode_value((refusal.code, refusal.message, refusal.detail))
         except TypeError:
             body = self.codec.encode_value((refusal.code, refusal.message, repr(refusal.detail)))
-        self.asks.answer(correlation, REFUSED, body)
+        self.asks.complete(correlation, REFUSED, body)
 
     def answer_down(self, correlation: int, cell: Cell, exit_: Exit) -> None:
         """Answer an ask with ``Down``, because the instance of ``cell`` ended."""
         body = self.codec.encode_value((cell.path, exit_.reason, exit_.error, False))
-        self.asks.answer(correlation, DOWN, body)
+        self.asks.complete(correlation, DOWN, body)
 
     def too_large(self, path: str, frame: Frame, size: int, limit: int) -> None:
         """Handle a frame that exceeds the limit of a connection."""
         correlation, _, _ = read_call(frame[1])
         if correlation:
             message = find_class_name(self.codec.resolve_route(frame[0]).type_name)
-            self.asks.answer(correlation, TOO_LARGE, self.codec.encode_value((message, size, limit)))
+            self.asks.complete(correlation, TOO_LARGE, self.codec.encode_value((message, size, limit)))
         self.dead_letters.publish(path, frame, "too large")
 
     def undecodable(self, cell: Cell, frame: Frame, route: Route, error: Exception) -> None:
@@ -211,7 +211,7 @@ class Runtime(ABC):
         """
         correlation, _, _ = read_call(frame[1])
         if isinstance(error, TurnReached):
-            self.asks.answer(correlation, OK, PLAIN)
+            self.asks.complete(correlation, OK, PLAIN)
             return
         if isinstance(error, MessageNotAccepted):
             if correlation:

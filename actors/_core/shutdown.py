@@ -76,7 +76,7 @@ class Shutdown:
 
     async def _drain_actors(self, seconds: float) -> None:
         draining = self._draining = self._system.create_task(
-            drain(self._root, seconds, self._remoting.sending), "drain"
+            drain(self._root, seconds, self._remoting.has_queued_messages), "drain"
         )
         try:
             await asyncio.wait([draining])

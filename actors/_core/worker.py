@@ -17,7 +17,7 @@ from actors._core import current
 from actors._core.asks import OK
 from actors._core.call import PLAIN, read_call
 from actors._core.cell import RUNNING, Cell
-from actors._core.owned import ELSEWHERE, Later, start_later, wait_for_room
+from actors._core.owned import ELSEWHERE, Later, start_deferred_reply, wait_for_room
 from actors._core.parked import ParkedWorker
 from actors.codec import Frame
 from actors.errors import UNHANDLED, MailboxFull, Refused
@@ -284,7 +284,7 @@ class Workers:
                 result = await cell.receive(message)
                 if result is not None and result.__class__ is Later:
                     if result.to is None:
-                        start_later(cell, result, 0, frame)
+                        start_deferred_reply(cell, result, 0, frame)
                     else:
                         await wait_for_room(cell, result, frame)
             except (Refused, MailboxFull) as refused:
@@ -309,7 +309,7 @@ class Workers:
             return
         if result.__class__ is Later:
             if result.to is None:
-                start_later(cell, result, correlation, frame)
+                start_deferred_reply(cell, result, correlation, frame)
             else:
                 await wait_for_room(cell, result, frame)
         elif correlation and result is not ELSEWHERE:
@@ -317,7 +317,7 @@ class Workers:
                 body = system.encode(result)
             except Exception as error:
                 raise system.codec.build_unpackable_error(result, error) from error
-            if not system.asks.answer(correlation, OK, body):
+            if not system.asks.complete(correlation, OK, body):
                 system.dead_letters.publish(cell.path, frame, "late")
 
     def _on_message_refused(self, cell: Cell, frame: Frame, correlation: int, error: Refused | MailboxFull) -> None:
@@ -339,8 +339,8 @@ class Workers:
             result = cell.signals.popleft()(cell)
             if result is not None:
                 await result
-                if cell.silence is not None:
-                    cell.silence.touch()
+                if cell.idle_timer is not None:
+                    cell.idle_timer.touch()
         return cell.clear_interruption()
 
     def _on_handler_failed(self, cell: Cell, frame: Frame | None, error: BaseException) -> None:

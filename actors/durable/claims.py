@@ -156,7 +156,7 @@ class Claims:
         log.error("the lease of the store is lost", node=self._system.name, actors=len(claimed), error=reason)
         for cell in claimed.values():
             cell.end(Exit(MOVED, f"{self._system.name} cannot renew its lease"))
-        await self._journal.forget()
+        await self._journal.drain_lost_lease()
         while self._system.running:
             try:
                 await self._session.open()

@@ -7,7 +7,7 @@ import sys
 import types
 from typing import Annotated, Any, NamedTuple, Union, get_args, get_origin, get_type_hints
 
-from actors._core.accepted import annotated_types
+from actors._core.accepted import read_annotated_types
 from actors.durable import DURABLE_MARKER
 
 
@@ -20,7 +20,7 @@ class DurableFields(NamedTuple):
     """The event classes of an event-sourced actor, by their stored names. None if the actor has no ``apply`` method."""
 
 
-def find_fields(cls: type, root: type) -> DurableFields | None:
+def find_durable_fields(cls: type, root: type) -> DurableFields | None:
     """The durable fields of ``cls`` and its bases below ``root``; None if there are none. Raises ``TypeError``."""
     field_types: dict[str, Any] = {}
     for base in reversed(cls.__mro__[: cls.__mro__.index(root)]):
@@ -60,7 +60,7 @@ def _find_event_types(cls: type) -> dict[str, type] | None:
     apply = getattr(cls, "apply", None)
     if apply is None:
         return None
-    types_ = annotated_types(apply)
+    types_ = read_annotated_types(apply)
     if types_ is None:
         raise TypeError(f"expected {cls.__qualname__}.apply to be annotated with the types of its events")
     return {event_name(type_): type_ for type_ in types_}

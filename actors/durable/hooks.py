@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Any
 
-from actors.durable.fields import DurableFields, find_fields
+from actors.durable.fields import DurableFields, find_durable_fields
 
 if TYPE_CHECKING:
     from actors.exit import Exit
@@ -16,7 +16,7 @@ if TYPE_CHECKING:
 def prepare_actor_class(cls: Any, root: type) -> None:
     """Wrap the hooks of the actor class ``cls``, a subclass of ``root``, if it has durable fields."""
     if "_durable" not in vars(cls):
-        fields = find_fields(cls, root)
+        fields = find_durable_fields(cls, root)
         if fields is not None:
             _wrap_lifecycle_hooks(cls, fields)
         cls._durable = fields
@@ -27,9 +27,9 @@ def _wrap_lifecycle_hooks(cls: Any, fields: DurableFields) -> None:
 
     async def start(self: Any) -> None:
         if not hasattr(self.context, "_saver"):  # otherwise called by ``start`` of a subclass
-            from actors.durable.saver import Saver  # needed only here
+            from actors.durable.saver import StateSaver  # needed only here
 
-            self.context._saver = Saver(self.context._cell, self, fields)
+            self.context._saver = StateSaver(self.context._cell, self, fields)
             await self.context._saver.load()
         await inner_start(self)
 

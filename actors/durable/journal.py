@@ -25,7 +25,7 @@ class JournalEntry:
         self.change = change
         self.callbacks: list[CommitCallback] = []
 
-    def settle(self, failure: StoreFailed | None) -> None:
+    def run_callbacks(self, failure: StoreFailed | None) -> None:
         for callback in self.callbacks:
             callback(failure)
         self.callbacks.clear()
@@ -59,7 +59,7 @@ class Journal:
 
     async def load(self, key: str) -> Stored:
         """The stored state of ``key``, after the changes of its last actor. Raises ``StoreFailed``."""
-        while (entry := self.pending(key)) is not None:
+        while (entry := self.find_pending_entry(key)) is not None:
             await wait_for_commit(entry)
         if key not in self._loads:
             self._loads[key] = asyncio.get_running_loop().create_future()
@@ -91,7 +91,7 @@ class Journal:
     async def scan(self, prefix: str) -> list[tuple[str, bytes]]:
         """The states whose keys begin with ``prefix``, after all changes made before. Raises ``StoreFailed``."""
         for key in [*self._writing, *self._queued]:
-            entry = self.pending(key) if key.startswith(prefix) else None
+            entry = self.find_pending_entry(key) if key.startswith(prefix) else None
             if entry is not None:
                 await wait_for_commit(entry)
         return await self._store.scan(prefix)
@@ -103,13 +103,13 @@ class Journal:
                 await wait_for_commit(next(reversed(entries.values())))
                 return
 
-    async def forget(self) -> None:
+    async def drain_lost_lease(self) -> None:
         """Wait until the changes under a lease that is over are refused by the store, and expect a new lease."""
         while self._task is not None:
             await asyncio.wait([self._task])
         self.lease += 1
 
-    def pending(self, key: str) -> JournalEntry | None:
+    def find_pending_entry(self, key: str) -> JournalEntry | None:
         """The latest changes of ``key`` that are not stored yet."""
         return self._queued.get(key) or self._writing.get(key)
 
@@ -144,9 +144,9 @@ class Journal:
                 await self._commit_batch([change])
                 continue
             entry = self._writing.pop(change.key)
-            entry.settle(failure)
+            entry.run_callbacks(failure)
             if failure is not None and (later := self._queued.pop(change.key, None)) is not None:
-                later.settle(failure)  # It was made on top of the change that is lost.
+                later.run_callbacks(failure)  # It was made on top of the change that is lost.
             if number % NOTIFICATIONS_PER_TURN == 0:
                 await asyncio.sleep(0)
 

@@ -13,7 +13,7 @@ def state_key(cell: Cell) -> str:
     parent.
     """
     assert cell.parent is not None, "the root stores nothing"
-    numbers = cell.parent.keeper.numbers if cell.parent.keeper else {}
+    numbers = cell.parent.restart_manager.numbers if cell.parent.restart_manager else {}
     kind, _, number = cell.name.rpartition("-")
     named = not (number.isdecimal() and 0 < int(number) <= numbers.get(kind, 0))
     key = _find_parent_process_key(cell)

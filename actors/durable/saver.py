@@ -36,7 +36,7 @@ MAX_PENDING_EVENTS = 1024
 """Events of one actor that wait for a commit. Beyond that its handler waits, too."""
 
 
-class Saver:
+class StateSaver:
     """The state of one instance of an actor with ``Durable`` fields."""
 
     def __init__(self, cell: Cell, actor: Instance, fields: DurableFields) -> None:
@@ -123,7 +123,7 @@ class Saver:
         if self._saving_disabled:
             raise RuntimeError(f"{self._cell.path} has ended, so that nothing is saved any more")
         change = None if self._erased else self._collect_change()
-        return self._journal.pending(self._key) if change is None else self._write_change(change)
+        return self._journal.find_pending_entry(self._key) if change is None else self._write_change(change)
 
     def _write_change(self, change: Change) -> JournalEntry:
         if self._journal.lease != self._lease:
@@ -227,5 +227,5 @@ class Saver:
         system, cell = self._cell.system, self._cell
         if failure is not None:
             system.answer_down(correlation, cell, Exit(CRASHED, f"its state was not saved: {failure}"))
-        elif not system.asks.answer(correlation, OK, body):
+        elif not system.asks.complete(correlation, OK, body):
             system.dead_letters.publish(cell.path, frame, "late")

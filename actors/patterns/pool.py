@@ -13,7 +13,7 @@ import msgspec
 from actors._core.abandon import Abandonable
 from actors._core.cell import State
 from actors._core.drain import drain
-from actors._core.owned import ELSEWHERE, when_asker_left
+from actors._core.owned import ELSEWHERE, call_when_asker_leaves
 from actors.actor import Actor
 from actors.errors import AskTimeout, Escalated, Refused
 from actors.exit import Exit
@@ -96,7 +96,7 @@ class Pool(Actor):
                 return PoolStatistics(self._worker_count, len(self._idle), queued, self._done_count)
             case _:
                 claim, reply_wait = self._claim_worker(), Abandonable()
-                has_asker_left = when_asker_left(self.context._cell, partial(_abandon_job, claim, reply_wait))
+                has_asker_left = call_when_asker_leaves(self.context._cell, partial(_abandon_job, claim, reply_wait))
                 return self.context.later(self._run_job_when_claimed(message, claim, has_asker_left, reply_wait), "job")
         return None
 

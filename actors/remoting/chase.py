@@ -147,10 +147,10 @@ def _follow_wait_chain(system: Runtime, nodes: ChasePeers, chase: Chase, cell: C
     while isinstance(waiter, Cell):
         if waiter.asking is None:
             return False
-        if waiter.held is None:  # The stand-in of a placed actor is no link of its own.
+        if waiter.paused_on is None:  # The stand-in of a placed actor is no link of its own.
             passed.append(f"{system.name}/{waiter.path}")
         if chase.node == system.name and waiter.path == chase.asker and waiter.asked == chase.correlation:
-            system.asks.answer(chase.correlation, CYCLE, system.codec.encode_value([passed[-1], *passed]))
+            system.asks.complete(chase.correlation, CYCLE, system.codec.encode_value([passed[-1], *passed]))
             return True
         last, waiter = waiter, waiter.asking
     target = waiter.address.decode()

@@ -40,12 +40,12 @@ class ConnectionOwner(Protocol):
     @property
     def context(self) -> contextvars.Context: ...
     def new_session(
-        self, security: Security, transport: asyncio.BaseTransport, *, dialer: bool, patience: float
+        self, security: Security, transport: asyncio.BaseTransport, *, dialer: bool, handshake_timeout: float
     ) -> ProtocolSession: ...
-    def admit(self, connection: NodeConnection) -> bool: ...
-    def opened(self, connection: NodeConnection, hello: Hello) -> EventReceiver | None: ...
-    def connection_ended(self, connection: NodeConnection, violation: ConnectionViolation | None) -> None: ...
-    def connection_gone(self, connection: NodeConnection) -> None: ...
+    def admit_connection(self, connection: NodeConnection) -> bool: ...
+    def on_connection_opened(self, connection: NodeConnection, hello: Hello) -> EventReceiver | None: ...
+    def on_connection_ended(self, connection: NodeConnection, violation: ConnectionViolation | None) -> None: ...
+    def on_transport_closed(self, connection: NodeConnection) -> None: ...
 
 
 class NodeConnection(asyncio.Protocol):
@@ -91,9 +91,9 @@ class NodeConnection(asyncio.Protocol):
         self._transport.set_write_buffer_limits(high=SOCKET_BYTES)
         self.remote = str(transport.get_extra_info("peername") or "") or "a local socket"
         self._session = self._owner.new_session(
-            self._security, transport, dialer=self.dialer, patience=self._handshake_timeout
+            self._security, transport, dialer=self.dialer, handshake_timeout=self._handshake_timeout
         )
-        if not self._owner.admit(self):
+        if not self._owner.admit_connection(self):
             self.abort(ConnectionViolation("busy", "too many handshakes at once"))
             return
         self.send_session_output()
@@ -125,7 +125,7 @@ class NodeConnection(asyncio.Protocol):
             self._timer = None
         self._batch.clear()
         self.transport_closed.set_result(None)
-        self._owner.connection_gone(self)
+        self._owner.on_transport_closed(self)
         if error is None:
             self._mark_ended(None)
         else:
@@ -171,7 +171,7 @@ class NodeConnection(asyncio.Protocol):
             self.abort(ConnectionViolation("slow", f"the peer leaves {unread} bytes unread"))
 
     @property
-    def unread(self) -> int:
+    def unsent_bytes(self) -> int:
         """Bytes that the transport has not sent yet."""
         return 0 if self._transport is None else self._transport.get_write_buffer_size()
 
@@ -227,7 +227,7 @@ class NodeConnection(asyncio.Protocol):
         self._mark_ended(violation)
 
     def _attach_peer(self, hello: Hello) -> EventReceiver | None:
-        peer = self._owner.opened(self, hello)
+        peer = self._owner.on_connection_opened(self, hello)
         if peer is not None:
             self.peer = peer
             self.opened.set_result(None)
@@ -241,6 +241,6 @@ class NodeConnection(asyncio.Protocol):
         self.ended.set_result(violation)
         if not self.opened.done():
             self.opened.cancel()
-        self._owner.connection_ended(self, violation)
+        self._owner.on_connection_ended(self, violation)
         if self.peer is not None:
             self.peer.on_disconnected(violation)

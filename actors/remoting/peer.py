@@ -110,7 +110,7 @@ class Peer:
         """Send a frame that needs no credit."""
         self.connection.write(data)
 
-    def withdraw(self, correlation: int) -> None:
+    def withdraw_ask(self, correlation: int) -> None:
         """Tell the peer that nobody waits for this ask any more. It is ignored if the ask still waits for credit."""
         if self.alive and self.version >= WITHDRAW_VERSION:
             self.connection.write(wire.encode_watch(wire.WITHDRAW, correlation))
@@ -143,7 +143,11 @@ class Peer:
             status, body = self._build_too_large_reply(
                 f"the reply takes {len(body)} bytes, expected at most {self.frame_bytes}"
             )
-        elif len(body) > WRITE_BYTES and (unread := self.connection.unread) + len(body) > self._unread_bytes and unread:
+        elif (
+            len(body) > WRITE_BYTES
+            and (unread := self.connection.unsent_bytes) + len(body) > self._unread_bytes
+            and unread
+        ):
             text = f"{self.node} has {unread} bytes of other messages to read before this reply"
             status, body = REFUSED, self._system.codec.encode_value(("busy", text, None))
         elif status == TOO_LARGE:  # The protocol has no such status.
@@ -236,7 +240,7 @@ class Peer:
         """End an ask of the peer as its deadline would, also on the node to which it was forwarded."""
         slot = self._slots.get(correlation)
         if slot is not None and slot.ask is not None:
-            self._system.asks.answer(slot.ask[0], TIMEOUT, b"")
+            self._system.asks.complete(slot.ask[0], TIMEOUT, b"")
             self._system.asks.withdraw(slot.ask[0])
 
     def _deliver_frame(self, path: bytes, frame: Frame, urgent: bool, size: int, asker: RemoteAsk | None) -> None:
@@ -317,7 +321,7 @@ class Peer:
         if frame is not None and status == DOWN and self._system.codec.decode_value(body)[1:3] == UNHANDLED:
             self._system.ref(ref.path).deliver(frame, isinstance(frame, UrgentFrame))
         else:
-            self._system.asks.answer(correlation, status, body)
+            self._system.asks.complete(correlation, status, body)
 
     def _handle_watch(self, number: int, path: bytes) -> None:
         """Watch an actor for the peer. An empty path stands for this node: its end is that of the connection."""
@@ -373,7 +377,7 @@ class Peer:
         pending_asks, self.asked = self.asked, {}
         for correlation, ref in pending_asks.items():
             body = self._system.codec.encode_value((ref.path, DISCONNECTED, text, False))
-            self._system.asks.answer(correlation, DOWN, body)
+            self._system.asks.complete(correlation, DOWN, body)
         for data in self._outbox.drain():
             self._report_undelivered(data, DISCONNECTED)
         for slot in self._slots.values():
@@ -386,7 +390,7 @@ class Peer:
         path, envelope, body, correlation = wire.decode_message_frame(data)
         if correlation and self.asked.pop(correlation, None) is not None:
             reply = self._system.codec.encode_value((path, self._outbox.capacity))
-            self._system.asks.answer(correlation, FULL, reply)
+            self._system.asks.complete(correlation, FULL, reply)
         self._system.dead_letters.publish(f"{self.node}/{path}", (envelope, PLAIN, body), reason)
 
 

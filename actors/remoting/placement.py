@@ -132,7 +132,7 @@ class Placed(Actor):
 
     async def start(self) -> None:
         system, cell = self.context.system, self.context._cell
-        peer = await system.remoting.wait_for(self._node, CONNECT_SECONDS)
+        peer = await system.remoting.wait_for_peer(self._node, CONNECT_SECONDS)
         spawner = system.ref(SPAWNER, self._node)
         spec = cell.spec
         place = Place(
@@ -186,7 +186,7 @@ class Placed(Actor):
         except ActorError as error:
             self.context.log.warning("a placed actor was not told to stop", node=self._node, error=str(error))
 
-    async def _handled_there(self, seconds: float) -> int | None:
+    async def _count_handled_on_node(self, seconds: float) -> int | None:
         """Ask the other node how many messages the actor has handled, for ``drain``; None if the actor is busy.
 
         The question arrives after the messages that were forwarded.
@@ -206,7 +206,7 @@ class Placed(Actor):
         else:
             self._burst_size = max(1, self._burst_size // 2)
         self._bursts -= 1
-        if cell.held is not None:
+        if cell.paused_on is not None:
             self._burst_remaining = self._burst_size
             cell.resume()
 
@@ -248,7 +248,7 @@ class PlacedActorManager(RestartManager):
 
     __slots__ = ()
 
-    def ended(self, cell: Cell, exit_: Exit) -> None:
+    def on_instance_ended(self, cell: Cell, exit_: Exit) -> None:
         """Clean up after an instance."""
         cell.notify_watchers(exit_, should_restart_after(cell.spec.restart, exit_) and not cell.stop_ordered)
         self._get_restart_state(cell).task = self._start_repair_task(
@@ -298,7 +298,7 @@ class Spawner(Actor):
                 return None if cell is None or cell.state is State.RUNNING else cell.exit
             case HowBusy(owner):
                 cell = self._find_placed_cell(owner)
-                if self.context.system.remoting.sending():
+                if self.context.system.remoting.has_queued_messages():
                     return None
                 return 0 if cell is None else count_handled_if_idle(cell)
             case Remove(owner):

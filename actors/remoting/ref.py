@@ -114,7 +114,7 @@ class RemoteRef(Ref[P]):
         peer = self._find_peer()
         if peer is None:
             down_fields = (self.path, DISCONNECTED, f"there is no connection to {self._node}", False)
-            self._system.asks.answer(correlation, DOWN, self._system.codec.encode_value(down_fields))
+            self._system.asks.complete(correlation, DOWN, self._system.codec.encode_value(down_fields))
             self._report_undelivered((frame[0], PLAIN, frame[2]))
             return False
         body = contiguous_body(frame)

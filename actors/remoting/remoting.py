@@ -91,20 +91,20 @@ class Remoting:
             self.security, self.public = security, public or listener.address
         return listener.address
 
-    async def adopt(
-        self, wire: socket.socket, security: Security, *, dialer: bool, patience: float = 0.0
+    async def adopt_socket(
+        self, stream_socket: socket.socket, security: Security, *, dialer: bool, handshake_timeout: float = 0.0
     ) -> Peer | None:
         """Use an existing stream socket as a connection. Returns None if the handshake fails; it is not repeated.
 
-        ``patience`` is the handshake timeout in seconds for a process that has yet to start; 0 uses that of the limits.
+        ``handshake_timeout`` is in seconds, for a process that has yet to start; 0 uses that of the limits.
         """
-        connection = NodeConnection(self, security, dialer=dialer, handshake_timeout=patience)
-        await self.loop.create_unix_connection(lambda: connection, sock=wire)
+        connection = NodeConnection(self, security, dialer=dialer, handshake_timeout=handshake_timeout)
+        await self.loop.create_unix_connection(lambda: connection, sock=stream_socket)
         outcomes: list[asyncio.Future[Any]] = [connection.opened, connection.ended]
         await asyncio.wait(outcomes, return_when=asyncio.FIRST_COMPLETED)
         return next((peer for peer in self.peers.values() if peer.connection is connection), None)
 
-    async def wait_for(self, node: str, seconds: float) -> Peer:
+    async def wait_for_peer(self, node: str, seconds: float) -> Peer:
         """Wait until the node is connected and return its peer. Raises ``Unreachable``."""
         peer = self.peers.get(node)
         if peer is None:
@@ -138,13 +138,13 @@ class Remoting:
         ):
             log.error("connections do not end", count=len(connections))
 
-    def withdraw(self, correlation: int) -> None:
+    def withdraw_ask(self, correlation: int) -> None:
         """Tell the node that has this ask, if any, that nobody waits for it any more."""
         for peer in self.peers.values():
             if correlation in peer.asked:
-                peer.withdraw(correlation)
+                peer.withdraw_ask(correlation)
 
-    def sending(self) -> bool:
+    def has_queued_messages(self) -> bool:
         """Whether messages for other nodes wait for credit."""
         return any(peer.statistics().waiting for peer in self.peers.values())
 
@@ -159,9 +159,13 @@ class Remoting:
     # For connections
 
     def new_session(
-        self, security: Security, transport: asyncio.BaseTransport, *, dialer: bool, patience: float
+        self, security: Security, transport: asyncio.BaseTransport, *, dialer: bool, handshake_timeout: float
     ) -> ProtocolSession:
-        limits = msgspec.structs.replace(self.limits, handshake_seconds=patience) if patience else self.limits
+        limits = (
+            msgspec.structs.replace(self.limits, handshake_seconds=handshake_timeout)
+            if handshake_timeout
+            else self.limits
+        )
         if isinstance(security, Secret):
             prover: Prover = SecretProver(security)
         else:
@@ -185,7 +189,7 @@ class Remoting:
             self.limits.frame_bytes,
         )
 
-    def admit(self, connection: NodeConnection) -> bool:
+    def admit_connection(self, connection: NodeConnection) -> bool:
         """Register a connection. Returns False if there are too many handshakes."""
         self._connections[connection] = None
         if connection.dialer:
@@ -195,7 +199,7 @@ class Remoting:
         self._handshaking[connection] = None
         return True
 
-    def opened(self, connection: NodeConnection, hello: Hello) -> Peer | None:
+    def on_connection_opened(self, connection: NodeConnection, hello: Hello) -> Peer | None:
         """Register an authenticated peer. Of two connections to one node, both nodes keep the same one."""
         self._handshaking.pop(connection, None)
         node = hello.node
@@ -217,7 +221,7 @@ class Remoting:
         log.info("node connected", node=node, remote=connection.remote)
         return peer
 
-    def connection_ended(self, connection: NodeConnection, violation: ConnectionViolation | None) -> None:
+    def on_connection_ended(self, connection: NodeConnection, violation: ConnectionViolation | None) -> None:
         self._handshaking.pop(connection, None)
         if connection.peer is not None:
             node = connection.peer.node
@@ -227,7 +231,7 @@ class Remoting:
         if violation is not None and violation.code not in ("stopped", "duplicate", "replaced"):
             self._record_violation(connection, violation)
 
-    def connection_gone(self, connection: NodeConnection) -> None:
+    def on_transport_closed(self, connection: NodeConnection) -> None:
         self._connections.pop(connection, None)
 
     def _should_replace_connection(self, new: NodeConnection, hello: Hello, old: Peer) -> bool:

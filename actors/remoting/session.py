@@ -13,7 +13,7 @@ from actors.remoting import wire
 from actors.remoting.errors import ConnectionViolation
 from actors.remoting.handshake import Handshake, HandshakeStep, Hello, decode_close_reason, encode_close_frame
 from actors.remoting.limits import HANDSHAKE_FRAME_BYTES, Limits
-from actors.remoting.wire import ASK, ASK_HEAD, CREDIT, REPLY, REPLY_HEAD, TELL, Framer, read_tell
+from actors.remoting.wire import ASK, ASK_HEAD, CREDIT, REPLY, REPLY_HEAD, TELL, FrameSplitter, read_tell
 
 Event = tuple[Any, ...]
 """``(OPENED, hello)``; ``(TELL, urgent, path, envelope, call, body, size)``;
@@ -41,7 +41,7 @@ class ProtocolSession:
     def __init__(self, handshake: Handshake, limits: Limits, now: float) -> None:
         self._handshake = handshake
         self._limits = limits
-        self._framer = Framer(HANDSHAKE_FRAME_BYTES)
+        self._framer = FrameSplitter(HANDSHAKE_FRAME_BYTES)
         self._window = limits.window_bytes
         self._opened = False
         self._started_at = self._last_received_at = self._last_sent_at = now

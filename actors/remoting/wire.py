@@ -81,7 +81,7 @@ def decode_message_frame(data: bytes) -> tuple[str, bytes, bytes, int]:
     return data[first:second].decode(), data[second:third], data[third + calls :], correlation
 
 
-class Framer:
+class FrameSplitter:
     """Splits a stream into frames of at most ``limit`` bytes. An incomplete frame is kept as the received chunks."""
 
     def __init__(self, limit: int) -> None:

@@ -31,7 +31,9 @@ async def run_worker_node(settings: WorkerSettings) -> int:
         parent_socket = socket.socket(fileno=settings.descriptor)
         leading_args: asyncio.Future[tuple[Any, ...]] = system.loop.create_future()
         await system.spawn(Spawner, leading_args, name=SPAWNER)
-        peer = await system.remoting.adopt(parent_socket, Secret(settings.secret), dialer=True, patience=START_SECONDS)
+        peer = await system.remoting.adopt_socket(
+            parent_socket, Secret(settings.secret), dialer=True, handshake_timeout=START_SECONDS
+        )
         if peer is None or peer.node != settings.parent:
             return NEVER_CONNECTED
         system.remoting.gateway = peer

@@ -6,13 +6,13 @@ from dataclasses import dataclass
 from pathlib import Path
 
 PEERS = Path(__file__).parent / "peers"
-LOCAL = ("tell", "tell_typed", "tell_small", "tell_encoded", "ask", "ask_typed", "spawn")
-REMOTE = ("remote_tell", "remote_ask", "remote_ask_64")
-WEIGHED = ("idle",)
+LOCAL_CASES = ("tell", "tell_typed", "tell_small", "tell_encoded", "ask", "ask_typed", "spawn")
+REMOTE_CASES = ("remote_tell", "remote_ask", "remote_ask_64")
+FRESH_PROCESS_CASES = ("idle",)
 """Measured in a fresh process each, because memory that was freed earlier would be reused and not counted."""
-ONCE = ("million",)
-CASES = LOCAL + REMOTE + WEIGHED + ONCE
-BYTES = WEIGHED + ONCE
+SINGLE_RUN_CASES = ("million",)
+CASES = LOCAL_CASES + REMOTE_CASES + FRESH_PROCESS_CASES + SINGLE_RUN_CASES
+MEMORY_CASES = FRESH_PROCESS_CASES + SINGLE_RUN_CASES
 """Cases whose result is bytes per actor."""
 
 

@@ -23,7 +23,7 @@ SECRET = Secret(b"known to both processes of the bench")
 TELLS = 100_000
 ASKS = 5_000
 ASKS_AT_ONCE = 20_000
-FLIGHT = 64
+CONCURRENT_ASKS = 64
 """Number of concurrent asks."""
 TARGETS = {"remote_tell": 80_000, "remote_ask": 8_000, "remote_ask_64": 40_000}
 
@@ -44,7 +44,7 @@ class CpuSeconds(Ask[float]):
     pass
 
 
-class Clerk(Actor):
+class EchoCounter(Actor):
     """Counts tells, and answers an ask with its own message."""
 
     def __init__(self) -> None:
@@ -64,8 +64,8 @@ class Clerk(Actor):
 
 
 @asynccontextmanager
-async def clerk() -> AsyncIterator[Ref[Any]]:
-    """A ``Clerk`` in another process with the same type of event loop."""
+async def start_remote_actor() -> AsyncIterator[Ref[Any]]:
+    """A ``EchoCounter`` in another process with the same type of event loop."""
     loop = "uvloop" if "uvloop" in type(asyncio.get_running_loop()).__module__ else "asyncio"
     process = await asyncio.create_subprocess_exec(
         *(sys.executable, "-m", "bench.actors.remote", "--serve", "--loop", loop),
@@ -87,7 +87,7 @@ async def clerk() -> AsyncIterator[Ref[Any]]:
 async def serve() -> None:
     """Run as the other process until standard input ends."""
     async with System("clerk") as system:
-        await system.spawn(Clerk, name="clerk")
+        await system.spawn(EchoCounter, name="clerk")
         print(await system.listen("tcp://127.0.0.1:0", SECRET), flush=True)
         await asyncio.get_running_loop().run_in_executor(None, sys.stdin.read)
 
@@ -101,36 +101,36 @@ async def tell_many(ref: Ref[Any]) -> int:
     return TELLS
 
 
-async def ask_in_turn(ref: Ref[Any]) -> int:
+async def ask_sequentially(ref: Ref[Any]) -> int:
     message = Place(MESSAGE)
     for _ in range(ASKS):
         await ref.ask(message)
     return ASKS
 
 
-async def ask_at_once(ref: Ref[Any]) -> int:
+async def ask_concurrently(ref: Ref[Any]) -> int:
     message = Place(MESSAGE)
 
-    async def one(share: int) -> None:
+    async def ask_repeatedly(share: int) -> None:
         for _ in range(share):
             await ref.ask(message)
 
-    await asyncio.gather(*(one(ASKS_AT_ONCE // FLIGHT) for _ in range(FLIGHT)))
-    return ASKS_AT_ONCE // FLIGHT * FLIGHT
+    await asyncio.gather(*(ask_repeatedly(ASKS_AT_ONCE // CONCURRENT_ASKS) for _ in range(CONCURRENT_ASKS)))
+    return ASKS_AT_ONCE // CONCURRENT_ASKS * CONCURRENT_ASKS
 
 
 WORK: dict[str, tuple[Callable[[Ref[Any]], Awaitable[int]], int]] = {
     "remote_tell": (tell_many, TELLS),
-    "remote_ask": (ask_in_turn, ASKS),
-    "remote_ask_64": (ask_at_once, ASKS_AT_ONCE // FLIGHT * FLIGHT),
+    "remote_ask": (ask_sequentially, ASKS),
+    "remote_ask_64": (ask_concurrently, ASKS_AT_ONCE // CONCURRENT_ASKS * CONCURRENT_ASKS),
 }
 
 
-def _case(name: str) -> Callable[[Any], Awaitable[None]]:
+def _build_case(name: str) -> Callable[[Any], Awaitable[None]]:
     work, count = WORK[name]
 
     async def case(watch: Any) -> None:
-        async with clerk() as ref:
+        async with start_remote_actor() as ref:
             await work(ref)  # warm up
             with watch(count):
                 await work(ref)
@@ -138,26 +138,26 @@ def _case(name: str) -> Callable[[Any], Awaitable[None]]:
     return case
 
 
-CASES = {name: _case(name) for name in WORK}
+CASES = {name: _build_case(name) for name in WORK}
 """The cases of ``bench.actors``; each function gets a ``Watch``."""
 
 
 async def measure(runs: int) -> None:
     print(f"{'case':<15}{'median/s':>10}{'low':>10}{'high':>10}{'target':>9}{'CPU us here':>13}{'there':>8}")
-    async with clerk() as ref:
+    async with start_remote_actor() as ref:
         for name, (work, _) in WORK.items():
             await work(ref)
-            rates, here, there = [], [], []
+            rates, local_micros, remote_micros = [], [], []
             for _ in range(runs):
-                cpu, theirs = time.process_time(), await ref.ask(CpuSeconds())
+                cpu, remote_cpu = time.process_time(), await ref.ask(CpuSeconds())
                 begun = time.perf_counter()
                 count = await work(ref)
                 rates.append(count / (time.perf_counter() - begun))
-                here.append((time.process_time() - cpu) / count * 1e6)
-                there.append((await ref.ask(CpuSeconds()) - theirs) / count * 1e6)
-            low, middle, high = min(rates), statistics.median(rates), max(rates)
-            cpus = f"{statistics.median(here):>13.1f}{statistics.median(there):>8.1f}"
-            print(f"{name:<15}{middle:>10,.0f}{low:>10,.0f}{high:>10,.0f}{TARGETS[name]:>9,}{cpus}")
+                local_micros.append((time.process_time() - cpu) / count * 1e6)
+                remote_micros.append((await ref.ask(CpuSeconds()) - remote_cpu) / count * 1e6)
+            low, median, high = min(rates), statistics.median(rates), max(rates)
+            cpus = f"{statistics.median(local_micros):>13.1f}{statistics.median(remote_micros):>8.1f}"
+            print(f"{name:<15}{median:>10,.0f}{low:>10,.0f}{high:>10,.0f}{TARGETS[name]:>9,}{cpus}")
     print(f"largest resident size here: {resource.getrusage(resource.RUSAGE_SELF).ru_maxrss // 1024} MiB")
 
 

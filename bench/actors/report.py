@@ -7,7 +7,7 @@ from collections.abc import Mapping, Sequence
 from pathlib import Path
 from typing import Any
 
-from bench.actors.libraries import BYTES, CASES, LOCAL, Library
+from bench.actors.libraries import CASES, LOCAL_CASES, MEMORY_CASES, Library
 
 HEADINGS = {
     "tell": "tell/s",
@@ -43,10 +43,10 @@ Samples = Mapping[str, Sequence[Mapping[str, float]]]
 def summarize(library: Library, version: str, failure: str, samples: Samples) -> dict[str, Any]:
     cases = {}
     for case, runs in samples.items():
-        if case in BYTES:
-            cases[case] = _spread([run["bytes"] / run["count"] / 1024 for run in runs if "bytes" in run])
+        if case in MEMORY_CASES:
+            cases[case] = _median_and_range([run["bytes"] / run["count"] / 1024 for run in runs if "bytes" in run])
         else:
-            cases[case] = _spread([run["count"] / run["seconds"] for run in runs])
+            cases[case] = _median_and_range([run["count"] / run["seconds"] for run in runs])
             cpu = [run["count"] / run["cpu_seconds"] for run in runs if run.get("cpu_seconds")]
             if cpu:
                 cases[case]["per_cpu_second"] = statistics.median(cpu)
@@ -60,21 +60,27 @@ def summarize(library: Library, version: str, failure: str, samples: Samples) ->
     }
 
 
-def _spread(values: list[float]) -> dict[str, float]:
+def _median_and_range(values: list[float]) -> dict[str, float]:
     return {"median": statistics.median(values), "low": min(values), "high": max(values), "runs": len(values)}
 
 
-def table(results: Sequence[Mapping[str, Any]], machine: Mapping[str, Any], runs: int) -> str:
+def format_tables(results: Sequence[Mapping[str, Any]], machine: Mapping[str, Any], runs: int) -> str:
     """A table for one process, one for several processes, and a list of libraries that could not be measured."""
-    here = [case for case in CASES if not case.startswith("remote") and case not in ("million",)]
-    there = [case for case in CASES if case.startswith("remote")]
-    facts = (
+    local_cases = [case for case in CASES if not case.startswith("remote") and case not in ("million",)]
+    remote_cases = [case for case in CASES if case.startswith("remote")]
+    machine_text = (
         f"{machine['cpus']} x {machine['cpu']}, Python {machine['python']}, load {machine['load'][0]:.1f} at the start"
     )
-    lines = [f"Median (lowest to highest) of {runs} runs by the wall clock; {facts}; {machine['at']}.", ""]
-    lines += [*_rows(results, here), "", "By a second of CPU time instead (medians):", "", *_by_cpu(results)]
-    if any(case in result["cases"] for case in there for result in results):
-        lines += ["", "Between processes, by the wall clock:", "", *_rows(results, there)]
+    lines = [f"Median (lowest to highest) of {runs} runs by the wall clock; {machine_text}; {machine['at']}.", ""]
+    lines += [
+        *_format_rows(results, local_cases),
+        "",
+        "By a second of CPU time instead (medians):",
+        "",
+        *_format_cpu_table(results),
+    ]
+    if any(case in result["cases"] for case in remote_cases for result in results):
+        lines += ["", "Between processes, by the wall clock:", "", *_format_rows(results, remote_cases)]
     for result in results:
         million = result["cases"].get("million")
         if million:
@@ -86,41 +92,45 @@ def table(results: Sequence[Mapping[str, Any]], machine: Mapping[str, Any], runs
     return "\n".join(lines) + "\n"
 
 
-def _by_cpu(results: Sequence[Mapping[str, Any]]) -> list[str]:
+def _format_cpu_table(results: Sequence[Mapping[str, Any]]) -> list[str]:
     """Rates by the CPU time of the measuring process, which depends little on the machine's load."""
-    shown = [case for case in LOCAL if any("per_cpu_second" in result["cases"].get(case, {}) for result in results)]
-    lines = ["| library | " + " | ".join(HEADINGS[case] for case in shown) + " |", "|---|" + "---|" * len(shown)]
+    columns = [
+        case for case in LOCAL_CASES if any("per_cpu_second" in result["cases"].get(case, {}) for result in results)
+    ]
+    lines = ["| library | " + " | ".join(HEADINGS[case] for case in columns) + " |", "|---|" + "---|" * len(columns)]
     for result in results:
-        rates = [result["cases"].get(case, {}).get("per_cpu_second") for case in shown]
+        rates = [result["cases"].get(case, {}).get("per_cpu_second") for case in columns]
         if any(rates):
-            lines.append(f"| {result['name']} | " + " | ".join(_short(rate) if rate else "-" for rate in rates) + " |")
+            lines.append(
+                f"| {result['name']} | " + " | ".join(_format_rate(rate) if rate else "-" for rate in rates) + " |"
+            )
     return lines
 
 
-def _rows(results: Sequence[Mapping[str, Any]], cases: Sequence[str]) -> list[str]:
-    shown = [case for case in cases if any(case in result["cases"] for result in results)]
+def _format_rows(results: Sequence[Mapping[str, Any]], cases: Sequence[str]) -> list[str]:
+    columns = [case for case in cases if any(case in result["cases"] for result in results)]
     lines = [
-        "| library | version | " + " | ".join(HEADINGS[case] for case in shown) + " | |",
-        "|---|---|" + "---|" * len(shown) + "---|",
+        "| library | version | " + " | ".join(HEADINGS[case] for case in columns) + " | |",
+        "|---|---|" + "---|" * len(columns) + "---|",
     ]
     for result in results:
-        if any(case in result["cases"] for case in shown):
-            cells = [_cell(case, result["cases"].get(case)) for case in shown]
+        if any(case in result["cases"] for case in columns):
+            cells = [_format_cell(case, result["cases"].get(case)) for case in columns]
             lines.append(
                 f"| {result['name']} | {result['version']} | " + " | ".join(cells) + f" | {result['remark']} |"
             )
     return lines
 
 
-def _cell(case: str, spread: Mapping[str, float] | None) -> str:
+def _format_cell(case: str, spread: Mapping[str, float] | None) -> str:
     if spread is None:
         return "-"
-    if case in BYTES:
+    if case in MEMORY_CASES:
         return f"{spread['median']:,.1f}"
-    return f"{_short(spread['median'])} ({_short(spread['low'])} to {_short(spread['high'])})"
+    return f"{_format_rate(spread['median'])} ({_format_rate(spread['low'])} to {_format_rate(spread['high'])})"
 
 
-def _short(rate: float) -> str:
+def _format_rate(rate: float) -> str:
     if rate >= 1_000_000:
         return f"{rate / 1_000_000:.2f} M"
     return f"{rate / 1_000:.1f} k" if rate >= 1_000 else f"{rate:.0f}"
@@ -138,9 +148,9 @@ def plot(results: Sequence[Mapping[str, Any]], path: Path) -> None:
         return
     figure, panels = pyplot.subplots(1, len(cases), figsize=(3.4 * len(cases), 4.2), squeeze=False)
     for panel, case in zip(panels[0], cases, strict=True):
-        shown = [result for result in reversed(results) if case in result["cases"]]
-        spreads = [result["cases"][case] for result in shown]
-        names = [result["name"] for result in shown]
+        plotted = [result for result in reversed(results) if case in result["cases"]]
+        spreads = [result["cases"][case] for result in plotted]
+        names = [result["name"] for result in plotted]
         medians = [spread["median"] for spread in spreads]
         below = [spread["median"] - spread["low"] for spread in spreads]
         above = [spread["high"] - spread["median"] for spread in spreads]

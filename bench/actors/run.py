@@ -18,9 +18,9 @@ from collections.abc import Iterator, Sequence
 from pathlib import Path
 from typing import Any
 
-from bench.actors.environment import ROOT, Unavailable, command
-from bench.actors.libraries import BYTES, CASES, LIBRARIES, ONCE, WEIGHED, Library
-from bench.actors.report import plot, summarize, table
+from bench.actors.environment import ROOT, Unavailable, build_command
+from bench.actors.libraries import CASES, FRESH_PROCESS_CASES, LIBRARIES, MEMORY_CASES, SINGLE_RUN_CASES, Library
+from bench.actors.report import format_tables, plot, summarize
 
 RESULTS = ROOT / "bench" / "results"
 ROUND_SECONDS = 600.0
@@ -29,7 +29,7 @@ ROUND_SECONDS = 600.0
 Samples = dict[str, list[dict[str, float]]]
 
 
-class Measured:
+class LibraryResults:
     """The results of one library."""
 
     def __init__(self, library: Library) -> None:
@@ -43,52 +43,57 @@ class Measured:
         if self.failure or not cases:
             return
         try:
-            arguments = command(self.library, runs, list(cases))
+            arguments = build_command(self.library, runs, list(cases))
         except Unavailable as reason:
             self.failure = str(reason)
             return
         try:
-            done = subprocess.run(arguments, capture_output=True, text=True, timeout=ROUND_SECONDS, check=False)
-        except subprocess.TimeoutExpired as late:
+            result = subprocess.run(arguments, capture_output=True, text=True, timeout=ROUND_SECONDS, check=False)
+        except subprocess.TimeoutExpired as timeout:
             self.failure = f"did not end within {ROUND_SECONDS:g} s"
-            self._read((late.stdout or b"").decode())
+            self._parse_output((timeout.stdout or b"").decode())
             return
-        self._read(done.stdout)
-        if done.returncode != 0:
-            self.failure = (done.stderr.strip().splitlines() or [f"ended with {done.returncode}"])[-1]
+        self._parse_output(result.stdout)
+        if result.returncode != 0:
+            self.failure = (result.stderr.strip().splitlines() or [f"ended with {result.returncode}"])[-1]
 
-    def _read(self, text: str) -> None:
+    def _parse_output(self, text: str) -> None:
         for line in text.splitlines():
             try:
-                facts = json.loads(line)
+                record = json.loads(line)
             except json.JSONDecodeError:
                 continue  # output of the library itself
-            if not isinstance(facts, dict):
+            if not isinstance(record, dict):
                 continue
-            if "version" in facts:
-                self.version = facts["version"]
+            if "version" in record:
+                self.version = record["version"]
             else:
-                self.samples[facts.pop("case")].append(facts)
+                self.samples[record.pop("case")].append(record)
 
 
-def measure(measured: Sequence[Measured], runs: int, rounds: int, cases: Sequence[str]) -> Iterator[int]:
+def measure_rounds(measured: Sequence[LibraryResults], runs: int, rounds: int, cases: Sequence[str]) -> Iterator[int]:
     """Yields the number of each completed round."""
-    timed = [case for case in cases if case not in BYTES]
-    each = [runs // rounds + (number < runs % rounds) for number in range(rounds)]
-    for number, share in enumerate(each):
-        for one in measured:
+    timed = [case for case in cases if case not in MEMORY_CASES]
+    runs_per_round = [runs // rounds + (number < runs % rounds) for number in range(rounds)]
+    for number, share in enumerate(runs_per_round):
+        for results in measured:
             begun = time.monotonic()
-            one.measure(share, timed)
-            for case in WEIGHED:
-                one.measure(1, [case] if case in cases else [])
+            results.measure(share, timed)
+            for case in FRESH_PROCESS_CASES:
+                results.measure(1, [case] if case in cases else [])
             if number == 0:
-                one.measure(1, [case for case in ONCE if case in cases and one.library.name == "podium"])
+                results.measure(
+                    1, [case for case in SINGLE_RUN_CASES if case in cases and results.library.name == "podium"]
+                )
             seconds = time.monotonic() - begun
-            print(f"round {number + 1}/{rounds} {one.library.name}: {seconds:.0f} s {one.failure}", file=sys.stderr)
+            print(
+                f"round {number + 1}/{rounds} {results.library.name}: {seconds:.0f} s {results.failure}",
+                file=sys.stderr,
+            )
         yield number + 1
 
 
-def machine() -> dict[str, Any]:
+def describe_machine() -> dict[str, Any]:
     model = [line for line in Path("/proc/cpuinfo").read_text().splitlines() if line.startswith("model name")]
     return {
         "python": sys.version.split()[0],
@@ -100,14 +105,19 @@ def machine() -> dict[str, Any]:
     }
 
 
-def write(measured: Sequence[Measured], facts: dict[str, Any], rounds: int, out: Path) -> str:
+def write_reports(measured: Sequence[LibraryResults], machine_info: dict[str, Any], rounds: int, out: Path) -> str:
     """Write the results as JSON, table and plot; returns the table."""
-    results = [summarize(one.library, one.version, one.failure, one.samples) for one in measured]
-    runs = max((len(samples) for one in measured for samples in one.samples.values()), default=0)
+    results = [
+        summarize(library_results.library, library_results.version, library_results.failure, library_results.samples)
+        for library_results in measured
+    ]
+    runs = max(
+        (len(samples) for library_results in measured for samples in library_results.samples.values()), default=0
+    )
     out.mkdir(parents=True, exist_ok=True)
-    report = {"machine": facts, "runs": runs, "rounds": rounds, "libraries": results}
+    report = {"machine": machine_info, "runs": runs, "rounds": rounds, "libraries": results}
     (out / "actors.json").write_text(json.dumps(report, indent=1) + "\n")
-    text = table(results, facts, runs)
+    text = format_tables(results, machine_info, runs)
     (out / "actors.md").write_text(text)
     plot(results, out / "actors.svg")
     return text
@@ -123,9 +133,9 @@ def main() -> int:
     options = parser.parse_args()
     wanted = options.only.split(",") if options.only else [library.name for library in LIBRARIES]
     chosen = [library for library in LIBRARIES if library.name.split(",")[0] in wanted or library.name in wanted]
-    facts = machine()
-    measured = [Measured(library) for library in chosen]
-    for rounds in measure(measured, options.runs, options.rounds, options.cases.split(",")):
-        text = write(measured, facts, rounds, options.out)
+    machine_info = describe_machine()
+    measured = [LibraryResults(library) for library in chosen]
+    for rounds in measure_rounds(measured, options.runs, options.rounds, options.cases.split(",")):
+        text = write_reports(measured, machine_info, rounds, options.out)
     print(text)
     return 0

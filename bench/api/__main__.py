@@ -1,7 +1,7 @@
 """Measures requests over HTTPS to Podium and to a real kube-apiserver with etcd, in turn, with ``wrk``.
 
 ``python -m bench.api --apiserver PATH --etcd PATH [--cells get create patch list] [--seconds 5] [--rounds 3]``.
-64 connections send the token of a service account. Each figure is the median of the rounds. Without ``--apiserver``
+64 connections send the token of a service account. Each value is the median of the rounds. Without ``--apiserver``
 only Podium is measured.
 """
 
@@ -20,16 +20,21 @@ from rich.console import Console
 from rich.table import Table
 
 from bench import wrk
-from bench.api.servers import Server, kubernetes, podium, prepare
-from bench.store.machine import facts
+from bench.api.servers import ApiServerUnderLoad, prepare, run_kubernetes, run_podium
+from bench.store.machine import machine_info
 
 SCRIPT = Path(__file__).with_name("load.lua")
 CONNECTIONS = 64
 WARM_SECONDS = 2
-CONFIG = {"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"generateName": "made-"}, "data": {"text": "x" * 1000}}
+CONFIG_MAP = {
+    "apiVersion": "v1",
+    "kind": "ConfigMap",
+    "metadata": {"generateName": "made-"},
+    "data": {"text": "x" * 1000},
+}
 CELLS = {
     "get": ("GET", "/api/v1/namespaces/default/pods/pod-1", None, ""),
-    "create": ("POST", "/api/v1/namespaces/default/configmaps", CONFIG, "application/json"),
+    "create": ("POST", "/api/v1/namespaces/default/configmaps", CONFIG_MAP, "application/json"),
     "patch": (
         "PATCH",
         "/api/v1/namespaces/default/configmaps/shared",
@@ -40,35 +45,37 @@ CELLS = {
     "first-list": ("GET", "/api/v1/namespaces/default/pods?timeoutSeconds=10@number@", None, ""),
 }
 """By name: method, path, body and its type. ``list`` has 500 pods; all of ``patch`` go to one object. The requests of
-``first-list`` all differ, so that Podium cannot reuse an earlier answer, as with pods that change."""
+``first-list`` all differ, so that Podium cannot reuse an earlier response, as with pods that change."""
 
 
-def load(server: Server, cell: str, seconds: int) -> dict[str, float]:
+def load_cell(server: ApiServerUnderLoad, cell: str, seconds: int) -> dict[str, float]:
     """Send the requests of a cell. Raises ``RuntimeError`` if one failed."""
-    method, path, body, kind = CELLS[cell]
+    method, path, body, content_type = CELLS[cell]
     options = [f"-c{CONNECTIONS}", f"-d{seconds}s", "--timeout", "20s", "-H", f"Authorization: Bearer {server.token}"]
-    return wrk.load(server, SCRIPT, options, [method, path, "" if body is None else json.dumps(body), kind])
+    return wrk.run_wrk(server, SCRIPT, options, [method, path, "" if body is None else json.dumps(body), content_type])
 
 
-def measure(servers: dict[str, Server], cells: Sequence[str], seconds: int, rounds: int) -> list[dict[str, Any]]:
+def measure(
+    servers: dict[str, ApiServerUnderLoad], cells: Sequence[str], seconds: int, rounds: int
+) -> list[dict[str, Any]]:
     """A row for each cell, with the medians of each server."""
     rows = []
     for cell in cells:
         runs: dict[str, list[dict[str, float]]] = {name: [] for name in servers}
         for server in servers.values():
-            load(server, cell, WARM_SECONDS)
+            load_cell(server, cell, WARM_SECONDS)
         for _ in range(rounds):
             for name, server in servers.items():
-                runs[name].append(load(server, cell, seconds))
+                runs[name].append(load_cell(server, cell, seconds))
         row: dict[str, Any] = {"cell": cell}
-        for name, found in runs.items():
-            row[name] = {key: statistics.median(run[key] for run in found) for key in found[0]}
+        for name, server_runs in runs.items():
+            row[name] = {key: statistics.median(run[key] for run in server_runs) for key in server_runs[0]}
         rows.append(row)
     return rows
 
 
-def show(rows: Sequence[dict[str, Any]], names: Sequence[str]) -> None:
-    table = Table("cell", *[f"{name} {what}" for name in names for what in ("/s", "p99 ms", "CPU µs")], "ratio")
+def print_table(rows: Sequence[dict[str, Any]], names: Sequence[str]) -> None:
+    table = Table("cell", *[f"{name} {column}" for name in names for column in ("/s", "p99 ms", "CPU µs")], "ratio")
     for row in rows:
         cells = [
             text
@@ -96,17 +103,17 @@ def main() -> None:
     options = parser.parse_args()
     with tempfile.TemporaryDirectory(prefix="podium-bench-") as name, ExitStack() as stack:
         folder = Path(name)
-        servers = {"podium": stack.enter_context(podium(folder / "podium", options.place))}
+        servers = {"podium": stack.enter_context(run_podium(folder / "podium", options.place))}
         if options.apiserver:
-            command = kubernetes(folder / "kubernetes", options.apiserver, options.etcd or "etcd")
+            command = run_kubernetes(folder / "kubernetes", options.apiserver, options.etcd or "etcd")
             servers["kube-apiserver"] = stack.enter_context(command)
         for server in servers.values():
             prepare(server)
         rows = measure(servers, options.cells, options.seconds, options.rounds)
     options.out.parent.mkdir(parents=True, exist_ok=True)
-    result = {"machine": facts(), "connections": CONNECTIONS, "place": options.place, "rows": rows}
+    result = {"machine": machine_info(), "connections": CONNECTIONS, "place": options.place, "rows": rows}
     options.out.write_text(json.dumps(result, indent=2) + "\n")
-    show(rows, list(servers))
+    print_table(rows, list(servers))
 
 
 if __name__ == "__main__":

@@ -1,6 +1,6 @@
 """``make bench-embedding``: how long a test waits for its cluster, with Podium and with the alternatives.
 
-Each runs in a process of its own. Measured are the first start, from the imports to the first answer of the API, the
+Each runs in a process of its own. Measured are the first start, from the imports to the first response of the API, the
 median of later starts, their CPU time, and the memory with one Deployment of three pods (where pods run). ``kmock`` is
 measured if it is installed, etcd with a kube-apiserver (as envtest starts them) if both are given:
 ``python -m bench.embedding --apiserver PATH --etcd PATH``. Results are in ``bench/results/embedding.json``.
@@ -18,7 +18,7 @@ from pathlib import Path
 from typing import Any
 
 from bench.embedding.contestants import CONTESTANTS
-from bench.store.machine import facts
+from bench.store.machine import machine_info
 
 RESULTS = Path(__file__).parents[1] / "results"
 COLUMNS = ("first_seconds", "next_seconds", "first_cpu_seconds", "next_cpu_seconds", "memory_mb")
@@ -35,29 +35,29 @@ def main() -> int:
     if options.one:
         print(json.dumps(CONTESTANTS[options.one](options)))
         return 0
-    records = {name: _in_a_process(name, options) for name in CONTESTANTS if _is_here(name, options)}
-    print(table(records))
+    records = {name: _measure_in_subprocess(name, options) for name in CONTESTANTS if _is_available(name, options)}
+    print(format_table(records))
     options.results.mkdir(parents=True, exist_ok=True)
-    written = json.dumps({"machine": facts(), "contestants": records}, indent=2) + "\n"
+    written = json.dumps({"machine": machine_info(), "contestants": records}, indent=2) + "\n"
     (options.results / "embedding.json").write_text(written)
     return 0
 
 
-def _is_here(name: str, options: argparse.Namespace) -> bool:
+def _is_available(name: str, options: argparse.Namespace) -> bool:
     if name == "kmock":
         return importlib.util.find_spec("kmock") is not None
     return name != "etcd and kube-apiserver" or bool(options.apiserver and options.etcd)
 
 
-def _in_a_process(name: str, options: argparse.Namespace) -> dict[str, Any]:
+def _measure_in_subprocess(name: str, options: argparse.Namespace) -> dict[str, Any]:
     command = [sys.executable, "-m", "bench.embedding", "--one", name, "--rounds", str(options.rounds)]
     command += ["--apiserver", options.apiserver, "--etcd", options.etcd]
-    done = subprocess.run(command, check=True, stdout=subprocess.PIPE, text=True)
-    record: dict[str, Any] = json.loads(done.stdout.splitlines()[-1])
+    result = subprocess.run(command, check=True, stdout=subprocess.PIPE, text=True)
+    record: dict[str, Any] = json.loads(result.stdout.splitlines()[-1])
     return record
 
 
-def table(records: dict[str, dict[str, Any]]) -> str:
+def format_table(records: dict[str, dict[str, Any]]) -> str:
     """The results as a Markdown table."""
     lines = ["| | " + " | ".join(name.replace("_", " ") for name in COLUMNS) + " |", "|---" * (len(COLUMNS) + 1) + "|"]
     for name, record in records.items():

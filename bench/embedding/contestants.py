@@ -25,17 +25,18 @@ WEB = {
         },
     },
 }
-Once = Callable[[], Awaitable[None]]
+StartCluster = Callable[[], Awaitable[None]]
 
 
-async def _measure(begun: tuple[float, float], once: Once, rounds: int) -> dict[str, Any]:
-    """Measure the first start and ``rounds`` later ones. ``once`` starts a cluster, awaits an answer and stops it."""
-    await once()
+async def _measure_starts(begun: tuple[float, float], start_once: StartCluster, rounds: int) -> dict[str, Any]:
+    """Measure the first start and ``rounds`` later ones. ``start_once`` starts a cluster, awaits a response and stops
+    it."""
+    await start_once()
     first = (time.perf_counter() - begun[0], time.process_time() - begun[1])
     walls, cpus = [], []
     for _ in range(rounds):
         wall, cpu = time.perf_counter(), time.process_time()
-        await once()
+        await start_once()
         walls.append(time.perf_counter() - wall)
         cpus.append(time.process_time() - cpu)
     return {
@@ -48,16 +49,16 @@ async def _measure(begun: tuple[float, float], once: Once, rounds: int) -> dict[
     }
 
 
-def in_process(options: argparse.Namespace) -> dict[str, Any]:
+def measure_in_process(options: argparse.Namespace) -> dict[str, Any]:
     begun = (time.perf_counter(), time.process_time())
     from orchestrator import Cluster
 
-    async def once() -> None:
+    async def start_once() -> None:
         async with Cluster(nodes=3, clock="virtual") as cluster:
             await cluster.list("nodes")
 
     async def run() -> dict[str, Any]:
-        record = await _measure(begun, once, options.rounds)
+        record = await _measure_starts(begun, start_once, options.rounds)
         async with Cluster(nodes=3, clock="virtual") as cluster:
             await cluster.apply(WEB)
             await cluster.wait("deployment/web", "Available")
@@ -66,23 +67,23 @@ def in_process(options: argparse.Namespace) -> dict[str, Any]:
     return asyncio.run(run())
 
 
-def over_https(options: argparse.Namespace) -> dict[str, Any]:
+def measure_over_https(options: argparse.Namespace) -> dict[str, Any]:
     begun = (time.perf_counter(), time.process_time())
     import aiohttp
 
     from orchestrator import Cluster
 
-    async def ask(url: str) -> None:
-        async with aiohttp.ClientSession() as session, session.get(url, ssl=False) as answer:
-            assert answer.status == 200, f"expected an answer of /readyz, found {answer.status}"
+    async def check_ready(url: str) -> None:
+        async with aiohttp.ClientSession() as session, session.get(url, ssl=False) as response:
+            assert response.status == 200, f"expected an answer of /readyz, found {response.status}"
 
-    async def once() -> None:
+    async def start_once() -> None:
         async with Cluster(nodes=3, serve=True) as cluster:
             assert cluster.config.listen is not None, "it is served"
-            await ask(f"https://127.0.0.1:{cluster.config.listen[1]}/readyz")
+            await check_ready(f"https://127.0.0.1:{cluster.config.listen[1]}/readyz")
 
     async def run() -> dict[str, Any]:
-        record = await _measure(begun, once, options.rounds)
+        record = await _measure_starts(begun, start_once, options.rounds)
         async with Cluster(nodes=3, serve=True) as cluster:
             await cluster.apply(WEB)
             await cluster.wait("deployment/web", "Available")
@@ -91,30 +92,30 @@ def over_https(options: argparse.Namespace) -> dict[str, Any]:
     return asyncio.run(run())
 
 
-def kmock(options: argparse.Namespace) -> dict[str, Any]:
+def measure_kmock(options: argparse.Namespace) -> dict[str, Any]:
     begun = (time.perf_counter(), time.process_time())
     import aiohttp
     from kmock import KubernetesEmulator, Server, resource
 
-    async def once() -> None:
+    async def start_once() -> None:
         async with KubernetesEmulator() as emulator, Server(emulator) as server:
             resources: Any = emulator.resources
             resources[resource("v1", "nodes")] = {"namespaced": False, "kind": "Node"}
-            async with aiohttp.ClientSession() as session, session.get(f"{server.url}/api/v1/nodes") as answer:
-                assert answer.status == 200, f"expected a list of nodes, found {answer.status}"
+            async with aiohttp.ClientSession() as session, session.get(f"{server.url}/api/v1/nodes") as response:
+                assert response.status == 200, f"expected a list of nodes, found {response.status}"
 
-    return asyncio.run(_measure(begun, once, options.rounds))
+    return asyncio.run(_measure_starts(begun, start_once, options.rounds))
 
 
-def upstream(options: argparse.Namespace) -> dict[str, Any]:
+def measure_envtest(options: argparse.Namespace) -> dict[str, Any]:
     from bench.embedding.envtest import measure
 
     return measure(options.apiserver, options.etcd, max(options.rounds // 5, 1))
 
 
 CONTESTANTS: dict[str, Callable[[argparse.Namespace], dict[str, Any]]] = {
-    "podium in process": in_process,
-    "podium over HTTPS": over_https,
-    "kmock": kmock,
-    "etcd and kube-apiserver": upstream,
+    "podium in process": measure_in_process,
+    "podium over HTTPS": measure_over_https,
+    "kmock": measure_kmock,
+    "etcd and kube-apiserver": measure_envtest,
 }

@@ -24,7 +24,7 @@ MB = 1024 * 1024
 
 def measure(apiserver: str, etcd: str, rounds: int) -> dict[str, Any]:
     """Measure ``rounds`` starts after a first one, which brings the files into the page cache."""
-    records = [_once(apiserver, etcd) for _ in range(rounds + 1)]
+    records = [_measure_one_start(apiserver, etcd) for _ in range(rounds + 1)]
     first, rest = records[0], records[1:]
     return {
         "first_seconds": first["seconds"],
@@ -36,25 +36,25 @@ def measure(apiserver: str, etcd: str, rounds: int) -> dict[str, Any]:
     }
 
 
-def _once(apiserver: str, etcd: str) -> dict[str, float]:
+def _measure_one_start(apiserver: str, etcd: str) -> dict[str, float]:
     with tempfile.TemporaryDirectory() as name:
         folder = Path(name)
-        commands, url = _commands(folder, apiserver, etcd)
+        commands, url = _build_commands(folder, apiserver, etcd)
         begun = time.perf_counter()
-        with _started(commands[0]) as store, _started(commands[1]) as server:
-            _until_ready(url, server)
+        with _run_process(commands[0]) as store, _run_process(commands[1]) as server:
+            _wait_until_ready(url, server)
             seconds = time.perf_counter() - begun
-            both = (store.pid, server.pid)
+            pids = (store.pid, server.pid)
             return {
                 "seconds": seconds,
-                "cpu_seconds": sum(_cpu_seconds(pid) for pid in both),
-                "memory_mb": sum(_resident(pid) for pid in both) / MB,
+                "cpu_seconds": sum(_cpu_seconds(pid) for pid in pids),
+                "memory_mb": sum(_resident_bytes(pid) for pid in pids) / MB,
             }
 
 
-def _commands(folder: Path, apiserver: str, etcd: str) -> tuple[list[list[str]], str]:
+def _build_commands(folder: Path, apiserver: str, etcd: str) -> tuple[list[list[str]], str]:
     client, peer, secure = (_free_port() for _ in range(3))
-    (folder / "sa.key").write_bytes(_key())
+    (folder / "sa.key").write_bytes(_generate_signing_key())
     store = [
         etcd,
         "--unsafe-no-fsync",
@@ -80,7 +80,7 @@ def _commands(folder: Path, apiserver: str, etcd: str) -> tuple[list[list[str]],
     return [store, server], f"https://{HOST}:{secure}/readyz"
 
 
-def _key() -> bytes:
+def _generate_signing_key() -> bytes:
     from cryptography.hazmat.primitives import serialization as form
     from cryptography.hazmat.primitives.asymmetric import rsa
 
@@ -95,7 +95,7 @@ def _free_port() -> int:
 
 
 @contextmanager
-def _started(command: list[str]) -> Iterator[subprocess.Popen[bytes]]:
+def _run_process(command: list[str]) -> Iterator[subprocess.Popen[bytes]]:
     process = subprocess.Popen(command, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
     try:
         yield process
@@ -104,10 +104,10 @@ def _started(command: list[str]) -> Iterator[subprocess.Popen[bytes]]:
         process.wait()
 
 
-def _until_ready(url: str, server: subprocess.Popen[bytes]) -> None:
+def _wait_until_ready(url: str, server: subprocess.Popen[bytes]) -> None:
     context = ssl._create_unverified_context()
-    end = time.monotonic() + READY_SECONDS
-    while time.monotonic() < end:
+    deadline = time.monotonic() + READY_SECONDS
+    while time.monotonic() < deadline:
         if server.poll() is not None:
             raise RuntimeError(f"expected a kube-apiserver that runs, found exit code {server.returncode}")
         with contextlib.suppress(urllib.error.URLError, ConnectionError, TimeoutError):  # includes 5xx: not ready
@@ -122,7 +122,7 @@ def _cpu_seconds(pid: int) -> float:
     return (int(fields[11]) + int(fields[12])) / 100.0
 
 
-def _resident(pid: int) -> int:
+def _resident_bytes(pid: int) -> int:
     for line in Path(f"/proc/{pid}/status").read_text().splitlines():
         if line.startswith("VmRSS:"):
             return int(line.split()[1]) * 1024

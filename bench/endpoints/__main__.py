@@ -28,7 +28,7 @@ from orchestrator.client.requests import create
 
 RESULT = Path(__file__).parents[1] / "results" / "endpoints.json"
 PODIUM = (sys.executable, "-m", "orchestrator.cli.main")
-PATIENCE_SECONDS = 60.0
+TIMEOUT_SECONDS = 60.0
 BATCH = 100
 
 
@@ -38,27 +38,27 @@ def main() -> int:
     parser.add_argument("--changes", type=int, default=300)
     options = parser.parse_args()
     with tempfile.TemporaryDirectory() as folder:
-        place = ("--data-dir", folder)
+        data_dir_flags = ("--data-dir", folder)
         up = ("up", "--detach", "--runtime", "process", "--listen", "127.0.0.1:0")
-        subprocess.run([*PODIUM, *up, *place], check=True, stdout=subprocess.DEVNULL)
+        subprocess.run([*PODIUM, *up, *data_dir_flags], check=True, stdout=subprocess.DEVNULL)
         try:
-            took = asyncio.run(measured(Path(folder) / "kubeconfig", options.services, options.changes))
+            durations = asyncio.run(measure_changes(Path(folder) / "kubeconfig", options.services, options.changes))
         finally:
-            subprocess.run([*PODIUM, "down", *place], check=True, stdout=subprocess.DEVNULL)
-    figures = {
+            subprocess.run([*PODIUM, "down", *data_dir_flags], check=True, stdout=subprocess.DEVNULL)
+    stats = {
         "services": options.services,
         "changes": options.changes,
-        "median_ms": round(1000 * statistics.median(took), 1),
-        "p99_ms": round(1000 * statistics.quantiles(took, n=100)[98], 1),
-        "highest_ms": round(1000 * max(took), 1),
+        "median_ms": round(1000 * statistics.median(durations), 1),
+        "p99_ms": round(1000 * statistics.quantiles(durations, n=100)[98], 1),
+        "highest_ms": round(1000 * max(durations), 1),
     }
-    RESULT.write_text(json.dumps({"machine": describe_machine(), **figures}, indent=1) + "\n")
-    print("  ".join(f"{name} {value}" for name, value in figures.items()))
+    RESULT.write_text(json.dumps({"machine": describe_machine(), **stats}, indent=1) + "\n")
+    print("  ".join(f"{name} {value}" for name, value in stats.items()))
     return 0
 
 
-async def measured(kubeconfig: Path, services: int, changes: int) -> list[float]:
-    """Seconds of each change."""
+async def measure_changes(kubeconfig: Path, services: int, changes: int) -> list[float]:
+    """Create the Services, change their endpoints, and return the seconds that each change took."""
     transport = HttpTransport(load_kubeconfig(kubeconfig))
     client = Client(transport)
     monitor = await asyncio.create_subprocess_exec("nft", "monitor", "new", "elements", stdout=PIPE)
@@ -67,27 +67,27 @@ async def measured(kubeconfig: Path, services: int, changes: int) -> list[float]
         for first in range(0, services, BATCH):
             numbers = range(first, min(first + BATCH, services))
             await client.batch([create(SERVICES, service(number)) for number in numbers])
-            await client.batch([create(ENDPOINTSLICES, slice_of(number, "10.1.0.1")) for number in numbers])
-        await seen(monitor.stdout, "10.1.0.1 ")
-        took = []
+            await client.batch([create(ENDPOINTSLICES, endpoint_slice(number, "10.1.0.1")) for number in numbers])
+        await wait_for_line(monitor.stdout, "10.1.0.1 ")
+        durations = []
         for change in range(changes):
             address = f"10.2.{change // 250}.{change % 250 + 1}"
             number = change * 7 % services
-            body = {"endpoints": slice_of(number, address)["endpoints"]}
+            body = {"endpoints": endpoint_slice(number, address)["endpoints"]}
             before = time.monotonic()
-            answered = asyncio.create_task(client.patch(ENDPOINTSLICES, f"web-{number}", "default", body))
-            await seen(monitor.stdout, f"{address} ")
-            took.append(time.monotonic() - before)
-            await answered
-        return took
+            patch_task = asyncio.create_task(client.patch(ENDPOINTSLICES, f"web-{number}", "default", body))
+            await wait_for_line(monitor.stdout, f"{address} ")
+            durations.append(time.monotonic() - before)
+            await patch_task
+        return durations
     finally:
         monitor.terminate()
         await monitor.wait()
         await transport.close()
 
 
-async def seen(lines: asyncio.StreamReader, text: str) -> None:
-    async with asyncio.timeout(PATIENCE_SECONDS):
+async def wait_for_line(lines: asyncio.StreamReader, text: str) -> None:
+    async with asyncio.timeout(TIMEOUT_SECONDS):
         while text not in (await lines.readline()).decode():
             pass
 
@@ -97,7 +97,7 @@ def service(number: int) -> dict[str, Any]:
     return {"metadata": {"name": f"web-{number}", "namespace": "default"}, "spec": {"ports": [{"port": 80}]}}
 
 
-def slice_of(number: int, address: str) -> dict[str, Any]:
+def endpoint_slice(number: int, address: str) -> dict[str, Any]:
     labels = {"kubernetes.io/service-name": f"web-{number}"}
     return {
         "metadata": {"name": f"web-{number}", "namespace": "default", "labels": labels},

@@ -12,7 +12,7 @@ import subprocess
 import sys
 from pathlib import Path
 
-from bench.reconcile.plots import curve_of, growth
+from bench.reconcile.plots import plot_growth, plot_ready_pods
 from orchestrator.bench.cell import CELLS, LONG_CELLS, SHORT_CHURN_SECONDS
 
 RESULTS = Path(__file__).parents[1] / "results"
@@ -37,10 +37,10 @@ def main() -> int:
             command += ["--seconds", str(churn)]
         code = subprocess.run(command, check=False).returncode or code
         if path.exists():
-            curve_of(json.loads(path.read_text()), path.with_suffix(".svg"))
+            plot_ready_pods(json.loads(path.read_text()), path.with_suffix(".svg"))
     reports = {name: RESULTS / f"reconcile-{name}.json" for name in CELLS}
-    found = {name: json.loads(path.read_text()) for name, path in reports.items() if path.exists()}
-    growth(found, RESULTS / "reconcile-growth.svg")
+    loaded_reports = {name: json.loads(path.read_text()) for name, path in reports.items() if path.exists()}
+    plot_growth(loaded_reports, RESULTS / "reconcile-growth.svg")
     return code
 
 

@@ -1,9 +1,9 @@
 """``make bench-router``: the Ingress router beside nginx as a proxy, in front of the same server.
 
-``python -m bench.router [--seconds 10] [--rounds 3] [--nginx PATH]``: needs ``wrk`` and ``nginx`` (Debian: ``wrk`` and
-``nginx-light``). A second nginx is the server behind both; it answers with the path of the request. Each proxy has one
-process and keeps its connections to the server. They are asked in turn. The CPU time of each proxy tells what a request
-costs, whatever else the machine does. Results are in ``bench/results/router.json``.
+``python -m bench.router [--seconds 10] [--rounds 3] [--nginx PATH]``: needs ``wrk`` and ``run_nginx`` (Debian: ``wrk``
+and ``nginx-light``). A second nginx is the server behind both; it answers with the path of the request. Each proxy has
+one process and keeps its connections to the server. They are measured in turn. The CPU time of each proxy tells what a
+request costs, whatever else the machine does. Results are in ``bench/results/router.json``.
 """
 
 from __future__ import annotations
@@ -28,15 +28,15 @@ from orchestrator.client.client import Client
 from orchestrator.client.https import HttpTransport
 from orchestrator.client.kinds import ENDPOINTSLICES, INGRESSES, SERVICES
 from orchestrator.client.kubeconfig import load_kubeconfig
-from orchestrator.cluster.host.ports import free_port
+from orchestrator.cluster.host.ports import find_free_port
 from orchestrator.daemon.datadir import read_record
 
 RESULT = Path(__file__).parents[1] / "results" / "router.json"
 PODIUM = (sys.executable, "-m", "orchestrator.cli.main")
 CONNECTIONS = 32
 PIPELINED = 100
-"""Requests that are sent at once on one connection, to see whether the answers come in their order."""
-PATIENCE_SECONDS = 30.0
+"""Requests that are sent at once on one connection, to see whether the responses come in their order."""
+TIMEOUT_SECONDS = 30.0
 NGINX = """
 worker_processes 1; daemon off; pid {folder}/{port}.pid; error_log {folder}/errors;
 events {{ worker_connections 1024; }}
@@ -48,8 +48,8 @@ http {{
   server {{ listen 127.0.0.1:{port}; location / {{ {action} }} }}
 }}
 """
-ANSWER = "default_type text/plain; return 200 $request_uri;"
-PROXY = 'proxy_pass http://server; proxy_http_version 1.1; proxy_set_header Connection "";'
+ECHO_ACTION = "default_type text/plain; return 200 $request_uri;"
+PROXY_ACTION = 'proxy_pass http://server; proxy_http_version 1.1; proxy_set_header Connection "";'
 
 
 def main() -> int:
@@ -58,65 +58,68 @@ def main() -> int:
     parser.add_argument("--rounds", type=int, default=3)
     parser.add_argument("--nginx", default="nginx")
     options = parser.parse_args()
-    behind, port = free_port(), free_port()
+    backend_port, port = find_free_port(), find_free_port()
     rounds: list[dict[str, Any]] = []
     with (
         tempfile.TemporaryDirectory() as folder,
-        nginx(options.nginx, Path(folder), behind, behind, ANSWER),
-        nginx(options.nginx, Path(folder), port, behind, PROXY) as proxy,
-        podium(Path(folder) / "podium", behind) as (address, pid),
+        run_nginx(options.nginx, Path(folder), backend_port, backend_port, ECHO_ACTION),
+        run_nginx(options.nginx, Path(folder), port, backend_port, PROXY_ACTION) as proxy,
+        run_podium(Path(folder) / "podium", backend_port) as (address, pid),
     ):
-        others = {"podium": (address, pid), "nginx": (f"127.0.0.1:{port}", proxy)}
-        for one, _ in others.values():
-            check_order(one)
+        proxies = {"podium": (address, pid), "nginx": (f"127.0.0.1:{port}", proxy)}
+        for proxy_address, _ in proxies.values():
+            check_response_order(proxy_address)
         for _ in range(options.rounds):
-            rounds.append({name: asked(*other, options.seconds) for name, other in others.items()})
-    best = {name: max((each[name] for each in rounds), key=lambda one: one["per_second"]) for name in others}
-    cost = {name: min(each[name]["cpu_us"] for each in rounds) for name in others}
+            rounds.append({name: measure_proxy(*target, options.seconds) for name, target in proxies.items()})
+    best = {
+        name: max((round_results[name] for round_results in rounds), key=lambda result: result["per_second"])
+        for name in proxies
+    }
+    cost = {name: min(round_results[name]["cpu_us"] for round_results in rounds) for name in proxies}
     ratio = {
         "requests": round(best["podium"]["per_second"] / best["nginx"]["per_second"], 3),
         "cpu": round(cost["podium"] / cost["nginx"], 1),
     }
     RESULT.write_text(json.dumps({"machine": describe_machine(), "ratio": ratio, "rounds": rounds}, indent=1) + "\n")
-    for name in others:
+    for name in proxies:
         print(name, *(f"{key} {value}" for key, value in best[name].items()), f"lowest cpu_us {cost[name]}")
     print("podium / nginx", ratio)
     return 0
 
 
 @contextmanager
-def nginx(program: str, folder: Path, port: int, behind: int, action: str) -> Iterator[int]:
-    """The process that answers."""
+def run_nginx(program: str, folder: Path, port: int, backend_port: int, action: str) -> Iterator[int]:
+    """Run nginx, and yield the process id of its worker."""
     config = folder / f"{port}.conf"
-    values = {"folder": folder, "port": port, "behind": behind, "action": action, "connections": CONNECTIONS}
+    values = {"folder": folder, "port": port, "behind": backend_port, "action": action, "connections": CONNECTIONS}
     config.write_text(NGINX.format(**values))
     with subprocess.Popen([program, "-c", str(config), "-e", str(folder / "errors")]) as process:
         try:
-            reach(("127.0.0.1", port))
+            connect_when_listening(("127.0.0.1", port))
             yield int(Path(f"/proc/{process.pid}/task/{process.pid}/children").read_text().split()[0])
         finally:
             process.terminate()
 
 
 @contextmanager
-def podium(folder: Path, behind: int) -> Iterator[tuple[str, int]]:
-    """The address of its router, and the daemon's process."""
-    place = ("--data-dir", str(folder))
+def run_podium(folder: Path, backend_port: int) -> Iterator[tuple[str, int]]:
+    """Run Podium, and yield the address of its router and the process id of the daemon."""
+    data_dir_flags = ("--data-dir", str(folder))
     subprocess.run(
-        [*PODIUM, "up", "--detach", "--runtime", "process", "--listen", "127.0.0.1:0", *place],
+        [*PODIUM, "up", "--detach", "--runtime", "process", "--listen", "127.0.0.1:0", *data_dir_flags],
         check=True,
         stdout=subprocess.DEVNULL,
     )
     try:
         record = read_record(folder)
         assert record is not None
-        yield asyncio.run(serve(folder / "kubeconfig", behind)), record.pid
+        yield asyncio.run(create_ingress(folder / "kubeconfig", backend_port)), record.pid
     finally:
-        subprocess.run([*PODIUM, "down", *place], check=True, stdout=subprocess.DEVNULL)
+        subprocess.run([*PODIUM, "down", *data_dir_flags], check=True, stdout=subprocess.DEVNULL)
 
 
-async def serve(kubeconfig: Path, behind: int) -> str:
-    """Create an Ingress that leads to the port ``behind`` of this machine. Returns the address of the router."""
+async def create_ingress(kubeconfig: Path, backend_port: int) -> str:
+    """Create an Ingress that leads to the port ``backend_port`` of this machine. Returns the address of the router."""
     transport = HttpTransport(load_kubeconfig(kubeconfig))
     client = Client(transport)
     meta = {"name": "web", "namespace": "default"}
@@ -124,7 +127,7 @@ async def serve(kubeconfig: Path, behind: int) -> str:
     slice_ = {
         "metadata": labelled,
         "addressType": "IPv4",
-        "ports": [{"name": "", "port": behind}],
+        "ports": [{"name": "", "port": backend_port}],
         "endpoints": [{"addresses": ["127.0.0.1"]}],
     }
     ingress = {"metadata": meta, "spec": {"defaultBackend": {"service": {"name": "web", "port": {"number": 80}}}}}
@@ -132,36 +135,36 @@ async def serve(kubeconfig: Path, behind: int) -> str:
         await client.create(SERVICES, {"metadata": meta, "spec": {"ports": [{"port": 80}]}})
         await client.create(ENDPOINTSLICES, slice_)
         await client.create(INGRESSES, ingress)
-        async with asyncio.timeout(PATIENCE_SECONDS):
+        async with asyncio.timeout(TIMEOUT_SECONDS):
             while True:
                 status = (await client.get(INGRESSES, "web", "default")).get("status") or {}
-                if found := (status.get("loadBalancer") or {}).get("ingress"):
-                    port = found[0].get("ports", [{"port": 80}])[0]["port"]
-                    return f"{found[0]['ip']}:{port}"
+                if addresses := (status.get("loadBalancer") or {}).get("ingress"):
+                    port = addresses[0].get("ports", [{"port": 80}])[0]["port"]
+                    return f"{addresses[0]['ip']}:{port}"
                 await asyncio.sleep(0.05)
     finally:
         await transport.close()
 
 
-def reach(address: tuple[str, int]) -> socket.socket:
+def connect_when_listening(address: tuple[str, int]) -> socket.socket:
     """A connection, as soon as somebody listens."""
-    deadline = time.monotonic() + PATIENCE_SECONDS
+    deadline = time.monotonic() + TIMEOUT_SECONDS
     while True:
         try:
-            return socket.create_connection(address, timeout=PATIENCE_SECONDS)
+            return socket.create_connection(address, timeout=TIMEOUT_SECONDS)
         except ConnectionRefusedError:
             if time.monotonic() > deadline:
                 raise
             time.sleep(0.02)
 
 
-def check_order(address: str) -> None:
-    """Send many requests at once and compare the answers with their order."""
+def check_response_order(address: str) -> None:
+    """Send many requests at once and check the order of the responses."""
     host, _, port = address.rpartition(":")
     wanted = [f"/request-{number:04}" for number in range(PIPELINED)]
     sent = "".join(f"GET {path} HTTP/1.1\r\nHost: bench\r\n\r\n" for path in wanted)
     received = b""
-    with reach((host, int(port))) as connection:
+    with connect_when_listening((host, int(port))) as connection:
         connection.sendall(sent.encode())
         while received.count(b"/request-") < PIPELINED:
             data = connection.recv(65536)
@@ -170,7 +173,7 @@ def check_order(address: str) -> None:
     assert re.findall(r"/request-\d{4}", received.decode()) == wanted, f"{address} answered in another order"
 
 
-def asked(address: str, pid: int, seconds: int) -> dict[str, float]:
+def measure_proxy(address: str, pid: int, seconds: int) -> dict[str, float]:
     """What ``wrk`` reports, and the CPU time of the process for each request. Raises if a request was lost."""
     before = cpu_seconds(pid)
     command = ["wrk", "-t1", f"-c{CONNECTIONS}", f"-d{seconds}s", "--latency", f"http://{address}/"]

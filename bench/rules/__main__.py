@@ -31,64 +31,73 @@ def main() -> int:
     parser = argparse.ArgumentParser(prog="bench.rules", description=__doc__)
     parser.add_argument("--services", type=int, nargs="*", default=[1000, 5000])
     options = parser.parse_args()
-    rounds = [measured(count) for count in options.services]
+    rounds = [measure_rules(count) for count in options.services]
     RESULT.write_text(json.dumps({"machine": describe_machine(), "rounds": rounds}, indent=1) + "\n")
-    for each in rounds:
-        print("  ".join(f"{name} {value}" for name, value in each.items()))
+    for result in rounds:
+        print("  ".join(f"{name} {value}" for name, value in result.items()))
     return 0
 
 
-def measured(count: int) -> dict[str, float]:
+def measure_rules(count: int) -> dict[str, float]:
     """Milliseconds for all Services, and for a change of the endpoints of one."""
-    services = [objects(number, ENDPOINTS) for number in range(count)]
-    made: list[ServicePort] = []
-    first = spent(
-        lambda: made.extend(one for each in services for one in build_service_ports(*each, ProxyLocation()).values())
+    services = [build_service_objects(number, ENDPOINTS) for number in range(count)]
+    service_ports: list[ServicePort] = []
+    build_seconds = measure_cpu_seconds(
+        lambda: service_ports.extend(
+            service_port
+            for manifests in services
+            for service_port in build_service_ports(*manifests, ProxyLocation()).values()
+        )
     )
-    held = build_dnat_ruleset([])
+    ruleset = build_dnat_ruleset([])
     commands: list[str] = []
 
     def build() -> None:
-        nonlocal held
-        held = build_dnat_ruleset(made)
-        commands.append(build_replace_commands(TABLE, held))
+        nonlocal ruleset
+        ruleset = build_dnat_ruleset(service_ports)
+        commands.append(build_replace_commands(TABLE, ruleset))
 
     def change() -> None:
-        at = count // 2
-        made[at] = next(iter(build_service_ports(*objects(at, ENDPOINTS - 1), ProxyLocation()).values()))
-        commands.append(build_diff_commands(TABLE, held, build_dnat_ruleset(made)))
+        index = count // 2
+        service_ports[index] = next(
+            iter(build_service_ports(*build_service_objects(index, ENDPOINTS - 1), ProxyLocation()).values())
+        )
+        commands.append(build_diff_commands(TABLE, ruleset, build_dnat_ruleset(service_ports)))
 
-    first += spent(build)
-    then = spent(change)
-    loaded = [load(commands), load(commands[:1])]
+    build_seconds += measure_cpu_seconds(build)
+    change_seconds = measure_cpu_seconds(change)
+    loaded = [measure_nft_load(commands), measure_nft_load(commands[:1])]
     return {
         "services": count,
-        "all_ms": round(1000 * (first + loaded[1])),
-        "change_ms": round(1000 * (then + max(0.0, loaded[0] - loaded[1])), 1),
+        "all_ms": round(1000 * (build_seconds + loaded[1])),
+        "change_ms": round(1000 * (change_seconds + max(0.0, loaded[0] - loaded[1])), 1),
     }
 
 
-def objects(number: int, endpoints: int) -> tuple[dict[str, Any], list[dict[str, Any]]]:
+def build_service_objects(number: int, endpoints: int) -> tuple[dict[str, Any], list[dict[str, Any]]]:
     """A Service and its EndpointSlice."""
     high, low = divmod(number, 250)
     metadata = {"namespace": "default", "name": f"web-{number}"}
     spec = {"clusterIP": f"10.96.{high}.{low + 1}", "ports": [{"name": "http", "port": 80}]}
-    pods = [{"addresses": [f"10.{200 + at}.{high}.{low + 1}"], "targetRef": {"kind": "Pod"}} for at in range(endpoints)]
+    pods = [
+        {"addresses": [f"10.{200 + index}.{high}.{low + 1}"], "targetRef": {"kind": "Pod"}}
+        for index in range(endpoints)
+    ]
     return {"metadata": metadata, "spec": spec}, [{"ports": [{"name": "http", "port": 8080}], "endpoints": pods}]
 
 
-def spent(work: Callable[[], None]) -> float:
+def measure_cpu_seconds(work: Callable[[], None]) -> float:
     before = time.process_time()
     work()
     return time.process_time() - before
 
 
-def load(transactions: list[str]) -> float:
+def measure_nft_load(transactions: list[str]) -> float:
     """Seconds that ``nft`` and the kernel need for these transactions, in a new namespace."""
     before = resource.getrusage(resource.RUSAGE_CHILDREN)
     script = 'for file in "$@"; do nft -f "$file" || exit 1; done'
     with tempfile.TemporaryDirectory() as folder:
-        files = [Path(folder) / f"{at}.nft" for at in range(len(transactions))]
+        files = [Path(folder) / f"{index}.nft" for index in range(len(transactions))]
         for file, text in zip(files, transactions, strict=True):
             file.write_text(text)
         subprocess.run(["unshare", "--net", "sh", "-c", script, "sh", *map(str, files)], check=True)

@@ -30,63 +30,63 @@ def main() -> int:
     parser.add_argument("--one", help=argparse.SUPPRESS)
     options = parser.parse_args()
     if options.one:
-        print(json.dumps(_run(_named(options.one).scaled(options.scale), options)))
+        print(json.dumps(_measure_cell(_find_cell(options.one).scaled(options.scale), options)))
         return 0
     chosen = [cell for cell in CELLS if cell.name.startswith(options.cell)]
     if not chosen:
         parser.error(f"no cell begins with {options.cell!r}; there are {', '.join(cell.name for cell in CELLS)}")
-    records = [_in_a_process(cell, options) for cell in chosen]
-    _write(records, options)
+    records = [_measure_in_subprocess(cell, options) for cell in chosen]
+    _write_reports(records, options)
     return 1 if any(record["recount_errors"] for record in records) else 0
 
 
-def _named(name: str) -> Cell:
+def _find_cell(name: str) -> Cell:
     return next(cell for cell in CELLS if cell.name == name)
 
 
-def _in_a_process(cell: Cell, options: argparse.Namespace) -> dict[str, Any]:
+def _measure_in_subprocess(cell: Cell, options: argparse.Namespace) -> dict[str, Any]:
     """Runs a cell in a new process, so that no cell affects the next."""
     command = [sys.executable, "-m", "bench.scheduler", "--one", cell.name, "--scale", str(options.scale)]
     command += ["--https"] if options.https else []
     if options.profile:
         command += ["--profile", str(options.profile)]
-    done = subprocess.run(command, check=True, stdout=subprocess.PIPE, text=True)
-    *said, last = done.stdout.splitlines()
+    result = subprocess.run(command, check=True, stdout=subprocess.PIPE, text=True)
+    *output, last = result.stdout.splitlines()
     record: dict[str, Any] = json.loads(last)
-    print("\n".join([*said, f"{cell.name}: {record['pods_per_second']:,.0f} pods/s"]), flush=True)
+    print("\n".join([*output, f"{cell.name}: {record['pods_per_second']:,.0f} pods/s"]), flush=True)
     return record
 
 
-def _run(cell: Cell, options: argparse.Namespace) -> dict[str, Any]:
+def _measure_cell(cell: Cell, options: argparse.Namespace) -> dict[str, Any]:
     from bench.scheduler.driver import measure
     from orchestrator.bench.cpu_profile import CpuProfiler
-    from orchestrator.cluster.host.loop import new_loop
+    from orchestrator.cluster.host.loop import create_event_loop
     from orchestrator.daemon.process import tune_process
 
     tune_process()
-    hops = CpuProfiler() if options.profile else None
+    profiler = CpuProfiler() if options.profile else None
     with (
         tempfile.TemporaryDirectory(prefix="podium-bench-") as scratch,
-        asyncio.Runner(loop_factory=new_loop) as runner,
+        asyncio.Runner(loop_factory=create_event_loop) as runner,
     ):
-        record = runner.run(measure(cell, Path(scratch), hops, https=options.https))
-    if hops is not None:
-        print(hops.format_table(record["pods"]))
-        hops.write_folded_stacks(options.profile)
+        record = runner.run(measure(cell, Path(scratch), profiler, https=options.https))
+    if profiler is not None:
+        print(profiler.format_table(record["pods"]))
+        profiler.write_folded_stacks(options.profile)
     return record
 
 
-def _write(records: list[dict[str, Any]], options: argparse.Namespace) -> None:
-    from bench.scheduler.report import plot, table
+def _write_reports(records: list[dict[str, Any]], options: argparse.Namespace) -> None:
+    from bench.scheduler.report import format_table, plot
     from orchestrator.cli.bench import describe_machine
 
-    print(table(records))
+    print(format_table(records))
     options.results.mkdir(parents=True, exist_ok=True)
     cells = ",\n".join(json.dumps(record) for record in records)
     head = json.dumps({"machine": describe_machine(), "scale": options.scale})
     name = "scheduler-https" if options.https else "scheduler"
     (options.results / f"{name}.json").write_text(f'{head[:-1]}, "cells": [\n{cells}\n]}}\n')
-    (options.results / f"{name}.txt").write_text(table(records) + "\n")
+    (options.results / f"{name}.txt").write_text(format_table(records) + "\n")
     plot(records, options.results / f"{name}.png")
 
 

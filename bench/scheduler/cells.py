@@ -8,7 +8,7 @@ from __future__ import annotations
 from dataclasses import dataclass, replace
 from typing import TypeAlias
 
-MOON = ("moon-1", "moon-2", "moon-3")
+MOON_ZONES = ("moon-1", "moon-2", "moon-3")
 
 
 @dataclass(frozen=True, slots=True)
@@ -29,7 +29,8 @@ class Namespaces:
 
 @dataclass(frozen=True, slots=True)
 class Pods:
-    """``count`` pods in each of ``namespaces`` namespaces ``<namespace>-<i>``. ``wait``: until all are bound."""
+    """A step that creates ``count`` pods in each of ``namespaces`` namespaces ``<namespace>-<i>``. With ``wait``, it
+    lasts until all are bound."""
 
     count: int
     shape: str
@@ -66,7 +67,8 @@ Step: TypeAlias = Nodes | Namespaces | Pods | Service | Churn | Delete
 
 @dataclass(frozen=True, slots=True)
 class Cell:
-    """``kubernetes``: pods/s of kube-scheduler 1.37.2 with its API server and etcd on two cores, where measured."""
+    """A test case of scheduler_perf. ``kubernetes`` is the pods/s of kube-scheduler 1.37.2 with its API server and etcd
+    on two cores, where measured."""
 
     name: str
     steps: tuple[Step, ...]
@@ -77,18 +79,20 @@ class Cell:
         """Ten times the rate of kube-scheduler, and at least 500 pods/s."""
         return max(500.0, 10.0 * (self.kubernetes or 0.0))
 
-    def scaled(self, by: float) -> Cell:
-        return replace(self, steps=tuple(_scaled(step, by) for step in self.steps))
+    def scaled(self, factor: float) -> Cell:
+        return replace(self, steps=tuple(_scale_step(step, factor) for step in self.steps))
 
 
-def _scaled(step: Step, by: float) -> Step:
+def _scale_step(step: Step, factor: float) -> Step:
     match step:
         case Nodes(name="") | Pods():
-            return replace(step, count=max(1, round(step.count * by)))
+            return replace(step, count=max(1, round(step.count * factor)))
     return step
 
 
-def _two(shape: str, initial: int, measured: int, zones: tuple[str, ...] = (), second: str = "") -> tuple[Step, ...]:
+def _two_namespace_steps(
+    shape: str, initial: int, measured: int, zones: tuple[str, ...] = (), second: str = ""
+) -> tuple[Step, ...]:
     """Initial pods in one namespace and measured pods in another; the affinity terms select both."""
     return (
         Nodes(5000, zones),
@@ -98,22 +102,27 @@ def _two(shape: str, initial: int, measured: int, zones: tuple[str, ...] = (), s
     )
 
 
-def _plain(shape: str, initial: int, measured: int, zones: tuple[str, ...] = (), first: str = "") -> tuple[Step, ...]:
+def _basic_steps(
+    shape: str, initial: int, measured: int, zones: tuple[str, ...] = (), first: str = ""
+) -> tuple[Step, ...]:
     return (Nodes(5000, zones), Pods(initial, first or shape), Pods(measured, shape, measured=True))
 
 
 CELLS: tuple[Cell, ...] = (
-    Cell("SchedulingBasic/5000Nodes_10000Pods", _plain("default", 1000, 10_000), 183),
-    Cell("SchedulingBasic/5000Nodes_50000Pods", _plain("default", 5000, 50_000)),
-    Cell("SchedulingPodAntiAffinity/5000Nodes_2000Pods", _two("anti-affinity", 1000, 2000), 55),
+    Cell("SchedulingBasic/5000Nodes_10000Pods", _basic_steps("default", 1000, 10_000), 183),
+    Cell("SchedulingBasic/5000Nodes_50000Pods", _basic_steps("default", 5000, 50_000)),
+    Cell("SchedulingPodAntiAffinity/5000Nodes_2000Pods", _two_namespace_steps("anti-affinity", 1000, 2000), 55),
     Cell(
         "SchedulingPodMatchingAntiAffinity/5000Nodes_5000Pods",
-        _two("anti-affinity", 1000, 5000, second="anti-affinity-label"),
+        _two_namespace_steps("anti-affinity", 1000, 5000, second="anti-affinity-label"),
     ),
-    Cell("SchedulingPodAffinity/5000Nodes_5000Pods", _two("affinity", 5000, 5000, ("zone1",)), 27),
-    Cell("SchedulingPreferredPodAffinity/5000Nodes_5000Pods", _two("preferred-affinity", 5000, 5000)),
-    Cell("SchedulingPreferredPodAntiAffinity/5000Nodes_5000Pods", _two("preferred-anti-affinity", 5000, 5000)),
-    Cell("SchedulingNodeAffinity/5000Nodes_10000Pods", _plain("node-affinity", 5000, 10_000, ("zone1",)), 159),
+    Cell("SchedulingPodAffinity/5000Nodes_5000Pods", _two_namespace_steps("affinity", 5000, 5000, ("zone1",)), 27),
+    Cell("SchedulingPreferredPodAffinity/5000Nodes_5000Pods", _two_namespace_steps("preferred-affinity", 5000, 5000)),
+    Cell(
+        "SchedulingPreferredPodAntiAffinity/5000Nodes_5000Pods",
+        _two_namespace_steps("preferred-anti-affinity", 5000, 5000),
+    ),
+    Cell("SchedulingNodeAffinity/5000Nodes_10000Pods", _basic_steps("node-affinity", 5000, 10_000, ("zone1",)), 159),
     Cell(
         "SchedulingRequiredPodAntiAffinityWithNSSelector/5000Nodes_2000Pods",
         (
@@ -125,16 +134,18 @@ CELLS: tuple[Cell, ...] = (
         ),
         26,
     ),
-    Cell("TopologySpreading/5000Nodes_5000Pods", _plain("spreading", 5000, 5000, MOON, first="default"), 67),
+    Cell(
+        "TopologySpreading/5000Nodes_5000Pods", _basic_steps("spreading", 5000, 5000, MOON_ZONES, first="default"), 67
+    ),
     Cell(
         "PreferredTopologySpreading/5000Nodes_5000Pods",
-        _plain("preferred-spreading", 5000, 5000, MOON, first="default"),
+        _basic_steps("preferred-spreading", 5000, 5000, MOON_ZONES, first="default"),
         83,
     ),
     Cell(
         "DefaultTopologySpreading/5000Nodes_10000Pods",
         (
-            Nodes(5000, MOON),
+            Nodes(5000, MOON_ZONES),
             Namespaces("service-ns", 1),
             Service("service-ns-0"),
             Pods(5000, "default"),

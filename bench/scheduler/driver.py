@@ -20,7 +20,7 @@ from typing import Any
 from actors import ChildSpec, Supervisor, one_for_one
 from bench.scheduler import shapes
 from bench.scheduler.cells import Cell, Churn, Delete, Namespaces, Nodes, Pods, Service
-from bench.scheduler.recount import recount
+from bench.scheduler.recount import count_placement_errors
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.bench.cpu_profile import CpuProfiler
 from orchestrator.client.client import Client, raise_for_status
@@ -29,7 +29,7 @@ from orchestrator.client.protocol import Request, ResponseDetail
 from orchestrator.client.requests import create, delete, patch
 from orchestrator.client.view import PartDecoder, View
 from orchestrator.cluster.config import ClusterConfig
-from orchestrator.cluster.host.ports import free_port
+from orchestrator.cluster.host.ports import find_free_port
 from orchestrator.cluster.keys import load_or_create_pki
 from orchestrator.cluster.runtime import ClusterRuntime
 from orchestrator.cluster.specs import RESTARTS
@@ -45,7 +45,7 @@ BOUND = "bench-bound"
 _PARTS = PartDecoder()
 
 
-def bound(view: View) -> tuple[str, ...]:
+def index_bound_pods(view: View) -> tuple[str, ...]:
     """An index of pods by namespace, for those that are bound."""
     if b"nodeName" not in view.encoded.rest or not view.spec.get("nodeName"):
         return ()
@@ -64,7 +64,7 @@ class SchedulingCluster(ClusterRuntime):
 
 
 @dataclass(slots=True)
-class Result:
+class CellResult:
     pods: int = 0
     seconds: float = 0.0
     cpu_seconds: float = 0.0
@@ -72,31 +72,31 @@ class Result:
     """(seconds since the first create, pods bound so far)"""
 
 
-class Outside:
+class HttpsClientProcess:
     """Controls the client process that creates the measured pods over HTTPS."""
 
     def __init__(self, process: asyncio.subprocess.Process) -> None:
         self._process = process
 
     @classmethod
-    async def start(cls, kubeconfig: Path) -> Outside:
+    async def start(cls, kubeconfig: Path) -> HttpsClientProcess:
         command = [sys.executable, "-m", "bench.scheduler.outside", str(kubeconfig)]
         pipe = asyncio.subprocess.PIPE
-        made = cls(await asyncio.create_subprocess_exec(*command, stdin=pipe, stdout=pipe))
-        await made._said("ready")
-        return made
+        client = cls(await asyncio.create_subprocess_exec(*command, stdin=pipe, stdout=pipe))
+        await client._expect_line("ready")
+        return client
 
     async def create(self, shape: str, namespace: str, count: int) -> None:
         assert self._process.stdin is not None
-        asked = {"shape": shape, "namespace": namespace, "count": count}
-        self._process.stdin.write(json.dumps(asked).encode() + b"\n")
-        await self._said("done")
+        request = {"shape": shape, "namespace": namespace, "count": count}
+        self._process.stdin.write(json.dumps(request).encode() + b"\n")
+        await self._expect_line("done")
 
-    async def _said(self, word: str) -> None:
+    async def _expect_line(self, expected: str) -> None:
         assert self._process.stdout is not None
         line = (await self._process.stdout.readline()).decode().strip()
-        if line != word:
-            raise RuntimeError(f"the client outside: expected {word!r}, found {line!r}")
+        if line != expected:
+            raise RuntimeError(f"the client outside: expected {expected!r}, found {line!r}")
 
     async def stop(self) -> None:
         assert self._process.stdin is not None
@@ -104,67 +104,71 @@ class Outside:
         await self._process.wait()
 
 
-class Driver:
-    """Runs the steps of a cell. ``outside``: creates the measured pods. If None they are created here, by mailbox."""
+class CellRunner:
+    """Runs the steps of a cell. ``https_client`` creates the measured pods; if it is None, they are created here, by
+    mailbox."""
 
     def __init__(
-        self, cluster: ClusterRuntime, hops: CpuProfiler | None = None, outside: Outside | None = None
+        self,
+        cluster: ClusterRuntime,
+        profiler: CpuProfiler | None = None,
+        https_client: HttpsClientProcess | None = None,
     ) -> None:
         self._cluster = cluster
         self._client: Client = cluster.client
-        self._hops = hops
-        self._outside = outside
+        self._profiler = profiler
+        self._https_client = https_client
         self._names: dict[int, list[tuple[str, str]]] = {}
         """(namespace, name) of the pods of each step."""
-        self._wanted: set[int] = set()
+        self._steps_to_delete: set[int] = set()
         """Steps whose pods are deleted later, so their names are needed."""
         self._tasks: list[asyncio.Task[None]] = []
-        self.result = Result()
+        self.result = CellResult()
 
     async def run(self, cell: Cell) -> None:
-        self._pods = await self._cluster.informers.cache(PODS, {BOUND: bound})
+        self._pods = await self._cluster.informers.cache(PODS, {BOUND: index_bound_pods})
         classes = [{"metadata": {"name": n}, "value": value} for n, value in shapes.PRIORITIES.items()]
-        await self._send([create(PRIORITYCLASSES, each) for each in classes])
-        self._wanted = {step.step for step in cell.steps if isinstance(step, Delete)}
+        await self._send_batches([create(PRIORITYCLASSES, priority_class) for priority_class in classes])
+        self._steps_to_delete = {step.step for step in cell.steps if isinstance(step, Delete)}
         for number, step in enumerate(cell.steps):
-            await self._step(number, step)
+            await self._run_step(number, step)
         for task in self._tasks:
             task.cancel()
             with suppress(asyncio.CancelledError):
                 await task
 
-    async def _step(self, number: int, step: Any) -> None:
+    async def _run_step(self, number: int, step: Any) -> None:
         match step:
             case Nodes():
-                await self._nodes(number, step)
+                await self._create_nodes(number, step)
             case Namespaces():
                 for index in range(step.count):
-                    await self._namespace(f"{step.prefix}-{index}", step.team)
+                    await self._create_namespace(f"{step.prefix}-{index}", step.team)
             case Service():
                 await self._client.create(SERVICES, shapes.service("service", "scheduler-perf"), step.namespace)
             case Churn():
-                self._tasks.append(asyncio.create_task(self._churn(step)))
+                self._tasks.append(asyncio.create_task(self._run_churn(step)))
             case Delete():
-                self._tasks.append(asyncio.create_task(self._delete(step)))
+                self._tasks.append(asyncio.create_task(self._delete_pods(step)))
             case Pods():
                 await self._create_pods(number, step)
 
-    async def _nodes(self, number: int, step: Nodes) -> None:
+    async def _create_nodes(self, number: int, step: Nodes) -> None:
         taints = [{"key": "foo", "effect": "NoSchedule"}] if step.tainted else []
         names = [step.name] if step.name else [f"scheduler-perf-{number}-{index}" for index in range(step.count)]
         zones = step.zones or ("",)
-        room = "90000" if step.name else "110"
-        made = [shapes.node(name, zone=zones[index % len(zones)], pods=room) for index, name in enumerate(names)]
-        await self._send([create(NODES, each, want=ResponseDetail.REVISION) for each in made])
+        max_pods = "90000" if step.name else "110"
+        nodes = [shapes.node(name, zone=zones[index % len(zones)], pods=max_pods) for index, name in enumerate(names)]
+        await self._send_batches([create(NODES, node, want=ResponseDetail.REVISION) for node in nodes])
         # Admission taints new nodes as not ready. No node controller runs here, so remove the taint.
-        await self._send(
+        await self._send_batches(
             [
                 patch(NODES, name, "", {"spec": {"taints": taints or None}}, want=ResponseDetail.REVISION)
                 for name in names
             ]
         )
 
-    async def _namespace(self, name: str, team: str = "") -> None:
+    async def _create_namespace(self, name: str, team: str = "") -> None:
         labels = {"team": team} if team else {}
         await self._client.create(NAMESPACES, {"metadata": {"name": name, "labels": labels}})
         await self._client.create(SERVICEACCOUNTS, {"metadata": {"name": "default"}}, name)
@@ -174,20 +178,20 @@ class Driver:
         if not names:
             names = [step.namespace or f"namespace-{number}"]
             if not step.namespace:
-                await self._namespace(names[0])
+                await self._create_namespace(names[0])
         before = {name: self._pods.count(BOUND, name) for name in names}
         shape = shapes.PODS[step.shape]
-        want = ResponseDetail.OBJECT if number in self._wanted else ResponseDetail.REVISION
+        want = ResponseDetail.OBJECT if number in self._steps_to_delete else ResponseDetail.REVISION
         requests = [create(PODS, shape, name, want=want) for name in names for _ in range(step.count)]
         began, cpu = time.perf_counter(), time.process_time()
-        hops = self._hops if step.measured and self._hops is not None else nullcontext()
-        with hops:
-            if step.measured and self._outside is not None:
-                sending = asyncio.create_task(self._outside.create(step.shape, names[0], step.count))
+        profiling = self._profiler if step.measured and self._profiler is not None else nullcontext()
+        with profiling:
+            if step.measured and self._https_client is not None:
+                sending = asyncio.create_task(self._https_client.create(step.shape, names[0], step.count))
             else:
                 sending = asyncio.create_task(self._send_pods(number, requests))
             if step.wait:
-                await self._until_bound({name: before[name] + step.count for name in names}, began, step.measured)
+                await self._wait_until_bound({name: before[name] + step.count for name in names}, began, step.measured)
             await sending
         if step.measured:
             self.result.pods = step.count * len(names)
@@ -195,51 +199,51 @@ class Driver:
             self.result.cpu_seconds = time.process_time() - cpu
 
     async def _send_pods(self, number: int, requests: list[Request]) -> None:
-        self._names[number] = await self._send(requests)
+        self._names[number] = await self._send_batches(requests)
 
-    async def _until_bound(self, wanted: dict[str, int], began: float, measured: bool) -> None:
+    async def _wait_until_bound(self, wanted: dict[str, int], began: float, measured: bool) -> None:
         total = sum(wanted.values())
-        noted = 0.0
+        last_sample = 0.0
         while True:
             count = sum(self._pods.count(BOUND, name) for name in wanted)
             now = time.perf_counter() - began
-            if measured and (now - noted >= 0.1 or count >= total):
+            if measured and (now - last_sample >= 0.1 or count >= total):
                 self.result.series.append((round(now, 3), count))
-                noted = now
+                last_sample = now
             if count >= total:
                 return
             if now > TIMEOUT_SECONDS:
                 raise TimeoutError(f"{count} of {total} pods were bound in {now:.0f} s")
             await asyncio.sleep(POLL_SECONDS)
 
-    async def _churn(self, step: Churn) -> None:
-        await self._namespace("churn")
+    async def _run_churn(self, step: Churn) -> None:
+        await self._create_namespace("churn")
         number = 0
         last: list[tuple[Kind, str]] = []
         while True:
             await asyncio.sleep(step.seconds)
             number += 1
             if step.recreate:
-                await self._send([_delete(kind, name) for kind, name in last])
+                await self._send_batches([_build_churn_delete(kind, name) for kind, name in last])
                 last = []
-            for what in step.what:
-                kind, obj = _churned(what, number)
-                made = await self._client.create(kind, obj, "churn" if kind.namespaced else "")
-                last.append((kind, made["metadata"]["name"]))
+            for shape in step.what:
+                kind, obj = _build_churn_object(shape, number)
+                created = await self._client.create(kind, obj, "churn" if kind.namespaced else "")
+                last.append((kind, created["metadata"]["name"]))
 
-    async def _delete(self, step: Delete) -> None:
+    async def _delete_pods(self, step: Delete) -> None:
         """Delete ``per_second`` pods each second, in ten portions."""
         names = list(self._names[step.step])
         share = max(1, round(step.per_second / 10))
         while names:
-            some, names = names[:share], names[share:]
-            await self._send([delete(PODS, name, namespace) for namespace, name in some])
+            batch, names = names[:share], names[share:]
+            await self._send_batches([delete(PODS, name, namespace) for namespace, name in batch])
             await asyncio.sleep(0.1)
 
-    async def _send(self, requests: list[Request]) -> list[tuple[str, str]]:
+    async def _send_batches(self, requests: list[Request]) -> list[tuple[str, str]]:
         """Returns (namespace, name) of each response with an object."""
         batches = [requests[start : start + BATCH] for start in range(0, len(requests), BATCH)]
-        answers: list[list[tuple[str, str]]] = [[] for _ in batches]
+        names: list[list[tuple[str, str]]] = [[] for _ in batches]
         waiting = iter(enumerate(batches))
 
         async def client() -> None:
@@ -248,44 +252,46 @@ class Driver:
                     raise_for_status(response)
                     if response.object is not None:
                         view = View(response.object, _PARTS)
-                        answers[index].append((view.namespace, view.name))
+                        names[index].append((view.namespace, view.name))
 
         await asyncio.gather(*(client() for _ in range(CLIENTS)))
-        return [pair for some in answers for pair in some]
+        return [pair for batch_names in names for pair in batch_names]
 
 
-def _churned(what: str, number: int) -> tuple[Kind, Object]:
-    match what:
+def _build_churn_object(shape: str, number: int) -> tuple[Kind, Object]:
+    match shape:
         case "node":
             return NODES, shapes.node(f"node-churn-{number}", pods="0")
         case "service":
             return SERVICES, shapes.service(f"service-churn-{number}", "foo")
-    return PODS, shapes.PODS[what]
+    return PODS, shapes.PODS[shape]
 
 
-def _delete(kind: Kind, name: str) -> Request:
+def _build_churn_delete(kind: Kind, name: str) -> Request:
     return delete(kind, name, "churn" if kind.namespaced else "", grace_seconds=0)
 
 
 async def measure(
-    cell: Cell, directory: Path, hops: CpuProfiler | None = None, *, https: bool = False
+    cell: Cell, directory: Path, profiler: CpuProfiler | None = None, *, https: bool = False
 ) -> dict[str, Any]:
-    """Run ``cell`` and return its figures."""
-    listen = ("127.0.0.1", free_port()) if https else None
+    """Run ``cell`` and return its results."""
+    listen = ("127.0.0.1", find_free_port()) if https else None
     config = ClusterConfig(data_dir=directory, listen=listen, nodes=0, runtime="simulated")
     pki = load_or_create_pki(config, f"https://127.0.0.1:{listen[1]}", time.time()) if listen else None
     async with SchedulingCluster(config, pki=pki) as cluster:
-        outside = None
+        https_client = None
         if pki is not None:
             (directory / "kubeconfig").write_text(pki.kubeconfig)
-            outside = await Outside.start(directory / "kubeconfig")
-        driver = Driver(cluster, hops, outside)
-        await driver.run(cell)
+            https_client = await HttpsClientProcess.start(directory / "kubeconfig")
+        runner = CellRunner(cluster, profiler, https_client)
+        await runner.run(cell)
         status = await cluster.store.ask(StoreStatus())
-        wrong = recount((await cluster.client.list(NODES)).objects(), (await cluster.client.list(PODS)).objects())
-        if outside is not None:
-            await outside.stop()
-    result = driver.result
+        errors = count_placement_errors(
+            (await cluster.client.list(NODES)).objects(), (await cluster.client.list(PODS)).objects()
+        )
+        if https_client is not None:
+            await https_client.stop()
+    result = runner.result
     return {
         "cell": cell.name,
         "client": "HTTPS, one POST a pod, another process" if https else "mailbox, batches of single requests",
@@ -295,7 +301,7 @@ async def measure(
         "cpu_microseconds_per_pod": round(result.cpu_seconds / result.pods * 1e6, 1),
         "kubernetes_pods_per_second": cell.kubernetes,
         "target_pods_per_second": cell.target,
-        "recount_errors": dict(wrong),
+        "recount_errors": dict(errors),
         "commits": status.commits,
         "load_average": round(os.getloadavg()[0], 1),
         "memory_max_mb": round(resource.getrusage(resource.RUSAGE_SELF).ru_maxrss / 1024, 1),

@@ -25,7 +25,7 @@ CONNECTIONS = 100
 LENGTH = b"content-length:"
 
 
-def tls(access: ClusterAccess) -> ssl.SSLContext:
+def create_tls_context(access: ClusterAccess) -> ssl.SSLContext:
     context = ssl.create_default_context(cadata=access.authority.decode())
     with tempfile.NamedTemporaryFile() as pair:
         pair.write(access.certificate + b"\n" + access.key)
@@ -47,11 +47,11 @@ class Connection:
         request = f"{head}Content-Length: {len(body)}\r\n\r\n".encode() + body
         for _ in waiting:
             self._writer.write(request)
-            status = await self._answer()
+            status = await self._read_response_status()
             if status != 201:
                 raise RuntimeError(f"POST {path}: expected 201, found {status}")
 
-    async def _answer(self) -> int:
+    async def _read_response_status(self) -> int:
         head = await self._reader.readuntil(b"\r\n\r\n")
         lines = head.split(b"\r\n")
         length = next(int(line[len(LENGTH) :]) for line in lines if line[: len(LENGTH)].lower() == LENGTH)
@@ -66,29 +66,29 @@ async def serve(kubeconfig: Path) -> None:
     access = load_kubeconfig(kubeconfig)
     server = urlsplit(access.server)
     host, port = server.hostname or "", server.port or 443
-    context = tls(access)
+    context = create_tls_context(access)
     connections = [
         Connection(*await asyncio.open_connection(host, port, ssl=context), f"{host}:{port}")
         for _ in range(CONNECTIONS)
     ]
     print("ready", flush=True)
     while line := await asyncio.to_thread(sys.stdin.readline):
-        await _create(connections, json.loads(line))
+        await _create_pods(connections, json.loads(line))
         print("done", flush=True)
     for connection in connections:
         connection.close()
 
 
-async def _create(connections: list[Connection], asked: dict[str, Any]) -> None:
-    pod = {"apiVersion": "v1", "kind": "Pod", **PODS[asked["shape"]]}
-    path = f"/api/v1/namespaces/{asked['namespace']}/pods"
-    waiting = iter(range(asked["count"]))
+async def _create_pods(connections: list[Connection], request: dict[str, Any]) -> None:
+    pod = {"apiVersion": "v1", "kind": "Pod", **PODS[request["shape"]]}
+    path = f"/api/v1/namespaces/{request['namespace']}/pods"
+    waiting = iter(range(request["count"]))
     body = json.dumps(pod).encode()
     await asyncio.gather(*(connection.create(path, body, waiting) for connection in connections))
 
 
 if __name__ == "__main__":
-    from orchestrator.cluster.host.loop import new_loop
+    from orchestrator.cluster.host.loop import create_event_loop
 
-    with asyncio.Runner(loop_factory=new_loop) as runner:
+    with asyncio.Runner(loop_factory=create_event_loop) as runner:
         runner.run(serve(Path(sys.argv[1])))

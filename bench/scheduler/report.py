@@ -1,4 +1,4 @@
-"""Reports the figures of the cells as a table and a plot."""
+"""Reports the results of the cells as a table and a plot."""
 
 from __future__ import annotations
 
@@ -8,7 +8,7 @@ from typing import Any
 Record = dict[str, Any]
 
 
-def table(records: list[Record]) -> str:
+def format_table(records: list[Record]) -> str:
     head = f"{'cell':<68}{'pods/s':>9}{'target':>9}{'times':>8}{'kube':>7}{'us CPU/pod':>12}{'max MB':>9}  recount"
     lines = [head]
     for record in records:
@@ -31,11 +31,13 @@ def plot(records: list[Record], path: Path) -> None:
 
     figure, (bars, lines) = pyplot.subplots(1, 2, figsize=(16, 8))
     names = [record["cell"].split("/")[0] + "\n" + record["cell"].split("/")[1] for record in records]
-    places = range(len(records))
-    bars.barh(places, [record["pods_per_second"] for record in records], color="#3366aa", label="Podium")
-    bars.barh(places, [record["kubernetes_pods_per_second"] or 0 for record in records], color="#cc4444", label="kube")
-    bars.plot([record["target_pods_per_second"] for record in records], places, "k|", markersize=14, label="target")
-    bars.set_yticks(places, names, fontsize=6)
+    positions = range(len(records))
+    bars.barh(positions, [record["pods_per_second"] for record in records], color="#3366aa", label="Podium")
+    bars.barh(
+        positions, [record["kubernetes_pods_per_second"] or 0 for record in records], color="#cc4444", label="kube"
+    )
+    bars.plot([record["target_pods_per_second"] for record in records], positions, "k|", markersize=14, label="target")
+    bars.set_yticks(positions, names, fontsize=6)
     bars.invert_yaxis()
     bars.set_xlabel("pods/s, created through the API and bound")
     bars.legend()

@@ -15,7 +15,7 @@ HOSTNAME = "kubernetes.io/hostname"
 ZONE = "topology.kubernetes.io/zone"
 PRIORITIES = {"churn": 10, "preemptor": 9_999_999}
 """Values of the PriorityClasses by name."""
-BOTH = ["sched-1", "sched-0"]
+BOTH_NAMESPACES = ["sched-1", "sched-0"]
 
 
 def pod(prefix: str, requests: Object | None = None, *, labels: Object | None = None, **spec: Any) -> Object:
@@ -27,23 +27,23 @@ def pod(prefix: str, requests: Object | None = None, *, labels: Object | None = 
     return {"metadata": metadata, "spec": {"containers": [container], **spec}}
 
 
-def equal(cpu: str, memory: str = "500Mi") -> Object:
+def guaranteed_resources(cpu: str, memory: str = "500Mi") -> Object:
     amounts = {"cpu": cpu, "memory": memory}
     return {"requests": amounts, "limits": amounts}
 
 
-SMALL = equal("100m")
+SMALL = guaranteed_resources("100m")
 
 
-def term(color: str, topology: str, **namespaces: Any) -> Object:
+def affinity_term(color: str, topology: str, **namespaces: Any) -> Object:
     return {"labelSelector": {"matchLabels": {"color": color}}, "topologyKey": topology, **namespaces}
 
 
-def required(kind: str, pod_term: Object) -> Object:
+def required_affinity(kind: str, pod_term: Object) -> Object:
     return {kind: {"requiredDuringSchedulingIgnoredDuringExecution": [pod_term]}}
 
 
-def preferred(kind: str, pod_term: Object) -> Object:
+def preferred_affinity(kind: str, pod_term: Object) -> Object:
     weighted = {"weight": 1, "podAffinityTerm": pod_term}
     return {kind: {"preferredDuringSchedulingIgnoredDuringExecution": [weighted]}}
 
@@ -52,12 +52,12 @@ def node_affinity(node_term: Object) -> Object:
     return {"nodeAffinity": {"requiredDuringSchedulingIgnoredDuringExecution": {"nodeSelectorTerms": [node_term]}}}
 
 
-def colored(prefix: str, color: str, affinity: Object | None = None) -> Object:
+def colored_pod(prefix: str, color: str, affinity: Object | None = None) -> Object:
     extra = {"affinity": affinity} if affinity else {}
     return pod(prefix, SMALL, labels={"color": color}, **extra)
 
 
-def spread(unsatisfiable: str) -> Object:
+def spreading_pod(unsatisfiable: str) -> Object:
     constraint = {
         "maxSkew": 5,
         "topologyKey": ZONE,
@@ -87,27 +87,40 @@ PODS: dict[str, Object] = {
     "finalizer": {**pod("pod"), "metadata": {"generateName": "pod-", "finalizers": ["test.k8s.io/finalizer"]}},
     "daemonset": pod("daemonset", affinity=node_affinity(NAMED)),
     "node-affinity": pod("node-affinity", SMALL, affinity=node_affinity(ZONES)),
-    "low": pod("pod", equal("900m"), terminationGracePeriodSeconds=0),
+    "low": pod("pod", guaranteed_resources("900m"), terminationGracePeriodSeconds=0),
     "preemptor": pod(
-        "pod-high-priority", equal("3970m"), terminationGracePeriodSeconds=0, priorityClassName="preemptor"
+        "pod-high-priority",
+        guaranteed_resources("3970m"),
+        terminationGracePeriodSeconds=0,
+        priorityClassName="preemptor",
     ),
     "large-cpu": pod("pod-h", {"requests": {"cpu": "9", "memory": "500Mi"}}, priorityClassName="churn"),
-    "affinity": colored("affinity-pod", "blue", required("podAffinity", term("blue", ZONE, namespaces=BOTH))),
-    "anti-affinity": colored(
-        "anti-affinity-pod", "green", required("podAntiAffinity", term("green", HOSTNAME, namespaces=BOTH))
+    "affinity": colored_pod(
+        "affinity-pod",
+        "blue",
+        required_affinity("podAffinity", affinity_term("blue", ZONE, namespaces=BOTH_NAMESPACES)),
     ),
-    "anti-affinity-label": colored("anti-affinity-matching-pod", "green"),
-    "anti-affinity-namespaces": colored(
-        "anti-affinity-pod", "green", required("podAntiAffinity", term("green", HOSTNAME, **DEVOPS))
+    "anti-affinity": colored_pod(
+        "anti-affinity-pod",
+        "green",
+        required_affinity("podAntiAffinity", affinity_term("green", HOSTNAME, namespaces=BOTH_NAMESPACES)),
     ),
-    "preferred-affinity": colored(
-        "preferred-affinity-pod", "red", preferred("podAffinity", term("red", HOSTNAME, namespaces=BOTH))
+    "anti-affinity-label": colored_pod("anti-affinity-matching-pod", "green"),
+    "anti-affinity-namespaces": colored_pod(
+        "anti-affinity-pod", "green", required_affinity("podAntiAffinity", affinity_term("green", HOSTNAME, **DEVOPS))
     ),
-    "preferred-anti-affinity": colored(
-        "preferred-anti-affinity-pod", "yellow", preferred("podAntiAffinity", term("yellow", HOSTNAME, namespaces=BOTH))
+    "preferred-affinity": colored_pod(
+        "preferred-affinity-pod",
+        "red",
+        preferred_affinity("podAffinity", affinity_term("red", HOSTNAME, namespaces=BOTH_NAMESPACES)),
     ),
-    "spreading": spread("DoNotSchedule"),
-    "preferred-spreading": spread("ScheduleAnyway"),
+    "preferred-anti-affinity": colored_pod(
+        "preferred-anti-affinity-pod",
+        "yellow",
+        preferred_affinity("podAntiAffinity", affinity_term("yellow", HOSTNAME, namespaces=BOTH_NAMESPACES)),
+    ),
+    "spreading": spreading_pod("DoNotSchedule"),
+    "preferred-spreading": spreading_pod("ScheduleAnyway"),
     "inclusion": pod(
         "spreading-pod-with-node-inclusion-policy", SMALL, labels={"foo": "bar"}, topologySpreadConstraints=[INCLUSION]
     ),

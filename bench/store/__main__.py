@@ -26,10 +26,10 @@ def main() -> int:
     for part in parts:
         print(f"== {part}", flush=True)
         code = subprocess.run([sys.executable, "-m", f"bench.store.{part}"], check=False).returncode or code
-    for name, draw in (("beside", plots.beside), ("growth", plots.growth)):
-        found = RESULTS / f"store-{name}.json"
-        if found.exists():
-            draw(json.loads(found.read_text()), found.with_suffix(".svg"))
+    for name, draw in (("beside", plots.plot_comparison), ("growth", plots.plot_growth)):
+        result_path = RESULTS / f"store-{name}.json"
+        if result_path.exists():
+            draw(json.loads(result_path.read_text()), result_path.with_suffix(".svg"))
     return code
 
 

@@ -1,6 +1,6 @@
 """Measures puts of 1 KiB through etcd's JSON API, to Podium's store and a real etcd in turn, with ``wrk``, on one disk.
 
-``python -m bench.store.beside [--members 1 3] [--seconds 3] [--rounds 3]``. Each figure is the median of the rounds. In
+``python -m bench.store.beside [--members 1 3] [--seconds 3] [--rounds 3]``. Each value is the median of the rounds. In
 a round both are measured directly after each other, so that load on the machine affects both. With three members, the
 leader is measured.
 """
@@ -18,73 +18,73 @@ from rich.console import Console
 from rich.table import Table
 
 from bench import wrk
-from bench.store.machine import facts
-from bench.store.servers import Server, etcd, etcd_version, podium
+from bench.store.machine import machine_info
+from bench.store.servers import StoreUnderLoad, etcd_version, run_etcd, run_podium
 
 CLIENTS = (1, 8, 32, 128)
 SCRIPT = Path(__file__).with_name("put.lua")
 WARM_SECONDS = 1
 
 
-def load(server: Server, clients: int, seconds: int) -> dict[str, float]:
+def load_with_puts(server: StoreUnderLoad, clients: int, seconds: int) -> dict[str, float]:
     """Run wrk once. Raises ``RuntimeError`` if a put failed."""
-    found = wrk.load(server, SCRIPT, [f"-c{clients}", f"-d{seconds}s", "--timeout", "10s"])
-    return {"puts_per_second": found.pop("per_second"), "cpu_us_per_put": found.pop("cpu_us"), **found}
+    stats = wrk.run_wrk(server, SCRIPT, [f"-c{clients}", f"-d{seconds}s", "--timeout", "10s"])
+    return {"puts_per_second": stats.pop("per_second"), "cpu_us_per_put": stats.pop("cpu_us"), **stats}
 
 
 def measure(members: int, seconds: int, rounds: int, folder: Path) -> list[dict[str, Any]]:
     """Returns a row for each number of clients, with the medians of both servers."""
     rows = []
-    with podium(folder / "podium", members) as ours, etcd(folder / "etcd", members) as theirs:
-        servers = {"podium": ours, "etcd": theirs}
+    with run_podium(folder / "podium", members) as podium_server, run_etcd(folder / "etcd", members) as etcd_server:
+        servers = {"podium": podium_server, "etcd": etcd_server}
         for server in servers.values():
-            load(server, CLIENTS[-1], WARM_SECONDS)
+            load_with_puts(server, CLIENTS[-1], WARM_SECONDS)
         for clients in CLIENTS:
             runs: dict[str, list[dict[str, float]]] = {name: [] for name in servers}
             for _ in range(rounds):
                 for name, server in servers.items():
-                    runs[name].append(load(server, clients, seconds))
-            row: dict[str, Any] = {name: _median(found) for name, found in runs.items()}
+                    runs[name].append(load_with_puts(server, clients, seconds))
+            row: dict[str, Any] = {name: _median_of_runs(server_runs) for name, server_runs in runs.items()}
             row["members"], row["clients"] = members, clients
             row["ratio"] = row["podium"]["puts_per_second"] / row["etcd"]["puts_per_second"]
             rows.append(row)
     return rows
 
 
-def _median(runs: list[dict[str, float]]) -> dict[str, float]:
+def _median_of_runs(runs: list[dict[str, float]]) -> dict[str, float]:
     return {name: statistics.median(run[name] for run in runs) for name in runs[0]}
 
 
-def show(result: dict[str, Any]) -> None:
-    theirs = f"etcd {result['etcd']}"
+def print_table(result: dict[str, Any]) -> None:
+    etcd_label = f"etcd {result['etcd']}"
     columns = (
         "members",
         "clients",
         "podium puts/s",
-        f"{theirs}",
+        f"{etcd_label}",
         "ratio",
         "podium p50 ms",
-        f"{theirs}",
+        f"{etcd_label}",
         "podium p99 ms",
-        f"{theirs}",
+        f"{etcd_label}",
         "podium CPU µs",
-        f"{theirs}",
+        f"{etcd_label}",
     )
     table = Table(*columns)
     for row in result["rows"]:
-        ours, other = row["podium"], row["etcd"]
+        podium_stats, etcd_stats = row["podium"], row["etcd"]
         table.add_row(
             f"{row['members']}",
             f"{row['clients']}",
-            f"{ours['puts_per_second']:,.0f}",
-            f"{other['puts_per_second']:,.0f}",
+            f"{podium_stats['puts_per_second']:,.0f}",
+            f"{etcd_stats['puts_per_second']:,.0f}",
             f"{row['ratio']:.2f}",
-            f"{ours['p50_ms']:.2f}",
-            f"{other['p50_ms']:.2f}",
-            f"{ours['p99_ms']:.1f}",
-            f"{other['p99_ms']:.1f}",
-            f"{ours['cpu_us_per_put']:.0f}",
-            f"{other['cpu_us_per_put']:.0f}",
+            f"{podium_stats['p50_ms']:.2f}",
+            f"{etcd_stats['p50_ms']:.2f}",
+            f"{podium_stats['p99_ms']:.1f}",
+            f"{etcd_stats['p99_ms']:.1f}",
+            f"{podium_stats['cpu_us_per_put']:.0f}",
+            f"{etcd_stats['cpu_us_per_put']:.0f}",
         )
     Console().print(table)
 
@@ -100,10 +100,10 @@ def main() -> None:
     for members in options.members:
         with tempfile.TemporaryDirectory(prefix="podium-bench-") as folder:
             rows += measure(members, options.seconds, options.rounds, Path(folder))
-    result = {"machine": facts(), "etcd": etcd_version(), "value_bytes": 1032, "rows": rows}
+    result = {"machine": machine_info(), "etcd": etcd_version(), "value_bytes": 1032, "rows": rows}
     options.out.parent.mkdir(parents=True, exist_ok=True)
     options.out.write_text(json.dumps(result, indent=2) + "\n")
-    show(result)
+    print_table(result)
 
 
 if __name__ == "__main__":

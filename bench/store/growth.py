@@ -1,6 +1,6 @@
 """Measures the cost of a put with up to a million keys, the memory that these take, and the time of a restart.
 
-``python -m bench.store.growth [--keys 1000000] [--restart-objects 150000]``. The figures use the CPU time of the
+``python -m bench.store.growth [--keys 1000000] [--restart-objects 150000]``. The measurements use the CPU time of the
 process, which depends less on other load on the machine than the wall time.
 """
 
@@ -18,8 +18,8 @@ from pathlib import Path
 from typing import Any
 
 from actors import Mailbox, Ref, System, child
-from bench.store.machine import facts
-from orchestrator.cluster.host.loop import new_loop
+from bench.store.machine import machine_info
+from orchestrator.cluster.host.loop import create_event_loop
 from orchestrator.daemon.memory.large_pages import LargePages, resident_bytes
 from orchestrator.daemon.process import tune_process
 from orchestrator.store.log.sqlite_log import SqliteLog
@@ -29,50 +29,52 @@ from orchestrator.store.store import Store
 WRITERS = 64
 PUTS = 8_000
 """Puts in one measurement, which takes some tenths of a second."""
-FILL = 500
+FILL_BATCH = 500
 WINDOW_SECONDS = 0.3
 MAX_WINDOWS = 400
 LISTS = 3
 """Number of lists. The first needs new memory from the kernel, which is slow on some machines (``system_seconds``)."""
-DIRECTORY = 1_000
+KEYS_PER_NAMESPACE = 1_000
 """Keys in one namespace."""
 
 
-def key(number: int) -> str:
-    return f"core/configmaps/ns-{number // DIRECTORY:05}/object-{number:08}"
+def object_key(number: int) -> str:
+    return f"core/configmaps/ns-{number // KEYS_PER_NAMESPACE:05}/object-{number:08}"
 
 
-def value(size: int) -> tuple[bytes, ...]:
+def random_value(size: int) -> tuple[bytes, ...]:
     """Random bytes in each of the three parts."""
     return (os.urandom(size // 4), os.urandom(size // 4), os.urandom(size - size // 4 * 2))
 
 
 async def fill(store: Ref[Any], first: int, last: int, size: int) -> None:
-    for start in range(first, last, FILL):
-        changes = [Change(key(number), value(size)) for number in range(start, min(last, start + FILL))]
+    for start in range(first, last, FILL_BATCH):
+        changes = [
+            Change(object_key(number), random_value(size)) for number in range(start, min(last, start + FILL_BATCH))
+        ]
         await store.ask(Batch(changes), timeout=120)
 
 
-async def puts(store: Ref[Any], keys: int) -> dict[str, float]:
+async def measure_puts(store: Ref[Any], keys: int) -> dict[str, float]:
     """Overwrite existing keys, spread over the whole range."""
-    parts = [value(1024) for _ in range(64)]
+    parts = [random_value(1024) for _ in range(64)]
     wall, cpu = time.perf_counter(), time.process_time()
 
     async def writer(number: int) -> None:
-        for turn in range(PUTS // WRITERS):
-            place = (number * 7_919 + turn * 104_729) % keys
-            await store.ask(Batch([Change(key(place), parts[turn % 64])]), timeout=120)
+        for step in range(PUTS // WRITERS):
+            index = (number * 7_919 + step * 104_729) % keys
+            await store.ask(Batch([Change(object_key(index), parts[step % 64])]), timeout=120)
 
     await asyncio.gather(*[writer(number) for number in range(WRITERS)])
     wall, cpu = time.perf_counter() - wall, time.process_time() - cpu
     return {"keys": keys, "puts_per_second": PUTS / wall, "cpu_us_per_put": cpu / PUTS * 1e6}
 
 
-def spec(path: str) -> Any:
+def store_spec(path: str) -> Any:
     return child(Store, SqliteLog(path), name="store", mailbox=Mailbox(8192), later=8192)
 
 
-async def settled() -> None:
+async def wait_until_settled() -> None:
     """Wait for the work that follows the filling: checkpoints, a snapshot, and the merging of memory pages, which the
     housekeeper does in a daemon."""
     pages, quiet = LargePages(), 0
@@ -88,25 +90,25 @@ async def settled() -> None:
     raise RuntimeError(f"the store is still busy {MAX_WINDOWS * WINDOW_SECONDS:.0f} s after it was filled")
 
 
-async def growth(path: str, most: int) -> dict[str, Any]:
-    rows, have = [], 0
-    sizes = [size for size in (1_000, 3_000, 10_000, 30_000, 100_000, 300_000, 1_000_000) if size <= most]
+async def measure_growth(path: str, max_keys: int) -> dict[str, Any]:
+    rows, key_count = [], 0
+    sizes = [size for size in (1_000, 3_000, 10_000, 30_000, 100_000, 300_000, 1_000_000) if size <= max_keys]
     async with System() as system:
-        store = await system.spawn(spec(path))
+        store = await system.spawn(store_spec(path))
         before = resident_bytes()
         for size in sizes:
-            await fill(store, have, size, 1024)
-            have = size
-            await settled()
-            runs = [await puts(store, size) for _ in range(3)]
+            await fill(store, key_count, size, 1024)
+            key_count = size
+            await wait_until_settled()
+            runs = [await measure_puts(store, size) for _ in range(3)]
             rows.append({**min(runs, key=lambda run: run["cpu_us_per_put"]), "rss_bytes": resident_bytes()})
             print(json.dumps(rows[-1]), flush=True)
-        lists = [await listing(store, 100_000) for _ in range(LISTS)]
+        lists = [await measure_list(store, 100_000) for _ in range(LISTS)]
         status = await store.ask(StoreStatus(), timeout=60)
     return {"rows": rows, "empty_rss_bytes": before, "lists": lists, "log_bytes": status.log_bytes}
 
 
-async def listing(store: Ref[Any], objects: int) -> dict[str, float]:
+async def measure_list(store: Ref[Any], objects: int) -> dict[str, float]:
     begun, cpu = time.perf_counter(), os.times()
     listed = await store.ask(Range("core/configmaps/", limit=objects), timeout=120)
     seconds, after = time.perf_counter() - begun, os.times()
@@ -118,17 +120,17 @@ async def listing(store: Ref[Any], objects: int) -> dict[str, float]:
     }
 
 
-async def prepared(path: str, objects: int) -> None:
+async def prepare_store(path: str, objects: int) -> None:
     async with System() as system:
-        store = await system.spawn(spec(path))
+        store = await system.spawn(store_spec(path))
         await fill(store, 0, objects, 2048)
         await fill(store, 0, objects // 20, 2048)
 
 
-async def restarted(path: str) -> dict[str, float]:
+async def measure_restart(path: str) -> dict[str, float]:
     begun, cpu = time.perf_counter(), time.process_time()
     async with System() as system:
-        store = await system.spawn(spec(path))
+        store = await system.spawn(store_spec(path))
         reply = await store.ask(Range("", count_only=True), timeout=120)
         return {
             "objects": reply.count,
@@ -138,9 +140,9 @@ async def restarted(path: str) -> dict[str, float]:
         }
 
 
-def run(work: Any) -> Any:
+def run_tuned(work: Any) -> Any:
     tune_process()
-    with asyncio.Runner(loop_factory=new_loop) as runner:
+    with asyncio.Runner(loop_factory=create_event_loop) as runner:
         return runner.run(work)
 
 
@@ -152,17 +154,17 @@ def main() -> None:
     parser.add_argument("--restarted", help=argparse.SUPPRESS)
     options = parser.parse_args()
     if options.restarted:
-        print(json.dumps(run(restarted(options.restarted))))
+        print(json.dumps(run_tuned(measure_restart(options.restarted))))
         return
     with tempfile.TemporaryDirectory(prefix="podium-bench-") as folder:
-        grown = run(growth(f"{folder}/growth.db", options.keys))
+        grown = run_tuned(measure_growth(f"{folder}/growth.db", options.keys))
     with tempfile.TemporaryDirectory(prefix="podium-bench-") as folder:
-        run(prepared(f"{folder}/restart.db", options.restart_objects))
+        run_tuned(prepare_store(f"{folder}/restart.db", options.restart_objects))
         command = [sys.executable, "-m", "bench.store.growth", "--restarted", f"{folder}/restart.db"]
-        said = subprocess.run(command, capture_output=True, text=True, check=True).stdout
-        restart = json.loads(said)
+        output = subprocess.run(command, capture_output=True, text=True, check=True).stdout
+        restart = json.loads(output)
         print(f"restart with {restart['objects']:,} objects: {restart['seconds']:.2f} s", flush=True)
-    result = {"machine": facts(), "restart": restart, **grown}
+    result = {"machine": machine_info(), "restart": restart, **grown}
     options.out.parent.mkdir(parents=True, exist_ok=True)
     options.out.write_text(json.dumps(result, indent=2) + "\n")
     first, last = result["rows"][0], result["rows"][-1]

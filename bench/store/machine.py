@@ -1,4 +1,4 @@
-"""The facts about the machine that are stored with each result."""
+"""The information about the machine that is stored with each result."""
 
 from __future__ import annotations
 
@@ -7,7 +7,7 @@ import platform
 from typing import Any
 
 
-def facts() -> dict[str, Any]:
+def machine_info() -> dict[str, Any]:
     return {
         "cpus": os.cpu_count(),
         "system": platform.platform(),

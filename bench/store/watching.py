@@ -1,9 +1,9 @@
 """Measures the delay of many watchers of one prefix while events are written at a constant rate.
 
 ``python -m bench.store.watching [--watchers 1000 10000] [--rate 2000 200] [--seconds 5]``. The watchers are actors in
-the store's process, so the figures include the store, the frames and the mailboxes, but no network. One in ``LOOKING``
-watchers decodes each frame and checks that no event is missing, duplicated or out of order. The others read only the
-frame's revision.
+the store's process, so the measurements include the store, the frames and the mailboxes, but no network. One in
+``DECODING_ONE_IN`` watchers decodes each frame and checks that no event is missing, duplicated or out of order. The
+others read only the frame's revision.
 """
 
 from __future__ import annotations
@@ -18,19 +18,19 @@ from pathlib import Path
 from typing import Any
 
 from actors import Actor, Mailbox, Ref, System, child
-from bench.store.growth import run, spec
-from bench.store.machine import facts
+from bench.store.growth import run_tuned, store_spec
+from bench.store.machine import machine_info
 from orchestrator.daemon.memory.large_pages import resident_bytes
 from orchestrator.store.protocol import Batch, Change, Changes, StoreStatus, Watch, WatchCredit
 
 BATCH = 200
 CREDIT = 16
 """A watcher returns its credit for this many frames in one message. It has credit for 64."""
-LOOKING = 50
+DECODING_ONE_IN = 50
 
 
-class Seen:
-    """The figures of all watchers. ``sent``: when each batch was sent, by its last revision."""
+class WatcherStats:
+    """The statistics of all watchers. ``sent`` has the time at which each batch was sent, by its last revision."""
 
     def __init__(self) -> None:
         self.sent: dict[int, float] = {}
@@ -42,22 +42,22 @@ class Seen:
 class Watcher(Actor):
     """Receives frames, returns credit, and records the age of each frame's batch."""
 
-    def __init__(self, store: Ref[Any], seen: Seen, looks: bool) -> None:
+    def __init__(self, store: Ref[Any], stats: WatcherStats, decodes: bool) -> None:
         self._store = store
-        self._seen = seen
-        self._looks = looks
+        self._stats = stats
+        self._decodes = decodes
         self._revision = 0
         self._frames = 0
 
     async def receive(self, message: Any) -> None:
         if not isinstance(message, Changes) or message.revision == self._revision:
             return
-        seen, before = self._seen, self._revision
-        seen.lags.append(time.perf_counter() - seen.sent[message.revision])
-        seen.events += message.revision - before
-        if self._looks:
-            found = [event.value.mod_revision for event in message.events]
-            seen.wrong += found != list(range(before + 1, message.revision + 1))
+        stats, before = self._stats, self._revision
+        stats.lags.append(time.perf_counter() - stats.sent[message.revision])
+        stats.events += message.revision - before
+        if self._decodes:
+            revisions = [event.value.mod_revision for event in message.events]
+            stats.wrong += revisions != list(range(before + 1, message.revision + 1))
         self._revision = message.revision
         self._frames += 1
         if self._frames % CREDIT == 0:
@@ -65,14 +65,16 @@ class Watcher(Actor):
 
 
 async def measure(path: str, watchers: int, rate: int, seconds: float) -> dict[str, Any]:
-    seen = Seen()
+    stats = WatcherStats()
     async with System() as system:
-        store: Ref[Any] = await system.spawn(spec(path))
+        store: Ref[Any] = await system.spawn(store_spec(path))
         begun = time.perf_counter()
         for number in range(watchers):
-            looks = number % LOOKING == 0
-            one = await system.spawn(child(Watcher, store, seen, looks, name=f"w-{number}", mailbox=Mailbox(256)))
-            await store.ask(Watch(one, prefix="core/pods/"))
+            decodes = number % DECODING_ONE_IN == 0
+            watcher = await system.spawn(
+                child(Watcher, store, stats, decodes, name=f"w-{number}", mailbox=Mailbox(256))
+            )
+            await store.ask(Watch(watcher, prefix="core/pods/"))
         opened = time.perf_counter() - begun
         rest = os.urandom(200)
         batches = int(rate * seconds / BATCH)
@@ -80,23 +82,23 @@ async def measure(path: str, watchers: int, rate: int, seconds: float) -> dict[s
         for number in range(batches):
             due = begun + number * BATCH / rate
             await asyncio.sleep(max(0.0, due - time.perf_counter()))
-            seen.sent[(number + 1) * BATCH] = time.perf_counter()
+            stats.sent[(number + 1) * BATCH] = time.perf_counter()
             changes = [Change(f"core/pods/ns/pod-{i:05}", (b"metadata", b"status", rest)) for i in range(BATCH)]
             await store.ask(Batch(changes), timeout=60)
-        took = time.perf_counter() - begun
+        elapsed = time.perf_counter() - begun
         end = time.perf_counter() + 30
-        while seen.events < batches * BATCH * watchers and time.perf_counter() < end:  # noqa: ASYNC110
+        while stats.events < batches * BATCH * watchers and time.perf_counter() < end:  # noqa: ASYNC110
             await asyncio.sleep(0.05)
         cpu = time.process_time() - cpu
         open_watches = (await store.ask(StoreStatus(), timeout=60)).watches
-    lags = sorted(seen.lags)
+    lags = sorted(stats.lags)
     return {
         "watchers": watchers,
         "open_at_the_end": open_watches,
-        "events_per_second": batches * BATCH / took,
-        "delivered": seen.events,
-        "missed": batches * BATCH * watchers - seen.events,
-        "wrong_frames": seen.wrong,
+        "events_per_second": batches * BATCH / elapsed,
+        "delivered": stats.events,
+        "missed": batches * BATCH * watchers - stats.events,
+        "wrong_frames": stats.wrong,
         "lag_p50_ms": lags[len(lags) // 2] * 1000,
         "lag_p99_ms": lags[len(lags) * 99 // 100] * 1000,
         "lag_max_ms": lags[-1] * 1000,
@@ -117,7 +119,7 @@ def main() -> None:
     rows = []
     for watchers, rate in zip(options.watchers, options.rate, strict=True):
         with tempfile.TemporaryDirectory(prefix="podium-bench-") as folder:
-            rows.append(run(measure(f"{folder}/store.db", watchers, rate, options.seconds)))
+            rows.append(run_tuned(measure(f"{folder}/store.db", watchers, rate, options.seconds)))
         row = rows[-1]
         print(
             f"{row['watchers']:,} watchers, {row['events_per_second']:,.0f} events/s:",
@@ -126,7 +128,7 @@ def main() -> None:
             flush=True,
         )
     options.out.parent.mkdir(parents=True, exist_ok=True)
-    options.out.write_text(json.dumps({"machine": facts(), "rows": rows}, indent=2) + "\n")
+    options.out.write_text(json.dumps({"machine": machine_info(), "rows": rows}, indent=2) + "\n")
 
 
 if __name__ == "__main__":

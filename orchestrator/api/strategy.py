@@ -18,7 +18,7 @@ from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.field import FieldError
 from orchestrator.apimachinery.managed_fields.apply import RESET_MAIN, RESET_STATUS
 from orchestrator.apimachinery.managed_fields.field_sets import MEMBER, FieldSet
-from orchestrator.apimachinery.meta import unqualified_finalizers, validate_object_meta, validate_object_meta_update
+from orchestrator.apimachinery.meta import validate_finalizer_domains, validate_object_meta, validate_object_meta_update
 from orchestrator.apimachinery.names import NameRule, check_dns_subdomain, check_path_segment
 from orchestrator.apimachinery.tables import Column
 
@@ -116,13 +116,13 @@ class Rules:
     """A PUT creates the object if it does not exist."""
     unconditional_update: bool = True
     """A PUT without resourceVersion overwrites the object."""
-    index: tuple[str, ...] = ()
+    indexed_fields: tuple[str, ...] = ()
     """Fields with a store index, for watches that select one value."""
     default: Callable[[Object], None] = no_op
-    create: Callable[[Object], None] = no_op
+    on_create: Callable[[Object], None] = no_op
     """Called at the end of ``prepare_create``, after the status was reset."""
-    update: Callable[[Object, Object], None] = no_op_update
-    status: Callable[[Object, Object], None] = no_op_update
+    on_update: Callable[[Object, Object], None] = no_op_update
+    on_status_update: Callable[[Object, Object], None] = no_op_update
     check: Callable[[Object], list[FieldError]] = no_errors
     """Validates an object of the kind, except its metadata."""
     check_new: Callable[[Object], list[FieldError]] = no_errors
@@ -136,13 +136,13 @@ class Rules:
     """Returns the warnings for a valid object. It is called when the object is new or its generation changes."""
     warn_status: Callable[[Object], list[str]] | None = None
     """Returns the warnings for an object after a valid write to its status."""
-    complete: Callable[[Object], None] | None = None
+    fill_status: Callable[[Object], None] | None = None
     """Adds to a client's status the fields that Go would write. If None, the zero values of the type are added."""
-    own_address: Callable[[bytes], str] | None = None
+    read_status_ip: Callable[[bytes], str] | None = None
     """Reads the IP address from an encoded status ("" if none). The server reuses the validated result of
     a status write for writes that differ only in this address. So provide this function only if the kind's status
     rules read nothing but statuses and metadata, and no address."""
-    own_fields: Callable[[Object], dict[str, str]] = no_fields
+    selectable_fields: Callable[[Object], dict[str, str]] = no_fields
     columns: tuple[Column, ...] = NAME_AND_AGE
     row: Callable[[Object, float], list[Any]] = build_name_created_row
     """The cells of a table row at the time ``now`` (Unix seconds)."""
@@ -153,8 +153,8 @@ class Rules:
 
     def complete_status(self, api_version: str, obj: Object) -> None:
         """Adds defaults and zero values to the status in the body of a request."""
-        if self.complete is not None:
-            self.complete(obj)
+        if self.fill_status is not None:
+            self.fill_status(obj)
         elif obj.get("status"):
             fill_status_zero_values(api_version, self.kind, obj["status"])
 
@@ -180,14 +180,14 @@ class Rules:
                 obj["status"] = status
         if self.bumps_generation is not None:
             meta["generation"] = 1
-        self.create(obj)
+        self.on_create(obj)
 
     def prepare_update(self, new: Object, old: Object) -> None:
         """Restores what an update cannot change (status, creation, deletion, uid) and increments the generation."""
         self._keep_metadata(new["metadata"], old["metadata"])
         if self.has_status:
             _restore_field(new, old, "status")
-        self.update(new, old)
+        self.on_update(new, old)
         if self.bumps_generation is not None and self.bumps_generation(new, old):
             meta = new["metadata"]
             meta["generation"] = (meta.get("generation") or 0) + 1
@@ -201,7 +201,7 @@ class Rules:
         for key, value in old.items():
             if key not in ("metadata", "status"):
                 new[key] = value
-        self.status(new, old)
+        self.on_status_update(new, old)
 
     def validate(self, obj: Object) -> list[FieldError]:
         """The errors in a new object, after its defaults and its generated name were set."""
@@ -209,7 +209,7 @@ class Rules:
         name_rule = self.name_rule if self.name_rule_of is None else self.name_rule_of(obj)
         errors = validate_object_meta(meta, self.namespaced, name_rule=name_rule)
         if meta.get("finalizers") and self.wants_qualified_finalizers():
-            errors.extend(unqualified_finalizers(meta))
+            errors.extend(validate_finalizer_domains(meta))
         kind_errors = self.check(obj)
         if self.check_new is not no_errors:
             kind_errors = kind_errors + self.check_new(obj)
@@ -221,7 +221,7 @@ class Rules:
         name_rule = check_path_segment if self.kind in NAME_CHECKED_ON_CREATE_ONLY else self.name_rule
         errors = validate_object_meta_update(meta, before, name_rule=name_rule)
         if meta.get("finalizers") and self.wants_qualified_finalizers():
-            errors.extend(unqualified_finalizers(meta, before.get("finalizers") or ()))
+            errors.extend(validate_finalizer_domains(meta, before.get("finalizers") or ()))
         if self.update_errors_first:
             errors.extend(self.check_update(new, old))
         if "spec" not in new or spec_changed(new, old):
@@ -245,7 +245,7 @@ class Rules:
     def fields(self, obj: Object) -> dict[str, str]:
         """The fields that a field selector can use: name, namespace and those of the kind."""
         meta = obj["metadata"]
-        fields = self.own_fields(obj)
+        fields = self.selectable_fields(obj)
         fields["metadata.name"] = meta.get("name", "")
         if self.namespaced:
             fields["metadata.namespace"] = meta.get("namespace", "")

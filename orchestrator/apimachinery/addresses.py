@@ -23,7 +23,7 @@ NETWORK_TEXT = "must be a valid CIDR value, (e.g. 10.9.8.0/24 or 2001:db8::/64)"
 _LEADING_ZEROS = re.compile(r"(?<![0-9a-fA-F:])0+(?=[0-9])")
 
 
-def address_errors(path: Path, text: str, *, canonical: bool = False) -> list[FieldError]:
+def validate_ip(path: Path, text: str, *, canonical: bool = False) -> list[FieldError]:
     """The errors in an IP address.
 
     With ``canonical``, only the canonical form is valid, such as ``fe80::1``. Fields that are newer than this
@@ -32,11 +32,11 @@ def address_errors(path: Path, text: str, *, canonical: bool = False) -> list[Fi
     return [invalid(path, text, message) for message in _check_address(text, canonical)]
 
 
-def network_errors(path: Path, text: str, *, canonical: bool = False) -> list[FieldError]:
+def validate_cidr(path: Path, text: str, *, canonical: bool = False) -> list[FieldError]:
     return [invalid(path, text, message) for message in _check_network(text, canonical)]
 
 
-def endpoint_errors(path: Path, text: str) -> list[FieldError]:
+def validate_endpoint_ip(path: Path, text: str) -> list[FieldError]:
     """The errors for an IP address that cannot be the destination of traffic.
 
     Upstream refuses loopback addresses too, but in Podium a pod may have one.

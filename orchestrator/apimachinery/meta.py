@@ -38,9 +38,9 @@ __all__ = [
     "parse_time",
     "rfc3339",
     "rfc3339_micro",
-    "unqualified_finalizers",
     "validate_annotations",
     "validate_field_manager",
+    "validate_finalizer_domains",
     "validate_labels",
     "validate_object_meta",
     "validate_object_meta_update",
@@ -138,7 +138,7 @@ def validate_object_meta_update(
 _IMMUTABLE = ("name", "namespace", "uid", "creationTimestamp", "deletionTimestamp")
 
 
-def unqualified_finalizers(meta: Object, stored: Collection[str] = ()) -> list[FieldError]:
+def validate_finalizer_domains(meta: Object, stored: Collection[str] = ()) -> list[FieldError]:
     """The errors for finalizers without a domain. Those in ``stored``, which the object has already, are accepted."""
     text = "name is neither a standard finalizer name nor is it fully qualified"
     return [

@@ -59,7 +59,7 @@ _WILDCARD_TEXT = (
 )
 
 
-def regex_error(text: str, pattern: str, *examples: str) -> str:
+def format_regex_error(text: str, pattern: str, *examples: str) -> str:
     """The message ``text`` with examples and the regular expression."""
     if not examples:
         return f"{text} (regex used for validation is '{pattern}')"
@@ -67,12 +67,12 @@ def regex_error(text: str, pattern: str, *examples: str) -> str:
     return f"{text} (e.g. {formatted_examples}regex used for validation is '{pattern}')"
 
 
-def max_length_error(limit: int, unit: str = "characters") -> str:
+def format_max_length_error(limit: int, unit: str = "characters") -> str:
     """The message for a name that is too long. Upstream counts bytes in label keys and values, else characters."""
     return f"must be no more than {limit} {unit}"
 
 
-def range_error(low: int, high: int) -> str:
+def format_range_error(low: int, high: int) -> str:
     return f"must be between {low} and {high}, inclusive"
 
 
@@ -83,38 +83,38 @@ def _count_bytes(value: str) -> int:
 @lru_cache(CACHE_SIZE)
 def check_dns_label(value: str) -> list[str]:
     """An RFC 1123 label: at most 63 characters of ``[-a-z0-9]``."""
-    errors = [max_length_error(63)] if _count_bytes(value) > 63 else []
+    errors = [format_max_length_error(63)] if _count_bytes(value) > 63 else []
     if not _is_label(value):
         if _is_subdomain(value):
             errors.append("must not contain dots")
         else:
-            errors.append(regex_error(_LABEL_TEXT, _LABEL, "my-name", "123-abc"))
+            errors.append(format_regex_error(_LABEL_TEXT, _LABEL, "my-name", "123-abc"))
     return errors
 
 
 @lru_cache(CACHE_SIZE)
 def check_dns_subdomain(value: str) -> list[str]:
     """An RFC 1123 subdomain, the rule for most object names: labels joined by dots, at most 253 characters."""
-    errors = [max_length_error(253)] if _count_bytes(value) > 253 else []
+    errors = [format_max_length_error(253)] if _count_bytes(value) > 253 else []
     if not _is_subdomain(value):
-        errors.append(regex_error(_SUBDOMAIN_TEXT, _SUBDOMAIN, "example.com"))
+        errors.append(format_regex_error(_SUBDOMAIN_TEXT, _SUBDOMAIN, "example.com"))
     return errors
 
 
 @lru_cache(CACHE_SIZE)
 def check_dns_1035_label(value: str) -> list[str]:
     """An RFC 1035 label: like ``check_dns_label``, but starts with a letter (Service names before Kubernetes 1.36)."""
-    errors = [max_length_error(63)] if _count_bytes(value) > 63 else []
+    errors = [format_max_length_error(63)] if _count_bytes(value) > 63 else []
     if not _is_1035(value):
-        errors.append(regex_error(_LABEL_1035_TEXT, _LABEL_1035, "my-name", "abc-123"))
+        errors.append(format_regex_error(_LABEL_1035_TEXT, _LABEL_1035, "my-name", "abc-123"))
     return errors
 
 
 @lru_cache(CACHE_SIZE)
 def check_wildcard_subdomain(value: str) -> list[str]:
-    errors = [max_length_error(253)] if _count_bytes(value) > 253 else []
+    errors = [format_max_length_error(253)] if _count_bytes(value) > 253 else []
     if not _is_wildcard(value):
-        errors.append(regex_error(_WILDCARD_TEXT, _WILDCARD, "*.example.com"))
+        errors.append(format_regex_error(_WILDCARD_TEXT, _WILDCARD, "*.example.com"))
     return errors
 
 
@@ -132,7 +132,7 @@ def check_label_key(value: str) -> list[str]:
     prefix, slash, name = value.rpartition("/")
     errors: list[str] = []
     if "/" in prefix:
-        text = regex_error(_KEY_TEXT, _KEY, "MyName", "my.name", "123-abc")
+        text = format_regex_error(_KEY_TEXT, _KEY, "MyName", "my.name", "123-abc")
         return [f"a valid label key {text} with an optional DNS subdomain prefix and '/' (e.g. 'example.com/MyName')"]
     if slash and not prefix:
         errors.append("prefix part must be non-empty")
@@ -141,34 +141,34 @@ def check_label_key(value: str) -> list[str]:
     if not name:
         errors.append("name part must be non-empty")
     elif _count_bytes(name) > 63:
-        errors.append(f"name part {max_length_error(63, 'bytes')}")
+        errors.append(f"name part {format_max_length_error(63, 'bytes')}")
     if not _is_key(name):
-        errors.append(f"name part {regex_error(_KEY_TEXT, _KEY, 'MyName', 'my.name', '123-abc')}")
+        errors.append(f"name part {format_regex_error(_KEY_TEXT, _KEY, 'MyName', 'my.name', '123-abc')}")
     return errors
 
 
 def _check_key_prefix(prefix: str) -> list[str]:
-    errors = [max_length_error(253, "bytes")] if _count_bytes(prefix) > 253 else []
+    errors = [format_max_length_error(253, "bytes")] if _count_bytes(prefix) > 253 else []
     if not _is_subdomain(prefix):
-        errors.append(regex_error(_SUBDOMAIN_TEXT, _SUBDOMAIN, "example.com"))
+        errors.append(format_regex_error(_SUBDOMAIN_TEXT, _SUBDOMAIN, "example.com"))
     return errors
 
 
 @lru_cache(CACHE_SIZE)
 def check_label_value(value: str) -> list[str]:
-    errors = [max_length_error(63, "bytes")] if _count_bytes(value) > 63 else []
+    errors = [format_max_length_error(63, "bytes")] if _count_bytes(value) > 63 else []
     if not _is_value(value):
-        errors.append(regex_error(_VALUE_TEXT, _VALUE, "MyValue", "my_value", "12345"))
+        errors.append(format_regex_error(_VALUE_TEXT, _VALUE, "MyValue", "my_value", "12345"))
     return errors
 
 
 @lru_cache(CACHE_SIZE)
 def check_config_key(value: str) -> list[str]:
     """A key of a ConfigMap or Secret; it must be a valid file name."""
-    errors = [max_length_error(253)] if _count_bytes(value) > 253 else []
+    errors = [format_max_length_error(253)] if _count_bytes(value) > 253 else []
     if not _is_config_key(value):
         text = "a valid config key must consist of alphanumeric characters, '-', '_' or '.'"
-        errors.append(regex_error(text, _CONFIG_KEY, "key.name", "KEY_NAME", "key-name"))
+        errors.append(format_regex_error(text, _CONFIG_KEY, "key.name", "KEY_NAME", "key-name"))
     return errors + _check_dot_prefix(value)
 
 
@@ -194,7 +194,7 @@ def check_env_var_name(value: str) -> list[str]:
 @lru_cache(CACHE_SIZE)
 def check_port_name(value: str) -> list[str]:
     """An IANA service name: at most 15 characters of ``[-a-z0-9]``, at least one a letter."""
-    errors = [max_length_error(15)] if _count_bytes(value) > 15 else []
+    errors = [format_max_length_error(15)] if _count_bytes(value) > 15 else []
     if not _is_port_name(value):
         errors.append("must contain only alpha-numeric characters (a-z, 0-9), and hyphens (-)")
     if not any("a" <= char <= "z" for char in value):
@@ -211,7 +211,7 @@ def check_percent(value: str) -> list[str]:
     if _is_percent(value):
         return []
     text = "a valid percent string must be a numeric string followed by an ending '%'"
-    return [regex_error(text, _PERCENT, "1%", "93%")]
+    return [format_regex_error(text, _PERCENT, "1%", "93%")]
 
 
 @lru_cache(CACHE_SIZE)
@@ -219,7 +219,7 @@ def check_header_name(value: str) -> list[str]:
     if _is_header(value):
         return []
     text = "a valid HTTP header must consist of alphanumeric characters or '-'"
-    return [regex_error(text, _HEADER, "X-Header-Name")]
+    return [format_regex_error(text, _HEADER, "X-Header-Name")]
 
 
 @lru_cache(CACHE_SIZE)
@@ -231,11 +231,11 @@ def check_c_identifier(value: str) -> list[str]:
         "a valid C identifier must start with alphabetic character or '_', "
         "followed by a string of alphanumeric characters or '_'"
     )
-    return [regex_error(text, _IDENTIFIER, "my_name", "MY_NAME", "MyName")]
+    return [format_regex_error(text, _IDENTIFIER, "my_name", "MY_NAME", "MyName")]
 
 
 def check_port_number(value: int) -> list[str]:
-    return [] if 1 <= value <= 65535 else [range_error(1, 65535)]
+    return [] if 1 <= value <= 65535 else [format_range_error(1, 65535)]
 
 
 def normalize_sysctl_name(name: str) -> str:

@@ -9,7 +9,7 @@ from orchestrator.apimachinery.encoded import Object
 NAME_FIELD = "metadata.name"
 
 
-def required_terms(spec: Object) -> Sequence[Object] | None:
+def get_required_node_terms(spec: Object) -> Sequence[Object] | None:
     """The terms of required node affinity, one of which must match; None without such affinity."""
     affinity = ((spec.get("affinity") or {}).get("nodeAffinity")) or {}
     required = affinity.get("requiredDuringSchedulingIgnoredDuringExecution")

@@ -36,7 +36,7 @@ def parse_time(text: str) -> float:
     return (datetime.fromisoformat(text.upper()) - _EPOCH).total_seconds()
 
 
-def short_duration(seconds: float) -> str:
+def format_short_duration(seconds: float) -> str:
     """Format a duration like the age column: one or two units, such as ``5d3h``, ``42m`` or ``2y10d``."""
     total = int(seconds)
     if total < -1:
@@ -79,6 +79,6 @@ def format_age(timestamp: str | None, now: float) -> str:
     if not timestamp:
         return "<unknown>"
     try:
-        return short_duration(now - parse_time(timestamp))
+        return format_short_duration(now - parse_time(timestamp))
     except ValueError:
         return "<invalid>"

@@ -20,7 +20,7 @@ class MetricFamily(NamedTuple):
     """The samples of one metric. ``taken_at`` None: now."""
 
     name: str
-    text: str
+    description: str
     labels: Sequence[str]
     rows: Iterable[Row]
     taken_at: float | None = None
@@ -64,7 +64,9 @@ def _build_counter_or_gauge(family: MetricFamily) -> Metric:
     from prometheus_client.core import CounterMetricFamily, GaugeMetricFamily
 
     is_counter = family.name.endswith("_total") and family.name != INODES
-    metric = (CounterMetricFamily if is_counter else GaugeMetricFamily)(family.name, family.text, labels=family.labels)
+    metric = (CounterMetricFamily if is_counter else GaugeMetricFamily)(
+        family.name, family.description, labels=family.labels
+    )
     for labels, value in family.rows:
         metric.add_metric(labels, value, timestamp=family.taken_at)
     return metric

@@ -69,7 +69,7 @@ def resolve_flags(flags: Mapping[str, Any], folder: Path) -> dict[str, Any]:
     return resolved
 
 
-def server_settings(flags: Mapping[str, Any]) -> dict[str, Any]:
+def build_server_settings(flags: Mapping[str, Any]) -> dict[str, Any]:
     """The arguments of ``ServerConfig`` for resolved flags. Reads the files that they name. Raises FlagError."""
     settings = {DIRECT_SETTINGS[name]: value for name, value in flags.items() if name in DIRECT_SETTINGS}
     for setting, read in READERS.items():
@@ -104,14 +104,14 @@ def _read_audit_webhook(flags: Mapping[str, Any], path: str | None) -> Any:
     if not path:
         return None
     from orchestrator.apiserver.audit.settings import WebhookSettings
-    from orchestrator.apiserver.webhook_service import read_service
+    from orchestrator.apiserver.webhook_service import load_webhook_kubeconfig
 
     buffered = flags.get("audit-webhook-batch-buffer-size", 10_000)
     size = flags.get("audit-webhook-batch-max-size", 400)
     if not 0 < size <= buffered:
         raise FlagError("audit-webhook-batch-max-size", f"expected 1 to audit-webhook-batch-buffer-size, found {size}")
     return WebhookSettings(
-        _read_flag_file("audit-webhook-config-file", read_service, path),
+        _read_flag_file("audit-webhook-config-file", load_webhook_kubeconfig, path),
         buffered,
         size,
         _read_duration_flag(flags, "audit-webhook-batch-max-wait", 30.0),
@@ -135,9 +135,9 @@ def _read_token_webhook(flags: Mapping[str, Any]) -> Any:
     path = flags.get("authentication-token-webhook-config-file")
     if not path:
         return None
-    from orchestrator.apiserver.webhook_service import read_service
+    from orchestrator.apiserver.webhook_service import load_webhook_kubeconfig
 
-    service = _read_flag_file("authentication-token-webhook-config-file", read_service, path)
+    service = _read_flag_file("authentication-token-webhook-config-file", load_webhook_kubeconfig, path)
     return service, _read_duration_flag(flags, "authentication-token-webhook-cache-ttl", 120.0)
 
 
@@ -188,9 +188,9 @@ def _read_pod_security(flags: Mapping[str, Any]) -> Any:
     path = flags.get("admission-control-config-file")
     if not path:
         return None
-    from orchestrator.apiserver.admission.configuration import load_pod_security
+    from orchestrator.apiserver.admission.configuration import load_pod_security_settings
 
-    return _read_flag_file("admission-control-config-file", load_pod_security, path)
+    return _read_flag_file("admission-control-config-file", load_pod_security_settings, path)
 
 
 def _count_seats(flags: Mapping[str, Any]) -> int | None:

@@ -151,7 +151,8 @@ class SessionOpened(msgspec.Struct, frozen=True, array_like=True):
 
 
 class OpenSession(Ask[SessionOpened], wire_name="orchestrator.apiserver.door_messages.OpenSession"):
-    """Exchange the one-time code of a login link for a token. ``tab`` is passed to ``SessionIssuer.open``."""
+    """Exchange the one-time code of a login link for a token. ``tab`` is passed to
+    ``SessionIssuer.redeem_login_code``."""
 
     code: str
     tab: str = ""

@@ -24,12 +24,12 @@ RBAC_KINDS = {
 def connect_mirror_listeners(
     mirror: ObjectMirror, rbac: RbacAuthorizer, allocator: ServiceAllocator, catalog: ResourceCatalog
 ) -> None:
-    mirror.listen("", "services", allocator.on_service_changed)
-    mirror.listen("networking.k8s.io", "servicecidrs", allocator.on_service_cidr_changed)
+    mirror.add_listener("", "services", allocator.on_service_changed)
+    mirror.add_listener("networking.k8s.io", "servicecidrs", allocator.on_service_cidr_changed)
     mirror.set_transform("apiextensions.k8s.io", "customresourcedefinitions", pack_definition)
-    mirror.listen("apiextensions.k8s.io", "customresourcedefinitions", _make_catalog_listener(catalog))
+    mirror.add_listener("apiextensions.k8s.io", "customresourcedefinitions", _make_catalog_listener(catalog))
     for plural in RBAC_KINDS:
-        mirror.listen(RBAC_GROUP, plural, _make_rbac_listener(rbac, RBAC_KINDS[plural]))
+        mirror.add_listener(RBAC_GROUP, plural, _make_rbac_listener(rbac, RBAC_KINDS[plural]))
 
 
 def _make_catalog_listener(catalog: ResourceCatalog) -> Callable[[str, Any, Any], None]:

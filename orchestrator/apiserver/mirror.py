@@ -58,7 +58,7 @@ class ObjectMirror:
     def prefixes(self) -> Sequence[str]:
         return tuple(self._kinds)
 
-    def listen(self, group: str, plural: str, listener: Listener) -> None:
+    def add_listener(self, group: str, plural: str, listener: Listener) -> None:
         self._listeners[resource_prefix(group, plural)].append(listener)
 
     def set_transform(self, group: str, plural: str, transform: Callable[[Object], Object]) -> None:
@@ -113,7 +113,7 @@ class ObjectMirror:
         if before:
             self._notify_listeners(key, before[1], None)
 
-    def apply(self, revision: int, events: Sequence[Event]) -> None:
+    def apply_watch_events(self, revision: int, events: Sequence[Event]) -> None:
         """Apply the events of a watch frame. Afterwards the objects of that watch are current up to ``revision``."""
         for event in events:
             value = event.value

@@ -28,7 +28,7 @@ def rules_of(resource: Resource) -> Rules:
     return resource.rules if isinstance(resource, CustomResource) else find_rules(resource.group, resource.kind)
 
 
-def type_of(kinds: ResourceCatalog, resource: Resource) -> Type:
+def get_schema_type(kinds: ResourceCatalog, resource: Resource) -> Type:
     if isinstance(resource, CustomResource):
         return resource.type
     return kinds.type(resource.group, resource.version, resource.kind)
@@ -61,7 +61,7 @@ def decode_typed_body(kinds: ResourceCatalog, call: Call, kind: tuple[str, str, 
     title = f"{name} in version {quote(version)} cannot be handled as a {name}"
     if result.errors:
         raise errors.bad_request(f"{title}: {result.errors[0]}")
-    report_unknown_fields(call, strict_errors(call, result.unknown), title)
+    report_unknown_fields(call, list_strict_decoding_errors(call, result.unknown), title)
     obj: Object = result.obj
     return obj | {"apiVersion": api_version, "kind": name}  # A client may leave them out, but webhooks need them.
 
@@ -88,11 +88,11 @@ def check_kind(kinds: ResourceCatalog, api_version: str, kind: str, body: Object
 
 def validate_body_types(kinds: ResourceCatalog, call: Call, body: Object, resource: Resource) -> Object:
     """Check the types of the body and treat unknown fields as ``fieldValidation`` says. Raises BadRequest."""
-    result = check_and_prune(body, type_of(kinds, resource))
+    result = check_and_prune(body, get_schema_type(kinds, resource))
     title = f'{resource.kind} in version "{resource.version}" cannot be handled as a {resource.kind}'
     if result.errors:
         raise errors.bad_request(f"{title}: {result.errors[0]}")
-    report_unknown_fields(call, strict_errors(call, result.unknown), title)
+    report_unknown_fields(call, list_strict_decoding_errors(call, result.unknown), title)
     obj: Object = result.obj
     return obj
 
@@ -105,7 +105,7 @@ def sort_unknown_field_errors(resource: Resource, unknown: list[str]) -> list[st
     return sorted(unknown, key=lambda error: "" if error.startswith(_OF_METADATA) else error)
 
 
-def strict_errors(call: Call, unknown: list[str]) -> list[str]:
+def list_strict_decoding_errors(call: Call, unknown: list[str]) -> list[str]:
     """The duplicate and unknown fields of a body, in the order in which upstream's decoder lists them."""
     duplicates = call.request.problems
     if not duplicates or not unknown or isinstance(call.resource, CustomResource):
@@ -159,13 +159,13 @@ def missing_name_error(call: Call) -> errors.StatusError:
     )
 
 
-def index_fields(resource: Resource, obj: Object) -> dict[str, str]:
+def extract_indexed_fields(resource: Resource, obj: Object) -> dict[str, str]:
     """The fields that the store indexes for this kind."""
     kind_rules = rules_of(resource)
-    if not kind_rules.index:
+    if not kind_rules.indexed_fields:
         return {}
     fields = kind_rules.fields(obj)
-    return {name: fields[name] for name in kind_rules.index if fields.get(name)}
+    return {name: fields[name] for name in kind_rules.indexed_fields if fields.get(name)}
 
 
 def parse_resource_version(metadata: Object, call: Call) -> int:

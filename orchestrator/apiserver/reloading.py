@@ -53,7 +53,7 @@ def _apply_config_file(path: Path, load: Callable[[Path], T], use: Callable[[T],
         log.info("a changed configuration is in force", path=str(path))
 
 
-def load_authentication(path: Path, first: AuthenticationConfiguration) -> AuthenticationConfiguration:
+def reload_authentication(path: Path, first: AuthenticationConfiguration) -> AuthenticationConfiguration:
     """Load a changed authentication file. The settings for anonymous access must stay as in ``first``, the
     configuration at startup. Raises ValueError."""
     from orchestrator.apiserver.authentication.configuration import load_authentication_config
@@ -64,7 +64,7 @@ def load_authentication(path: Path, first: AuthenticationConfiguration) -> Authe
     return configuration
 
 
-def load_authorizers(path: Path, first: Authorizers) -> Authorizers:
+def reload_authorizers(path: Path, first: Authorizers) -> Authorizers:
     """Load a changed authorization file. It must keep the modes of ``first``, except webhooks. Raises ValueError."""
     from orchestrator.apiserver.authorization.configuration import load_authorization_config
 

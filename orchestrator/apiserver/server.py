@@ -37,11 +37,10 @@ from orchestrator.apiserver.authorization.rbac import RbacAuthorizer
 from orchestrator.apiserver.bootstrap.default_objects import DefaultObjectReconciler
 from orchestrator.apiserver.bootstrap.endpoint_reconciler import RECONCILE_SECONDS, EndpointReconciler
 from orchestrator.apiserver.bootstrap.endpoints import ServerAddress
-from orchestrator.apiserver.bootstrap.objects import bootstrap_objects
+from orchestrator.apiserver.bootstrap.objects import build_bootstrap_objects
 from orchestrator.apiserver.config import ServerConfig
 from orchestrator.apiserver.conversion.converter import WebhookConverter
 from orchestrator.apiserver.conversion.reading import storage_for_reading
-from orchestrator.apiserver.dispatch import Handler, HandlerTable
 from orchestrator.apiserver.flowcontrol.control import FlowControl
 from orchestrator.apiserver.flowcontrol.gate import FlowControlGate
 from orchestrator.apiserver.frontend_messages import (
@@ -63,6 +62,7 @@ from orchestrator.apiserver.frontend_messages import (
     ServerInfo,
     ServerRequest,
 )
+from orchestrator.apiserver.handler_table import Handler, HandlerTable
 from orchestrator.apiserver.listeners import connect_mirror_listeners
 from orchestrator.apiserver.mirror import ObjectMirror
 from orchestrator.apiserver.outbound import OutboundClient
@@ -158,7 +158,7 @@ class ApiServer(Actor):
         allocator = ServiceAllocator(config.service_cidr, config.node_port_first, config.node_port_last, random)
         connect_mirror_listeners(self._mirror, rbac, allocator, self._kinds)
         self._definition_changed = asyncio.Event()
-        self._mirror.listen("apiextensions.k8s.io", "customresourcedefinitions", self._on_definition_changed)
+        self._mirror.add_listener("apiextensions.k8s.io", "customresourcedefinitions", self._on_definition_changed)
         self._nodes_feed = NodeRelationsWatcher(storage, self.context.ref)
         self._authorizer = authorizer = Authorizer(rbac, enabled=config.authorize, feed=self._nodes_feed)
         self._outbound = OutboundClient(self.context.clock)
@@ -185,8 +185,8 @@ class ApiServer(Actor):
         )
         self._backends = ProxyBackendResolver(storage, authorizer, stages.admit_without_storing, self._nodes, random)
         default_objects = DefaultObjectReconciler(self.context, storage, self._kinds, self._new_uid)
-        await default_objects.ensure_objects(bootstrap_objects(config, self._client_ca))
-        self._mirror.listen("", "services", default_objects.make_service_listener(config))
+        await default_objects.ensure_objects(build_bootstrap_objects(config, self._client_ca))
+        self._mirror.add_listener("", "services", default_objects.make_service_listener(config))
         own_address = ServerAddress(config.advertise_port, config.advertise_address)
         self._endpoints = EndpointReconciler(storage, self.context.clock, own_address, self._new_uid)
         if config.several:
@@ -200,7 +200,7 @@ class ApiServer(Actor):
         from orchestrator.apiserver.authorization.chain import AuthorizerChain
 
         assert self._outbound is not None
-        built_in = {"Node": self._authorizer.node_allows, "RBAC": self._authorizer.rbac.allows}
+        built_in = {"Node": self._authorizer.decide_as_node_authorizer, "RBAC": self._authorizer.rbac.allows}
         self._authorizer.chain = AuthorizerChain(authorizers, built_in, self._outbound, self.context.clock)
 
     def _build_token_readers(self, authentication: AuthenticationConfiguration | None) -> tuple[TokenReader, ...]:
@@ -222,7 +222,7 @@ class ApiServer(Actor):
 
     def _watch_config_files(self, authenticator: TokenAuthenticator) -> None:
         """Reload the authentication and authorization files whenever they change."""
-        from orchestrator.apiserver.reloading import load_authentication, load_authorizers, watch_config_file
+        from orchestrator.apiserver.reloading import reload_authentication, reload_authorizers, watch_config_file
 
         config, clock = self._config, self.context.clock
 
@@ -230,13 +230,13 @@ class ApiServer(Actor):
             authenticator.others = self._build_token_readers(configuration)
 
         if config.authentication_file and config.authentication is not None:
-            read = partial(load_authentication, first=config.authentication)
+            read = partial(reload_authentication, first=config.authentication)
             self.context.task(
                 watch_config_file(Path(config.authentication_file), read, replace_token_readers, clock),
                 "authentication",
             )
         if config.authorization_file and config.authorizers is not None:
-            chain = partial(load_authorizers, first=config.authorizers)
+            chain = partial(reload_authorizers, first=config.authorizers)
             path = Path(config.authorization_file)
             self.context.task(watch_config_file(path, chain, self._install_authorizers, clock), "authorization")
 
@@ -247,7 +247,7 @@ class ApiServer(Actor):
         rule = config.authentication.anonymous if config.authentication else None
         anonymous = config.anonymous if rule is None else rule.enabled
         paths = frozenset(condition.path for condition in rule.conditions) if rule else frozenset()
-        sessions = SessionIssuer(self._tokens.derived_secret("sessions of the web page") if self._tokens else None)
+        sessions = SessionIssuer(self._tokens.derive_secret("sessions of the web page") if self._tokens else None)
         return RequestAuthenticator(
             authenticator,
             authorizer,
@@ -287,7 +287,7 @@ class ApiServer(Actor):
 
             assert self._outbound is not None
             self._audit = RequestAuditor(config.audit, context, self._kinds, authorizer, self._new_uid, self._outbound)
-            self._auditors += (self._audit.annotate,)
+            self._auditors += (self._audit.add_admission_annotations,)
         guards = KindChecks(authorizer, allocator, mirror)
         stages = WritePipeline(
             self._kinds, last_values, plugins, guards, quotas, commits, context.random, converter, self._auditors
@@ -350,16 +350,16 @@ class ApiServer(Actor):
     async def receive(self, message: ServerRequest | WatchFrame) -> Any:
         match message:
             case ApiRequest() if self._entry is not None and self._entry.must_defer(message):
-                return self.context.later(self._entry.start_and_submit(message))
+                return self.context.later(self._entry.load_config_and_submit(message))
             case ApiRequest():
                 return self.context.later(self._requests.serve_request(message))
             case BatchRequest():
                 return self.context.later(self._requests.serve_batch_request(message))
             case Changes() if message.tag.startswith(NODES_TAG):
-                self._nodes_feed.apply(message)
+                self._nodes_feed.apply_watch_frame(message)
                 await self._store.tell(WatchCredit(message.watch, 1))
             case Changes():
-                self._mirror.apply(message.revision, message.events)
+                self._mirror.apply_watch_events(message.revision, message.events)
                 await self._watch_added_prefixes()
                 await self._store.tell(WatchCredit(message.watch, 1))
             case WatchEnded():
@@ -385,7 +385,7 @@ class ApiServer(Actor):
             case FindRevision():
                 return self.context.later(find_past_revision(self._recorder, message.text, self.context.clock.time()))
             case MakeLink():
-                return self._request_authenticator.make_link(message)
+                return self._request_authenticator.issue_login_link(message)
             case OpenSession():
                 return self._request_authenticator.open_session(message)
             case LocatePod():
@@ -468,7 +468,7 @@ class ApiServer(Actor):
             await self._outbound.close()
         if self._endpoints is not None:
             with suppress(errors.StatusError, TimeoutError):
-                await asyncio.wait_for(self._endpoints.withdraw(), WITHDRAW_SECONDS)
+                await asyncio.wait_for(self._endpoints.withdraw_own_address(), WITHDRAW_SECONDS)
 
     # The mirror of the objects that authorization and admission need
 

@@ -140,12 +140,12 @@ def translate_store_error(refused: Refused) -> errors.StatusError:
     if refused.code == "compacted":
         return errors.expired(COMPACTED)
     if refused.code == "future":
-        requested, current = revisions_of(refused)
+        requested, current = parse_error_revisions(refused)
         return errors.too_large_resource_version(requested, current)
     return errors.service_unavailable(f"the store refused: {refused.message}")
 
 
-def revisions_of(refused: Refused) -> tuple[int, int]:
+def parse_error_revisions(refused: Refused) -> tuple[int, int]:
     """The requested and the current revision in an error of the store; zeros if it does not name them."""
     detail = refused.detail
     if isinstance(detail, Mapping):
@@ -155,7 +155,7 @@ def revisions_of(refused: Refused) -> tuple[int, int]:
     return 0, 0
 
 
-def encoded_of(value: Value) -> EncodedObject:
+def to_encoded_object(value: Value) -> EncodedObject:
     """The object of a stored value."""
     metadata, status, rest = value.parts
     return EncodedObject(metadata, status, rest, value.mod_revision)

@@ -24,12 +24,13 @@ Convert = Callable[[Object], Object]
 
 @dataclass(frozen=True, slots=True)
 class VersionConversion:
-    """A conversion. ``group`` and ``version`` are the stored ones; ``write`` converts to them, ``read`` from them."""
+    """A conversion. ``group`` and ``version`` are the stored ones; ``to_stored`` and ``from_stored`` convert an
+    object."""
 
     group: str
     version: str
-    write: Convert
-    read: Convert
+    to_stored: Convert
+    from_stored: Convert
 
 
 EVENT_FIELDS = (
@@ -186,7 +187,7 @@ def _build_custom_conversion(resource: CustomResource) -> VersionConversion:
         stored.group,
         stored.version,
         lambda obj: {**obj, "apiVersion": stored.api_version},
-        resource.read,
+        resource.convert_stored,
     )
 
 
@@ -204,7 +205,7 @@ def stored_resource(schema: ResourceCatalog, resource: Resource) -> Resource:
 
 def convert_stored_object(conversion: VersionConversion | None, encoded: EncodedObject) -> EncodedObject:
     """A stored object in the version that ``conversion`` converts to."""
-    return encoded if conversion is None else encode(conversion.read(encoded.decode()), encoded.revision)
+    return encoded if conversion is None else encode(conversion.from_stored(encoded.decode()), encoded.revision)
 
 
 def convert_response(resource: Resource, response: Response) -> Response:

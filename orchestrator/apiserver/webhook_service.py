@@ -50,7 +50,7 @@ class WebhookService:
             raise CallError(f"POST {url}: the response is invalid: {error}") from error
 
 
-def read_service(path: Path) -> WebhookService:
+def load_webhook_kubeconfig(path: Path) -> WebhookService:
     """Read a webhook's kubeconfig file. Raises ValueError, whose message names the file."""
     try:
         return WebhookService(load_kubeconfig(path))

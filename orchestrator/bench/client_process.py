@@ -19,7 +19,7 @@ from orchestrator.bench.session import BenchmarkSession
 from orchestrator.client.client import Client
 from orchestrator.client.https import HttpTransport
 from orchestrator.client.kubeconfig import load_kubeconfig
-from orchestrator.cluster.host.loop import new_loop
+from orchestrator.cluster.host.loop import create_event_loop
 
 
 async def run_client(kubeconfig: str, cell: BenchmarkCell) -> None:
@@ -46,7 +46,7 @@ def main() -> int:
     gc.disable()
     # With 30,000 pods a garbage collection took up to 1.3 s, which would count as latency of the server.
     config = json.loads(sys.stdin.readline())
-    with asyncio.Runner(loop_factory=new_loop) as runner:
+    with asyncio.Runner(loop_factory=create_event_loop) as runner:
         runner.run(run_client(config["kubeconfig"], BenchmarkCell(**config["cell"])))
     return 0
 

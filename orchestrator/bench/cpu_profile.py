@@ -73,7 +73,7 @@ class CpuProfiler:
         )
         gc.callbacks.remove(self._on_gc_phase)
 
-    def compute_microseconds(self, per: int) -> dict[str, float]:
+    def compute_microseconds_by_component(self, per: int) -> dict[str, float]:
         """CPU microseconds divided by ``per``: by component, largest first, then garbage collector and total."""
         total = sum(self.stacks.values()) or 1
         samples: Counter[str] = Counter()
@@ -86,9 +86,10 @@ class CpuProfiler:
         return by_component
 
     def format_table(self, per: int) -> str:
-        """Format the result of ``compute_microseconds`` as a text table."""
+        """Format the result of ``compute_microseconds_by_component`` as a text table."""
         return "\n".join(
-            f"  {component:<34}{spent:>9.1f}" for component, spent in self.compute_microseconds(per).items()
+            f"  {component:<34}{spent:>9.1f}"
+            for component, spent in self.compute_microseconds_by_component(per).items()
         )
 
     def write_folded_stacks(self, path: Path) -> None:

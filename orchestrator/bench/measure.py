@@ -26,14 +26,14 @@ from orchestrator.bench.cpu_profile import CpuProfiler
 from orchestrator.bench.memory_census import measure_actor_memory
 from orchestrator.client.kinds import PODS
 from orchestrator.cluster.config import ClusterConfig
-from orchestrator.cluster.host.ports import free_port
+from orchestrator.cluster.host.ports import find_free_port
 from orchestrator.cluster.keys import load_or_create_pki
 from orchestrator.cluster.runtime import ClusterRuntime
 from orchestrator.cluster.specs import build_component_spec
 from orchestrator.daemon.memory.housekeeper import MemoryHousekeeper
 from orchestrator.daemon.memory.large_pages import resident_bytes
 from orchestrator.daemon.memory.policy import DEDICATED
-from orchestrator.pki.certificates import write_secret
+from orchestrator.pki.certificates import write_private_file
 from orchestrator.store.protocol import Range, StatusReply, StoreStatus
 
 MAX_LINE_BYTES = 64 << 20
@@ -85,7 +85,7 @@ async def measure_cell(
     began = time.perf_counter()
     config = ClusterConfig(
         data_dir=directory,
-        listen=("127.0.0.1", free_port()),
+        listen=("127.0.0.1", find_free_port()),
         nodes=cell.nodes,
         runtime="simulated",
         place=place or {},
@@ -95,7 +95,7 @@ async def measure_cell(
     pki = load_or_create_pki(config, f"https://127.0.0.1:{config.listen[1]}", time.time())
     kubeconfig = directory / "kubeconfig"
     async with ClusterRuntime(
-        config, pki=pki, opening=lambda: write_secret(kubeconfig, pki.kubeconfig.encode())
+        config, pki=pki, opening=lambda: write_private_file(kubeconfig, pki.kubeconfig.encode())
     ) as cluster:
         await cluster.system.spawn(build_component_spec(MemoryHousekeeper, "housekeeper"))
         start_seconds = time.perf_counter() - began
@@ -180,7 +180,7 @@ async def _measure_phase_cost(cluster: ClusterRuntime, phase: PhaseBaseline, pod
         "main_thread_microseconds_per_pod": round(thread / pods * 1e6, 1),
         "workers_microseconds_per_pod": round(sum(child_cpu.values()) / pods * 1e6, 1),
         "client_microseconds_per_pod": round(client_cpu / pods * 1e6, 1),
-        "cpu_microseconds_per_pod_by_hop": phase.profiler.compute_microseconds(pods),
+        "cpu_microseconds_per_pod_by_hop": phase.profiler.compute_microseconds_by_component(pods),
         "busy_seconds_by_actor": {
             kind: round(seconds - phase.busy_seconds.get(kind, 0.0), 4)
             for kind, seconds in sorted(busy.items())

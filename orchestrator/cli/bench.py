@@ -59,7 +59,7 @@ def run(options: argparse.Namespace) -> int:
     from orchestrator.bench.cell import BenchmarkCell
     from orchestrator.bench.measure import PhaseProfiles, measure_cell
     from orchestrator.cluster.config import placement
-    from orchestrator.cluster.host.loop import new_loop
+    from orchestrator.cluster.host.loop import create_event_loop
     from orchestrator.daemon.process import configure_logging, tune_process
 
     configure_logging()
@@ -74,7 +74,7 @@ def run(options: argparse.Namespace) -> int:
     with tempfile.TemporaryDirectory(prefix="podium-bench-") as scratch:
         directory = options.data_dir or Path(scratch)
         profile = PhaseProfiles()
-        with asyncio.Runner(loop_factory=new_loop) as runner:
+        with asyncio.Runner(loop_factory=create_event_loop) as runner:
             records = runner.run(measure_cell(cell, directory, profile=profile, place=placement(options.place or "")))
     report = {
         "machine": describe_machine(),

@@ -85,7 +85,7 @@ def stop_daemon(options: argparse.Namespace, data_dir: Path) -> int:
     if was_killed(data_dir):
         raise CommandError(f"podium down: process {record.pid} crashed or was killed while it stopped; {orphans_hint}")
     if not options.keep_containers:
-        end_former_nodes(data_dir, record.nodes)
+        end_pods_of_former_nodes(data_dir, record.nodes)
     containers_note = " · its containers keep running" if options.keep_containers else ""
     print(
         f"Podium is down after {format_duration(time.monotonic() - began)}{containers_note} · "
@@ -94,7 +94,7 @@ def stop_daemon(options: argparse.Namespace, data_dir: Path) -> int:
     return 0
 
 
-def end_former_nodes(data_dir: Path, nodes: int) -> None:
+def end_pods_of_former_nodes(data_dir: Path, nodes: int) -> None:
     """End the pods of nodes that only an earlier daemon ran. Raises ``CommandError``."""
     if sum(1 for folder in data_dir.glob("nodes/*") if folder.is_dir()) <= nodes:
         return

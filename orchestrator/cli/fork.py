@@ -138,7 +138,7 @@ async def _explain_waiting_pod(cluster: Cluster, pod: str) -> str:
 
 async def _run_command(cluster: Cluster, command_line: list[str]) -> int:
     """Run the command against the copy, whose time passes while the command waits."""
-    from orchestrator.testing.pacing import let_time_pass
+    from orchestrator.testing.pacing import advance_time_for_clients
 
     with tempfile.TemporaryDirectory(prefix="podium-fork-") as folder:
         kubeconfig = Path(folder) / "kubeconfig"
@@ -149,7 +149,7 @@ async def _run_command(cluster: Cluster, command_line: list[str]) -> int:
             command = await asyncio.create_subprocess_exec(*command_line, env=environment)
         except OSError as error:
             raise CommandError(f"podium fork: cannot run {command_line[0]}: {error.strerror}", code=127) from error
-        clock_task = asyncio.create_task(let_time_pass(cluster))
+        clock_task = asyncio.create_task(advance_time_for_clients(cluster))
         try:
             code = await command.wait()
         finally:

@@ -102,7 +102,7 @@ def parse_taints(text: str) -> list[dict[str, str]]:
 def run(options: argparse.Namespace) -> int:
     from orchestrator.daemon.joining import membership_file
     from orchestrator.daemon.joining.errors import JoinError
-    from orchestrator.daemon.joining.process import joined_message
+    from orchestrator.daemon.joining.process import format_joined_message
     from orchestrator.daemon.joining.process import run_joined_node as run_node
 
     data_dir: Path = options.data_dir.expanduser().absolute()
@@ -134,7 +134,7 @@ def run(options: argparse.Namespace) -> int:
     daemon = launch_daemon("podium join", data_dir, ["orchestrator.daemon.joining", "--data-dir", str(data_dir)])
     membership = membership_file.read_membership(data_dir)
     assert membership is not None, "it has just started"
-    print(joined_message(daemon, membership.name, time.monotonic() - began))
+    print(format_joined_message(daemon, membership.name, time.monotonic() - began))
     return 0
 
 
@@ -159,7 +159,7 @@ def reload_node_settings(membership: Membership, options: argparse.Namespace, da
 def join_with_token(options: argparse.Namespace, data_dir: Path) -> None:
     """Join with a token. Raises ``JoinError``."""
     from orchestrator.daemon.joining.bootstrap import join_cluster
-    from orchestrator.daemon.joining.discovery import discover_first
+    from orchestrator.daemon.joining.discovery import discover_first_reachable_server
 
     if not (options.server and options.token and options.ca_hash):
         raise CommandError(
@@ -167,7 +167,7 @@ def join_with_token(options: argparse.Namespace, data_dir: Path) -> None:
             "the whole command",
             code=2,
         )
-    url, cluster = discover_first(options.server, options.ca_hash)
+    url, cluster = discover_first_reachable_server(options.server, options.ca_hash)
     membership = build_membership(options, data_dir, url, cluster)
     try:
         data_dir.mkdir(parents=True, exist_ok=True, mode=0o700)

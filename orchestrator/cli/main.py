@@ -51,7 +51,7 @@ def main(arguments: Sequence[str] | None = None) -> int:
         if isinstance(error, BrokenPipeError):
             return 0
         return print_error(f"podium {name}: {error.strerror or error}{f': {error.filename}' if error.filename else ''}")
-    except _import_path_error() as error:
+    except _get_jsonpath_error_class() as error:
         return print_error(str(error), code=2)
     return code
 
@@ -85,7 +85,7 @@ def _flush_stdout() -> None:
             raise
 
 
-def _import_path_error() -> type[ValueError]:
+def _get_jsonpath_error_class() -> type[ValueError]:
     """The exception class for invalid JSONPath templates. Importing it costs 5 ms, so that waits for an error."""
     from orchestrator.apimachinery.jsonpath import PathError
 

@@ -16,7 +16,7 @@ from orchestrator.cli.background import start_detached_daemon
 from orchestrator.cli.errors import CommandError
 from orchestrator.client.kubeconfig import SERVERS_EXTENSION
 from orchestrator.cluster.config import ClusterConfig
-from orchestrator.cluster.host.ports import free_ports
+from orchestrator.cluster.host.ports import find_free_ports
 from orchestrator.daemon import datadir
 
 FOUNDERS_FILE = "members.json"
@@ -42,7 +42,7 @@ def build_member_configs(config: ClusterConfig, count: int) -> list[ClusterConfi
     host, port = config.listen
     added = [directory for directory in list_member_directories(config.data_dir) if (directory / JOIN_FILE).exists()]
     used_ports = {int(address.rpartition(":")[2]) for address in members.values()}
-    ports = iter(free_ports(count + len(added), host, used_ports))
+    ports = iter(find_free_ports(count + len(added), host, used_ports))
     founder_configs = [
         replace(
             config,
@@ -73,7 +73,7 @@ def _load_or_create_founders(data_dir: Path, count: int) -> dict[int, str]:
             raise CommandError(f"podium up: {len(stored)} members founded this group, {count} were requested", code=2)
         return stored
     data_dir.mkdir(parents=True, exist_ok=True, mode=0o700)
-    members = {number: f"tcp://127.0.0.1:{port}" for number, port in enumerate(free_ports(count), 1)}
+    members = {number: f"tcp://127.0.0.1:{port}" for number, port in enumerate(find_free_ports(count), 1)}
     path.write_text(json.dumps(members))
     return members
 

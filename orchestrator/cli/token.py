@@ -89,10 +89,10 @@ def create_token(api_session: CommandSession, options: argparse.Namespace) -> in
         print(new_token)
         return 0
     access = api_session.connection.access
-    members = [url for url in (access.server, *access.others) if is_local(url) == is_local(cluster.url)]
+    members = [url for url in (access.server, *access.others) if is_loopback_url(url) == is_loopback_url(cluster.url)]
     servers = ",".join(dict.fromkeys((cluster.url, *members))) if access.others else cluster.url
     print(f"podium join {servers} --token {new_token} --ca-hash {compute_ca_hash(cluster.authority)}")
-    if is_local(cluster.url):
+    if is_loopback_url(cluster.url):
         print(
             "note: this cluster listens on its own machine only; "
             "start it with `podium up --listen 0.0.0.0:6443` for others to join",
@@ -109,7 +109,7 @@ def fetch_cluster_info(api_session: CommandSession) -> ClusterInfo:
         raise CommandError(f"podium token: {server} is no Podium that other machines can join") from error
 
 
-def is_local(url: str) -> bool:
+def is_loopback_url(url: str) -> bool:
     return url.startswith(("https://127.", "https://[::1]", "https://localhost"))
 
 

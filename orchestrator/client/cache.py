@@ -41,13 +41,13 @@ def _get_qualified_name(function: Index) -> str:
     return f"{getattr(function, '__module__', '')}.{getattr(function, '__qualname__', repr(function))}"
 
 
-def index_of_metadata(function: F) -> F:
+def mark_metadata_index(function: F) -> F:
     """Declare that an index function reads only ``View.meta``: names, labels, owners and the like."""
     _METADATA_INDEX_NAMES.add(_get_qualified_name(function))
     return function
 
 
-def index_of_spec(function: F) -> F:
+def mark_spec_index(function: F) -> F:
     """Declare that an index function reads metadata and spec, but not the status."""
     _SPEC_INDEX_NAMES.add(_get_qualified_name(function))
     return function
@@ -76,7 +76,7 @@ class CacheStatistics(msgspec.Struct, frozen=True):
     relists: int
 
 
-@index_of_metadata
+@mark_metadata_index
 def index_by_owner(view: View) -> Iterable[str]:
     owner = view.owner
     return (owner.uid,) if owner is not None else ()
@@ -246,7 +246,7 @@ class MutableCache(Cache):
         self._relists += 1
         return changes
 
-    def verify(self) -> list[str]:
+    def verify_indexes(self) -> list[str]:
         """Compare each index with one rebuilt from the objects. Returns the differences."""
         errors = []
         rebuilt = MutableCache(

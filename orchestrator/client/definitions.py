@@ -57,7 +57,7 @@ class DefinitionSummary(msgspec.Struct, frozen=True):
     accepted: DefinitionNames
     namespaced: bool
     versions: tuple[DefinitionVersion, ...]
-    stored: tuple[str, ...]
+    stored_versions: tuple[str, ...]
     """The versions in which objects may be stored."""
     holds: frozenset[str]
     """The types of the conditions that are true."""

@@ -91,7 +91,7 @@ class Informers:
 
     def verify(self) -> list[str]:
         """Compare the indexes of all caches with rebuilt ones. Returns the differences."""
-        return [error for feed in self._entries.values() for error in feed.cache.verify()]
+        return [error for feed in self._entries.values() for error in feed.cache.verify_indexes()]
 
     def statistics(self) -> dict[str, CacheStatistics]:
         return {kind.label: feed.cache.statistics() for kind, feed in self._entries.items()}

@@ -67,7 +67,7 @@ def load_kubeconfig(
     return parse_kubeconfig(document, str(file), context=context)
 
 
-def load_merged(paths: Sequence[Path], *, context: str = "") -> ClusterAccess:
+def load_merged_kubeconfigs(paths: Sequence[Path], *, context: str = "") -> ClusterAccess:
     """Read a context of one or more kubeconfigs, merged as by kubectl. Raises ``KubeconfigError``.
 
     For entries of the same name, and for the current context, the first file wins.

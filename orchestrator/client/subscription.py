@@ -20,7 +20,7 @@ def no_keys(old: View | None, new: View | None) -> Iterable[str]:
     return ()
 
 
-class KeysUnlessIdle:
+class IdleFilteredKeys:
     """Wraps ``keys`` so that all changes are ignored while ``idle()`` is true. ``idle`` is called once per frame."""
 
     __slots__ = ("idle", "keys")
@@ -85,8 +85,8 @@ class Subscriber:
     def __init__(self, ref: Ref[Enqueue], keys: Keys) -> None:
         self.ref = ref
         self.keys = keys
-        self._idle: Callable[[], bool] | None = keys.idle if isinstance(keys, KeysUnlessIdle) else None
-        self._keys = keys.keys if isinstance(keys, KeysUnlessIdle) else keys
+        self._idle: Callable[[], bool] | None = keys.idle if isinstance(keys, IdleFilteredKeys) else None
+        self._keys = keys.keys if isinstance(keys, IdleFilteredKeys) else keys
         self._pending: dict[str, list[int]] = {}
         self._notified = False
 

@@ -18,7 +18,7 @@ from orchestrator.api.usage import Usage, UsageProvider
 from orchestrator.apimachinery.encoded import EncodedObject, Object
 from orchestrator.apiserver.aggregation.front_proxy import FrontProxy
 from orchestrator.apiserver.config import ServerConfig
-from orchestrator.apiserver.flags import server_settings
+from orchestrator.apiserver.flags import build_server_settings
 from orchestrator.apiserver.frontend_messages import ServerRequest
 from orchestrator.apiserver.http.server import HttpServer
 from orchestrator.client.client import Client
@@ -39,7 +39,7 @@ from orchestrator.cluster.status_report import ReportNow
 from orchestrator.kubelet.node.objects import KUBELET_PORT
 from orchestrator.kubelet.pods.pod import Pod
 from orchestrator.pki.certificates import CertKeyPair, make_ca, make_serving_cert
-from orchestrator.pki.signing import requested_kubelet_user, sign_spec
+from orchestrator.pki.signing import requested_kubelet_user, sign_request_spec
 from orchestrator.ui.routes import list_ui_routes
 
 MEASURE_SECONDS = 15.0
@@ -96,7 +96,7 @@ class ComponentFactory:
             joins_updates=not config.etcd_endpoints,
             several=bool(config.member or config.etcd_endpoints),
             front_proxy=front_proxy,
-            **server_settings(config.apiserver),
+            **build_server_settings(config.apiserver),
         )
         self._factories: dict[str, ActorFactory | None] = {}
         self._recorders: dict[str, EventRecorder] = {}
@@ -126,7 +126,7 @@ class ComponentFactory:
         return Informers(self.client, self._spawn_informer)
 
     @cached_property
-    def measure(self) -> UsageProvider:
+    def usage_reader(self) -> UsageProvider:
         """A function that returns the resource usage of pods and nodes.
 
         The function holds only the ref of the metrics collector, so it does not keep this object alive.
@@ -195,21 +195,21 @@ class ComponentFactory:
         available_options: dict[str, Any] = {
             "certificate": self._certificate,
             "base_path": str(self.nodes.claims_folder),
-            "remove_directory": self.nodes.remove_claim,
-            "measure": self.measure,
-            "read_metrics": partial(self._read_aggregated, entry.identity),
-            "sign": partial(sign_spec, self._authority) if self._authority else None,
+            "remove_directory": self.nodes.claim_remover,
+            "measure": self.usage_reader,
+            "read_metrics": partial(self._read_from_aggregated_api, entry.identity),
+            "sign": partial(sign_request_spec, self._authority) if self._authority else None,
             "kubelet_of": requested_kubelet_user,
             "second_pool": get_machine_ipv6_pool(self._config),
             "pool": self._config.balancer_pool,
             "on_loopback": self.network.balancers_on_loopback,
-            "first_port": self.network.read_lowest_port,
+            "first_port": self.network.read_lowest_bindable_port,
             "enforced": lambda: self.get_factory("policies") is not None,
         }
         options = {name: available_options[name] for name in entry.options}
         return lambda: entry.controller(client, self.informers, recorder, **options)
 
-    async def _read_aggregated(self, identity: Identity, target: Target, query: Mapping[str, str]) -> Object:
+    async def _read_from_aggregated_api(self, identity: Identity, target: Target, query: Mapping[str, str]) -> Object:
         """Read ``target`` from an aggregated API server as the user ``identity``. Raises ``StatusError``."""
         from orchestrator.apiserver.aggregation.reading import (
             read_aggregated_document,  # imported late: few clusters need it

@@ -320,11 +320,11 @@ def scheduler(value: Any, folder: Path) -> SchedulerConfiguration:
 
 def parse_apiserver_flags(value: dict[str, Any], folder: Path) -> dict[str, Any]:
     """Read the API server's settings, and check the files that they name."""
-    from orchestrator.apiserver.flags import FlagError, resolve_flags, server_settings
+    from orchestrator.apiserver.flags import FlagError, build_server_settings, resolve_flags
 
     try:
         resolved = resolve_flags(value, folder)
-        server_settings(resolved)
+        build_server_settings(resolved)
     except FlagError as error:
         raise ConfigError(f"apiserver.{error.flag}", str(error)) from error
     return resolved

@@ -67,7 +67,7 @@ def load_or_create_pki(config: ClusterConfig, url: str, now: float) -> Pki:
     issuer = f"https://kubernetes.default.svc.{config.cluster_domain}"
     return Pki(
         ca.certificate.decode(),
-        certificates.server_context(serving, ca, folder),
+        certificates.build_server_tls_context(serving, ca, folder),
         TokenSigner(_load_or_create_signing_key(folder), issuer),
         json.dumps(certificates.build_kubeconfig(url, ca, admin), indent=2) + "\n",
         ca,
@@ -98,7 +98,7 @@ def build_kubelet_tls_context(
     serving = _load_or_create_pair(
         folder, name, lambda: certificates.make_serving_cert(authority, timestamp, hosts, user, groups)
     )
-    return certificates.server_context(serving, authority, folder, name)
+    return certificates.build_server_tls_context(serving, authority, folder, name)
 
 
 def create_keys_in_subprocess(config: ClusterConfig, url: str, now: float) -> Callable[[], object]:
@@ -136,7 +136,7 @@ def copy_shared_keys(source: Path, target: Path, now: float) -> None:
     _load_front_proxy_keys(source / "pki", timestamp)
     for name in SHARED_FILES:
         if not (target / "pki" / name).exists():
-            certificates.write_secret(target / "pki" / name, (source / "pki" / name).read_bytes())
+            certificates.write_private_file(target / "pki" / name, (source / "pki" / name).read_bytes())
 
 
 def ensure_member_certificate(authority: Path, folder: Path, member: int, now: float) -> None:
@@ -149,7 +149,7 @@ def ensure_member_certificate(authority: Path, folder: Path, member: int, now: f
         directory.mkdir(parents=True, exist_ok=True, mode=0o700)
     ca = _load_or_create_ca(authority, timestamp)
     if not (folder / "ca.crt").exists():
-        certificates.write_secret(folder / "ca.crt", ca.certificate)
+        certificates.write_private_file(folder / "ca.crt", ca.certificate)
     _load_or_create_pair(folder, name, lambda: certificates.make_member_cert(ca, timestamp, name))
 
 
@@ -166,7 +166,7 @@ def _list_serving_hosts(config: ClusterConfig) -> list[str]:
 
 def _list_machine_hosts(listen: str, extra_names: Sequence[str]) -> list[str]:
     """The host names for the server's certificate. If it listens on all addresses, all the machine's names count."""
-    machine_names = addresses.host_names_and_addresses() if listen in ("0.0.0.0", "::", "") else [listen]
+    machine_names = addresses.list_host_names_and_addresses() if listen in ("0.0.0.0", "::", "") else [listen]
     return list(dict.fromkeys([*LOOPBACK, *machine_names, *extra_names]))
 
 
@@ -201,5 +201,5 @@ def _load_or_create_pair(
 def _load_or_create_signing_key(folder: Path) -> bytes:
     path = folder / "tokens.key"
     if not path.exists():
-        certificates.write_secret(path, certificates.key_pem(certificates.new_key()))
+        certificates.write_private_file(path, certificates.key_pem(certificates.new_key()))
     return path.read_bytes()

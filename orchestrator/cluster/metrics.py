@@ -38,11 +38,11 @@ class MeasureNow(Ask[Usage], wire_name="orchestrator.composition.metrics.Measure
 
 
 class UsageCollector(Actor):
-    """Collects the usage of all nodes. ``nodes`` returns their names, and ``find`` returns a node's kubelet."""
+    """Collects the usage of all nodes. ``nodes`` returns their names, and ``find_kubelet`` returns a node's kubelet."""
 
-    def __init__(self, nodes: Callable[[], Iterable[str]], find: Callable[[str], Ref[NodeRequest]]) -> None:
+    def __init__(self, nodes: Callable[[], Iterable[str]], find_kubelet: Callable[[str], Ref[NodeRequest]]) -> None:
         self._list_nodes = nodes
-        self._find_kubelet = find
+        self._find_kubelet = find_kubelet
         self._sample: dict[str, NodeUsage] = {}
         self._unresponsive_nodes: set[str] = set()
         # Nodes that did not answer the last time.

@@ -245,7 +245,7 @@ class ClusterRuntime:
                     tokens=self.pki.tokens if self.pki else None,
                     nodes=self._kubelet_ref_lookup,
                     client_ca=self.pki.ca_certificate if self.pki else "",
-                    measure=self.components.measure,
+                    measure=self.components.usage_reader,
                     recorder=self.system.ref("server/recorder") if self.config.history else None,
                     plugins=self.plugins,
                 ),
@@ -454,7 +454,7 @@ class ClusterRuntime:
         listen = self.config.listen
         worker_info = {
             "kernel": self.config.kernel,
-            "reachable": self.network.reachable,
+            "reachable": self.network.services_reachable,
             "node_network": str(self.network.node_network or ""),
             "node_ipv6_network": str(self.network.node_ipv6_network or ""),
             "pod_interfaces": self.network.pod_interfaces,

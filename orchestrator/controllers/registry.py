@@ -15,7 +15,7 @@ if TYPE_CHECKING:
 
 class ControllerEntry(msgspec.Struct, frozen=True):
     name: str
-    found_at: str
+    class_path: str
     """``module:Class`` within this package. Imported when the controller starts, after the API server."""
     account: str
     options: tuple[str, ...] = ()
@@ -23,7 +23,7 @@ class ControllerEntry(msgspec.Struct, frozen=True):
 
     @property
     def controller(self) -> type[Controller]:
-        module, _, name = self.found_at.partition(":")
+        module, _, name = self.class_path.partition(":")
         controller_class: type[Controller] = getattr(import_module(f"orchestrator.controllers.{module}"), name)
         return controller_class
 
@@ -34,85 +34,97 @@ class ControllerEntry(msgspec.Struct, frozen=True):
 
 
 CONTROLLERS: list[ControllerEntry] = [
-    ControllerEntry("namespace", "accounts.namespace:Namespaces", "namespace-controller"),
-    ControllerEntry("serviceaccount", "accounts.serviceaccount:ServiceAccounts", "service-account-controller"),
-    ControllerEntry("root-ca", "accounts.root_ca:RootCertificates", "root-ca-cert-publisher", ("certificate",)),
+    ControllerEntry("namespace", "accounts.namespace:NamespaceController", "namespace-controller"),
+    ControllerEntry("serviceaccount", "accounts.serviceaccount:ServiceAccountController", "service-account-controller"),
+    ControllerEntry("root-ca", "accounts.root_ca:RootCaPublisher", "root-ca-cert-publisher", ("certificate",)),
     ControllerEntry(
-        "token-secrets", "accounts.token_secrets:TokenSecrets", "serviceaccount-token-controller", ("certificate",)
+        "token-secrets",
+        "accounts.token_secrets:TokenSecretController",
+        "serviceaccount-token-controller",
+        ("certificate",),
     ),
     ControllerEntry(
         "customresourcedefinition",
-        "api.crd:Definitions",
+        "api.crd:CrdController",
         "custom-resource-definition-controller",
     ),
     ControllerEntry(
         "certificate-signing",
-        "accounts.certificate_signing:CertificateSigning",
+        "accounts.certificate_signing:CertificateSigningController",
         "certificate-controller",
         ("sign", "kubelet_of"),
     ),
     ControllerEntry(
         "trust-bundle",
-        "accounts.trust_bundle:TrustBundles",
+        "accounts.trust_bundle:TrustBundlePublisher",
         "kube-apiserver-serving-clustertrustbundle-publisher",
         ("certificate",),
     ),
-    ControllerEntry("token-cleaner", "accounts.expiry:BootstrapTokens", "token-cleaner"),
+    ControllerEntry("token-cleaner", "accounts.expiry:BootstrapTokenCleaner", "token-cleaner"),
     ControllerEntry(
-        "podcertificaterequest-cleaner", "accounts.expiry:PodCertificateRequests", "podcertificaterequestcleaner"
+        "podcertificaterequest-cleaner", "accounts.expiry:PodCertificateRequestCleaner", "podcertificaterequestcleaner"
     ),
-    ControllerEntry("apiservice-registration", "api.api_services:ApiServices", "apiservice-registration-controller"),
+    ControllerEntry(
+        "apiservice-registration", "api.api_services:ApiServiceController", "apiservice-registration-controller"
+    ),
     ControllerEntry(
         "validatingadmissionpolicy-status",
-        "api.policy_types:PolicyTypes",
+        "api.policy_types:PolicyTypeCheckController",
         "validatingadmissionpolicy-status-controller",
     ),
     ControllerEntry(
         "storage-version-migrator",
-        "api.storage_migration:StorageMigrations",
+        "api.storage_migration:StorageMigrationController",
         "storage-version-migrator-controller",
     ),
-    ControllerEntry("deployment", "workloads.deployment:Deployments", "deployment-controller"),
+    ControllerEntry("deployment", "workloads.deployment:DeploymentController", "deployment-controller"),
     ControllerEntry("replicaset", "workloads.replicaset:ReplicaSetController", "replicaset-controller"),
     ControllerEntry(
         "replicationcontroller", "workloads.replicationcontroller:ReplicationManager", "replication-controller"
     ),
     ControllerEntry("statefulset", "workloads.statefulset:StatefulSetController", "statefulset-controller"),
-    ControllerEntry("daemonset", "workloads.daemonset:DaemonSets", "daemon-set-controller"),
-    ControllerEntry("job", "jobs.job:Jobs", "job-controller"),
-    ControllerEntry("cronjob", "jobs.cronjob:CronJobs", "cronjob-controller"),
+    ControllerEntry("daemonset", "workloads.daemonset:DaemonSetController", "daemon-set-controller"),
+    ControllerEntry("job", "jobs.job:JobController", "job-controller"),
+    ControllerEntry("cronjob", "jobs.cronjob:CronJobController", "cronjob-controller"),
     ControllerEntry(
-        "clusterrole-aggregation", "accounts.role_aggregation:RoleAggregation", "clusterrole-aggregation-controller"
+        "clusterrole-aggregation",
+        "accounts.role_aggregation:RoleAggregationController",
+        "clusterrole-aggregation-controller",
     ),
-    ControllerEntry("endpointslice", "services.endpointslice:EndpointSlices", "endpointslice-controller"),
+    ControllerEntry("endpointslice", "services.endpointslice:EndpointSliceController", "endpointslice-controller"),
     ControllerEntry(
         "endpointslice-mirroring",
-        "services.endpointslice_mirror:EndpointSliceMirror",
+        "services.endpointslice_mirror:EndpointSliceMirroringController",
         "endpointslicemirroring-controller",
     ),
     ControllerEntry(
-        "network-policy", "services.network_policy:NetworkPolicies", "network-policy-controller", ("enforced",)
+        "network-policy",
+        "services.network_policy:NetworkPolicyWarningController",
+        "network-policy-controller",
+        ("enforced",),
     ),
-    ControllerEntry("service-cidr", "services.service_ranges:ServiceRanges", "service-cidrs-controller"),
-    ControllerEntry("ip-address", "services.ip_addresses:IpAddresses", "ip-address-controller"),
+    ControllerEntry("service-cidr", "services.service_ranges:ServiceCidrController", "service-cidrs-controller"),
+    ControllerEntry("ip-address", "services.ip_addresses:IpAddressController", "ip-address-controller"),
     ControllerEntry(
         "load-balancer",
-        "services.load_balancer:LoadBalancers",
+        "services.load_balancer:LoadBalancerController",
         "service-controller",
         ("pool", "on_loopback", "first_port"),
     ),
-    ControllerEntry("endpoints", "services.endpoints:EndpointsWriter", "endpoint-controller"),
+    ControllerEntry("endpoints", "services.endpoints:EndpointsController", "endpoint-controller"),
     ControllerEntry("garbage-collector", "api.garbage_collector:GarbageCollector", "generic-garbage-collector"),
-    ControllerEntry("node-ipam", "nodes.pod_ranges:PodRanges", "node-controller", ("second_pool",)),
-    ControllerEntry("node-lifecycle", "nodes.lifecycle:NodeLifecycle", "node-controller"),
-    ControllerEntry("taint-eviction", "nodes.taint_eviction:TaintEviction", "node-controller"),
-    ControllerEntry("pod-garbage-collector", "nodes.pod_gc:PodCollector", "pod-garbage-collector"),
+    ControllerEntry("node-ipam", "nodes.pod_ranges:NodeIpamController", "node-controller", ("second_pool",)),
+    ControllerEntry("node-lifecycle", "nodes.lifecycle:NodeLifecycleController", "node-controller"),
+    ControllerEntry("taint-eviction", "nodes.taint_eviction:TaintEvictionController", "node-controller"),
+    ControllerEntry("pod-garbage-collector", "nodes.pod_gc:PodGarbageCollector", "pod-garbage-collector"),
     ControllerEntry("disruption", "workloads.disruption:DisruptionController", "disruption-controller"),
-    ControllerEntry("resourcequota", "accounts.resource_quota:ResourceQuotas", "resourcequota-controller"),
-    ControllerEntry("ttl-after-finished", "jobs.ttl_after_finished:FinishedJobs", "ttl-after-finished-controller"),
+    ControllerEntry("resourcequota", "accounts.resource_quota:ResourceQuotaController", "resourcequota-controller"),
+    ControllerEntry(
+        "ttl-after-finished", "jobs.ttl_after_finished:TtlAfterFinishedController", "ttl-after-finished-controller"
+    ),
     ControllerEntry(
         "horizontal-pod-autoscaler",
-        "workloads.autoscaler:Autoscalers",
+        "workloads.autoscaler:AutoscalerController",
         "horizontal-pod-autoscaler",
         ("measure", "read_metrics"),
     ),
@@ -123,17 +135,19 @@ CONTROLLERS: list[ControllerEntry] = [
         "persistent-volume-binder",
         ("base_path", "remove_directory"),
     ),
-    ControllerEntry("ephemeral-volume", "volumes.ephemeral:EphemeralVolumes", "ephemeral-volume-controller"),
-    ControllerEntry("volume-attachment", "volumes.attachment:VolumeAttachments", "attachdetach-controller"),
-    ControllerEntry("resource-claim", "devices.claims:ResourceClaims", "resource-claim-controller"),
+    ControllerEntry("ephemeral-volume", "volumes.ephemeral:EphemeralVolumeController", "ephemeral-volume-controller"),
+    ControllerEntry("volume-attachment", "volumes.attachment:AttachDetachController", "attachdetach-controller"),
+    ControllerEntry("resource-claim", "devices.claims:ResourceClaimController", "resource-claim-controller"),
     ControllerEntry(
-        "device-taint-eviction", "devices.taint_eviction:DeviceTaintEviction", "device-taint-eviction-controller"
+        "device-taint-eviction",
+        "devices.taint_eviction:DeviceTaintEvictionController",
+        "device-taint-eviction-controller",
     ),
-    ControllerEntry("claim-protection", "volumes.protection:ClaimProtection", "pvc-protection-controller"),
-    ControllerEntry("volume-protection", "volumes.protection:VolumeProtection", "pv-protection-controller"),
+    ControllerEntry("claim-protection", "volumes.protection:ClaimProtectionController", "pvc-protection-controller"),
+    ControllerEntry("volume-protection", "volumes.protection:VolumeProtectionController", "pv-protection-controller"),
     ControllerEntry(
         "attributes-protection",
-        "volumes.protection:AttributesProtection",
+        "volumes.protection:AttributesClassProtectionController",
         "volumeattributesclass-protection-controller",
     ),
 ]

@@ -26,8 +26,8 @@ from typing import TYPE_CHECKING, Any
 from orchestrator.apimachinery.addresses import format_url_host
 from orchestrator.cluster.config import ClusterConfig, document, settings
 from orchestrator.cluster.errors import ConfigError, StartError
-from orchestrator.cluster.host.loop import new_loop
-from orchestrator.cluster.host.ports import free_port, open_listener
+from orchestrator.cluster.host.loop import create_event_loop
+from orchestrator.cluster.host.ports import find_free_port, open_listener
 from orchestrator.cluster.host.privileges import may_change_network
 from orchestrator.cluster.network.service_range import assign_service_range
 from orchestrator.daemon.datadir import (
@@ -69,7 +69,7 @@ def run_daemon(
     try:
         config = assign_service_range(_prepare_dir_and_port(config))
         wait_for_keys = create_keys_in_subprocess(config, _server_url(config), time.time())
-        with asyncio.Runner(loop_factory=new_loop) as runner:
+        with asyncio.Runner(loop_factory=create_event_loop) as runner:
             runner.run(serve_cluster(config, ready_fd, start_time, wait_for_keys, on_started))
     except StartError as error:
         report_start_outcome(ready_fd, {"error": str(error)})
@@ -255,7 +255,7 @@ def _prepare_dir_and_port(config: ClusterConfig) -> ClusterConfig:
     except OSError as error:
         raise StartError(f"cannot use {config.data_dir}: {error.strerror}; choose another with --data-dir") from error
     try:
-        port = port or free_port(host)
+        port = port or find_free_port(host)
         with open_listener(host, port):
             ports = config.runtime != "simulated" if config.kubelet_ports is None else config.kubelet_ports
             return replace(config, listen=(host, port), kubelet_ports=ports)

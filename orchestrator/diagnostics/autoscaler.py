@@ -8,17 +8,17 @@ from orchestrator.client.kinds import (
     HORIZONTALPODAUTOSCALERS,
     STATEFULSETS,
 )
-from orchestrator.diagnostics.search import Reason, Search, get_object, list_objects
-from orchestrator.diagnostics.text import find_condition, namespace_flag, object_title, to_clause
+from orchestrator.diagnostics.search import RootCause, Search, get_object, list_objects
+from orchestrator.diagnostics.text import find_condition, format_namespace_flag, object_title, to_clause
 from orchestrator.diagnostics.workload import explain_workload
 
 
-def explain_autoscaler(scaler: Object) -> Search[Reason | None]:
+def explain_autoscaler(scaler: Object) -> Search[RootCause | None]:
     name, spec, status = object_title(HORIZONTALPODAUTOSCALERS, scaler), scaler["spec"], scaler.get("status") or {}
     target = _scale_target_title(scaler)
     for other in (yield from list_objects(HORIZONTALPODAUTOSCALERS, scaler["metadata"]["namespace"])):
         if other["metadata"]["name"] != scaler["metadata"]["name"] and _scale_target_title(other) == target:
-            return Reason(
+            return RootCause(
                 f"{name} and {object_title(HORIZONTALPODAUTOSCALERS, other)} both have {target} as spec.scaleTargetRef",
                 "Delete one of them, and give the other all metrics.",
             )
@@ -27,26 +27,26 @@ def explain_autoscaler(scaler: Object) -> Search[Reason | None]:
         if scaling_condition is not None and scaling_condition["status"] == "False":
             cause = yield from _explain_broken_target(scaler)
             if cause is not None and "no metrics returned" in scaling_condition.get("message", ""):
-                return Reason(
+                return RootCause(
                     f"{name} does not scale {target}, because {cause.sentence}", cause.next, (name, *cause.path)
                 )
-            return Reason(
+            return RootCause(
                 f"{name} does not scale {target}: {to_clause(scaling_condition.get('message', ''))}",
                 _suggest_remedy(
                     type,
                     scaling_condition.get("reason", ""),
                     to_clause(scaling_condition.get("message", "")),
-                    target + namespace_flag(scaler),
+                    target + format_namespace_flag(scaler),
                 ),
             )
     limited = find_condition(scaler, "ScalingLimited")
     desired = status.get("desiredReplicas", 0)
     if limited is not None and limited["status"] == "True" and desired == spec["maxReplicas"]:
-        return Reason(
+        return RootCause(
             f"{name} holds {target} at {desired} replicas, the most it may (spec.maxReplicas)", "Raise maxReplicas."
         )
     if limited is not None and limited["status"] == "True" and desired == spec.get("minReplicas", 1) > 1:
-        return Reason(
+        return RootCause(
             f"{name} holds {target} at {desired} replicas, the least it may (spec.minReplicas)",
             "Lower minReplicas, if fewer will do.",
         )
@@ -56,9 +56,9 @@ def explain_autoscaler(scaler: Object) -> Search[Reason | None]:
         if (metric.get("resource") or {}).get("current", {}).get("averageUtilization") is not None
     ]
     if desired != status.get("currentReplicas", desired):
-        return Reason(
+        return RootCause(
             f"{name} scales {target} from {status.get('currentReplicas', 0)} to {desired}: {', '.join(measured)}",
-            f"podium why{namespace_flag(scaler)} {target} shows how far it is.",
+            f"podium why{format_namespace_flag(scaler)} {target} shows how far it is.",
         )
     return None
 
@@ -68,7 +68,7 @@ def _scale_target_title(scaler: Object) -> str:
     return f"{reference['kind'].lower()}/{reference['name']}"
 
 
-def _explain_broken_target(scaler: Object) -> Search[Reason | None]:
+def _explain_broken_target(scaler: Object) -> Search[RootCause | None]:
     """Explains why the pods of the autoscaler's target do not run. Such pods report no usage."""
     reference = scaler["spec"]["scaleTargetRef"]
     for kind in (DEPLOYMENTS, STATEFULSETS):

@@ -10,7 +10,7 @@ from orchestrator.client.kinds import (
     PODS,
 )
 from orchestrator.diagnostics.node import explain_node
-from orchestrator.diagnostics.search import Reason, Search, list_objects
+from orchestrator.diagnostics.search import RootCause, Search, list_objects
 from orchestrator.diagnostics.text import format_labels, get_labels, is_condition_true, object_title
 from orchestrator.diagnostics.workload import explain_unready_pods
 
@@ -20,7 +20,7 @@ def budget_covers_pod(budget: Object, pod: Object) -> bool:
     return same_namespace and from_label_selector(budget["spec"].get("selector")).matches(get_labels(pod))
 
 
-def explain_drain(node: Object) -> Search[Reason | None]:
+def explain_drain(node: Object) -> Search[RootCause | None]:
     """Like ``explain_node``, but for a cordoned node it also names the disruption budget that blocks its drain."""
     node_reason = explain_node(node)
     if node_reason is None or not node["spec"].get("unschedulable") or not is_condition_true(node, "Ready"):
@@ -30,7 +30,7 @@ def explain_drain(node: Object) -> Search[Reason | None]:
         protected_pod = next((pod for pod in pods if budget_covers_pod(budget, pod)), None)
         blocked = None if protected_pod is None else (yield from explain_budget(budget))
         if protected_pod is not None and blocked is not None:
-            return Reason(
+            return RootCause(
                 f"{object_title(NODES, node)} is cordoned, "
                 f"and a drain cannot evict {object_title(PODS, protected_pod)}: {blocked.sentence}",
                 f"{blocked.next} Or: {node_reason.next}",
@@ -38,7 +38,7 @@ def explain_drain(node: Object) -> Search[Reason | None]:
     return node_reason
 
 
-def explain_budget(budget: Object) -> Search[Reason | None]:
+def explain_budget(budget: Object) -> Search[RootCause | None]:
     """Explains why a disruption budget allows no eviction, which blocks drains."""
     status, spec = budget.get("status") or {}, budget["spec"]
     name = object_title(PODDISRUPTIONBUDGETS, budget)
@@ -48,7 +48,7 @@ def explain_budget(budget: Object) -> Search[Reason | None]:
     for other in (yield from list_objects(PODDISRUPTIONBUDGETS, namespace)):
         shared = next((pod for pod in pods if budget_covers_pod(other, pod)), None)
         if shared is not None and other["metadata"]["name"] != budget["metadata"]["name"]:
-            return Reason(
+            return RootCause(
                 f"{name} and {object_title(PODDISRUPTIONBUDGETS, other)} both select "
                 f"{object_title(PODS, shared)} (spec.selector), "
                 "and a pod with several budgets cannot be evicted",
@@ -57,14 +57,14 @@ def explain_budget(budget: Object) -> Search[Reason | None]:
     if status.get("disruptionsAllowed", 0) > 0:
         return None
     if pods and not status.get("expectedPods"):
-        return Reason(
+        return RootCause(
             f"{name} allows no eviction: {object_title(PODS, pods[0])} has no workload, "
             "whose replicas maxUnavailable and "
             "percentages refer to",
             "Give spec.minAvailable as a number.",
         )
     if not status.get("expectedPods"):
-        return Reason(
+        return RootCause(
             f"{name} protects nothing: no pod has the labels of spec.selector "
             f"{format_labels(selector.get('matchLabels') or {})}",
             "Correct spec.selector, or the labels of the pods.",
@@ -72,14 +72,14 @@ def explain_budget(budget: Object) -> Search[Reason | None]:
     if status.get("currentHealthy", 0) < status["expectedPods"]:
         reason = yield from explain_unready_pods(pods)
         if reason is not None:
-            return Reason(f"{name} allows no eviction, because {reason.sentence}", reason.next, (name, *reason.path))
+            return RootCause(f"{name} allows no eviction, because {reason.sentence}", reason.next, (name, *reason.path))
     if spec.get("maxUnavailable") in (0, "0%"):
-        return Reason(
+        return RootCause(
             f"{name} allows no eviction at all: spec.maxUnavailable is {spec['maxUnavailable']}",
             "Set it to 1 or more, or delete the budget while you drain.",
         )
     rule = next(f"{field} {spec[field]}" for field in ("minAvailable", "maxUnavailable") if field in spec)
-    return Reason(
+    return RootCause(
         f"{name} allows no eviction: {status.get('currentHealthy', 0)} of "
         f"{status['expectedPods']} pods are healthy, and {rule} needs {status.get('desiredHealthy', 0)}",
         "Add replicas, repair the unhealthy pods, or relax the budget.",

@@ -15,7 +15,7 @@ from orchestrator.apimachinery.meta import controller_of
 from orchestrator.client.kinds import NAMESPACES, PODS
 from orchestrator.diagnostics.deleted import BUILT_IN_KINDS
 from orchestrator.diagnostics.fields import changed_fields
-from orchestrator.diagnostics.search import ReadChange, ReadVersions, Reason, Search, Subject
+from orchestrator.diagnostics.search import ReadChange, ReadVersions, RootCause, Search, Subject
 from orchestrator.diagnostics.text import describe_writer
 
 LAST_CHANGES = 4
@@ -48,7 +48,7 @@ StepsByRevision = dict[int, ChainStep]
 """By revision."""
 
 
-def find_cause_subject(requested: Subject, reason: Reason | None) -> Subject:
+def find_cause_subject(requested: Subject, reason: RootCause | None) -> Subject:
     """The pod in which the diagnosis found the cause; else the object that was asked about."""
     pods = [title for title in (reason.path if reason else ()) if title.startswith("pod/")]
     namespace = requested.name if requested.kind == NAMESPACES else requested.namespace
@@ -69,10 +69,10 @@ def trace_chain(subject: Subject) -> Search[list[ChainStep]]:
     others = [_build_step(subject, *pair) for pair in pairwise(versions) if pair[0]["created"] == created]
     informative = [step for step in others if step.fields and step.revision not in steps]
     steps |= {step.revision: step for step in informative[-LAST_CHANGES:]}
-    return _drop_silent_steps(steps)
+    return _drop_steps_without_changes(steps)
 
 
-def _drop_silent_steps(steps: StepsByRevision) -> list[ChainStep]:
+def _drop_steps_without_changes(steps: StepsByRevision) -> list[ChainStep]:
     """Omits steps that changed no shown field. A step that such a step caused inherits the omitted step's cause."""
     visible: list[ChainStep] = []
     skipped: dict[int, int] = {}

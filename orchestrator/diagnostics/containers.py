@@ -7,8 +7,14 @@ from collections.abc import Iterator
 
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.client.kinds import PODS, SECRETS
-from orchestrator.diagnostics.search import Reason, Search, is_missing, read_log
-from orchestrator.diagnostics.text import find_latest_event, format_names, namespace_flag, object_title, to_clause
+from orchestrator.diagnostics.search import RootCause, Search, is_missing, read_log
+from orchestrator.diagnostics.text import (
+    find_latest_event,
+    format_names,
+    format_namespace_flag,
+    object_title,
+    to_clause,
+)
 
 IMAGE_REASONS = frozenset(
     ("ErrImagePull", "ImagePullBackOff", "InvalidImageName", "ErrImageNeverPull", "RegistryUnavailable")
@@ -45,7 +51,7 @@ def iter_containers(pod: Object) -> Iterator[tuple[Object, Object]]:
             yield container, status_by_name.get(container["name"], {})
 
 
-def explain_not_running(pod: Object) -> Search[Reason | None]:
+def explain_not_running(pod: Object) -> Search[RootCause | None]:
     """Explains the first container that has failed, or that waits for a reason other than a normal start."""
     for container, status in iter_containers(pod):
         waiting = (status.get("state") or {}).get("waiting") or {}
@@ -72,7 +78,7 @@ def explain_not_running(pod: Object) -> Search[Reason | None]:
     event = yield from find_latest_event(pod, *SETUP_EVENTS)
     if event is not None and not any((status.get("state") or {}).get("running") for _, status in iter_containers(pod)):
         message = event.get("message", "")
-        return Reason(
+        return RootCause(
             f"{object_title(PODS, pod)} cannot start: {to_clause(message)}",
             suggest_setup_remedy(event["reason"], message),
         )
@@ -90,30 +96,30 @@ def suggest_setup_remedy(reason: str, message: str) -> str:
     return "Correct the setting that the message names, or check the container runtime and network of the node."
 
 
-def explain_restarts(pod: Object) -> Search[Reason | None]:
+def explain_restarts(pod: Object) -> Search[RootCause | None]:
     """Why containers of a pod that is ready now ended before."""
     for container, status in iter_containers(pod):
         if status.get("restartCount") and (status.get("lastState") or {}).get("terminated"):
             reason = yield from _explain_crash(pod, container, status, {})
-            return Reason(f"{object_title(PODS, pod)} is ready now, but {reason.sentence}", reason.next)
+            return RootCause(f"{object_title(PODS, pod)} is ready now, but {reason.sentence}", reason.next)
     return None
 
 
-def _explain_running_init_container(pod: Object, container: Object, running: Object) -> Reason:
+def _explain_running_init_container(pod: Object, container: Object, running: Object) -> RootCause:
     name = container["name"]
-    return Reason(
+    return RootCause(
         f"{object_title(PODS, pod)} waits for its init container {name}, which runs since {running.get('startedAt')}",
-        f"Read what it waits for: kubectl logs{namespace_flag(pod)} {pod['metadata']['name']} -c {name}",
+        f"Read what it waits for: kubectl logs{format_namespace_flag(pod)} {pod['metadata']['name']} -c {name}",
     )
 
 
-def _explain_image_failure(pod: Object, container: Object, waiting: Object) -> Search[Reason]:
+def _explain_image_failure(pod: Object, container: Object, waiting: Object) -> Search[RootCause]:
     name, image = object_title(PODS, pod), container["image"]
     where = f"image {image} of container {container['name']}"
     if waiting["reason"] == "InvalidImageName":
-        return Reason(f"{name}: the {where} is not a valid name", "Correct the image of the workload.")
+        return RootCause(f"{name}: the {where} is not a valid name", "Correct the image of the workload.")
     if waiting["reason"] == "ErrImageNeverPull":
-        return Reason(
+        return RootCause(
             f"{name}: the {where} is not on the node, and imagePullPolicy is Never",
             "Load the image on the node, or set imagePullPolicy: IfNotPresent.",
         )
@@ -121,20 +127,20 @@ def _explain_image_failure(pod: Object, container: Object, waiting: Object) -> S
     detail = f": {detail}" if detail else ""
     for secret in pod["spec"].get("imagePullSecrets") or ():
         if (yield from is_missing(SECRETS, secret["name"], pod["metadata"]["namespace"])):
-            return Reason(
+            return RootCause(
                 f"{name}: the {where} cannot be pulled{detail}; secret/{secret['name']} (spec.imagePullSecrets) "
                 "does not exist",
-                f"kubectl create secret docker-registry{namespace_flag(pod)} {secret['name']}",
+                f"kubectl create secret docker-registry{format_namespace_flag(pod)} {secret['name']}",
             )
-    return Reason(
+    return RootCause(
         f"{name}: the {where} cannot be pulled{detail}",
         "Correct the name or tag, or set imagePullSecrets if the registry wants a password.",
     )
 
 
-def _explain_config_error(pod: Object, container: Object, waiting: Object) -> Reason:
+def _explain_config_error(pod: Object, container: Object, waiting: Object) -> RootCause:
     detail = to_clause(waiting.get("message") or waiting["reason"])
-    return Reason(
+    return RootCause(
         f"{object_title(PODS, pod)}: container {container['name']} cannot be created: {detail}",
         f"Create what is missing in namespace {pod['metadata']['namespace']}, or correct env and envFrom."
         if "not found" in detail or "find key" in detail
@@ -142,44 +148,44 @@ def _explain_config_error(pod: Object, container: Object, waiting: Object) -> Re
     )
 
 
-def _explain_crash(pod: Object, container: Object, status: Object, waiting: Object) -> Search[Reason]:
+def _explain_crash(pod: Object, container: Object, status: Object, waiting: Object) -> Search[RootCause]:
     state, last = status.get("state") or {}, status.get("lastState") or {}
     ended = state.get("terminated") or last.get("terminated") or {}
     code, count = ended.get("exitCode"), status.get("restartCount", 0)
     name = f"container {container['name']} of {object_title(PODS, pod)}"
     logs = (
-        f"kubectl logs{namespace_flag(pod)} {pod['metadata']['name']} -c "
+        f"kubectl logs{format_namespace_flag(pod)} {pod['metadata']['name']} -c "
         f"{container['name']}{' --previous' if count else ''}"
     )
     times = f", {count} restart{'s' if count != 1 else ''} so far" if count else ""
     if ended.get("reason") == OUT_OF_MEMORY:
         limit = ((container.get("resources") or {}).get("limits") or {}).get("memory")
         bound = f"its memory limit of {limit} (resources.limits.memory)" if limit else "the memory of the node"
-        return Reason(
+        return RootCause(
             f"{name} was killed because it used more than {bound}{times}", "Raise the limit, or use less memory."
         )
     if (container.get("lifecycle") or {}).get("postStart") and (
         hook := (yield from find_latest_event(pod, HOOK_FAILED))
     ):
-        return Reason(
+        return RootCause(
             f"{name} is ended because lifecycle.postStart fails: {to_clause(hook.get('message', ''))}{times}",
             "Correct the hook, or remove it.",
         )
     if code is None:
-        return Reason(
+        return RootCause(
             f"{name} cannot be started: {to_clause(waiting.get('message') or waiting.get('reason', ''))}",
             "Correct command and args, or use an image that has the program.",
         )
     if code in (KILLED, 143, 0) or ended.get("reason") == "Completed":
         probe = yield from find_latest_event(pod, "Unhealthy")
         if probe is not None and str(probe.get("message", "")).startswith(("Liveness", "Startup")):
-            return Reason(
+            return RootCause(
                 f"{name} is restarted because its probe fails: {to_clause(probe['message'])}{times}",
                 "Correct the probe, give it more time (initialDelaySeconds, failureThreshold), or mend the program.",
             )
     if code == 0:
         policy = pod["spec"].get("restartPolicy", "Always")
-        return Reason(
+        return RootCause(
             f"{name} ends by itself with exit code 0, and restartPolicy {policy} starts it again{times}",
             "Let the program run in the foreground, or use a Job.",
         )
@@ -191,10 +197,10 @@ def _explain_crash(pod: Object, container: Object, status: Object, waiting: Obje
     details = "".join(f": {text}" for text in (meaning, last_message) if text)
     never_ran = ended.get("reason") == "StartError"
     remedy = "Correct its command, image or mounts." if never_ran else f"Read its log: {logs}"
-    return Reason(f"{name} ended with exit code {code}{details}{times}", remedy)
+    return RootCause(f"{name} ended with exit code {code}{details}{times}", remedy)
 
 
-def explain_not_ready(pod: Object) -> Search[Reason | None]:
+def explain_not_ready(pod: Object) -> Search[RootCause | None]:
     """Explains a pod whose containers run but which is not ready, and so gets no traffic."""
     name = object_title(PODS, pod)
     lingering = _explain_lingering_containers(pod)
@@ -211,12 +217,12 @@ def explain_not_ready(pod: Object) -> Search[Reason | None]:
     }
     if gates - true_conditions and not waiting:
         missing = ", ".join(sorted(gates - true_conditions))
-        return Reason(
+        return RootCause(
             f"{name} is not ready: its readiness gate {missing} is not True", "Its controller sets the condition."
         )
     event = yield from find_latest_event(pod, "Unhealthy")
     if event is not None:
-        return Reason(
+        return RootCause(
             f"{name} is not ready: {to_clause(event.get('message', ''))}",
             "Check the path and port of the probe, and the log of the container.",
         )
@@ -229,26 +235,26 @@ def explain_not_ready(pod: Object) -> Search[Reason | None]:
     )
 
 
-def _explain_pending_probe(pod: Object, container: Object) -> Reason:
+def _explain_pending_probe(pod: Object, container: Object) -> RootCause:
     """Explains a container whose readiness probe has no result yet."""
     name, probe = container["name"], container.get("readinessProbe") or {}
     prefix = f"{object_title(PODS, pod)} is not ready: container {name}"
     delay = probe.get("initialDelaySeconds")
     begins = f", which begins {delay} s after its start (initialDelaySeconds)" if delay else ""
-    return Reason(
+    return RootCause(
         f"{prefix} has not passed its readiness probe yet{begins}",
-        f"Wait, or read its log: kubectl logs{namespace_flag(pod)} {pod['metadata']['name']} -c {name}",
+        f"Wait, or read its log: kubectl logs{format_namespace_flag(pod)} {pod['metadata']['name']} -c {name}",
     )
 
 
-def _explain_lingering_containers(pod: Object) -> Reason | None:
+def _explain_lingering_containers(pod: Object) -> RootCause | None:
     """Explains a pod that does not complete because some of its containers have ended while others still run."""
     statuses = (pod.get("status") or {}).get("containerStatuses") or ()
     done = [status["name"] for status in statuses if "terminated" in (status.get("state") or {})]
     running = [status["name"] for status in statuses if "running" in (status.get("state") or {})]
     if not done or not running or pod["spec"].get("restartPolicy") == "Always":
         return None
-    return Reason(
+    return RootCause(
         f"{object_title(PODS, pod)} does not complete: container {format_names(done)} has ended, "
         f"but {format_names(running)} still runs",
         "Wait. If that is a sidecar, move it to initContainers with restartPolicy: Always, so that it ends by itself.",

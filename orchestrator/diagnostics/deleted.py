@@ -10,13 +10,13 @@ from orchestrator.apimachinery.timestamps import parse_time, rfc3339
 from orchestrator.client import kinds
 from orchestrator.client.kinds import DEPLOYMENTS, NODES, Kind
 from orchestrator.diagnostics.pod import DISRUPTION_TEXTS
-from orchestrator.diagnostics.search import Reason, Search, get_object, is_missing
-from orchestrator.diagnostics.text import describe_writer, find_condition, namespace_flag
+from orchestrator.diagnostics.search import RootCause, Search, get_object, is_missing
+from orchestrator.diagnostics.text import describe_writer, find_condition, format_namespace_flag
 
 BUILT_IN_KINDS = {kind.kind: kind for kind in vars(kinds).values() if isinstance(kind, Kind)}
 
 
-def explain_deleted(title: str, where: str, versions: Sequence[Object]) -> Search[Reason | None]:
+def explain_deleted(title: str, where: str, versions: Sequence[Object]) -> Search[RootCause | None]:
     """Explains the deletion of ``title``; None without ``versions``. ``where`` is " in <namespace>" or ""."""
     if not versions:
         return None
@@ -34,34 +34,34 @@ def explain_deleted(title: str, where: str, versions: Sequence[Object]) -> Searc
     node = (last["object"].get("spec") or {}).get("nodeName")
     if node and last["by"].endswith("/pod-garbage-collector") and (yield from is_missing(NODES, node)):
         next_step = "Its workload replaces it, if it has one; otherwise create it again, for another node."
-        return Reason(f"{prefix}, because its node {node} does not exist (spec.nodeName)", next_step)
+        return RootCause(f"{prefix}, because its node {node} does not exist (spec.nodeName)", next_step)
     if MIRROR in (meta.get("annotations") or {}) and last["by"].startswith("system:node:"):
-        return Reason(
+        return RootCause(
             f"{prefix}. It was a static pod, and its node has no valid manifest for it now",
             f"Look into the staticPodPath of {node}; podium why node/{node} names a manifest that is invalid.",
         )
     disrupted = find_condition(last["object"], "DisruptionTarget") if title.startswith("pod/") else None
     if disrupted is not None and disrupted["status"] == "True":
-        return Reason(
+        return RootCause(
             f"{prefix}. It {DISRUPTION_TEXTS.get(disrupted.get('reason', ''), 'was disrupted')}",
             "Its workload replaces it, if it has one; otherwise create it again.",
         )
     owners = meta.get("ownerReferences") or ()
     owner = next((reference for reference in owners if reference.get("controller")), next(iter(owners), None))
     if owner is None:
-        return Reason(prefix, f"podium undelete{namespace_flag(last['object'])} {title} creates it again.")
+        return RootCause(prefix, f"podium undelete{format_namespace_flag(last['object'])} {title} creates it again.")
     return (yield from _explain_by_owner(prefix, owner, meta.get("namespace", "")))
 
 
-def _explain_by_owner(prefix: str, owner: Object, namespace: str) -> Search[Reason]:
+def _explain_by_owner(prefix: str, owner: Object, namespace: str) -> Search[RootCause]:
     parent, kind = f"{owner['kind'].lower()}/{owner['name']}", BUILT_IN_KINDS.get(owner["kind"])
     if kind is None:
-        return Reason(f"{prefix}; it belonged to {parent}", f"podium why {parent}")
+        return RootCause(f"{prefix}; it belonged to {parent}", f"podium why {parent}")
     live_owner = yield from get_object(kind, owner["name"], namespace)
     if live_owner is None and not (yield from is_missing(kind, owner["name"], namespace)):
-        return Reason(f"{prefix}; it belonged to {parent}", f"podium why {parent}")
+        return RootCause(f"{prefix}; it belonged to {parent}", f"podium why {parent}")
     if live_owner is None or live_owner["metadata"]["uid"] != owner["uid"]:
-        return Reason(
+        return RootCause(
             f"{prefix}, because its owner {parent} (metadata.ownerReferences) is gone",
             f"Create {parent} first, and leave ownerReferences to controllers.",
         )
@@ -71,13 +71,13 @@ def _explain_by_owner(prefix: str, owner: Object, namespace: str) -> Search[Reas
     )
     replicas = (live_owner.get("spec") or {}).get("replicas")
     if not replicas and grandparent is not None and grandparent["kind"] == DEPLOYMENTS.kind:
-        return Reason(
+        return RootCause(
             f"{prefix}, because deployment/{grandparent['name']} has replaced {parent} by another template, "
             "or needs no pods",
             f"podium history deployment/{grandparent['name']} shows who changed it.",
         )
     if replicas is not None:
-        return Reason(
+        return RootCause(
             f"{prefix}, and {parent} has its {replicas} pods without it (spec.replicas)", f"podium history {parent}"
         )
-    return Reason(f"{prefix}; it belonged to {parent}", f"podium why {parent}")
+    return RootCause(f"{prefix}; it belonged to {parent}", f"podium why {parent}")

@@ -16,9 +16,9 @@ from orchestrator.client.kinds import (
     SERVICES,
     Kind,
 )
-from orchestrator.diagnostics.search import Reason, Search, list_objects
+from orchestrator.diagnostics.search import RootCause, Search, list_objects
 from orchestrator.diagnostics.storage import list_claim_users
-from orchestrator.diagnostics.text import format_names, namespace_flag, object_title, to_clause
+from orchestrator.diagnostics.text import format_names, format_namespace_flag, object_title, to_clause
 
 FOREGROUND, ORPHAN = "foregroundDeletion", "orphan"
 CLAIM_IN_USE = "kubernetes.io/pvc-protection"
@@ -34,7 +34,7 @@ PROTECTION_FINALIZERS = {
 """Finalizers of Kubernetes, with what they wait for."""
 
 
-def explain_pending_deletion(kind: Kind, obj: Object) -> Search[Reason | None]:
+def explain_pending_deletion(kind: Kind, obj: Object) -> Search[RootCause | None]:
     """Explains why a deleted object still exists; None if it is not being deleted, or if nothing blocks its removal."""
     meta = obj["metadata"]
     if not meta.get("deletionTimestamp"):
@@ -51,32 +51,32 @@ def explain_pending_deletion(kind: Kind, obj: Object) -> Search[Reason | None]:
     if finalizer == CLAIM_IN_USE:
         users = format_names((object_title(PODS, pod) for pod in (yield from list_claim_users(obj))), none="")
         if users:
-            return Reason(
+            return RootCause(
                 f"{name} was deleted, but {users} still uses it (metadata.finalizers: {finalizer})",
                 f"It goes as soon as {users} is deleted.",
             )
     if finalizer == DEFINITION_IN_USE and (reason := (yield from _explain_crd_deletion(name, obj))) is not None:
         return reason
     if finalizer in PROTECTION_FINALIZERS:
-        return Reason(
+        return RootCause(
             f"{name} was deleted, but {PROTECTION_FINALIZERS[finalizer]} (metadata.finalizers: {finalizer})",
             "Delete what still uses it; the finalizer is then removed by itself.",
         )
-    return Reason(
+    return RootCause(
         f"{name} was deleted, but metadata.finalizers still has {format_names(finalizers)}, "
         "which its controller removes",
         f"Check that the controller behind {finalizer} runs. If it is gone for good, remove the finalizer: "
-        f'kubectl patch{namespace_flag(obj)} {name} --type=merge -p \'{{"metadata":{{"finalizers":null}}}}\'',
+        f'kubectl patch{format_namespace_flag(obj)} {name} --type=merge -p \'{{"metadata":{{"finalizers":null}}}}\'',
     )
 
 
-def _explain_crd_deletion(name: str, definition: Object) -> Search[Reason | None]:
+def _explain_crd_deletion(name: str, definition: Object) -> Search[RootCause | None]:
     """Explains a deleted CustomResourceDefinition, which stays until all of its objects are gone."""
     blocked = yield from _explain_first_blocked([_kind_from_definition(definition)], "")
     return (
         None
         if blocked is None
-        else Reason(f"{name} was deleted, and waits for its objects: {blocked.sentence}", blocked.next)
+        else RootCause(f"{name} was deleted, and waits for its objects: {blocked.sentence}", blocked.next)
     )
 
 
@@ -88,7 +88,7 @@ def _kind_from_definition(definition: Object) -> Kind:
     return Kind(spec["group"], version, spec["names"]["plural"], spec["names"]["kind"], spec["scope"] == "Namespaced")
 
 
-def _explain_first_blocked(kinds: Iterable[Kind], namespace: str) -> Search[Reason | None]:
+def _explain_first_blocked(kinds: Iterable[Kind], namespace: str) -> Search[RootCause | None]:
     """Explains the first object of these kinds whose deletion is blocked."""
     for kind in kinds:
         for obj in (yield from list_objects(kind, namespace)):
@@ -98,7 +98,7 @@ def _explain_first_blocked(kinds: Iterable[Kind], namespace: str) -> Search[Reas
     return None
 
 
-def _explain_foreground_deletion(name: str, obj: Object) -> Search[Reason]:
+def _explain_foreground_deletion(name: str, obj: Object) -> Search[RootCause]:
     """Explains a foreground deletion: follows the chain of dependents to the object that blocks it."""
     owner, path = obj["metadata"], [name]
     for kind in (REPLICASETS, JOBS, PODS):
@@ -110,23 +110,23 @@ def _explain_foreground_deletion(name: str, obj: Object) -> Search[Reason]:
                 if set(meta.get("finalizers") or ()) - {FOREGROUND}:
                     reason = yield from explain_pending_deletion(kind, dependent)
                     if reason is not None:
-                        return Reason(
+                        return RootCause(
                             f"{name} waits for an object that it owns: {reason.sentence}", reason.next, (*path,)
                         )
                 break
     if len(path) > 1:
-        return Reason(
+        return RootCause(
             f"{name} is deleted in the foreground: it stays until {path[-1]}, which it owns, is gone",
-            f"podium why{namespace_flag(obj)} {path[-1]}",
+            f"podium why{format_namespace_flag(obj)} {path[-1]}",
             (*path,),
         )
-    return Reason(
+    return RootCause(
         f"{name} is deleted in the foreground: it stays until the objects that it owns are gone",
         f"Look for objects whose ownerReferences name {obj['metadata']['name']}, and for finalizers on them.",
     )
 
 
-def _explain_namespace_deletion(name: str, obj: Object) -> Search[Reason]:
+def _explain_namespace_deletion(name: str, obj: Object) -> Search[RootCause]:
     blocking = {
         "NamespaceDeletionDiscoveryFailure",
         "NamespaceDeletionGroupVersionParsingFailure",
@@ -140,7 +140,7 @@ def _explain_namespace_deletion(name: str, obj: Object) -> Search[Reason]:
         if namespace_condition["type"] in blocking and namespace_condition["status"] == "True"
     ]
     if not messages:
-        return Reason(f"{name} is being deleted with everything in it", "Wait until its pods have ended.")
+        return RootCause(f"{name} is being deleted with everything in it", "Wait until its pods have ended.")
     prefix, namespace = f"{name} was deleted, but something in it is left", obj["metadata"]["name"]
     definitions = yield from list_objects(CUSTOMRESOURCEDEFINITIONS)
     custom = [
@@ -152,14 +152,14 @@ def _explain_namespace_deletion(name: str, obj: Object) -> Search[Reason]:
         (PODS, PERSISTENTVOLUMECLAIMS, CONFIGMAPS, SERVICES, *custom), namespace
     )
     if blocked is not None:
-        return Reason(f"{prefix}: {blocked.sentence}", blocked.next)
+        return RootCause(f"{prefix}: {blocked.sentence}", blocked.next)
     for pod in (yield from list_objects(PODS, namespace))[:1]:
         grace = pod["metadata"].get("deletionGracePeriodSeconds", 30)
-        return Reason(
+        return RootCause(
             f"{prefix}: {object_title(PODS, pod)} has {grace} s to end (terminationGracePeriodSeconds)",
-            f"Wait, or ask: podium why{namespace_flag(pod)} {object_title(PODS, pod)}",
+            f"Wait, or ask: podium why{format_namespace_flag(pod)} {object_title(PODS, pod)}",
         )
-    return Reason(
+    return RootCause(
         f"{prefix}: {'; '.join(messages)}",
         "Delete or repair what is named there; an APIService without a server blocks the deletion too.",
     )

@@ -43,7 +43,7 @@ from orchestrator.diagnostics.other import explain_certificate_request, explain_
 from orchestrator.diagnostics.pod import explain_pod
 from orchestrator.diagnostics.policy import explain_network_policy
 from orchestrator.diagnostics.references import BINDING_KINDS, WEBHOOK_KINDS, explain_role_binding, explain_webhooks
-from orchestrator.diagnostics.search import Reason, Search, get_object, is_missing, list_objects, list_versions
+from orchestrator.diagnostics.search import RootCause, Search, get_object, is_missing, list_objects, list_versions
 from orchestrator.diagnostics.service import explain_endpoints, explain_ingress, explain_service
 from orchestrator.diagnostics.storage import explain_claim, explain_volume
 from orchestrator.diagnostics.text import event_timestamp, object_title, to_clause
@@ -53,42 +53,42 @@ REMOVAL_REASONS = frozenset(
     ("Preempted", "TaintManagerEviction", "Evicted", "NodeControllerEviction", "OwnerRefInvalidNamespace")
 )
 """Reasons of events that say why an object was removed."""
-Diagnoser = Callable[[Object], Search[Reason | None]]
+Diagnoser = Callable[[Object], Search[RootCause | None]]
 
 
-def _without_reads(diagnose: Callable[[Object], Reason | None]) -> Diagnoser:
+def _wrap_as_search(diagnose: Callable[[Object], RootCause | None]) -> Diagnoser:
     """Wraps a function that needs only the object, and no reads, as a ``Diagnoser``."""
 
-    def run_diagnosis(obj: Object) -> Search[Reason | None]:
+    def run_diagnosis(obj: Object) -> Search[RootCause | None]:
         yield from ()
         return diagnose(obj)
 
     return run_diagnosis
 
 
-def _workload_diagnoser(kind: Kind) -> Diagnoser:
+def _make_workload_diagnoser(kind: Kind) -> Diagnoser:
     return lambda obj: explain_workload(kind, obj)
 
 
-def _explain_node(node: Object) -> Search[Reason | None]:
+def _explain_node(node: Object) -> Search[RootCause | None]:
     return (yield from explain_drain(node)) or (yield from explain_static_pods(node))
 
 
-def _explain_namespace(namespace: Object) -> Search[Reason | None]:
+def _explain_namespace(namespace: Object) -> Search[RootCause | None]:
     """Explains a namespace by its newest pod that has a problem."""
     pods = yield from list_objects(PODS, namespace["metadata"]["name"])
     reason = yield from explain_unready_pods(pods)
     if reason is None:
         return None
-    return Reason(reason.sentence, reason.next, (object_title(NAMESPACES, namespace), *reason.path))
+    return RootCause(reason.sentence, reason.next, (object_title(NAMESPACES, namespace), *reason.path))
 
 
 DIAGNOSERS: dict[Kind, Diagnoser] = {
     PODS: explain_pod,
-    DEPLOYMENTS: _workload_diagnoser(DEPLOYMENTS),
-    STATEFULSETS: _workload_diagnoser(STATEFULSETS),
-    DAEMONSETS: _workload_diagnoser(DAEMONSETS),
-    REPLICATIONCONTROLLERS: _workload_diagnoser(REPLICATIONCONTROLLERS),
+    DEPLOYMENTS: _make_workload_diagnoser(DEPLOYMENTS),
+    STATEFULSETS: _make_workload_diagnoser(STATEFULSETS),
+    DAEMONSETS: _make_workload_diagnoser(DAEMONSETS),
+    REPLICATIONCONTROLLERS: _make_workload_diagnoser(REPLICATIONCONTROLLERS),
     REPLICASETS: explain_replicaset,
     JOBS: explain_job,
     CRONJOBS: explain_cronjob,
@@ -105,19 +105,19 @@ DIAGNOSERS: dict[Kind, Diagnoser] = {
     RESOURCECLAIMS: explain_resource_claim,
     HORIZONTALPODAUTOSCALERS: explain_autoscaler,
     PODDISRUPTIONBUDGETS: explain_budget,
-    PERSISTENTVOLUMES: _without_reads(explain_volume),
-    RESOURCEQUOTAS: _without_reads(explain_quota),
-    CERTIFICATESIGNINGREQUESTS: _without_reads(explain_certificate_request),
+    PERSISTENTVOLUMES: _wrap_as_search(explain_volume),
+    RESOURCEQUOTAS: _wrap_as_search(explain_quota),
+    CERTIFICATESIGNINGREQUESTS: _wrap_as_search(explain_certificate_request),
 }
 
 
-def explain_object(kind: Kind, name: str, namespace: str = "") -> Search[Reason | None]:
+def explain_object(kind: Kind, name: str, namespace: str = "") -> Search[RootCause | None]:
     """Why the object is in its state. None: nothing is wrong with it."""
     kind = next((known for known in DIAGNOSERS if (known.group, known.resource) == (kind.group, kind.resource)), kind)
     obj = yield from get_object(kind, name, namespace)
     if obj is None:
         if not (yield from is_missing(kind, name, namespace)):
-            return Reason(f"you may not read {kind.kind.lower()}/{name}", "kubectl auth can-i --list")
+            return RootCause(f"you may not read {kind.kind.lower()}/{name}", "kubectl auth can-i --list")
         return (yield from _explain_missing_object(kind, name, namespace))
     if kind != PODS:
         deletion_reason = yield from explain_pending_deletion(kind, obj)
@@ -127,7 +127,7 @@ def explain_object(kind: Kind, name: str, namespace: str = "") -> Search[Reason 
     return explain_conditions(kind, obj) if diagnoser is None else (yield from diagnoser(obj))
 
 
-def _explain_missing_object(kind: Kind, name: str, namespace: str) -> Search[Reason]:
+def _explain_missing_object(kind: Kind, name: str, namespace: str) -> Search[RootCause]:
     """Explains an object that does not exist.
 
     Uses an event about its end, else who deleted it, else its last event. Events outlive their object by an hour.
@@ -142,12 +142,12 @@ def _explain_missing_object(kind: Kind, name: str, namespace: str) -> Search[Rea
         if deleted is not None:
             return deleted
     if not events:
-        return Reason(
+        return RootCause(
             f"{object_name} does not exist{where}, and no event of the last hour names it",
             f"Check name and namespace: kubectl get {kind.resource} -A",
         )
     event = max(ended or events, key=event_timestamp)
-    return Reason(
+    return RootCause(
         f"{object_name} no longer exists{where}; the last event about it, at {event_timestamp(event)}: "
         f"{event.get('reason')}, {to_clause(event.get('message', ''))}",
         "Its workload replaces it, if it has one; otherwise create it again.",

@@ -4,13 +4,13 @@ from __future__ import annotations
 
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.client.kinds import CRONJOBS, JOBS, PODS
-from orchestrator.diagnostics.search import Reason, Search, list_objects
+from orchestrator.diagnostics.search import RootCause, Search, list_objects
 from orchestrator.diagnostics.text import (
     find_condition,
     find_latest_event,
     format_labels,
+    format_namespace_flag,
     is_condition_true,
-    namespace_flag,
     object_title,
     to_clause,
 )
@@ -19,18 +19,18 @@ from orchestrator.diagnostics.workload import explain_pod_creation_failure, expl
 BUILT_IN_CONTROLLER = "kubernetes.io/job-controller"
 
 
-def explain_job(job: Object) -> Search[Reason | None]:
+def explain_job(job: Object) -> Search[RootCause | None]:
     name, spec = object_title(JOBS, job), job["spec"]
     if is_condition_true(job, "Complete"):
         return None
     if spec.get("suspend"):
-        command = f'kubectl patch{namespace_flag(job)} {name} -p \'{{"spec":{{"suspend":false}}}}\''
-        return Reason(f"{name} is suspended (spec.suspend)", command)
+        command = f'kubectl patch{format_namespace_flag(job)} {name} -p \'{{"spec":{{"suspend":false}}}}\''
+        return RootCause(f"{name} is suspended (spec.suspend)", command)
     if spec.get("parallelism") == 0:
-        return Reason(f"{name} starts no pods because spec.parallelism is 0", "Set spec.parallelism to 1 or more.")
+        return RootCause(f"{name} starts no pods because spec.parallelism is 0", "Set spec.parallelism to 1 or more.")
     manager = spec.get("managedBy", BUILT_IN_CONTROLLER)
     if manager != BUILT_IN_CONTROLLER and not (job.get("status") or {}).get("startTime"):
-        return Reason(
+        return RootCause(
             f"{name} waits for the controller {manager} (spec.managedBy), which has not started it",
             f"Check that {manager} runs, or create the Job without spec.managedBy.",
         )
@@ -49,7 +49,7 @@ def explain_job(job: Object) -> Search[Reason | None]:
             "DeadlineExceeded": f"it took longer than {seconds} s (spec.activeDeadlineSeconds)",
         }.get(failed.get("reason", ""), to_clause(failed.get("message", "")))
         default_next = "Correct the template, delete the Job and create it again."
-        return Reason(
+        return RootCause(
             f"{name} failed because {limit}{cause}", reason.next if reason and reason.next else default_next, (name,)
         )
     creation_failure = yield from explain_pod_creation_failure(JOBS, job)
@@ -57,18 +57,18 @@ def explain_job(job: Object) -> Search[Reason | None]:
     remaining = spec["completions"] - status.get("succeeded", 0) if spec.get("completions") else 1
     if creation_failure is not None and status.get("active", 0) < min(spec.get("parallelism", 1), remaining):
         return creation_failure
-    return None if reason is None else Reason(reason.sentence, reason.next, (name, *reason.path))
+    return None if reason is None else RootCause(reason.sentence, reason.next, (name, *reason.path))
 
 
-def explain_cronjob(cronjob: Object) -> Search[Reason | None]:
+def explain_cronjob(cronjob: Object) -> Search[RootCause | None]:
     name, spec, status = object_title(CRONJOBS, cronjob), cronjob["spec"], cronjob.get("status") or {}
     if spec.get("suspend"):
-        return Reason(f"{name} starts no Jobs: it is suspended (spec.suspend)", "Set spec.suspend to false.")
+        return RootCause(f"{name} starts no Jobs: it is suspended (spec.suspend)", "Set spec.suspend to false.")
     event = yield from find_latest_event(
         cronjob, "UnknownTimeZone", "UnparseableSchedule", "MissSchedule", "TooManyMissedTimes", "FailedCreate"
     )
     if event is not None:
-        return Reason(
+        return RootCause(
             f"{name} started no Job: {to_clause(event.get('message', ''))}",
             "Raise the quota, or delete old Jobs."
             if "quota" in event.get("message", "")
@@ -76,9 +76,9 @@ def explain_cronjob(cronjob: Object) -> Search[Reason | None]:
         )
     if spec.get("concurrencyPolicy") == "Forbid" and status.get("active"):
         running = status["active"][0]["name"]
-        return Reason(
+        return RootCause(
             f"{name} starts no other Job while job/{running} runs (concurrencyPolicy Forbid)",
-            f"podium why{namespace_flag(cronjob)} job/{running}, or set concurrencyPolicy to Replace.",
+            f"podium why{format_namespace_flag(cronjob)} job/{running}, or set concurrencyPolicy to Replace.",
         )
     jobs = yield from list_objects(JOBS, cronjob["metadata"]["namespace"])
     uid = cronjob["metadata"].get("uid")
@@ -88,5 +88,5 @@ def explain_cronjob(cronjob: Object) -> Search[Reason | None]:
     if owned_jobs:
         latest = max(owned_jobs, key=lambda job: str(job["metadata"]["creationTimestamp"]))
         reason = yield from explain_job(latest)
-        return None if reason is None else Reason(reason.sentence, reason.next, (name, *reason.path))
+        return None if reason is None else RootCause(reason.sentence, reason.next, (name, *reason.path))
     return None

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.client.kinds import EVENTS, NODES
-from orchestrator.diagnostics.search import Reason, Search, list_objects
+from orchestrator.diagnostics.search import RootCause, Search, list_objects
 from orchestrator.diagnostics.text import (
     event_timestamp,
     find_condition,
@@ -19,7 +19,7 @@ STATIC_POD_REASONS = ("InvalidStaticPod", "FailedMirrorPod")
 PRESSURE_RESOURCES = {"MemoryPressure": "memory", "DiskPressure": "disk space", "PIDPressure": "process ids"}
 
 
-def explain_static_pods(node: Object) -> Search[Reason | None]:
+def explain_static_pods(node: Object) -> Search[RootCause | None]:
     """The newest event about a static pod that the node ignored or could not show. Events are kept for an hour."""
     field_selector = f"involvedObject.kind=Node,involvedObject.name={node['metadata']['name']}"
     events = yield from list_objects(EVENTS, "default", fields=field_selector)
@@ -30,38 +30,38 @@ def explain_static_pods(node: Object) -> Search[Reason | None]:
     )
     if event is None:
         return None
-    return Reason(
+    return RootCause(
         f"{object_title(NODES, node)} works, but reported a problem with a static pod at {event_timestamp(event)}: "
         f"{to_clause(event.get('message', ''))}",
         "Correct the manifest, unless that is done; the node reads it again by itself.",
     )
 
 
-def explain_node(node: Object) -> Reason | None:
+def explain_node(node: Object) -> RootCause | None:
     name, ready = object_title(NODES, node), find_condition(node, "Ready")
     if ready is None:
-        return Reason(f"{name} has never reported: no kubelet runs for it", "Start the node, or delete the object.")
+        return RootCause(f"{name} has never reported: no kubelet runs for it", "Start the node, or delete the object.")
     if ready["status"] == "Unknown":
         since = ready.get("lastTransitionTime", "")
-        return Reason(
+        return RootCause(
             f"{name} has not been heard from since {since}: {to_clause(ready.get('message', ''))}",
             "Check the machine, its network and its kubelet. Its pods move elsewhere after five minutes.",
         )
     if ready["status"] != "True":
-        return Reason(f"{name} is not ready: {to_clause(ready.get('message', ''))}", "Repair what it names there.")
+        return RootCause(f"{name} is not ready: {to_clause(ready.get('message', ''))}", "Repair what it names there.")
     for type, resource in PRESSURE_RESOURCES.items():
         if is_condition_true(node, type):
-            return Reason(
+            return RootCause(
                 f"{name} runs out of {resource} ({type}), so it evicts pods and takes no new ones", f"Free {resource}."
             )
     if node["spec"].get("unschedulable"):
-        return Reason(
+        return RootCause(
             f"{name} takes no new pods: it is cordoned (spec.unschedulable)",
             f"kubectl uncordon {node['metadata']['name']}",
         )
     taints = [taint for taint in node["spec"].get("taints") or () if taint["effect"] != "PreferNoSchedule"]
     if taints:
-        return Reason(
+        return RootCause(
             f"{name} takes only pods that tolerate {format_names(map(format_taint, taints))} (spec.taints)",
             f"Add a toleration to these pods, or: kubectl taint nodes {node['metadata']['name']} {taints[0]['key']}-",
         )

@@ -7,8 +7,8 @@ from collections.abc import Iterator
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.quantity import Quantity
 from orchestrator.client.kinds import CERTIFICATESIGNINGREQUESTS, RESOURCEQUOTAS, Kind
-from orchestrator.diagnostics.search import Reason
-from orchestrator.diagnostics.text import namespace_flag, object_title, to_clause
+from orchestrator.diagnostics.search import RootCause
+from orchestrator.diagnostics.text import format_namespace_flag, object_title, to_clause
 
 HEALTHY_CONDITIONS = (
     "NamesAccepted",
@@ -24,7 +24,7 @@ HEALTHY_CONDITIONS = (
 """Types of conditions that are True on an object that works, the causes before their effects."""
 
 
-def explain_quota(quota: Object) -> Reason | None:
+def explain_quota(quota: Object) -> RootCause | None:
     status = quota.get("status") or {}
     used = status.get("used") or {}
     full = [
@@ -34,36 +34,36 @@ def explain_quota(quota: Object) -> Reason | None:
     ]
     if not full:
         return None
-    return Reason(
+    return RootCause(
         f"{object_title(RESOURCEQUOTAS, quota)} is used up: {', '.join(full)}",
         f"Raise spec.hard, or delete what is not needed in {quota['metadata']['namespace']}.",
     )
 
 
-def explain_certificate_request(request: Object) -> Reason | None:
+def explain_certificate_request(request: Object) -> RootCause | None:
     """Explains a CertificateSigningRequest."""
     name, status = object_title(CERTIFICATESIGNINGREQUESTS, request), request.get("status") or {}
     conditions = {entry["type"]: entry for entry in status.get("conditions") or ()}
     for type in ("Denied", "Failed"):
         if type in conditions:
             message = to_clause(conditions[type].get("message") or conditions[type].get("reason", ""))
-            return Reason(
+            return RootCause(
                 f"{name} was {type.lower()}: {message}",
                 "Create another request.",
             )
     if "Approved" not in conditions:
-        return Reason(
+        return RootCause(
             f"{name} waits for an approval ({request['spec']['username']} asks for a certificate of "
             f"{request['spec']['signerName']})",
             f"kubectl certificate approve {request['metadata']['name']}",
         )
     if not status.get("certificate"):
         signer = request["spec"]["signerName"]
-        return Reason(f"{name} is approved, but {signer} has not signed it", f"Check that the signer {signer} runs.")
+        return RootCause(f"{name} is approved, but {signer} has not signed it", f"Check that the signer {signer} runs.")
     return None
 
 
-def explain_conditions(kind: Kind, obj: Object) -> Reason | None:
+def explain_conditions(kind: Kind, obj: Object) -> RootCause | None:
     """Explains an object of any kind, also a custom one, by its first condition that should be True and is not."""
     failing = {entry["type"]: entry for entry in _iter_conditions(obj) if entry.get("status") != "True"}
     for type in HEALTHY_CONDITIONS:
@@ -71,10 +71,10 @@ def explain_conditions(kind: Kind, obj: Object) -> Reason | None:
             entry = failing[type]
             detail = to_clause(entry.get("message") or entry.get("reason") or "no message")
             name = object_title(kind, obj)
-            return Reason(
+            return RootCause(
                 f"{name} is not {type}: {detail}",
                 "Correct what it names, or read the log of its controller: "
-                f"kubectl describe{namespace_flag(obj)} {name}",
+                f"kubectl describe{format_namespace_flag(obj)} {name}",
             )
     return None
 

@@ -8,12 +8,12 @@ from orchestrator.diagnostics.containers import explain_not_ready, explain_not_r
 from orchestrator.diagnostics.deletion import explain_pending_deletion
 from orchestrator.diagnostics.node import explain_node
 from orchestrator.diagnostics.scheduling import explain_unscheduled
-from orchestrator.diagnostics.search import Reason, Search, get_object, is_missing
+from orchestrator.diagnostics.search import RootCause, Search, get_object, is_missing
 from orchestrator.diagnostics.text import (
     find_condition,
     find_latest_event,
+    format_namespace_flag,
     is_condition_true,
-    namespace_flag,
     object_title,
     to_clause,
 )
@@ -35,14 +35,14 @@ REJECTION_REASONS = ("NodeAffinity", "NodePorts", "TaintToleration")
 """Reasons for which a kubelet refuses a pod, besides a lack of resources."""
 
 
-def explain_pod(pod: Object) -> Search[Reason | None]:
+def explain_pod(pod: Object) -> Search[RootCause | None]:
     name = object_title(PODS, pod)
     disrupted = _explain_disruption(name, pod)
     if disrupted is not None:
         node_reason = yield from _explain_lost_node(name, pod)
         if node_reason is None or not pod["metadata"].get("deletionTimestamp"):
             return disrupted
-        return Reason(
+        return RootCause(
             f"{disrupted.sentence}; it stays, because {node_reason.sentence}",
             _suggest_out_of_service_taint(pod),
             node_reason.path,
@@ -52,7 +52,7 @@ def explain_pod(pod: Object) -> Search[Reason | None]:
         deletion_reason = yield from explain_pending_deletion(PODS, pod)
         return deletion_reason or (yield from _explain_termination(name, pod))
     if status.get("phase") == "Failed" and status.get("reason"):
-        return Reason(
+        return RootCause(
             f"{name} failed with {status['reason']}: {to_clause(status.get('message', ''))}",
             _suggest_failure_remedy(status["reason"], pod),
         )
@@ -74,11 +74,11 @@ def _suggest_failure_remedy(reason: str, pod: Object) -> str:
     return FAILURE_REMEDIES.get(reason, "Its workload replaces it, if it has one; otherwise create it again.")
 
 
-def _explain_pending_resize(name: str, pod: Object) -> Reason | None:
+def _explain_pending_resize(name: str, pod: Object) -> RootCause | None:
     for type in ("PodResizePending", "PodResizeInProgress"):
         resize = find_condition(pod, type)
         if resize is not None and resize["status"] == "True" and resize.get("reason"):
-            return Reason(
+            return RootCause(
                 f"{name} keeps its earlier resources, because its resize is held up ({resize['reason']}): "
                 f"{to_clause(resize.get('message', ''))}",
                 f"Ask for other resources, or make room on {pod['spec'].get('nodeName')}.",
@@ -86,12 +86,12 @@ def _explain_pending_resize(name: str, pod: Object) -> Reason | None:
     return None
 
 
-def _explain_disruption(name: str, pod: Object) -> Reason | None:
+def _explain_disruption(name: str, pod: Object) -> RootCause | None:
     target = find_condition(pod, "DisruptionTarget")
     if target is None or target["status"] != "True":
         return None
     description = DISRUPTION_TEXTS.get(target.get("reason", ""), "was disrupted")
-    return Reason(
+    return RootCause(
         f"{name} {description}: {to_clause(target.get('message', ''))}", "Its workload replaces it, if it has one."
     )
 
@@ -101,27 +101,27 @@ def _suggest_out_of_service_taint(pod: Object) -> str:
     return f"Check the machine, its network and its kubelet. If it is off for good: {taint}"
 
 
-def _explain_termination(name: str, pod: Object) -> Search[Reason]:
+def _explain_termination(name: str, pod: Object) -> Search[RootCause]:
     node_reason = yield from _explain_lost_node(name, pod)
     if node_reason is not None:
-        return Reason(
+        return RootCause(
             f"{name} is being deleted, but its node cannot confirm it: {node_reason.sentence}",
             _suggest_out_of_service_taint(pod),
         )
     hook = yield from find_latest_event(pod, "FailedPreStopHook")
     if hook is not None:
-        return Reason(
+        return RootCause(
             f"{name} is being deleted; its preStop hook failed: {to_clause(hook.get('message', ''))}",
             "Correct lifecycle.preStop; the pod ends without it.",
         )
     grace = pod["metadata"].get("deletionGracePeriodSeconds", 30)
-    return Reason(
+    return RootCause(
         f"{name} is being deleted; its containers have {grace} s to end (terminationGracePeriodSeconds)",
-        f"Wait, or end it at once: kubectl delete{namespace_flag(pod)} {name} --grace-period=1",
+        f"Wait, or end it at once: kubectl delete{format_namespace_flag(pod)} {name} --grace-period=1",
     )
 
 
-def _explain_lost_node(name: str, pod: Object) -> Search[Reason | None]:
+def _explain_lost_node(name: str, pod: Object) -> Search[RootCause | None]:
     node_name = pod["spec"].get("nodeName")
     if not node_name:
         return None
@@ -129,7 +129,7 @@ def _explain_lost_node(name: str, pod: Object) -> Search[Reason | None]:
     if node is None:
         if not (yield from is_missing(NODES, node_name)):
             return None
-        return Reason(
+        return RootCause(
             f"{name} cannot run: its node {node_name} (spec.nodeName) does not exist",
             "Leave spec.nodeName to the scheduler, or start that node.",
         )
@@ -137,4 +137,4 @@ def _explain_lost_node(name: str, pod: Object) -> Search[Reason | None]:
         return None
     reason = explain_node(node)
     cause = reason.sentence if reason else f"node/{node_name} is not ready"
-    return Reason(f"{name} cannot be reached: {cause}", reason.next if reason else "", (f"node/{node_name}",))
+    return RootCause(f"{name} cannot be reached: {cause}", reason.next if reason else "", (f"node/{node_name}",))

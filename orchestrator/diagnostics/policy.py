@@ -7,7 +7,7 @@ from collections.abc import Sequence
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.selectors import from_label_selector
 from orchestrator.client.kinds import NETWORKPOLICIES, PODS
-from orchestrator.diagnostics.search import Reason, Search, list_objects
+from orchestrator.diagnostics.search import RootCause, Search, list_objects
 from orchestrator.diagnostics.text import (
     find_latest_event,
     format_labels,
@@ -18,24 +18,24 @@ from orchestrator.diagnostics.text import (
 )
 
 
-def explain_network_policy(policy: Object) -> Search[Reason | None]:
+def explain_network_policy(policy: Object) -> Search[RootCause | None]:
     name, selector = object_title(NETWORKPOLICIES, policy), policy["spec"].get("podSelector") or {}
     pods = yield from list_objects(PODS, policy["metadata"]["namespace"])
     if selector and not any(_policy_selects_pod(policy, pod) for pod in pods):
-        return Reason(
+        return RootCause(
             f"{name} applies to no pod: none has the labels of spec.podSelector "
             f"{format_labels(selector.get('matchLabels') or {})}".rstrip(),
             "Correct spec.podSelector, or the labels of the pods.",
         )
     event = yield from find_latest_event(policy, "NotEnforced")
     if event is not None:
-        return Reason(
+        return RootCause(
             f"{name} has no effect: {to_clause(event.get('message', ''))}", "Run the nodes as root, with nft."
         )
     return None
 
 
-def explain_isolated_service(name: str, service: Object, pods: Sequence[Object]) -> Search[Reason | None]:
+def explain_isolated_service(name: str, service: Object, pods: Sequence[Object]) -> Search[RootCause | None]:
     """Explains a Service whose pods are all selected by NetworkPolicies that allow no ingress."""
     policies = yield from list_objects(NETWORKPOLICIES, service["metadata"]["namespace"])
     incoming = [policy for policy in policies if "Ingress" in (policy["spec"].get("policyTypes") or ())]
@@ -44,7 +44,7 @@ def explain_isolated_service(name: str, service: Object, pods: Sequence[Object])
         return None
     if not all(any(_policy_selects_pod(policy, pod) for policy in applying) for pod in pods):
         return None
-    return Reason(
+    return RootCause(
         f"{name} has endpoints, but no pod may connect to them: they are selected by "
         f"{format_names(object_title(NETWORKPOLICIES, policy) for policy in applying)}, "
         "where spec.ingress allows nothing",

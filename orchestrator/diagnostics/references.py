@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.client.kinds import SERVICEACCOUNTS, SERVICES, Kind
-from orchestrator.diagnostics.search import Reason, Search, get_object, is_missing
+from orchestrator.diagnostics.search import RootCause, Search, get_object, is_missing
 from orchestrator.diagnostics.service import explain_service
 from orchestrator.diagnostics.text import object_title
 
@@ -23,7 +23,7 @@ WEBHOOK_KINDS = (
 )
 
 
-def explain_role_binding(kind: Kind, binding: Object) -> Search[Reason | None]:
+def explain_role_binding(kind: Kind, binding: Object) -> Search[RootCause | None]:
     name, role_ref, namespace = (
         object_title(kind, binding),
         binding["roleRef"],
@@ -31,7 +31,7 @@ def explain_role_binding(kind: Kind, binding: Object) -> Search[Reason | None]:
     )
     role = ROLE_KINDS[role_ref["kind"]]
     if (yield from is_missing(role, role_ref["name"], namespace if role.namespaced else "")):
-        return Reason(
+        return RootCause(
             f"{name} grants nothing: {role.kind.lower()}/{role_ref['name']} (roleRef) does not exist",
             "Create the role, or create the binding again with the right kind and name: roleRef cannot be changed.",
         )
@@ -40,7 +40,7 @@ def explain_role_binding(kind: Kind, binding: Object) -> Search[Reason | None]:
         if subject["kind"] == "ServiceAccount" and (
             yield from is_missing(SERVICEACCOUNTS, subject["name"], subject_namespace)
         ):
-            return Reason(
+            return RootCause(
                 f"{name} is for serviceaccount/{subject['name']} (subjects), "
                 f"which does not exist in {subject_namespace}",
                 "Correct its name or namespace, or: "
@@ -49,7 +49,7 @@ def explain_role_binding(kind: Kind, binding: Object) -> Search[Reason | None]:
     return None
 
 
-def explain_webhooks(kind: Kind, configuration: Object) -> Search[Reason | None]:
+def explain_webhooks(kind: Kind, configuration: Object) -> Search[RootCause | None]:
     for hook in configuration.get("webhooks") or ():
         service_ref = hook["clientConfig"].get("service")
         if service_ref is None:
@@ -57,12 +57,12 @@ def explain_webhooks(kind: Kind, configuration: Object) -> Search[Reason | None]
         effect = "ignored" if hook.get("failurePolicy") == "Ignore" else "unreachable, so requests that it matches fail"
         prefix = f"the webhook {hook['name']} of {object_title(kind, configuration)} is {effect}"
         if (yield from is_missing(SERVICES, service_ref["name"], service_ref["namespace"])):
-            return Reason(
+            return RootCause(
                 f"{prefix}: service/{service_ref['name']} (clientConfig) does not exist in {service_ref['namespace']}",
                 f"Install its server again, or: kubectl delete {object_title(kind, configuration)}",
             )
         service = yield from get_object(SERVICES, service_ref["name"], service_ref["namespace"])
         reason = None if service is None else (yield from explain_service(service))
         if reason is not None and "has no endpoints" in reason.sentence:
-            return Reason(f"{prefix}: {reason.sentence}", reason.next)
+            return RootCause(f"{prefix}: {reason.sentence}", reason.next)
     return None

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from orchestrator.apimachinery.encoded import Object
-from orchestrator.apimachinery.timestamps import parse_time, short_duration
+from orchestrator.apimachinery.timestamps import format_short_duration, parse_time
 
 
 def format_chain(response: Object, now: float) -> Iterator[str]:
@@ -13,7 +13,9 @@ def format_chain(response: Object, now: float) -> Iterator[str]:
     steps = response["steps"]
     if not steps:
         return
-    ages = [f"{short_duration(max(now - parse_time(step['time']), 0))} ago" if step["time"] else "" for step in steps]
+    ages = [
+        f"{format_short_duration(max(now - parse_time(step['time']), 0))} ago" if step["time"] else "" for step in steps
+    ]
     revision_width, age_width = len(str(steps[-1]["revision"])), max(map(len, ages))
     yield ""
     yield "How it came to this (revision, time, who did what):"

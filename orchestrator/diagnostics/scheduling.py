@@ -10,7 +10,7 @@ from orchestrator.apimachinery.quantity import Quantity
 from orchestrator.client.kinds import NODES, PERSISTENTVOLUMECLAIMS, PODS
 from orchestrator.diagnostics.devices import explain_missing_devices
 from orchestrator.diagnostics.node import explain_node
-from orchestrator.diagnostics.search import Reason, Search, get_object, is_missing, list_objects
+from orchestrator.diagnostics.search import RootCause, Search, get_object, is_missing, list_objects
 from orchestrator.diagnostics.storage import explain_claim, list_claim_users, volume_claim_name
 from orchestrator.diagnostics.text import (
     find_condition,
@@ -30,7 +30,7 @@ _REASON_PREFIX = re.compile(r"^node\(s\) (had |were |didn't have )?")
 _COUNTED_REASON = re.compile(r"(\d+) (.+?)(?=, \d+ |$)")
 
 
-def explain_unscheduled(pod: Object) -> Search[Reason | None]:
+def explain_unscheduled(pod: Object) -> Search[RootCause | None]:
     scheduled = find_condition(pod, "PodScheduled")
     if pod["spec"].get("nodeName") or (scheduled is not None and scheduled["status"] == "True"):
         return None
@@ -41,16 +41,16 @@ def explain_unscheduled(pod: Object) -> Search[Reason | None]:
             return claim
         scheduler = pod["spec"].get("schedulerName", "default-scheduler")
         if scheduler != "default-scheduler":
-            return Reason(
+            return RootCause(
                 f"{name} waits for a scheduler named {scheduler} (spec.schedulerName), and none has looked at it",
                 f"Start {scheduler}, or remove spec.schedulerName.",
             )
-        return Reason(
+        return RootCause(
             f"{name} waits for the scheduler, which has not looked at it yet", "Check that the scheduler runs."
         )
     if scheduled.get("reason") == "SchedulingGated":
         gates = format_names(gate["name"] for gate in pod["spec"].get("schedulingGates") or ())
-        return Reason(
+        return RootCause(
             f"{name} may not be scheduled yet: spec.schedulingGates has {gates}", "Its controller removes them."
         )
     claim = (yield from _explain_unbound_claim(pod)) or (yield from explain_missing_devices(pod))
@@ -77,15 +77,15 @@ def _read_pinned_node_names(pod: Object) -> set[str]:
     }
 
 
-def _explain_unbound_claim(pod: Object) -> Search[Reason | None]:
+def _explain_unbound_claim(pod: Object) -> Search[RootCause | None]:
     """The reason of the first claim of the pod that is missing or not bound."""
     namespace = pod["metadata"]["namespace"]
     for volume in pod["spec"].get("volumes") or ():
         name = volume_claim_name(pod, volume)
         claim = (yield from get_object(PERSISTENTVOLUMECLAIMS, name, namespace)) if name else None
-        reason: Reason | None
+        reason: RootCause | None
         if claim is not None and "ephemeral" in volume and not _pod_owns_claim(pod, claim):
-            reason = Reason(
+            reason = RootCause(
                 f"{object_title(PODS, pod)} needs a new persistentvolumeclaim/{name} for its ephemeral volume "
                 f"{volume['name']}, and a claim of that name exists",
                 "Delete that claim, or give the pod or the volume another name.",
@@ -95,7 +95,7 @@ def _explain_unbound_claim(pod: Object) -> Search[Reason | None]:
         elif name and (yield from is_missing(PERSISTENTVOLUMECLAIMS, name, namespace)):
             event = yield from find_latest_event(pod, "FailedBinding")
             detail = "" if event is None else f": {to_clause(event.get('message', ''))}"
-            reason = Reason(
+            reason = RootCause(
                 f"{object_title(PODS, pod)} needs persistentvolumeclaim/{name}, which does not exist{detail}",
                 f"Create the claim in {namespace}, or correct spec.volumes[{volume['name']}].",
             )
@@ -112,14 +112,14 @@ def _pod_owns_claim(pod: Object, claim: Object) -> bool:
     )
 
 
-def _explain_unusable_claim(pod: Object, claim: Object) -> Search[Reason | None]:
+def _explain_unusable_claim(pod: Object, claim: Object) -> Search[RootCause | None]:
     needs = f"{object_title(PODS, pod)} needs {object_title(PERSISTENTVOLUMECLAIMS, claim)}"
     if claim["metadata"].get("deletionTimestamp"):
-        return Reason(f"{needs}, which is being deleted", "Wait until it is gone, and create the claim again.")
+        return RootCause(f"{needs}, which is being deleted", "Wait until it is gone, and create the claim again.")
     if "ReadWriteOncePod" in (claim["spec"].get("accessModes") or ()):
         users = [user for user in (yield from list_claim_users(claim)) if user["spec"].get("nodeName")]
         if users:
-            return Reason(
+            return RootCause(
                 f"{needs}, which {object_title(PODS, users[0])} uses and only one "
                 "pod may (accessModes ReadWriteOncePod)",
                 f"Wait until {object_title(PODS, users[0])} is gone, or give each pod a claim of its own.",
@@ -129,19 +129,19 @@ def _explain_unusable_claim(pod: Object, claim: Object) -> Search[Reason | None]
 
 def _explain_scheduler_message(
     name: str, pod: Object, nodes: Sequence[Object], message: str, *, pinned: bool
-) -> Reason:
+) -> RootCause:
     reasons = message.partition("available: ")[2].partition(". preemption")[0]
     if not nodes and reasons:  # The user may lack the permission to list nodes.
-        return Reason(f"{name} fits no node: {reasons}", "Change what it names, or ask an administrator for nodes.")
+        return RootCause(f"{name} fits no node: {reasons}", "Change what it names, or ask an administrator for nodes.")
     if not nodes:
-        return Reason(f"{name} has no node: the cluster has none", "Add a node.")
+        return RootCause(f"{name} has no node: the cluster has none", "Add a node.")
     reason_counts = [(int(count), text.rstrip(".")) for count, text in _COUNTED_REASON.findall(reasons)]
     if pinned:  # a pinned pod is meant to fail node affinity on all other nodes
         reason_counts = [
             entry for entry in reason_counts if "NodeAffinity" not in entry[1] and "affinity/selector" not in entry[1]
         ]
     if not reason_counts:
-        return Reason(f"{name} fits no node: {message}", COMPARE_ADVICE)
+        return RootCause(f"{name} fits no node: {message}", COMPARE_ADVICE)
     total = len(nodes)
     matching = [node for node in nodes if (pod["spec"].get("nodeSelector") or {}).items() <= get_labels(node).items()]
     # Report why the nodes that match the nodeSelector reject the pod, not that the other nodes do not match.
@@ -158,15 +158,17 @@ def _explain_scheduler_message(
         return main_reason
     others = format_names(f"{_REASON_PREFIX.sub('', text)} ({number})" for number, text in reason_counts[1:])
     connector = "also" if sum(number for number, _ in reason_counts) > total else "the others:"
-    return Reason(f"{main_reason.sentence} ({count} of {total} nodes; {connector} {others})", main_reason.next)
+    return RootCause(f"{main_reason.sentence} ({count} of {total} nodes; {connector} {others})", main_reason.next)
 
 
-def _explain_filter_reason(name: str, pod: Object, nodes: Sequence[Object], reason: str) -> Reason:
+def _explain_filter_reason(name: str, pod: Object, nodes: Sequence[Object], reason: str) -> RootCause:
     spec = pod["spec"]
     if reason.startswith("Insufficient "):
         return _explain_insufficient_resource(name, pod, nodes, reason.removeprefix("Insufficient "))
     if reason.startswith("Too many pods"):
-        return Reason(f"{name} fits no node: each runs as many pods as it may (status.allocatable.pods)", "Add a node.")
+        return RootCause(
+            f"{name} fits no node: each runs as many pods as it may (status.allocatable.pods)", "Add a node."
+        )
     if "taint" in reason:
         broken = [
             node
@@ -175,20 +177,22 @@ def _explain_filter_reason(name: str, pod: Object, nodes: Sequence[Object], reas
         ]
         cause = explain_node(broken[0]) if len(broken) == len(nodes) else None
         if cause is not None:
-            return Reason(f"{name} fits no node: {cause.sentence}", cause.next)
+            return RootCause(f"{name} fits no node: {cause.sentence}", cause.next)
         taints = format_names(
             format_taint(taint)
             for node in nodes
             for taint in node["spec"].get("taints") or ()
             if taint["effect"] != "PreferNoSchedule"
         )
-        return Reason(
+        return RootCause(
             f"{name} does not tolerate the taints of the nodes: {taints}",
             "Add a toleration to spec.tolerations, or remove the taint: kubectl taint nodes NAME KEY-",
         )
     if "unschedulable" in reason:
         cordoned = format_names(node["metadata"]["name"] for node in nodes if node["spec"].get("unschedulable"))
-        return Reason(f"{name} fits no node: {cordoned} accept no pods (spec.unschedulable)", "kubectl uncordon NAME")
+        return RootCause(
+            f"{name} fits no node: {cordoned} accept no pods (spec.unschedulable)", "kubectl uncordon NAME"
+        )
     if "affinity/selector" in reason:
         selector = spec.get("nodeSelector")
         constraint = (
@@ -196,7 +200,7 @@ def _explain_filter_reason(name: str, pod: Object, nodes: Sequence[Object], reas
             if selector
             else f"spec.affinity.nodeAffinity{_format_node_affinity(pod)}"
         )
-        return Reason(
+        return RootCause(
             f"{name} fits no node: none has the labels of {constraint}",
             "Correct the selector, or label a node: kubectl label node NAME KEY=VALUE",
         )
@@ -207,7 +211,7 @@ def _explain_filter_reason(name: str, pod: Object, nodes: Sequence[Object], reas
             for port in container.get("ports") or ()
             if port.get("hostPort")
         )
-        return Reason(
+        return RootCause(
             f"{name} fits no node: another pod uses its hostPort {ports} there",
             "Use a Service instead of hostPort, or add a node.",
         )
@@ -222,8 +226,8 @@ def _explain_filter_reason(name: str, pod: Object, nodes: Sequence[Object], reas
     }
     for part, text in text_by_reason.items():
         if part in reason:
-            return Reason(f"{name} fits no node: {text}", "Add a node that fits, or relax the rule.")
-    return Reason(f"{name} fits no node: {reason}", COMPARE_ADVICE)
+            return RootCause(f"{name} fits no node: {text}", "Add a node that fits, or relax the rule.")
+    return RootCause(f"{name} fits no node: {reason}", COMPARE_ADVICE)
 
 
 def _format_node_affinity(pod: Object) -> str:
@@ -252,7 +256,7 @@ def _describe_spread_violation(spec: Object, nodes: Sequence[Object]) -> str:
     return "spec.topologySpreadConstraints would be violated: maxSkew allows no more pods where there is room"
 
 
-def _explain_insufficient_resource(name: str, pod: Object, nodes: Sequence[Object], resource: str) -> Reason:
+def _explain_insufficient_resource(name: str, pod: Object, nodes: Sequence[Object], resource: str) -> RootCause:
     requested_amount = sum_pod_request(pod, resource)
     capacities = [
         (Quantity.parse(amount), node["metadata"]["name"])
@@ -260,18 +264,18 @@ def _explain_insufficient_resource(name: str, pod: Object, nodes: Sequence[Objec
         if (amount := ((node.get("status") or {}).get("allocatable") or {}).get(resource)) is not None
     ]
     if not capacities:
-        return Reason(
+        return RootCause(
             f"{name} asks for {resource}, which no node has",
             "Install the device plugin that offers it, or remove the request.",
         )
     largest, node = max(capacities, key=lambda capacity: capacity[0])
     if requested_amount > largest:
-        return Reason(
+        return RootCause(
             f"{name} asks for {requested_amount} {resource} (resources.requests), "
             f"and the largest node, {node}, has {largest}",
             "Lower the request, or add a larger node.",
         )
-    return Reason(
+    return RootCause(
         f"{name} asks for {requested_amount} {resource} (resources.requests), and no node has that much left",
         "Lower requests, scale something down, or add a node.",
     )

@@ -80,7 +80,7 @@ ReadQuery = ReadObjects | CheckMissing | ReadVersions | ReadChange | ReadLog
 Search = Generator[ReadQuery, Any, Result]
 
 
-class Reason(msgspec.Struct, frozen=True):
+class RootCause(msgspec.Struct, frozen=True):
     """A diagnosis. ``sentence`` names the object, field and value at fault. ``next`` says what to do, or is ""."""
 
     sentence: str

@@ -17,20 +17,20 @@ from orchestrator.client.kinds import (
     STATEFULSETS,
 )
 from orchestrator.diagnostics.policy import explain_isolated_service
-from orchestrator.diagnostics.search import Reason, Search, get_object, is_missing, list_objects
+from orchestrator.diagnostics.search import RootCause, Search, get_object, is_missing, list_objects
 from orchestrator.diagnostics.text import (
     find_latest_event,
     format_labels,
     format_names,
+    format_namespace_flag,
     get_labels,
     is_condition_true,
-    namespace_flag,
     object_title,
 )
 from orchestrator.diagnostics.workload import explain_unready_pods, explain_workload
 
 
-def explain_service(service: Object) -> Search[Reason | None]:
+def explain_service(service: Object) -> Search[RootCause | None]:
     name, spec, namespace = object_title(SERVICES, service), service["spec"], service["metadata"]["namespace"]
     selector = spec.get("selector")
     if spec.get("type") == "ExternalName":
@@ -54,13 +54,13 @@ def explain_service(service: Object) -> Search[Reason | None]:
         )
     reason = yield from explain_unready_pods(pods)
     if reason is None:
-        return Reason(
+        return RootCause(
             f"{name} has no endpoints: none of its {len(pods)} pods is ready yet", "Wait until one has started."
         )
-    return Reason(f"{name} has no endpoints, because {reason.sentence}", reason.next, (name, *reason.path))
+    return RootCause(f"{name} has no endpoints, because {reason.sentence}", reason.next, (name, *reason.path))
 
 
-def _explain_missing_address(name: str, service: Object) -> Search[Reason | None]:
+def _explain_missing_address(name: str, service: Object) -> Search[RootCause | None]:
     spec = service["spec"]
     if spec.get("type") != "LoadBalancer":
         return None
@@ -70,22 +70,22 @@ def _explain_missing_address(name: str, service: Object) -> Search[Reason | None
     if (yield from find_latest_event(service, "NoAddress")) is not None:
         if spec.get("loadBalancerIP"):
             cause = f"{spec['loadBalancerIP']} (spec.loadBalancerIP) is not a free one of the setting"
-            return Reason(
+            return RootCause(
                 f"{prefix}: {cause} loadBalancerAddresses", "Remove spec.loadBalancerIP, or extend the setting."
             )
-        return Reason(
+        return RootCause(
             f"{prefix}: all of the setting loadBalancerAddresses are in use",
             "Delete another Service of type LoadBalancer, or extend the setting.",
         )
     class_text = f"of the class {spec['loadBalancerClass']} " if spec.get("loadBalancerClass") else ""
     ports = format_names(str(port["nodePort"]) for port in spec.get("ports") or () if port.get("nodePort"))
-    return Reason(
+    return RootCause(
         f"{prefix}: nothing in the cluster provides load balancers {class_text}(spec.type LoadBalancer)",
         f"Install a load balancer controller, or use the port {ports} of any node.",
     )
 
 
-def _explain_selectorless(name: str, service: Object) -> Search[Reason | None]:
+def _explain_selectorless(name: str, service: Object) -> Search[RootCause | None]:
     """Explains a Service without a selector, whose EndpointSlices are not written by the cluster."""
     meta = service["metadata"]
     slices = yield from list_objects(
@@ -93,20 +93,20 @@ def _explain_selectorless(name: str, service: Object) -> Search[Reason | None]:
     )
     if any(endpoint_slice.get("endpoints") for endpoint_slice in slices) or meta["name"] == "kubernetes":
         return None
-    return Reason(
+    return RootCause(
         f"{name} has no endpoints: it has no spec.selector, and no EndpointSlice names it",
         f"Set spec.selector, or create an EndpointSlice with the label kubernetes.io/service-name={meta['name']}.",
     )
 
 
-def _explain_podless_workload(name: str, selector: Object, namespace: str) -> Search[Reason | None]:
+def _explain_podless_workload(name: str, selector: Object, namespace: str) -> Search[RootCause | None]:
     """Finds a workload whose pods the Service would select, but which has no pods."""
     for kind in (DEPLOYMENTS, STATEFULSETS, DAEMONSETS):
         for workload in (yield from list_objects(kind, namespace)):
             if selector.items() <= get_labels(workload["spec"]["template"]).items():
                 reason = yield from explain_workload(kind, workload)
                 if reason is not None:
-                    return Reason(
+                    return RootCause(
                         f"{name} has no endpoints, because {reason.sentence}", reason.next, (name, *reason.path)
                     )
     return None
@@ -114,7 +114,7 @@ def _explain_podless_workload(name: str, selector: Object, namespace: str) -> Se
 
 def _explain_unmatched_selector(
     name: str, selector: Object, pods: Sequence[Object], elsewhere: Sequence[Object]
-) -> Reason:
+) -> RootCause:
     """Explains a selector that matches no pod. Names the closest pod, because usually one label is misspelt."""
 
     def score_similarity(pod: Object) -> int:
@@ -131,30 +131,30 @@ def _explain_unmatched_selector(
         )
     elif elsewhere:
         namespaces = format_names(pod["metadata"]["namespace"] for pod in elsewhere)
-        return Reason(
+        return RootCause(
             f"{name} has no endpoints: pods with {format_labels(selector)} run "
             f"in another namespace only ({namespaces})",
             "Create the Service in the namespace of its pods.",
         )
-    return Reason(
+    return RootCause(
         f"{name} has no endpoints: no pod has the labels of spec.selector {format_labels(selector)}{hint}",
         "Correct spec.selector, or the labels of the pod template.",
     )
 
 
-def _explain_port_mismatch(name: str, ports: Sequence[Object], pods: Sequence[Object]) -> Reason | None:
+def _explain_port_mismatch(name: str, ports: Sequence[Object], pods: Sequence[Object]) -> RootCause | None:
     declared = [port for pod in pods for port in _list_container_ports(pod)]
     names, numbers = {port.get("name") for port in declared}, {port["containerPort"] for port in declared}
     for port in ports:
         target = port.get("targetPort", port["port"])
         if isinstance(target, str) and target not in names:
-            return Reason(
+            return RootCause(
                 f"{name} has no endpoints for port {port['port']}: no container has a port named {target} (targetPort)",
                 "Correct targetPort; "
                 f"the pods have {format_names(str(port_name) for port_name in names if port_name)}.",
             )
         if isinstance(target, int) and numbers and target not in numbers:
-            return Reason(
+            return RootCause(
                 f"{name} sends port {port['port']} to {target} (targetPort), and its pods declare "
                 f"{format_names(str(number) for number in numbers)} only",
                 "Correct targetPort, unless a program listens there that containerPort does not mention.",
@@ -165,14 +165,14 @@ def _explain_port_mismatch(name: str, ports: Sequence[Object], pods: Sequence[Ob
             if target in (container_port.get("name"), container_port["containerPort"])
         }
         if protocols and port.get("protocol", "TCP") not in protocols:
-            return Reason(
+            return RootCause(
                 f"{name} sends port {port['port']} by {port.get('protocol', 'TCP')} (protocol), and its pods declare "
                 f"{target} for {format_names(protocols)} only",
                 "Correct the protocol of the Service's port.",
             )
         others = [pod for pod in pods if isinstance(target, str) and not _has_port(pod, target)]
         if others:
-            return Reason(
+            return RootCause(
                 f"{name} also selects {format_names(object_title(PODS, pod) for pod in others)} (spec.selector), "
                 "where no port is "
                 f"named {target} (targetPort)",
@@ -191,7 +191,7 @@ def _list_container_ports(pod: Object) -> list[Object]:
     return [port for container in containers for port in container.get("ports") or ()]
 
 
-def explain_endpoints(obj: Object) -> Search[Reason | None]:
+def explain_endpoints(obj: Object) -> Search[RootCause | None]:
     """Explains Endpoints or an EndpointSlice by the state of its Service."""
     meta = obj["metadata"]
     service = yield from get_object(
@@ -200,7 +200,7 @@ def explain_endpoints(obj: Object) -> Search[Reason | None]:
     return None if service is None else (yield from explain_service(service))
 
 
-def explain_ingress(ingress: Object) -> Search[Reason | None]:
+def explain_ingress(ingress: Object) -> Search[RootCause | None]:
     name, spec, namespace = object_title(INGRESSES, ingress), ingress["spec"], ingress["metadata"]["namespace"]
     paths = [path for rule in spec.get("rules") or () for path in (rule.get("http") or {}).get("paths") or ()]
     backends = [path["backend"] for path in paths] + ([spec["defaultBackend"]] if spec.get("defaultBackend") else [])
@@ -212,7 +212,7 @@ def explain_ingress(ingress: Object) -> Search[Reason | None]:
         if service is None:
             if not (yield from is_missing(SERVICES, service_ref["name"], namespace)):
                 continue
-            return Reason(
+            return RootCause(
                 f"{name} leads to service/{service_ref['name']}, which does not exist in {namespace}",
                 "Create the Service, or correct the backend.",
             )
@@ -220,35 +220,35 @@ def explain_ingress(ingress: Object) -> Search[Reason | None]:
         port = service_ref.get("port") or {}
         requested_port = port.get("number", port.get("name"))
         if requested_port not in ports:
-            return Reason(
+            return RootCause(
                 f"{name} leads to port {requested_port} of service/{service_ref['name']}, which has "
                 f"{format_names(str(service_port['port']) for service_port in service['spec'].get('ports') or ())}",
                 "Correct the port of the backend.",
             )
         reason = yield from explain_service(service)
         if reason is not None:
-            return Reason(reason.sentence, reason.next, (name, *reason.path))
+            return RootCause(reason.sentence, reason.next, (name, *reason.path))
     for tls in spec.get("tls") or ():
         secret = tls.get("secretName")
         if secret and (yield from is_missing(SECRETS, secret, namespace)):
-            return Reason(
+            return RootCause(
                 f"{name} has no certificate: secret/{secret} (spec.tls) does not exist in {namespace}",
-                f"kubectl create secret tls{namespace_flag(ingress)} {secret} --cert=FILE --key=FILE",
+                f"kubectl create secret tls{format_namespace_flag(ingress)} {secret} --cert=FILE --key=FILE",
             )
     if not ((ingress.get("status") or {}).get("loadBalancer") or {}).get("ingress"):
         return (yield from _explain_unserved_ingress(name, spec.get("ingressClassName")))
     return None
 
 
-def _explain_unserved_ingress(name: str, class_name: str | None) -> Search[Reason]:
+def _explain_unserved_ingress(name: str, class_name: str | None) -> Search[RootCause]:
     known = [ingress_class["metadata"]["name"] for ingress_class in (yield from list_objects(INGRESSCLASSES))]
     if class_name and class_name not in known:
-        return Reason(
+        return RootCause(
             f"{name} has no address: ingressclass/{class_name} (spec.ingressClassName) does not exist; "
             f"there is {format_names(known)}",
             "Correct spec.ingressClassName, or install the controller of that class.",
         )
-    return Reason(
+    return RootCause(
         f"{name} has no address: no controller serves it (ingressClassName {class_name or 'is not set'}; "
         f"there is {format_names(known)})",
         "Install an ingress controller, and name its class.",

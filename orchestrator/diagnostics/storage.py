@@ -7,7 +7,7 @@ from collections.abc import Sequence
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.quantity import Quantity
 from orchestrator.client.kinds import PERSISTENTVOLUMECLAIMS, PERSISTENTVOLUMES, PODS, STORAGECLASSES
-from orchestrator.diagnostics.search import Reason, Search, get_object, is_missing, list_objects
+from orchestrator.diagnostics.search import RootCause, Search, get_object, is_missing, list_objects
 from orchestrator.diagnostics.text import find_latest_event, format_names, object_title, to_clause
 
 NO_PROVISIONER = "kubernetes.io/no-provisioner"
@@ -34,38 +34,38 @@ def list_claim_users(claim: Object) -> Search[list[Object]]:
     ]
 
 
-def explain_claim(claim: Object, *, used: bool = False) -> Search[Reason | None]:
+def explain_claim(claim: Object, *, used: bool = False) -> Search[RootCause | None]:
     """Explains a claim that has no volume, or less storage than it requests. ``used`` is true if a pod waits for it."""
     status, spec = claim.get("status") or {}, claim["spec"]
     name = object_title(PERSISTENTVOLUMECLAIMS, claim)
     if status.get("phase") == "Bound":
         return (yield from _explain_pending_expansion(name, claim))
     if status.get("phase") == "Lost":
-        return Reason(
+        return RootCause(
             f"{name} has lost its volume {spec.get('volumeName')}: it was deleted", "Restore it from a backup."
         )
     failed = yield from find_latest_event(claim, "ProvisioningFailed", "FailedBinding")
     class_name = spec.get("storageClassName")
     if class_name is None:
-        return Reason(
+        return RootCause(
             f"{name} names no storageClassName, and no StorageClass is the default",
             f"Set spec.storageClassName, or annotate a StorageClass with {DEFAULT_CLASS_ANNOTATION}=true.",
         )
     if spec.get("volumeName"):
         volume = yield from get_object(PERSISTENTVOLUMES, spec["volumeName"])
         if volume is None and (yield from is_missing(PERSISTENTVOLUMES, spec["volumeName"])):
-            return Reason(
+            return RootCause(
                 f"{name} wants spec.volumeName {spec['volumeName']}, which does not exist", "Create the volume."
             )
         holder = ((volume or {}).get("spec") or {}).get("claimRef") or {}
         if holder.get("uid") not in (None, claim["metadata"].get("uid")):
-            return Reason(
+            return RootCause(
                 f"{name} wants spec.volumeName {spec['volumeName']}, which belongs to "
                 f"persistentvolumeclaim/{holder.get('name')} in {holder.get('namespace')} (spec.claimRef)",
                 "Use that claim, or name another volume in a new claim.",
             )
     if not class_name:
-        return Reason(
+        return RootCause(
             f"{name} waits for a PersistentVolume without a class that has {_format_size_and_modes(spec)}",
             "Create such a volume.",
         )
@@ -80,12 +80,12 @@ def explain_claim(claim: Object, *, used: bool = False) -> Search[Reason | None]
         known = format_names(candidate["metadata"]["name"] for candidate in classes)
         volumes = yield from list_objects(PERSISTENTVOLUMES)
         if not any(candidate["spec"].get("storageClassName") == class_name for candidate in volumes):
-            return Reason(
+            return RootCause(
                 f"{name} wants storageClassName {class_name}, which does not exist; there is {known}",
                 "Correct spec.storageClassName in a new claim, or create the StorageClass.",
             )
     if failed is not None:
-        return Reason(
+        return RootCause(
             f"{name} gets no volume: {to_clause(failed.get('message', ''))}",
             f"Correct the claim or storageclass/{class_name}, or read the log of {provisioner or 'its provisioner'}.",
         )
@@ -93,20 +93,22 @@ def explain_claim(claim: Object, *, used: bool = False) -> Search[Reason | None]
         if used and SELECTED_NODE_ANNOTATION not in (claim["metadata"].get("annotations") or {}):
             return None  # the scheduler binds the claim when it finds a node for the pod
         if not used:
-            return Reason(
+            return RootCause(
                 f"{name} gets its volume when a pod uses it (volumeBindingMode of storageclass/{class_name})",
                 "Create the pod that uses it.",
             )
     if provisioner == NO_PROVISIONER:
-        return Reason(
+        return RootCause(
             f"{name} waits for a PersistentVolume of class {class_name} that has {_format_size_and_modes(spec)}",
             "Create such a volume.",
         )
     provisioner = provisioner or f"of storageclass/{class_name}"
-    return Reason(f"{name} waits for the provisioner {provisioner}", f"Check that the provisioner {provisioner} runs.")
+    return RootCause(
+        f"{name} waits for the provisioner {provisioner}", f"Check that the provisioner {provisioner} runs."
+    )
 
 
-def _explain_volume_mismatch(name: str, spec: Object, volumes: Sequence[Object]) -> Reason | None:
+def _explain_volume_mismatch(name: str, spec: Object, volumes: Sequence[Object]) -> RootCause | None:
     """Why the volumes of the claim's class do not fit; None if there is none of that class."""
     class_volumes = [volume for volume in volumes if volume["spec"].get("storageClassName") == spec["storageClassName"]]
     if not class_volumes:
@@ -120,14 +122,14 @@ def _explain_volume_mismatch(name: str, spec: Object, volumes: Sequence[Object])
         )
         for volume in class_volumes
     )
-    return Reason(
+    return RootCause(
         f"{name} asks for {_format_size_and_modes(spec)}, "
         f"and no volume of class {spec['storageClassName']} fits: {offers}",
         "Create a volume that fits, or ask for less in a new claim.",
     )
 
 
-def _explain_pending_expansion(name: str, claim: Object) -> Search[Reason | None]:
+def _explain_pending_expansion(name: str, claim: Object) -> Search[RootCause | None]:
     """Explains a bound claim that requests more storage than it has."""
     requested = Quantity.parse(((claim["spec"].get("resources") or {}).get("requests") or {}).get("storage", 0))
     capacity = (claim["status"].get("capacity") or {}).get("storage")
@@ -135,13 +137,13 @@ def _explain_pending_expansion(name: str, claim: Object) -> Search[Reason | None
         return None
     event = yield from find_latest_event(claim, "VolumeResizeFailed", "ExternalExpanding", "FileSystemResizeRequired")
     detail = f": {to_clause(event.get('message', ''))}" if event is not None else ""
-    return Reason(
+    return RootCause(
         f"{name} asks for {requested} and still has {capacity}{detail}",
         "Its driver must support expansion; some grow the file system only when a pod mounts it again.",
     )
 
 
-def explain_volume(volume: Object) -> Reason | None:
+def explain_volume(volume: Object) -> RootCause | None:
     name, spec, phase = (
         object_title(PERSISTENTVOLUMES, volume),
         volume["spec"],
@@ -150,14 +152,14 @@ def explain_volume(volume: Object) -> Reason | None:
     claim = spec.get("claimRef") or {}
     if phase == "Released":
         policy = spec.get("persistentVolumeReclaimPolicy")
-        return Reason(
+        return RootCause(
             f"{name} is Released: persistentvolumeclaim/{claim.get('name')} in {claim.get('namespace')} was deleted, "
             f"and persistentVolumeReclaimPolicy {policy} keeps the data from other claims",
             f"Save the data, then delete {name}, or free it: "
             f'kubectl patch {name} -p \'{{"spec":{{"claimRef":null}}}}\'',
         )
     if phase == "Failed":
-        return Reason(
+        return RootCause(
             f"{name} could not be reclaimed: {to_clause((volume['status']).get('message', ''))}",
             f"Remove the storage by hand, then delete {name}.",
         )

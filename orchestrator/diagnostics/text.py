@@ -18,7 +18,7 @@ def object_title(kind: Kind, obj: Object) -> str:
     return f"{kind.kind.lower()}/{obj['metadata']['name']}"
 
 
-def namespace_flag(obj: Object) -> str:
+def format_namespace_flag(obj: Object) -> str:
     """The option that selects the object's namespace in a command; "" for the default one."""
     namespace = obj["metadata"].get("namespace", "default")
     return "" if namespace == "default" else f" -n {namespace}"

@@ -18,16 +18,16 @@ from orchestrator.client.kinds import (
     Kind,
 )
 from orchestrator.diagnostics.pod import explain_pod
-from orchestrator.diagnostics.search import Reason, Search, is_missing, list_objects
+from orchestrator.diagnostics.search import RootCause, Search, is_missing, list_objects
 from orchestrator.diagnostics.text import (
     find_condition,
     find_latest_event,
     format_labels,
     format_names,
+    format_namespace_flag,
     format_taint,
     get_labels,
     is_condition_true,
-    namespace_flag,
     object_title,
     to_clause,
 )
@@ -36,7 +36,7 @@ EXAMINED_PODS = 20
 """The most pods that are examined to explain a workload."""
 
 
-def explain_workload(kind: Kind, obj: Object) -> Search[Reason | None]:
+def explain_workload(kind: Kind, obj: Object) -> Search[RootCause | None]:
     """Explains a Deployment, ReplicaSet, StatefulSet, DaemonSet or ReplicationController."""
     spec, status, name = obj["spec"], obj.get("status") or {}, object_title(kind, obj)
     if kind == DAEMONSETS:
@@ -50,19 +50,19 @@ def explain_workload(kind: Kind, obj: Object) -> Search[Reason | None]:
     if creation_failure is not None and (ready < desired or updated < desired):
         return creation_failure
     if spec.get("paused") and updated < desired:
-        return Reason(
+        return RootCause(
             f"{name} is paused (spec.paused), so its new template is not rolled out",
-            f"kubectl rollout resume{namespace_flag(obj)} {name}",
+            f"kubectl rollout resume{format_namespace_flag(obj)} {name}",
         )
     if status.get("observedGeneration", 0) < obj["metadata"].get("generation", 0):
-        return Reason(
+        return RootCause(
             f"{name} was changed, and its controller has not looked at it yet", "podium status shows the controllers."
         )
     if ready >= desired:
         if desired:
             return (yield from _explain_unfinished_rollout(kind, obj, desired, updated))
-        command = f"kubectl scale{namespace_flag(obj)} {name} --replicas=1"
-        return Reason(f"{name} has no pods because spec.replicas is 0", command)
+        command = f"kubectl scale{format_namespace_flag(obj)} {name} --replicas=1"
+        return RootCause(f"{name} has no pods because spec.replicas is 0", command)
     pods = yield from _list_workload_pods(kind, obj)
     reason = (
         (yield from _explain_outdated_pod(kind, obj, pods))
@@ -70,14 +70,14 @@ def explain_workload(kind: Kind, obj: Object) -> Search[Reason | None]:
         or (yield from _explain_wait_for_old_pod(kind, obj, pods))
     )
     if reason is not None:
-        return Reason(reason.sentence, reason.next, (name, *reason.path))
-    return Reason(
+        return RootCause(reason.sentence, reason.next, (name, *reason.path))
+    return RootCause(
         f"{name} has {ready} of {desired} pods ready; the others are starting",
-        f"podium wait{namespace_flag(obj)} {name}",
+        f"podium wait{format_namespace_flag(obj)} {name}",
     )
 
 
-def _explain_wait_for_old_pod(kind: Kind, obj: Object, pods: Sequence[Object]) -> Search[Reason | None]:
+def _explain_wait_for_old_pod(kind: Kind, obj: Object, pods: Sequence[Object]) -> Search[RootCause | None]:
     """Explains a workload that cannot start a new pod until a terminating pod is gone."""
     recreates = (obj["spec"].get("strategy") or {}).get("type") == "Recreate"
     terminating_pod = next((pod for pod in pods if pod["metadata"].get("deletionTimestamp")), None)
@@ -88,10 +88,10 @@ def _explain_wait_for_old_pod(kind: Kind, obj: Object, pods: Sequence[Object]) -
         return None
     rule = " (spec.strategy.type Recreate)" if recreates else ""
     text = f"{object_title(kind, obj)} starts a new pod only when the old one is gone{rule}: {reason.sentence}"
-    return Reason(text, reason.next, (object_title(PODS, terminating_pod), *reason.path))
+    return RootCause(text, reason.next, (object_title(PODS, terminating_pod), *reason.path))
 
 
-def _explain_outdated_pod(kind: Kind, obj: Object, pods: Sequence[Object]) -> Search[Reason | None]:
+def _explain_outdated_pod(kind: Kind, obj: Object, pods: Sequence[Object]) -> Search[RootCause | None]:
     """Explains a StatefulSet whose ordered update is stuck on an outdated pod that is not ready.
 
     The controller does not replace such a pod, even if the new template would repair it.
@@ -104,10 +104,10 @@ def _explain_outdated_pod(kind: Kind, obj: Object, pods: Sequence[Object]) -> Se
     )
     if reason is None:
         return None
-    return Reason(
+    return RootCause(
         f"{object_title(kind, obj)} does not roll out its new template while a pod of an older one is not ready: "
         f"{reason.sentence}",
-        f"kubectl delete{namespace_flag(obj)} {reason.path[0]}",
+        f"kubectl delete{format_namespace_flag(obj)} {reason.path[0]}",
         reason.path,
     )
 
@@ -122,19 +122,19 @@ def _count_updated_pods(kind: Kind, obj: Object) -> int:
     return int(status.get("replicas", 0))  # a ReplicaSet leaves its pods as they are
 
 
-def _explain_unfinished_rollout(kind: Kind, obj: Object, desired: int, updated: int) -> Search[Reason | None]:
+def _explain_unfinished_rollout(kind: Kind, obj: Object, desired: int, updated: int) -> Search[RootCause | None]:
     """Explains an unfinished rollout: enough pods are ready, but some are outdated or not ready for long enough."""
     spec, status, name = obj["spec"], obj.get("status") or {}, object_title(kind, obj)
     strategy = spec.get("updateStrategy") or {}
     if updated < desired and strategy.get("type") == "OnDelete":
-        return Reason(
+        return RootCause(
             f"{desired - updated} of {desired} pods of {name} have an older template, because spec.updateStrategy.type "
             "is OnDelete",
             "Delete these pods, or set the type to RollingUpdate.",
         )
     partition = (strategy.get("rollingUpdate") or {}).get("partition", 0)
     if partition and updated < desired:
-        return Reason(
+        return RootCause(
             f"{name} keeps the pods below number {partition} at the older template "
             "(spec.updateStrategy.rollingUpdate.partition)",
             "Set the partition to 0 to update them all.",
@@ -142,21 +142,21 @@ def _explain_unfinished_rollout(kind: Kind, obj: Object, desired: int, updated: 
     if status.get("numberMisscheduled"):
         stray = yield from explain_unready_pods((yield from _list_workload_pods(kind, obj)))
         if stray is not None:
-            return Reason(stray.sentence, stray.next, (name, *stray.path))
+            return RootCause(stray.sentence, stray.next, (name, *stray.path))
     if updated < desired or status.get("unavailableReplicas") or status.get("numberUnavailable"):
         pods = yield from _list_workload_pods(kind, obj)
         reason = yield from explain_unready_pods(pods)
         if reason is None and (awaited := (yield from _explain_wait_for_old_pod(kind, obj, pods))) is not None:
-            return Reason(awaited.sentence, awaited.next, (name, *awaited.path))
+            return RootCause(awaited.sentence, awaited.next, (name, *awaited.path))
         if reason is not None:
-            return Reason(
+            return RootCause(
                 f"{name} cannot finish its rollout, and older pods still serve: {reason.sentence}",
-                f"{reason.next} Or go back: kubectl rollout undo{namespace_flag(obj)} {name}".lstrip(),
+                f"{reason.next} Or go back: kubectl rollout undo{format_namespace_flag(obj)} {name}".lstrip(),
                 (name, *reason.path),
             )
     available = status.get("numberAvailable" if kind == DAEMONSETS else "availableReplicas", 0)
     if available < desired and spec.get("minReadySeconds"):
-        return Reason(
+        return RootCause(
             f"{name} has {available} of {desired} pods available: each must be ready for {spec['minReadySeconds']} s "
             "(spec.minReadySeconds)",
             "Wait, or lower spec.minReadySeconds.",
@@ -166,13 +166,13 @@ def _explain_unfinished_rollout(kind: Kind, obj: Object, desired: int, updated: 
         return None
     if not (yield from is_missing(SERVICES, governing, obj["metadata"]["namespace"])):
         return None
-    return Reason(
+    return RootCause(
         f"{name} runs, but its pods have no names in DNS: service/{governing} (spec.serviceName) does not exist",
         f"Create the headless Service {governing}.",
     )
 
 
-def explain_unready_pods(pods: Sequence[Object]) -> Search[Reason | None]:
+def explain_unready_pods(pods: Sequence[Object]) -> Search[RootCause | None]:
     """Explains the newest unready pod that has a problem. Older pods may come from an outdated template."""
     troubled = [
         pod for pod in pods if not is_condition_true(pod, "Ready") and not pod["metadata"].get("deletionTimestamp")
@@ -181,7 +181,7 @@ def explain_unready_pods(pods: Sequence[Object]) -> Search[Reason | None]:
     for pod in troubled[:EXAMINED_PODS]:
         reason = yield from explain_pod(pod)
         if reason is not None:
-            return Reason(reason.sentence, reason.next, (object_title(PODS, pod), *reason.path))
+            return RootCause(reason.sentence, reason.next, (object_title(PODS, pod), *reason.path))
     return None
 
 
@@ -195,7 +195,7 @@ def _list_workload_pods(kind: Kind, obj: Object) -> Search[list[Object]]:
     return [pod for pod in pods if label_selector.matches(pod["metadata"].get("labels") or {})]
 
 
-def explain_pod_creation_failure(kind: Kind, obj: Object) -> Search[Reason | None]:
+def explain_pod_creation_failure(kind: Kind, obj: Object) -> Search[RootCause | None]:
     """Explains why the API server refuses new pods: a quota, pod security, a webhook or a missing ServiceAccount."""
     failed = find_condition(obj, "ReplicaFailure")
     message = to_clause(failed.get("message", "")) if failed is not None and failed["status"] == "True" else ""
@@ -207,52 +207,54 @@ def explain_pod_creation_failure(kind: Kind, obj: Object) -> Search[Reason | Non
         return None
     name = object_title(kind, obj)
     if "exceeded quota" in message:
-        return Reason(
+        return RootCause(
             f"{name} cannot create pods: {message}",
-            f"Raise the quota, or ask for less: kubectl describe{namespace_flag(obj)} {RESOURCEQUOTAS.resource}",
+            f"Raise the quota, or ask for less: kubectl describe{format_namespace_flag(obj)} {RESOURCEQUOTAS.resource}",
         )
     if "violates PodSecurity" in message:
-        return Reason(
+        return RootCause(
             f"{name} cannot create pods: {message}", "Change securityContext, or the labels of the namespace."
         )
     if "admission webhook" in message or "failed calling webhook" in message:
-        return Reason(f"{name} cannot create pods: {message}", "Ask whoever runs the webhook, or repair its Service.")
+        return RootCause(
+            f"{name} cannot create pods: {message}", "Ask whoever runs the webhook, or repair its Service."
+        )
     if "AdmissionPolicy" in message:
-        return Reason(f"{name} cannot create pods: {message}", "Change spec.template as the policy demands.")
+        return RootCause(f"{name} cannot create pods: {message}", "Change spec.template as the policy demands.")
     if "must specify" in message:
-        return Reason(
+        return RootCause(
             f"{name} cannot create pods: {message}",
             "Set these resources in the template, or a default for them in a LimitRange.",
         )
-    return Reason(f"{name} cannot create pods: {message}", "Correct spec.template, or create what it names.")
+    return RootCause(f"{name} cannot create pods: {message}", "Correct spec.template, or create what it names.")
 
 
-def _explain_no_eligible_node(name: str, obj: Object) -> Search[Reason | None]:
+def _explain_no_eligible_node(name: str, obj: Object) -> Search[RootCause | None]:
     nodes = yield from list_objects(NODES)
     selector = obj["spec"]["template"]["spec"].get("nodeSelector")
     if not nodes:
-        return Reason(f"{name} has no pods: the cluster has no node", "Add a node.")
+        return RootCause(f"{name} has no pods: the cluster has no node", "Add a node.")
     if selector:
-        return Reason(
+        return RootCause(
             f"{name} has no pods: no node has the labels of nodeSelector {format_labels(selector)}",
             "Correct the selector, or label a node: kubectl label node NAME KEY=VALUE",
         )
     taints = format_names(format_taint(taint) for node in nodes for taint in node["spec"].get("taints") or ())
-    return Reason(
+    return RootCause(
         f"{name} has no pods: no node passes its affinity and tolerations (taints of the nodes: {taints})",
         "Add a toleration to the template, or correct its affinity.",
     )
 
 
-def explain_replicaset(obj: Object) -> Search[Reason | None]:
+def explain_replicaset(obj: Object) -> Search[RootCause | None]:
     """Explains a ReplicaSet. An old ReplicaSet of a Deployment has no pods on purpose."""
     owner = next(
         (reference for reference in obj["metadata"].get("ownerReferences") or () if reference.get("controller")), None
     )
     if not obj["spec"].get("replicas", 1) and owner is not None:
-        return Reason(
+        return RootCause(
             f"{object_title(REPLICASETS, obj)} has no pods: "
             f"{owner['kind'].lower()}/{owner['name']} uses another one, or none",
-            f"podium why{namespace_flag(obj)} {owner['kind'].lower()}/{owner['name']}",
+            f"podium why{format_namespace_flag(obj)} {owner['kind'].lower()}/{owner['name']}",
         )
     return (yield from explain_workload(REPLICASETS, obj))

@@ -9,10 +9,10 @@ from collections.abc import Callable, Coroutine, Iterator
 from types import TracebackType
 from typing import Any, TypeVar
 
-from orchestrator.cluster.host.loop import new_loop
+from orchestrator.cluster.host.loop import create_event_loop
 from orchestrator.embedding.fields import Fields
 from orchestrator.embedding.goal import Goal
-from orchestrator.embedding.injection.fault_delegation import make_blocking
+from orchestrator.embedding.injection.fault_delegation import make_blocking_fault_method
 from orchestrator.embedding.injection.injector import Faults
 from orchestrator.embedding.manifests import Manifest
 from orchestrator.embedding.remote import CrossLoopProxy
@@ -36,7 +36,7 @@ class BlockingCluster:
 
     def __init__(self, make: Callable[[], ClusterVerbs], *, serve: bool = False) -> None:
         self._make_cluster = make
-        self._new_loop = new_loop if serve else asyncio.new_event_loop
+        self._new_loop = create_event_loop if serve else asyncio.new_event_loop
         self._started = threading.Event()
         self._failure: BaseException | None = None
         self._loop: asyncio.AbstractEventLoop
@@ -166,23 +166,23 @@ class BlockingCluster:
     def injecting(self) -> Faults:
         return self.cluster.faults
 
-    do = make_blocking(Faults.do)
-    kill = make_blocking(Faults.kill)
-    power_off = make_blocking(Faults.power_off)
-    revive = make_blocking(Faults.revive)
-    partition = make_blocking(Faults.partition)
-    drop = make_blocking(Faults.drop)
-    delay = make_blocking(Faults.delay)
-    refuse = make_blocking(Faults.refuse)
-    time_out = make_blocking(Faults.time_out)
-    outage = make_blocking(Faults.outage)
-    cut_watches = make_blocking(Faults.cut_watches)
-    slow_disk = make_blocking(Faults.slow_disk)
-    fail_pull = make_blocking(Faults.fail_pull)
-    clock_skew = make_blocking(Faults.clock_skew)
-    run_plan = make_blocking(Faults.run_plan)
+    do = make_blocking_fault_method(Faults.do)
+    kill = make_blocking_fault_method(Faults.kill)
+    power_off = make_blocking_fault_method(Faults.power_off)
+    revive = make_blocking_fault_method(Faults.revive)
+    partition = make_blocking_fault_method(Faults.partition)
+    drop = make_blocking_fault_method(Faults.drop)
+    delay = make_blocking_fault_method(Faults.delay)
+    refuse = make_blocking_fault_method(Faults.refuse)
+    time_out = make_blocking_fault_method(Faults.time_out)
+    outage = make_blocking_fault_method(Faults.outage)
+    cut_watches = make_blocking_fault_method(Faults.cut_watches)
+    slow_disk = make_blocking_fault_method(Faults.slow_disk)
+    fail_pull = make_blocking_fault_method(Faults.fail_pull)
+    clock_skew = make_blocking_fault_method(Faults.clock_skew)
+    run_plan = make_blocking_fault_method(Faults.run_plan)
     suffer = run_plan  # The name in earlier releases.
-    heal = make_blocking(Faults.heal)
+    heal = make_blocking_fault_method(Faults.heal)
 
 
 class BlockingFaults:
@@ -196,23 +196,23 @@ class BlockingFaults:
         self.suffered = self.history  # The name in earlier releases.
         self.counts = faults.counts
 
-    do = make_blocking(Faults.do)
-    kill = make_blocking(Faults.kill)
-    power_off = make_blocking(Faults.power_off)
-    revive = make_blocking(Faults.revive)
-    partition = make_blocking(Faults.partition)
-    drop = make_blocking(Faults.drop)
-    delay = make_blocking(Faults.delay)
-    refuse = make_blocking(Faults.refuse)
-    time_out = make_blocking(Faults.time_out)
-    outage = make_blocking(Faults.outage)
-    cut_watches = make_blocking(Faults.cut_watches)
-    slow_disk = make_blocking(Faults.slow_disk)
-    fail_pull = make_blocking(Faults.fail_pull)
-    clock_skew = make_blocking(Faults.clock_skew)
-    run_plan = make_blocking(Faults.run_plan)
+    do = make_blocking_fault_method(Faults.do)
+    kill = make_blocking_fault_method(Faults.kill)
+    power_off = make_blocking_fault_method(Faults.power_off)
+    revive = make_blocking_fault_method(Faults.revive)
+    partition = make_blocking_fault_method(Faults.partition)
+    drop = make_blocking_fault_method(Faults.drop)
+    delay = make_blocking_fault_method(Faults.delay)
+    refuse = make_blocking_fault_method(Faults.refuse)
+    time_out = make_blocking_fault_method(Faults.time_out)
+    outage = make_blocking_fault_method(Faults.outage)
+    cut_watches = make_blocking_fault_method(Faults.cut_watches)
+    slow_disk = make_blocking_fault_method(Faults.slow_disk)
+    fail_pull = make_blocking_fault_method(Faults.fail_pull)
+    clock_skew = make_blocking_fault_method(Faults.clock_skew)
+    run_plan = make_blocking_fault_method(Faults.run_plan)
     suffer = run_plan  # The name in earlier releases.
-    heal = make_blocking(Faults.heal)
+    heal = make_blocking_fault_method(Faults.heal)
 
 
 async def _next_event(changes: Any) -> WatchEvent:

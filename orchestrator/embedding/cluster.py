@@ -39,8 +39,8 @@ from orchestrator.embedding.errors import NotDeterministic
 from orchestrator.embedding.goal import find_condition
 from orchestrator.embedding.members import Membership
 from orchestrator.embedding.verbs import ClusterVerbs
+from orchestrator.embedding.virtual_time.advancing_transport import TimeAdvancingTransport
 from orchestrator.embedding.virtual_time.clock import VirtualClock, running_loop
-from orchestrator.embedding.virtual_time.time_passing import TimeAdvancingTransport
 from orchestrator.kubelet.node.skewed_clock import SkewedClock
 from orchestrator.kubelet.runtime.runtime import MachineInfo
 from orchestrator.kubelet.runtime.simulated import DEFAULT_MACHINE

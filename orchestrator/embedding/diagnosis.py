@@ -16,14 +16,14 @@ from orchestrator.cluster.config import ClusterConfig
 from orchestrator.cluster.identities import ADMIN_IDENTITY
 from orchestrator.diagnostics.diagnosis import explain_object
 from orchestrator.diagnostics.report import format_chain
-from orchestrator.diagnostics.search import ReadObjects, ReadQuery, Reason, Subject, run_search_async
+from orchestrator.diagnostics.search import ReadObjects, ReadQuery, RootCause, Subject, run_search_async
 from orchestrator.ui import reads
 from orchestrator.ui.reasons import build_chain_response
 
 
 async def find_reason(
     client: Client, api: Ref[ServerRequest], identity: Identity, kind: Kind, name: str, namespace: str
-) -> Reason | None:
+) -> RootCause | None:
     """Why the object is in its state. None: nothing is wrong with it."""
 
     async def perform_read(query: ReadQuery) -> Any:

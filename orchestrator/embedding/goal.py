@@ -12,7 +12,7 @@ Goal = str | Callable[[Any], bool]
 """``"Available"``, ``"Ready=False"``, ``"phase=Running"``, ``"exists"``, ``"deleted"``, or a function of the object."""
 
 
-def goal_predicate(goal: Goal) -> GoalPredicate:
+def build_goal_predicate(goal: Goal) -> GoalPredicate:
     """A function that says whether an object meets ``goal``; it gets None for a missing object."""
     if not isinstance(goal, str):
         return lambda obj: obj is not None and bool(goal(obj))

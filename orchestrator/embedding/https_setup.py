@@ -26,7 +26,7 @@ def listen_on_loopback() -> socket.socket:
     return socket.create_server((HOST, 0))
 
 
-def first_writable(folders: Iterable[Path]) -> Path | None:
+def find_writable_folder(folders: Iterable[Path]) -> Path | None:
     return next((folder for folder in folders if os.access(folder, os.W_OK | os.X_OK)), None)
 
 
@@ -41,7 +41,7 @@ def prepare_pki(config: ClusterConfig, folder: Path | None = None) -> Pki:
         return load_or_create_pki(config, url, time.time())
     if folder is not None:
         return load_or_create_pki(replace(config, data_dir=folder), url, time.time())
-    with tempfile.TemporaryDirectory(prefix="podium-", dir=first_writable(RAM_DIRECTORIES)) as name:
+    with tempfile.TemporaryDirectory(prefix="podium-", dir=find_writable_folder(RAM_DIRECTORIES)) as name:
         return load_or_create_pki(replace(config, data_dir=Path(name)), url, time.time())
 
 

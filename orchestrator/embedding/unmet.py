@@ -46,7 +46,7 @@ class Unmet(AssertionError):
 
     def text(self) -> str:
         lines = [f"waited for {self.what} {self.goal}: {describe_shortfall(self.evidence, self.goal)}"]
-        lines += pod_lines(self.evidence)
+        lines += format_unready_pod_lines(self.evidence)
         if self.evidence.steps:
             lines.append(f"  because: {format_cause_chain(self.evidence.steps)}")
         if self.evidence.trigger:
@@ -67,11 +67,11 @@ def describe_shortfall(evidence: Evidence, goal: str) -> str:
     if evidence.pods or isinstance((obj.get("spec") or {}).get("replicas"), int):
         parts.append(f"{ready} of {wanted} pods ready")
     if not parts or ready >= wanted or not evidence.pods:
-        parts += _condition_lines(obj, goal)
+        parts += _format_condition_lines(obj, goal)
     return "; ".join(parts)
 
 
-def _condition_lines(obj: Object, goal: str) -> list[str]:
+def _format_condition_lines(obj: Object, goal: str) -> list[str]:
     name = goal.partition("=")[0]
     status = obj.get("status") or {}
     failed = find_condition(obj, "ReplicaFailure")
@@ -87,11 +87,11 @@ def _condition_lines(obj: Object, goal: str) -> list[str]:
     return [f"it has the conditions {known}" if known else "it has no condition yet"]
 
 
-def pod_lines(evidence: Evidence) -> list[str]:
+def format_unready_pod_lines(evidence: Evidence) -> list[str]:
     """One line for each of the first ``MAX_LISTED_PODS`` pods that are not ready."""
     troubled = unready_pods(evidence.pods)
     lines = [
-        f"  pod/{pod['metadata']['name']}  {display_phase(pod)}  "
+        f"  pod/{pod['metadata']['name']}  {format_pod_phase(pod)}  "
         f"{explain_unready_pod(pod, evidence.nodes, evidence.all_pods)}"
         for pod in troubled[:MAX_LISTED_PODS]
     ]
@@ -102,11 +102,11 @@ def pod_lines(evidence: Evidence) -> list[str]:
 
 def unready_pods(pods: Sequence[Object]) -> list[Object]:
     """The pods that are neither ready nor succeeded, without terminating ones unless there are no others."""
-    unready = [pod for pod in pods if not is_ready(pod) and display_phase(pod) != "Succeeded"]
+    unready = [pod for pod in pods if not is_ready(pod) and format_pod_phase(pod) != "Succeeded"]
     return [pod for pod in unready if "deletionTimestamp" not in pod["metadata"]] or unready
 
 
-def display_phase(pod: Object) -> str:
+def format_pod_phase(pod: Object) -> str:
     if "deletionTimestamp" in pod["metadata"]:
         return "Terminating"
     return str((pod.get("status") or {}).get("phase", "Pending"))

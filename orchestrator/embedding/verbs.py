@@ -23,7 +23,7 @@ from orchestrator.embedding import kind_names, watching
 from orchestrator.embedding.errors import NotServed, TimeIsReal
 from orchestrator.embedding.evidence import gather_evidence
 from orchestrator.embedding.fields import Fields, wrap_as_fields
-from orchestrator.embedding.goal import Goal, describe_goal, goal_predicate
+from orchestrator.embedding.goal import Goal, build_goal_predicate, describe_goal
 from orchestrator.embedding.https_server import EmbeddedServer
 from orchestrator.embedding.https_setup import set_kubeconfig_namespace
 from orchestrator.embedding.injection.control_routes import ClusterControlRoutes
@@ -198,7 +198,7 @@ class ClusterVerbs(FaultyCluster):
         object. Raises ``Unmet``, whose message says what was missing.
         """
         kind, name = await self._resolve_kind_and_name(what, "")
-        clock, is_met = self.system.clock, goal_predicate(goal)
+        clock, is_met = self.system.clock, build_goal_predicate(goal)
         start_time = clock.monotonic()
         deadline = start_time + timeout
         extension = WaitExtension(self.http_server, timeout)

@@ -11,8 +11,8 @@ import weakref
 from pathlib import Path
 
 from orchestrator.apimachinery.encoded import Object
-from orchestrator.cluster.host.ports import free_port
-from orchestrator.embedding.https_setup import HOST, RAM_DIRECTORIES, first_writable
+from orchestrator.cluster.host.ports import find_free_port
+from orchestrator.embedding.https_setup import HOST, RAM_DIRECTORIES, find_writable_folder
 from orchestrator.pki.certificates import make_ca, make_serving_cert
 
 
@@ -24,8 +24,8 @@ class WebhookServing:
 
     def __init__(self, port: int = 0) -> None:
         self.host = HOST
-        self.port = port or free_port()
-        folder = Path(tempfile.mkdtemp(prefix="podium-webhooks-", dir=first_writable(RAM_DIRECTORIES)))
+        self.port = port or find_free_port()
+        folder = Path(tempfile.mkdtemp(prefix="podium-webhooks-", dir=find_writable_folder(RAM_DIRECTORIES)))
         weakref.finalize(self, shutil.rmtree, folder, ignore_errors=True)
         now = datetime.datetime.now(datetime.UTC)
         authority = make_ca(now, "podium-webhooks")

@@ -2,7 +2,7 @@
 
 | in reading order | |
 |---|---|
-| ``headers``, ``http``, ``grpc`` | what proxies need to forward requests and responses |
+| ``headers``, ``proxying``, ``grpc`` | what proxies need to forward requests and responses |
 | ``tunnel`` | connections that have switched to another protocol, such as WebSocket |
 | ``spdy`` | the framing of exec, attach and port-forward |
 | ``server``, ``http2/`` | a server for HTTP/1.1 and HTTP/2 on the same port; HTTP/2 itself |

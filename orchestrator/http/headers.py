@@ -20,7 +20,7 @@ HOP_BY_HOP = (
 """Headers that concern a single connection (RFC 9110, section 7.6.1)."""
 
 
-def upgrade_protocol(headers: Mapping[str, str]) -> str:
+def get_upgrade_protocol(headers: Mapping[str, str]) -> str:
     """The protocol that a request or response switches to; "" for a plain one."""
     tokens = headers.get("Connection", "").lower().split(",")
     return headers.get("Upgrade", "") if "upgrade" in (token.strip() for token in tokens) else ""

@@ -19,7 +19,7 @@ IDLE_SECONDS = 15.0
 REQUEST_TEMPLATE = b"POST %s%s HTTP/1.1\r\nHost: %s\r\nContent-Type: application/json\r\nContent-Length: %d\r\n\r\n%s"
 
 
-class NotSent(Exception):
+class RequestNotSent(Exception):
     """No connection could be made, so the server has not seen the request."""
 
 
@@ -31,11 +31,12 @@ class ConnectionPool:
         self._address = urlsplit(url)
         self._root, self._host = self._address.path.encode(), self._address.netloc.encode()
         self._slots = asyncio.Semaphore(MAX_CONNECTIONS)
-        self._idle: list[tuple[HttpClientConnection, float]] = []
+        self._idle: list[tuple[Http1ClientConnection, float]] = []
         self._closed = False
 
     async def post(self, path: str, body: bytes, seconds: float) -> bytes:
-        """The body of the response, whatever its status. Raises ``NotSent``, or ``OSError`` if no response came."""
+        """The body of the response, whatever its status. Raises ``RequestNotSent``, or ``OSError`` if no response
+        came."""
         now = asyncio.get_running_loop().time
         async with asyncio.timeout(seconds), self._slots:
             connection = self._take_idle_connection(now()) or await self._open_connection()
@@ -58,7 +59,7 @@ class ConnectionPool:
         while self._idle:
             self._idle.pop()[0].close()
 
-    def _take_idle_connection(self, now: float) -> HttpClientConnection | None:
+    def _take_idle_connection(self, now: float) -> Http1ClientConnection | None:
         while self._idle:
             connection, since = self._idle.pop()
             if connection.is_open and now - since < IDLE_SECONDS:
@@ -66,17 +67,17 @@ class ConnectionPool:
             connection.close()
         return None
 
-    async def _open_connection(self) -> HttpClientConnection:
+    async def _open_connection(self) -> Http1ClientConnection:
         loop, secure = asyncio.get_running_loop(), self._address.scheme == "https"
         try:
             host, port = self._address.hostname or "", self._address.port or (443 if secure else 80)
             async with asyncio.timeout(CONNECT_SECONDS):
-                return (await loop.create_connection(HttpClientConnection, host, port, ssl=secure or None))[1]
+                return (await loop.create_connection(Http1ClientConnection, host, port, ssl=secure or None))[1]
         except (OSError, ValueError) as error:
-            raise NotSent(f"cannot connect to {self.url}: {error!r}") from error
+            raise RequestNotSent(f"cannot connect to {self.url}: {error!r}") from error
 
 
-class HttpClientConnection(asyncio.Protocol):
+class Http1ClientConnection(asyncio.Protocol):
     """Carries one request at a time."""
 
     def __init__(self) -> None:
@@ -90,7 +91,7 @@ class HttpClientConnection(asyncio.Protocol):
 
     def send(self, request: bytes) -> asyncio.Future[bytes]:
         if not self.is_open:
-            raise NotSent("the server closed the connection at once")
+            raise RequestNotSent("the server closed the connection at once")
         self._response = asyncio.get_running_loop().create_future()
         self._transport.write(request)
         return self._response

@@ -33,11 +33,11 @@ REASONS = {
 _OK = b"HTTP/1.1 200 OK\r\nContent-Type: application/json\r\nContent-Length: %d\r\n\r\n%s"
 
 
-class GatewayRequest:
+class Http1Request:
     __slots__ = ("body", "connection", "keep_alive", "method", "path")
 
     def __init__(
-        self, connection: GatewayConnection, method: bytes, path: bytes, body: bytes, keep_alive: bool
+        self, connection: Http1ServerConnection, method: bytes, path: bytes, body: bytes, keep_alive: bool
     ) -> None:
         self.connection = connection
         self.method = method
@@ -49,17 +49,17 @@ class GatewayRequest:
         self.connection.send_response(self, body, status)
 
 
-class GatewayConnection(asyncio.Protocol):
+class Http1ServerConnection(asyncio.Protocol):
     """Calls ``serve`` with one request at a time. ``serve`` must send a response, or stream a response and end the
     stream."""
 
-    def __init__(self, serve: Callable[[GatewayRequest], None], closed: Callable[[GatewayConnection], None]) -> None:
+    def __init__(self, serve: Callable[[Http1Request], None], closed: Callable[[Http1ServerConnection], None]) -> None:
         self._serve = serve
         self._closed = closed
         self._transport: asyncio.Transport | None = None
         self._parser = httptools.HttpRequestParser(self)
-        self._waiting: deque[GatewayRequest] = deque()
-        self._serving: GatewayRequest | None = None
+        self._waiting: deque[Http1Request] = deque()
+        self._serving: Http1Request | None = None
         self._path = b""
         self._body: list[bytes] = []
         # Bytes of the head and of the body of the request being read.
@@ -112,23 +112,23 @@ class GatewayConnection(asyncio.Protocol):
 
     def on_url(self, url: bytes) -> None:
         self._path += url
-        self._count_bytes(0, len(url), MAX_HEADER_BYTES, 431)
+        self._enforce_size_limit(0, len(url), MAX_HEADER_BYTES, 431)
 
     def on_header(self, name: bytes, value: bytes) -> None:
-        self._count_bytes(0, len(name) + len(value), MAX_HEADER_BYTES, 431)
+        self._enforce_size_limit(0, len(name) + len(value), MAX_HEADER_BYTES, 431)
         if len(name) == 6 and name.lower() == b"expect" and self._transport is not None and not self._closing:
             self._transport.write(b"HTTP/1.1 100 Continue\r\n\r\n")
 
     def on_body(self, body: bytes) -> None:
         self._body.append(body)
-        self._count_bytes(1, len(body), MAX_BODY_BYTES, 413)
+        self._enforce_size_limit(1, len(body), MAX_BODY_BYTES, 413)
 
     def on_message_complete(self) -> None:
         if self._closing:
             return
         body = self._body[0] if len(self._body) == 1 else b"".join(self._body)
         parser = self._parser
-        request = GatewayRequest(self, parser.get_method(), self._path, body, parser.should_keep_alive())
+        request = Http1Request(self, parser.get_method(), self._path, body, parser.should_keep_alive())
         if self._serving is None:
             self._serving = request
             self._serve(request)
@@ -140,7 +140,7 @@ class GatewayConnection(asyncio.Protocol):
 
     # Called by the gateway
 
-    def send_response(self, request: GatewayRequest, body: bytes, status: int = 200) -> None:
+    def send_response(self, request: Http1Request, body: bytes, status: int = 200) -> None:
         transport = self._transport
         if transport is None or self._serving is not request:
             return
@@ -150,7 +150,7 @@ class GatewayConnection(asyncio.Protocol):
             transport.write(_build_response_head(status, b"Content-Length: %d" % len(body), request.keep_alive) + body)
         self._finish_request(request.keep_alive)
 
-    def begin_stream(self, request: GatewayRequest) -> None:
+    def begin_stream(self, request: Http1Request) -> None:
         """Begins a response that is sent in chunks."""
         self._streaming = True
         if self._transport is not None:
@@ -160,7 +160,7 @@ class GatewayConnection(asyncio.Protocol):
         if self._transport is not None and self._streaming and data:
             self._transport.write(b"%x\r\n%s\r\n" % (len(data), data))
 
-    def end_stream(self, request: GatewayRequest) -> None:
+    def end_stream(self, request: Http1Request) -> None:
         if self._transport is not None and self._streaming:
             self._transport.write(b"0\r\n\r\n")
             self._finish_request(request.keep_alive)
@@ -191,7 +191,7 @@ class GatewayConnection(asyncio.Protocol):
             self._serving = self._waiting.popleft()
             asyncio.get_running_loop().call_soon(self._serve, self._serving)
 
-    def _count_bytes(self, section: int, size: int, limit: int, status: int) -> None:
+    def _enforce_size_limit(self, section: int, size: int, limit: int, status: int) -> None:
         self._sizes[section] += size
         if self._sizes[section] > limit:
             self._reject_and_close(status, b"at most %d bytes are taken" % limit)

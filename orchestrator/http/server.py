@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING, Any, cast
 
 from aiohttp import web
 
-from orchestrator.http.http import RequestHandler, ignore_disconnects
+from orchestrator.http.proxying import RequestHandler, ignore_disconnects
 
 if TYPE_CHECKING:
     from orchestrator.http.http2.server import ServerConnection

@@ -42,17 +42,17 @@ SAFE_SYSCTLS = frozenset(
 def host_ports(pod: Pod) -> list[HostPort]:
     return [
         (port.host_port, port.protocol, port.host_ip)
-        for container in pod.every_container()
+        for container in pod.all_containers()
         for port in container.ports or ()
         if port.host_port
     ]
 
 
 def check_admission(
-    record: PodState, others: Mapping[str, PodState], unsafe_sysctls: tuple[str, ...] = ()
+    pod_state: PodState, others: Mapping[str, PodState], unsafe_sysctls: tuple[str, ...] = ()
 ) -> TerminationVerdict | None:
     """Why the node rejects a pod. None if the pod may run here, has ended or is being deleted."""
-    pod = record.pod()
+    pod = pod_state.pod()
     system = pod.spec.os
     if system is not None and system.get("name") != OPERATING_SYSTEM and not pod.deleting and not is_terminal(pod):
         return TerminationVerdict("PodOSNotSupported", "Failed to admit pod as the OS field doesn't match node OS")

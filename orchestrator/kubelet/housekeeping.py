@@ -35,7 +35,7 @@ class Housekeeping:
         volume_manager: VolumeManager,
         *,
         node: NodeReporter,
-        records: Mapping[str, PodState],
+        pod_states: Mapping[str, PodState],
         images: ImageCollector | None,
         evict: Callable[[PodState, TerminationVerdict], None],
     ) -> None:
@@ -43,7 +43,7 @@ class Housekeeping:
         self._runtime = runtime
         self._volume_manager = volume_manager
         self._node = node
-        self._records = records
+        self._pod_states = pod_states
         self._images = images
         self._evict = evict
         self._evictor = Evictor(runtime, volume_manager, context.clock, node.config.settings, images)
@@ -55,9 +55,9 @@ class Housekeeping:
         """Begin a round of the periodic work, unless the last one is still under way."""
         if not self._busy:
             self._busy = True
-            self._context.task(self._run_round(), "upkeep")
+            self._context.task(self._run_round(), "housekeeping")
         if self._images is not None:
-            self._images.record_image_use(self._records.values())
+            self._images.record_image_use(self._pod_states.values())
             last = self._collected_at
             if last is not None and self._context.clock.monotonic() - last >= IMAGES_SECONDS:
                 self._collected_at = None
@@ -65,42 +65,42 @@ class Housekeeping:
 
     async def _run_round(self) -> None:
         try:
-            records = list(self._records.values())
+            pod_states = list(self._pod_states.values())
             stopped = (
                 candidate
-                for candidate in records
+                for candidate in pod_states
                 if candidate.observed.containers and not candidate.observed.has_running_container()
             )
             evicted = [candidate for candidate in stopped if candidate.pod().status.get("reason") == EVICTED]
             await clean_up_ended_pods(evicted, self._runtime, self._volume_manager)
-            await self._relieve_pressure(records)
-            for record in records:
-                observed = record.observed
-                if observed.volumes_ready and observed.terminating_since is None and not record.finished:
-                    await self._refresh_volumes(record)
+            await self._relieve_pressure(pod_states)
+            for pod_state in pod_states:
+                observed = pod_state.observed
+                if observed.volumes_ready and observed.terminating_since is None and not pod_state.finished:
+                    await self._refresh_volumes(pod_state)
         finally:
             self._busy = False
 
-    async def _refresh_volumes(self, record: PodState) -> None:
+    async def _refresh_volumes(self, pod_state: PodState) -> None:
         """Update the files of volumes from their ConfigMaps and Secrets, renew tokens, and enforce limits of disk."""
-        pod = record.pod()
+        pod = pod_state.pod()
         if is_terminal(pod):
             return
         try:
-            await self._volume_manager.prepare_volumes(pod, record.object())
-            eviction_reason = await self._volume_manager.check_volume_limits(pod, record.object())
+            await self._volume_manager.prepare_volumes(pod, pod_state.object())
+            eviction_reason = await self._volume_manager.check_volume_limits(pod, pod_state.object())
             eviction_reason = eviction_reason or await check_storage_limits(
-                pod, record.observed, self._runtime, self._volume_manager
+                pod, pod_state.observed, self._runtime, self._volume_manager
             )
         except RuntimeFailure as failure:
-            log.warning("volumes were not refreshed", pod=record.title, reason=failure.message)
+            log.warning("volumes were not refreshed", pod=pod_state.title, reason=failure.message)
             return
-        if eviction_reason and not record.static:  # A static pod is not evicted, because nothing would replace it.
-            self._evict(record, TerminationVerdict(EVICTED, eviction_reason, GRACE_SECONDS))
+        if eviction_reason and not pod_state.static:  # A static pod is not evicted, because nothing would replace it.
+            self._evict(pod_state, TerminationVerdict(EVICTED, eviction_reason, GRACE_SECONDS))
 
-    async def _relieve_pressure(self, records: list[PodState]) -> None:
+    async def _relieve_pressure(self, pod_states: list[PodState]) -> None:
         try:
-            eviction = await self._evictor.choose_eviction(records)
+            eviction = await self._evictor.choose_eviction(pod_states)
         except (RuntimeFailure, OSError) as failure:
             log.warning("the machine was not measured", node=self._node.config.name, reason=str(failure))
             return

@@ -23,7 +23,7 @@ from orchestrator.client.kinds import PODS
 from orchestrator.client.recorder import WARNING, EventRecorder, InvolvedObject
 from orchestrator.client.reflector import OpenWatch, Reflector, ReflectorMessage, WatchQuery
 from orchestrator.kubelet.admission import check_admission
-from orchestrator.kubelet.eviction.pressure import pressure_rejection
+from orchestrator.kubelet.eviction.pressure import find_pressure_rejection
 from orchestrator.kubelet.messages import (
     CheckWatch,
     Describe,
@@ -89,7 +89,7 @@ class ClockSetBack(Exception):
     """The wall clock was set back. A new kubelet plans everything again."""
 
 
-class PodServices(NamedTuple):
+class PodSubsystems(NamedTuple):
     """The parts of a kubelet that are needed only once its node has pods."""
 
     pod_worker: PodWorker
@@ -143,7 +143,7 @@ class Kubelet(Reflector):
         self._prober = prober
         self._volume_manager = volume_manager
         self._recorder = recorder
-        self._records: dict[str, PodState] = {}
+        self._pod_states: dict[str, PodState] = {}
         self._heartbeat_count = 0
         self._wall_offset: float | None = None
         # Wall time minus monotonic time, at the last heartbeat.
@@ -155,7 +155,7 @@ class Kubelet(Reflector):
         """New pods that may not fit the node."""
         self._resizing = False
         """Whether a pod has a resize under way."""
-        self._pod_services: PodServices | None = None
+        self._pod_services: PodSubsystems | None = None
         # Created with the first pod, to save memory on empty nodes.
 
     async def start(self) -> None:
@@ -175,12 +175,12 @@ class Kubelet(Reflector):
         else:
             self.context.ref.tell_nowait(OpenWatch(0))
 
-    def _get_pod_services(self) -> PodServices:
+    def _get_pod_subsystems(self) -> PodSubsystems:
         if self._pod_services is None:
-            self._pod_services = self._create_pod_services()
+            self._pod_services = self._create_pod_subsystems()
         return self._pod_services
 
-    def _create_pod_services(self) -> PodServices:
+    def _create_pod_subsystems(self) -> PodSubsystems:
         context = self.context
         clock = self._clock or context.clock
         host = self._host_info()
@@ -204,7 +204,7 @@ class Kubelet(Reflector):
         )
         pod_worker = PodWorker(self._runtime, executor, probes, writer, clock)
         placement = NodeFitChecker(self._client, self._config.name, clock)
-        return PodServices(pod_worker, writer, WakeQueue(clock, self._send_wake), resizer, placement)
+        return PodSubsystems(pod_worker, writer, WakeQueue(clock, self._send_wake), resizer, placement)
 
     def _host_info(self) -> HostInfo:
         return HostInfo(self._config.address, self._runtime.name, self._config.ipv6)
@@ -214,9 +214,9 @@ class Kubelet(Reflector):
             case Changes():
                 await self._handle_watch_frame(message)
             case PodChanged(uid=uid):
-                await self._sync_pods([self._records[uid]] if uid in self._records else [])
+                await self._sync_pods([self._pod_states[uid]] if uid in self._pod_states else [])
             case Wake():
-                await self._run_due_probes(self._get_pod_services().wakes.pop_due(self._records))
+                await self._run_due_probes(self._get_pod_subsystems().wakes.pop_due(self._pod_states))
             case Refresh():
                 self._start_housekeeping()
             case ManifestsChanged():
@@ -245,13 +245,13 @@ class Kubelet(Reflector):
             case OpenWatch() | WatchEnded() | Down() | ReceiveTimeout():
                 await super().receive(message)
             case _:
-                return await self._request_handler().handle_request(message, self._wall_time())
+                return await self._create_request_handler().handle_request(message, self._wall_time())
         return None
 
-    def _request_handler(self) -> NodeRequestHandler:
+    def _create_request_handler(self) -> NodeRequestHandler:
         terminations = None if self._pod_services is None else self._pod_services.pod_worker.terminations
         mirrors = None if self._static is None else self._static.mirrors
-        parts = (self.context, self._config, self._runtime, self._volume_manager, self._records)
+        parts = (self.context, self._config, self._runtime, self._volume_manager, self._pod_states)
         return NodeRequestHandler(*parts, terminations, mirrors, self._images)
 
     def _start_housekeeping(self) -> None:
@@ -260,14 +260,14 @@ class Kubelet(Reflector):
 
             parts = (self.context, self._runtime, self._volume_manager)
             self._housekeeping = Housekeeping(
-                *parts, node=self._node, records=self._records, images=self._images, evict=self._evict_pod
+                *parts, node=self._node, pod_states=self._pod_states, images=self._images, evict=self._evict_pod
             )
         self._housekeeping.start_round()
 
-    def _evict_pod(self, record: PodState, verdict: TerminationVerdict) -> None:
-        if record.observed.verdict is None:
-            self._fail_pod(record, verdict)
-            self._request_pod_sync(record.uid)
+    def _evict_pod(self, pod_state: PodState, verdict: TerminationVerdict) -> None:
+        if pod_state.observed.verdict is None:
+            self._fail_pod(pod_state, verdict)
+            self._request_pod_sync(pod_state.uid)
 
     async def stop(self, exit: Any) -> None:
         if self._pod_services is not None:
@@ -332,7 +332,7 @@ class Kubelet(Reflector):
             return
         await self._node.report_status()
 
-    def _check_clock(self) -> None:
+    def _check_clock_set_back(self) -> None:
         clock = self._clock or self.context.clock
         before, self._wall_offset = self._wall_offset, clock.time() - clock.monotonic()
         if before is not None and before - self._wall_offset > MAX_STEP_BACK_SECONDS:
@@ -340,7 +340,7 @@ class Kubelet(Reflector):
 
     async def _handle_heartbeat(self) -> None:
         if self._runtime.does_io:  # Simulated machines may have a wrong clock on purpose.
-            self._check_clock()
+            self._check_clock_set_back()
         if not self._can_requests_hang():
             await self._after_heartbeat(regained=await self._node.heartbeat())
         elif not self._heartbeat_in_flight:
@@ -393,14 +393,14 @@ class Kubelet(Reflector):
 
     def _admit_static_changes(self) -> list[PodState]:
         new, ending = self._get_static_pods().apply_changes()
-        for record in new:
-            self._admit_pod(record)
+        for pod_state in new:
+            self._admit_pod(pod_state)
         return [*new, *ending]
 
-    def _store_static_status(self, record: PodState) -> None:
-        self._get_static_pods().store_status(record)
-        if record.finished:
-            self._forget_pod(record)
+    def _store_static_status(self, pod_state: PodState) -> None:
+        self._get_static_pods().store_status(pod_state)
+        if pod_state.finished:
+            self._forget_pod(pod_state)
 
     # The pods
 
@@ -413,13 +413,13 @@ class Kubelet(Reflector):
         listed_uids = {meta["uid"] for meta, _ in metadata}
         # The oldest pod first, because it has priority for exclusive resources such as host ports.
         for _, item in sorted(metadata, key=lambda pair: str(pair[0].get("creationTimestamp"))):
-            record = self._store_pod(item.metadata, item.status, item.rest, item.revision)
-            if record is not None:
-                touched.append(record)
-        for record in list(self._records.values()):
-            if record.uid not in listed_uids and not record.static:
-                record.observed.gone = True
-                touched.append(record)
+            pod_state = self._store_pod(item.metadata, item.status, item.rest, item.revision)
+            if pod_state is not None:
+                touched.append(pod_state)
+        for pod_state in list(self._pod_states.values()):
+            if pod_state.uid not in listed_uids and not pod_state.static:
+                pod_state.observed.object_deleted = True
+                touched.append(pod_state)
         if self._static is not None:
             self._static.mirrors.on_pods_listed(listed_uids)
         await self._try_remove_orphans(listed_uids)
@@ -435,7 +435,7 @@ class Kubelet(Reflector):
     async def _remove_orphans(self, is_orphan: Callable[[str], bool]) -> None:
         """Remove pods from the runtime that neither the API server nor a manifest has."""
         for runtime_pod in await self._runtime.pods():
-            if is_orphan(runtime_pod.uid) and runtime_pod.uid not in self._records:
+            if is_orphan(runtime_pod.uid) and runtime_pod.uid not in self._pod_states:
                 log.info("orphan removed", pod=f"{runtime_pod.namespace}/{runtime_pod.name}", uid=runtime_pod.uid)
                 await self._runtime.remove_pod(runtime_pod.uid)
                 await self._volume_manager.remove_volumes(runtime_pod.uid)
@@ -443,9 +443,9 @@ class Kubelet(Reflector):
     def _apply_watch_events(self, events: list[Event]) -> Awaitable[None] | None:
         touched: dict[str, PodState] = {}
         for event in events:
-            record = self._apply_pod_event(event)
-            if record is not None:
-                touched[record.uid] = record
+            pod_state = self._apply_pod_event(event)
+            if pod_state is not None:
+                touched[pod_state.uid] = pod_state
         if self._resizing:
             return self._sync_with_resizes(list(touched.values()))
         return self._sync_pods(list(touched.values())) if touched else None
@@ -457,88 +457,94 @@ class Kubelet(Reflector):
         _, namespace, name = event.value.key.rsplit("/", 2)
         if self._static is not None:
             self._static.mirrors.on_pod_deleted(f"{namespace}/{name}")
-        for record in self._records.values():
-            if record.name == name and record.namespace == namespace and not (record.static or record.observed.gone):
-                record.observed.gone = True
-                return record
+        for pod_state in self._pod_states.values():
+            if (
+                pod_state.name == name
+                and pod_state.namespace == namespace
+                and not (pod_state.static or pod_state.observed.object_deleted)
+            ):
+                pod_state.observed.object_deleted = True
+                return pod_state
         return None
 
     def _store_pod(self, metadata: bytes, status: bytes, rest: bytes, revision: int) -> PodState | None:
         """Store a pod. Returns its record if it may need work."""
         uid = decode_uid(metadata)
-        record = self._records.get(uid)
-        if record is not None:
-            previous = (record.metadata, record.status, record.rest)
+        pod_state = self._pod_states.get(uid)
+        if pod_state is not None:
+            previous = (pod_state.metadata, pod_state.status, pod_state.rest)
             metadata, status, rest = intern_revision(revision, (metadata, status, rest), previous)
-            changed = record.update_object(metadata, status, rest, revision)
-            if changed and record.rest != previous[2]:
+            changed = pod_state.update_object(metadata, status, rest, revision)
+            if changed and pod_state.rest != previous[2]:
                 self._set_resize(
-                    record, detect_resize(record.observed.resize, decode_spec(previous[2]), record.pod().spec)
+                    pod_state, detect_resize(pod_state.observed.resize, decode_spec(previous[2]), pod_state.pod().spec)
                 )
-            return record if changed else None
+            return pod_state if changed else None
         metadata, status, rest = intern_revision(revision, (metadata, status, rest))
-        record = PodState(metadata, status, rest, revision, self._wall_time())
-        return self._admit_pod(record)
+        pod_state = PodState(metadata, status, rest, revision, self._wall_time())
+        return self._admit_pod(pod_state)
 
-    def _admit_pod(self, record: PodState) -> PodState | None:
+    def _admit_pod(self, pod_state: PodState) -> PodState | None:
         """Admit a pod that is new to this kubelet, or fail it if it may not run here.
 
         Returns its record, or None for a mirror pod.
         """
-        pod = record.pod()
-        if not record.static and CONFIG_MIRROR in (pod.metadata.annotations or ()):
-            self._get_static_pods().mirrors.on_mirror_updated(record)
+        pod = pod_state.pod()
+        if not pod_state.static and CONFIG_MIRROR in (pod.metadata.annotations or ()):
+            self._get_static_pods().mirrors.on_mirror_updated(pod_state)
             return None
-        verdict = check_admission(record, self._records, self._config.settings.unsafe_sysctls)
+        verdict = check_admission(pod_state, self._pod_states, self._config.settings.unsafe_sysctls)
         if (self._shutdown or self._node.pressure) and verdict is None and is_new(pod):
-            verdict = SHUTDOWN_REJECTION if self._shutdown else pressure_rejection(record, self._node.pressure)
+            verdict = SHUTDOWN_REJECTION if self._shutdown else find_pressure_rejection(pod_state, self._node.pressure)
         if verdict is not None:
-            self._fail_pod(record, verdict)
-        elif not record.static and needs_fit_check(pod, bound_here=self._runtime.does_io):
-            self._unchecked.append(record)
-        record.observed.stop_by = self._stop_by
-        self._records[record.uid] = record
+            self._fail_pod(pod_state, verdict)
+        elif not pod_state.static and needs_fit_check(pod, bound_here=self._runtime.does_io):
+            self._unchecked.append(pod_state)
+        pod_state.observed.stop_by = self._stop_by
+        self._pod_states[pod_state.uid] = pod_state
         if "containerStatuses" in pod.status:
-            self._set_resize(record, restore_resize(pod))
-        return record
+            self._set_resize(pod_state, restore_resize(pod))
+        return pod_state
 
-    def _set_resize(self, record: PodState, resize: ResizeState | None) -> None:
-        record.observed.resize = resize
+    def _set_resize(self, pod_state: PodState, resize: ResizeState | None) -> None:
+        pod_state.observed.resize = resize
         self._resizing = self._resizing or resize is not None
 
-    async def _sync_with_resizes(self, records: list[PodState]) -> None:
+    async def _sync_with_resizes(self, pod_states: list[PodState]) -> None:
         """Drive these pods, and those whose resize the node grants now."""
-        settled = await self._get_pod_services().resizer.decide_pending(self._records)
-        self._resizing = any(record.observed.resize is not None for record in self._records.values())
-        await self._sync_pods(list({record.uid: record for record in (*records, *settled)}.values()))
+        settled = await self._get_pod_subsystems().resizer.decide_pending(self._pod_states)
+        self._resizing = any(pod_state.observed.resize is not None for pod_state in self._pod_states.values())
+        await self._sync_pods(list({pod_state.uid: pod_state for pod_state in (*pod_states, *settled)}.values()))
 
-    def _fail_pod(self, record: PodState, verdict: TerminationVerdict) -> None:
-        record.observed.verdict = verdict
-        PodEventReporter(self._recorder, normal=False).warning(record, verdict.reason, verdict.message)
+    def _fail_pod(self, pod_state: PodState, verdict: TerminationVerdict) -> None:
+        pod_state.observed.verdict = verdict
+        PodEventReporter(self._recorder, normal=False).warning(pod_state, verdict.reason, verdict.message)
 
     async def _stop_pods(self, seconds: float) -> list[str]:
         deadline = self._wall_time() + seconds
         if self._stop_by is None or deadline < self._stop_by - DEADLINE_TOLERANCE_SECONDS:
             self._stop_by = deadline
-            for record in self._records.values():
-                record.observed.stop_by = self._stop_by
-            await self._sync_pods(list(self._records.values()))
+            for pod_state in self._pod_states.values():
+                pod_state.observed.stop_by = self._stop_by
+            await self._sync_pods(list(self._pod_states.values()))
         if self._runtime.problem:
             return []
-        return [record.title for record in self._records.values() if record.observed.has_running_container()]
+        return [
+            pod_state.title for pod_state in self._pod_states.values() if pod_state.observed.has_running_container()
+        ]
 
     async def _advance_shutdown(self) -> list[str]:
         if self._shutdown is None:
             self._shutdown = NodeShutdown(self._config.settings.shutdown)
             self._node.shutting_down = True
             self._reporting = self.context.task(self._node.report_status(), "shutdown report")
-        records, now = self._records.values(), self._wall_time()
-        ending = self._shutdown.advance(records, now)
-        for record, verdict in ending:
-            record.observed.verdict = verdict
-        await self._sync_pods([record for record, _ in ending])
+        pod_states, now = self._pod_states.values(), self._wall_time()
+        ending = self._shutdown.advance(pod_states, now)
+        for pod_state, verdict in ending:
+            pod_state.observed.verdict = verdict
+        await self._sync_pods([pod_state for pod_state, _ in ending])
         unreported = set() if self._static is None else self._static.mirrors.unreported_uids()
-        remaining = self._shutdown.pending_pods(records, now, unreported=unreported)
+        remaining = self._shutdown.pending_pods(pod_states, now, unreported=unreported)
         return (
             remaining
             if remaining or self._reporting.done() or self._shutdown.is_over(now)
@@ -548,48 +554,48 @@ class Kubelet(Reflector):
     async def _run_due_probes(self, due: list[PodState]) -> None:
         """Run the due probes. Only pods that are not healthy and stable need a new plan."""
         to_sync = []
-        services = self._get_pod_services()
-        for record in due:
-            if await services.pod_worker.run_due_probes(record):
-                services.wakes.schedule(record)
+        services = self._get_pod_subsystems()
+        for pod_state in due:
+            if await services.pod_worker.run_due_probes(pod_state):
+                services.wakes.schedule(pod_state)
             else:
-                to_sync.append(record)
+                to_sync.append(pod_state)
         if to_sync:
             await self._sync_pods(to_sync)
 
-    async def _sync_pods(self, records: list[PodState]) -> None:
-        if not records:
+    async def _sync_pods(self, pod_states: list[PodState]) -> None:
+        if not pod_states:
             return
-        services = self._get_pod_services()
+        services = self._get_pod_subsystems()
         if self._unchecked:
             new, self._unchecked = self._unchecked, []
-            for record, verdict in await services.placement.find_rejections(new, self._records):
-                self._fail_pod(record, verdict)
-        for record in records:
+            for pod_state, verdict in await services.placement.find_rejections(new, self._pod_states):
+                self._fail_pod(pod_state, verdict)
+        for pod_state in pod_states:
             if not self._runtime.does_io:
-                await services.pod_worker.sync_pod(record)
-                services.wakes.schedule(record)
-            elif record.syncing:
-                record.needs_resync = True
+                await services.pod_worker.sync_pod(pod_state)
+                services.wakes.schedule(pod_state)
+            elif pod_state.syncing:
+                pod_state.needs_resync = True
             else:
-                record.syncing = True
-                self.context.task(self._sync_until_settled(record, services), f"pod {record.title}")
+                pod_state.syncing = True
+                self.context.task(self._sync_until_settled(pod_state, services), f"pod {pod_state.title}")
         services.writer.flush_soon()
 
-    async def _sync_until_settled(self, record: PodState, services: PodServices) -> None:
+    async def _sync_until_settled(self, pod_state: PodState, subsystems: PodSubsystems) -> None:
         try:
-            await services.pod_worker.sync_pod(record)
-            while record.needs_resync and not record.finished:
-                await services.pod_worker.sync_pod(record)
+            await subsystems.pod_worker.sync_pod(pod_state)
+            while pod_state.needs_resync and not pod_state.finished:
+                await subsystems.pod_worker.sync_pod(pod_state)
         finally:
-            record.syncing = False
-        services.wakes.schedule(record)
-        services.writer.flush_soon()
+            pod_state.syncing = False
+        subsystems.wakes.schedule(pod_state)
+        subsystems.writer.flush_soon()
 
-    def _forget_pod(self, record: PodState) -> None:
-        if self._records.get(record.uid) is record:
-            del self._records[record.uid]
+    def _forget_pod(self, pod_state: PodState) -> None:
+        if self._pod_states.get(pod_state.uid) is pod_state:
+            del self._pod_states[pod_state.uid]
 
     def _build_status(self) -> KubeletStatus:
-        driving = sum(record.syncing for record in self._records.values())
-        return KubeletStatus(self._config.name, len(self._records), driving, bool(self._node.uid))
+        driving = sum(pod_state.syncing for pod_state in self._pod_states.values())
+        return KubeletStatus(self._config.name, len(self._pod_states), driving, bool(self._node.uid))

@@ -33,10 +33,10 @@ class KwokAwareKubelet(Kubelet):
         uid = decode_uid(metadata)
         if not self._stages.try_claim_pod(uid, (metadata, status, rest)):
             return super()._store_pod(metadata, status, rest, revision)
-        record = self._records.get(uid)
-        if record is not None:
-            record.observed.gone = True  # This stops the pod's containers and the writes of its status.
-        return record
+        pod_state = self._pod_states.get(uid)
+        if pod_state is not None:
+            pod_state.observed.object_deleted = True  # This stops the pod's containers and the writes of its status.
+        return pod_state
 
     async def _report_node_status(self) -> None:
         if self._config.name not in self._stages.nodes or not self._node.uid:

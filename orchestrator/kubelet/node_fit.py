@@ -11,7 +11,7 @@ from actors import Clock
 from actors.log import Log
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.errors import StatusError
-from orchestrator.apimachinery.node_terms import matches_terms, required_terms
+from orchestrator.apimachinery.node_terms import get_required_node_terms, matches_terms
 from orchestrator.client.client import Client
 from orchestrator.client.errors import TransportError
 from orchestrator.client.kinds import NODES
@@ -53,27 +53,27 @@ class NodeFitChecker:
         self._read_at = 0.0
 
     async def find_rejections(
-        self, new: list[PodState], records: Mapping[str, PodState]
+        self, new: list[PodState], pod_states: Mapping[str, PodState]
     ) -> list[tuple[PodState, TerminationVerdict]]:
         """The rejections of the ``new`` pods that do not fit on the node. They are admitted in list order."""
-        new_uids = {record.uid for record in new}
-        admitted = [other for other in records.values() if other.uid not in new_uids and holds_resources(other)]
+        new_uids = {pod_state.uid for pod_state in new}
+        admitted = [other for other in pod_states.values() if other.uid not in new_uids and holds_resources(other)]
         rejections = []
-        for record in new:
-            verdict = await self._check_pod(record, admitted)
+        for pod_state in new:
+            verdict = await self._check_pod(pod_state, admitted)
             if verdict is None:
-                admitted.append(record)
+                admitted.append(pod_state)
             else:
-                rejections.append((record, verdict))
+                rejections.append((pod_state, verdict))
         return rejections
 
-    async def _check_pod(self, record: PodState, admitted: list[PodState]) -> TerminationVerdict | None:
+    async def _check_pod(self, pod_state: PodState, admitted: list[PodState]) -> TerminationVerdict | None:
         node, is_fresh = await self._read_node()
-        verdict = None if node is None else check_fit(record.pod().spec, node, _node_occupancy(admitted))
+        verdict = None if node is None else check_fit(pod_state.pod().spec, node, _node_occupancy(admitted))
         if verdict is not None and not is_fresh:
             self._node = None
             node, _ = await self._read_node()
-            verdict = None if node is None else check_fit(record.pod().spec, node, _node_occupancy(admitted))
+            verdict = None if node is None else check_fit(pod_state.pod().spec, node, _node_occupancy(admitted))
         return verdict
 
     async def _read_node(self) -> tuple[Object | None, bool]:
@@ -93,17 +93,22 @@ NodeOccupancy = tuple[int, list[tuple[PodSpec, ResourcesByContainer]]]
 """The number of other pods, and what their containers were granted."""
 
 
-def holds_resources(record: PodState) -> bool:
-    return not (record.finished or record.observed.gone or record.observed.verdict or is_terminal(record.pod()))
+def holds_resources(pod_state: PodState) -> bool:
+    return not (
+        pod_state.finished
+        or pod_state.observed.object_deleted
+        or pod_state.observed.verdict
+        or is_terminal(pod_state.pod())
+    )
 
 
-def granted_sizes(record: PodState) -> ResourcesByContainer:
-    resize = record.observed.resize
-    return spec_resources(record.pod().spec) if resize is None else resize.allocated
+def get_granted_resources(pod_state: PodState) -> ResourcesByContainer:
+    resize = pod_state.observed.resize
+    return spec_resources(pod_state.pod().spec) if resize is None else resize.allocated
 
 
-def _node_occupancy(records: Iterable[PodState]) -> NodeOccupancy:
-    allocations = [(record.pod().spec, granted_sizes(record)) for record in records]
+def _node_occupancy(pod_states: Iterable[PodState]) -> NodeOccupancy:
+    allocations = [(pod_state.pod().spec, get_granted_resources(pod_state)) for pod_state in pod_states]
     return len(allocations), allocations
 
 
@@ -121,7 +126,7 @@ def check_fit(spec: PodSpec, node: Object, used: NodeOccupancy) -> TerminationVe
             return _out_of_resource_verdict(item, amount, taken, capacity)
     labels = node["metadata"].get("labels") or {}
     selected = (spec.node_selector or {}).items() <= labels.items()
-    terms = required_terms({"affinity": spec.affinity})
+    terms = get_required_node_terms({"affinity": spec.affinity})
     if not (selected and matches_terms(terms, node["metadata"]["name"], labels)):
         return TerminationVerdict("NodeAffinity", "Pod was rejected: Predicate NodeAffinity failed")
     return None

@@ -14,7 +14,7 @@ from orchestrator.client.nodes.sessions import OpenAttach, OpenExec, OpenLog, Op
 from orchestrator.client.nodes.usage import NodeStats, NodeUsage, PodStats, PodUsage
 from orchestrator.kubelet.images.manager import list_images, load_images, remove_image
 from orchestrator.kubelet.node.objects import NodeConfig
-from orchestrator.kubelet.node.usage import node_usage, pod_usages
+from orchestrator.kubelet.node.usage import collect_node_usage, collect_pod_usages
 from orchestrator.kubelet.pods.state import PodState
 from orchestrator.kubelet.pods.terminations import TerminationCounter
 from orchestrator.kubelet.runtime.runtime import Runtime
@@ -35,7 +35,7 @@ class NodeRequestHandler(NamedTuple):
     config: NodeConfig
     runtime: Runtime
     volume_manager: VolumeManager
-    records: Mapping[str, PodState]
+    pod_states: Mapping[str, PodState]
     terminations: TerminationCounter | None
     mirrors: MirrorPodManager | None
     images: ImageCollector | None
@@ -50,7 +50,7 @@ class NodeRequestHandler(NamedTuple):
                 return await self._await_or_defer(self._node_usage(request, now))
             case OpenLog() | OpenExec() | OpenAttach() | OpenPort():
                 own_request = replace(request, pod_uid=self._resolve_mirror_uid(request.pod_uid))
-                opening = open_session(own_request, self.records, runtime, context, self.config.address)
+                opening = open_session(own_request, self.pod_states, runtime, context, self.config.address)
                 return context.later(opening, "open session")
             case ListImages():
                 return context.later(list_images(runtime), "list images")
@@ -70,18 +70,18 @@ class NodeRequestHandler(NamedTuple):
         return uid if self.mirrors is None else self.mirrors.static_uid_for(uid)
 
     async def _pod_usages(self, uid: str) -> list[PodUsage]:
-        usages = await pod_usages(self.runtime, self._resolve_mirror_uid(uid))
+        usages = await collect_pod_usages(self.runtime, self._resolve_mirror_uid(uid))
         return usages if self.mirrors is None else self.mirrors.with_mirror_uids(usages)
 
     async def _node_usage(self, request: NodeStats, now: float) -> NodeUsage:
-        usage = await node_usage(self.runtime, self.config.name, now, request)
+        usage = await collect_node_usage(self.runtime, self.config.name, now, request)
         if self.mirrors is not None:
             usage = replace(usage, pods=self.mirrors.with_mirror_uids(usage.pods))
         if request.volumes and isinstance(self.volume_manager, LocalVolumeManager):
             volumes = [
                 volume
-                for record in list(self.records.values())
-                for volume in await self.volume_manager.claim_usages(record)
+                for pod_state in list(self.pod_states.values())
+                for volume in await self.volume_manager.claim_usages(pod_state)
             ]
             usage = replace(usage, volumes=tuple(volumes))
         return usage if self.terminations is None else replace(usage, terminations=self.terminations.counts())

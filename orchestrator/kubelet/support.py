@@ -61,13 +61,13 @@ class RuntimeSupport(msgspec.Struct, frozen=True):
     """The pod fields that a runtime supports, refuses or does not enforce. ``refused`` and ``unenforced`` give reasons.
 
     A pod with a refused field does not start. A pod with an unenforced field runs and gets an Event, because such a
-    field only restricts its programs. ``refused`` and ``unenforced`` override ``served``, which runtimes may share.
+    field only restricts its programs. ``refused`` and ``unenforced`` override ``supported``, which runtimes may share.
     """
 
-    served: tuple[str, ...] = ()
+    supported: tuple[str, ...] = ()
     refused: Mapping[str, str] = {}
     unenforced: Mapping[str, str] = {}
-    kernel_ports: bool = False
+    kernel_forwards_ports: bool = False
     """Whether the kernel forwards host ports to pods. It cannot forward between IP families, or from ::1."""
 
 

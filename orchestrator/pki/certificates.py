@@ -40,7 +40,7 @@ class CertKeyPair(NamedTuple):
         """
         folder.mkdir(parents=True, exist_ok=True)
         (folder / f"{name}.crt").write_bytes(self.certificate)
-        write_secret(folder / f"{name}.key", self.key)
+        write_private_file(folder / f"{name}.key", self.key)
 
     @classmethod
     def load(cls, folder: Path, name: str) -> CertKeyPair | None:
@@ -49,7 +49,7 @@ class CertKeyPair(NamedTuple):
         return cls(certificate.read_bytes(), key.read_bytes()) if certificate.exists() and key.exists() else None
 
 
-def write_secret(path: Path, data: bytes) -> None:
+def write_private_file(path: Path, data: bytes) -> None:
     """Write a file atomically, readable only by its owner."""
     draft = path.with_name(path.name + ".part")
     draft.touch(mode=0o600)
@@ -128,7 +128,9 @@ def make_member_cert(ca: CertKeyPair, now: datetime.datetime, name: str) -> Cert
     return _issue_certificate(ca, now, name, (), purposes, names)
 
 
-def server_context(serving: CertKeyPair, ca: CertKeyPair, folder: Path, name: str = "apiserver") -> ssl.SSLContext:
+def build_server_tls_context(
+    serving: CertKeyPair, ca: CertKeyPair, folder: Path, name: str = "apiserver"
+) -> ssl.SSLContext:
     """A server-side TLS context with optional client certificates. Saves ``serving`` in ``folder`` as ``name``."""
     import ssl
 

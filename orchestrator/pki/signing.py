@@ -55,7 +55,7 @@ _PURPOSES = {
 """Object identifiers of the extended key usages (RFC 5280, section 4.2.1.12)."""
 
 
-def read_request(pem: bytes) -> x509.CertificateSigningRequest:
+def parse_signing_request(pem: bytes) -> x509.CertificateSigningRequest:
     """Parses a certificate signing request. Raises ValueError if it is malformed or its signature is invalid."""
     from cryptography import x509
 
@@ -82,7 +82,7 @@ def common_name(request: x509.CertificateSigningRequest) -> str:
     return str(names[0].value) if names else ""
 
 
-def sign_spec(ca: CertKeyPair, spec: Object, now: float) -> bytes | None:
+def sign_request_spec(ca: CertKeyPair, spec: Object, now: float) -> bytes | None:
     """The certificate (PEM) for the spec of a CertificateSigningRequest, valid for a year or less.
 
     None: another program has to sign it. Raises ValueError for a request that breaks the rules of its signer.
@@ -90,7 +90,7 @@ def sign_spec(ca: CertKeyPair, spec: Object, now: float) -> bytes | None:
     rule, usages = SIGNERS.get(spec["signerName"]), spec.get("usages") or ()
     if rule is None:
         return None
-    request = read_request(base64.b64decode(spec["request"]))
+    request = parse_signing_request(base64.b64decode(spec["request"]))
     rule(request, set(usages))
     return _sign_request(ca, request, usages, spec.get("expirationSeconds"), now)
 
@@ -100,14 +100,14 @@ def requested_kubelet_user(spec: Object) -> str:
     if spec.get("signerName") != KUBELET_CLIENT:
         return ""
     try:
-        request = read_request(base64.b64decode(spec["request"]))
+        request = parse_signing_request(base64.b64decode(spec["request"]))
         _check_kubelet_client(request, set(spec.get("usages") or ()))
     except ValueError:
         return ""
     return common_name(request)
 
 
-def _check_client(request: x509.CertificateSigningRequest, usages: set[str]) -> None:
+def _check_client_request(request: x509.CertificateSigningRequest, usages: set[str]) -> None:
     for usage in sorted(usages - {"digital signature", "key encipherment", "client auth"}):
         raise ValueError(f"invalid usage for client certificate: {usage}")
     if "client auth" not in usages:
@@ -168,7 +168,7 @@ def _read_alternative_names(request: x509.CertificateSigningRequest) -> dict[str
 
 
 SIGNERS: dict[str, Callable[[x509.CertificateSigningRequest, set[str]], None]] = {
-    CLIENT: _check_client,
+    CLIENT: _check_client_request,
     KUBELET_CLIENT: _check_kubelet_client,
     KUBELET_SERVING: _check_kubelet_serving,
     LEGACY: lambda request, usages: None,

@@ -114,9 +114,9 @@ class SchedulingRun:
         if not self.repeatable:
             count = 1
         if self._filter_sessions or self._score_sessions:
-            grouped = self._place_grouped(count) if count >= MIN_GROUPED_RUN else None
-            return grouped if grouped is not None else self._place_coupled(count)
-        return self._place_independent(count)
+            grouped = self._place_by_node_groups(count) if count >= MIN_GROUPED_RUN else None
+            return grouped if grouped is not None else self._place_one_by_one(count)
+        return self._place_with_independent_scores(count)
 
     def total_scores(self) -> Ints:
         """The current final scores; ``BLOCKED`` for infeasible nodes."""
@@ -157,7 +157,7 @@ class SchedulingRun:
 
     # each score depends on its node alone
 
-    def _place_independent(self, count: int) -> list[int]:
+    def _place_with_independent_scores(self, count: int) -> list[int]:
         """Keeps a heap of the ``count`` best nodes. No other node can overtake them, since only scores of chosen nodes
         change."""
         heap = self._build_heap(count)
@@ -172,7 +172,7 @@ class SchedulingRun:
                 continue
             heapq.heappop(heap)
             self.feasible[column] = False
-            if self._drop_highest_holder(column):
+            if self._remove_from_top_scorers(column):
                 return columns
         return columns
 
@@ -187,7 +187,7 @@ class SchedulingRun:
         order = np.argsort(-keys)
         return list(zip((-keys[order]).tolist(), candidates[order].tolist(), strict=True))
 
-    def _drop_highest_holder(self, column: int) -> bool:
+    def _remove_from_top_scorers(self, column: int) -> bool:
         """Whether the node was the last one with a plugin's highest raw score. If so, all scores change and the run
         must end."""
         lost = False
@@ -199,7 +199,7 @@ class SchedulingRun:
 
     # scores depend on topology domains: nodes with equal spreading scores share a heap
 
-    def _place_grouped(self, count: int) -> list[int] | None:
+    def _place_by_node_groups(self, count: int) -> list[int] | None:
         """The columns of the chosen nodes. None if several plugins look at topology domains, or if there are too many
         groups of nodes with equal scores."""
         weight, groups = self._group_nodes()
@@ -224,7 +224,7 @@ class SchedulingRun:
                 continue
             self.feasible[column] = False
             groups.update_weights(self.feasible)
-            if self._drop_highest_holder(column):
+            if self._remove_from_top_scorers(column):
                 break
         return columns
 
@@ -245,7 +245,7 @@ class SchedulingRun:
 
     # all other cases, where placing a pod can change the score of every node
 
-    def _place_coupled(self, count: int) -> list[int]:
+    def _place_one_by_one(self, count: int) -> list[int]:
         keys: FloatScores = np.where(self.feasible, self._local_scores + self._jitter, -np.inf)
         columns: list[int] = []
         while len(columns) < count:
@@ -273,7 +273,7 @@ class SchedulingRun:
         if score == BLOCKED:
             self._locally_feasible[column] = self.feasible[column] = False
             keys[column] = -np.inf
-            if self._drop_highest_holder(column):
+            if self._remove_from_top_scorers(column):
                 return False
         else:
             self._local_scores[column] = score + int(self._fixed_sum[column])
@@ -299,7 +299,7 @@ class SchedulingRun:
             if len(opened) and int(static.raw[opened].max()) > static.highest:
                 return False
             static.holders += int((static.raw[opened] == static.highest).sum())
-        return sum(self._drop_highest_holder(column) for column in closed.tolist()) == 0
+        return sum(self._remove_from_top_scorers(column) for column in closed.tolist()) == 0
 
 
 def _find_best_group(

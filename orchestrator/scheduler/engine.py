@@ -254,7 +254,7 @@ class SchedulingEngine:
         self._poll_volume_bindings(outcome, now)
         if self._claims is not None:
             for assignment in self._claims.collect_finished(outcome, now, self._volume_bindings.is_waiting):
-                self._volume_bindings.undo(assignment.uid)
+                self._volume_bindings.revert_binding(assignment.uid)
                 self.on_binding_failed(assignment, now)
         pods = self._queue.pop(limit, now)
         for _, same_shape in groupby(pods, key=lambda pod: id(pod.shape)):
@@ -327,13 +327,13 @@ class SchedulingEngine:
         waits = False
         if self._claims is not None and (claims := self._claim_bindings_for(pod.shape)) is not None:
             seconds = self._profiles[pod.shape.scheduler].device_seconds or 0.0
-            waits = claims.begin(pod, assignment, now + seconds, outcome)
+            waits = claims.start_binding(pod, assignment, now + seconds, outcome)
         if not plan:
             if not waits:
                 outcome.assignments.append(assignment)
             return
         work = VolumeWork(assignment, plan)
-        self._volume_bindings.begin(work, now + self._profiles[pod.shape.scheduler].volume_seconds)
+        self._volume_bindings.start_binding(work, now + self._profiles[pod.shape.scheduler].volume_seconds)
         outcome.volumes.append(work)
 
     def _poll_volume_bindings(self, outcome: CycleOutcome, now: float) -> None:
@@ -407,17 +407,17 @@ class SchedulingEngine:
             return
         self.snapshot.remove(assignment.uid)
         if self._claims is not None:
-            self._claims.undo(pod)
+            self._claims.release_pod_claims(pod)
         self._known_pods[pod.key] = (pod.uid, pod.shape, False)
         self._queue.add_failed(pod, now)
         self._requeue_on_event(ClusterEvent(ChangeKind.POD_GONE, pod.shape), now)
 
     def on_volumes_failed(self, assignment: Assignment, now: float) -> None:
         """Reverts the volume decisions for the pod, and its placement."""
-        if self._volume_bindings.undo(assignment.uid):
+        if self._volume_bindings.revert_binding(assignment.uid):
             self.on_binding_failed(assignment, now)
 
-    def pause_claims(self, paused: bool, now: float) -> None:
+    def set_device_allocation_paused(self, paused: bool, now: float) -> None:
         """While paused, pods that need devices are unschedulable."""
         devices = self._ensure_claim_bindings().devices
         if devices.paused != paused:

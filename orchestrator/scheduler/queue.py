@@ -83,7 +83,7 @@ class SchedulingQueue:
         """Takes up to ``limit`` active pods in order. They are in no queue until the caller puts them back."""
         self._activate_expired(now)
         if not self._active:
-            self._activate_early()
+            self._activate_before_backoff_ends()
         pods: list[QueuedPod] = []
         while self._heap and len(pods) < limit:
             order, key = heapq.heappop(self._heap)
@@ -151,7 +151,7 @@ class SchedulingQueue:
             self._move_to_backoff(pod)
             self._early[pod.key] = None
 
-    def _activate_early(self) -> None:
+    def _activate_before_backoff_ends(self) -> None:
         for key in self._early:
             self._move_to_active(self._backoff.pop(key)[1])
         self._early.clear()

@@ -8,7 +8,7 @@ It owns the keys, their revisions and the watches, and knows no Kubernetes kinds
 - ``replication/``, ``raft/``: the members of a group, and the consensus core by which they agree on the log
 - ``log/``, ``errors``: the log on disk, and its errors
 - ``mvcc/``: the state machine, with its history and its watches
-- ``replies``, ``requests``: from a result to a reply, and the cached replies for retries
+- ``replies``, ``reply_cache``: from a result to a reply, and the cached replies for retries
 - ``snapshot_file``, ``backup``: snapshots as files, and the backup and restore of a stopped store
 - ``archive/``: the long-term history of changes, recorded in separate files
 - ``etcd_api/``: etcd's JSON API in front of the store

@@ -20,19 +20,19 @@ class LogLocked(LogError):
 class ForeignLog(LogError):
     """The file at the log's path was not written by Podium."""
 
-    def __init__(self, path: str, found: str) -> None:
-        super().__init__(f"{path} is not a Podium log ({found}): choose another data directory, or move the file away")
+    def __init__(self, path: str, actual: str) -> None:
+        super().__init__(f"{path} is not a Podium log ({actual}): choose another data directory, or move the file away")
         self.path = path
-        self.actual = found
+        self.actual = actual
 
 
 class UnknownFormat(LogError):
     """A newer version wrote the log, in a format that this one does not know."""
 
-    def __init__(self, path: str, found: int, known: int) -> None:
-        super().__init__(f"{path} has format {found}, this version knows up to {known}: use a newer Podium")
+    def __init__(self, path: str, actual: int, known: int) -> None:
+        super().__init__(f"{path} has format {actual}, this version knows up to {known}: use a newer Podium")
         self.path = path
-        self.actual = found
+        self.actual = actual
         self.known = known
 
 
@@ -49,15 +49,15 @@ class UnknownCommand(LogError):
 class LogCorrupt(LogError):
     """Acknowledged data is damaged. Continuing would lose it silently."""
 
-    def __init__(self, path: str, where: str, expected: str, found: str) -> None:
+    def __init__(self, path: str, where: str, expected: str, actual: str) -> None:
         super().__init__(
-            f"{path} is damaged at {where}: expected {expected}, found {found}. `podium store check` shows what is "
+            f"{path} is damaged at {where}: expected {expected}, found {actual}. `podium store check` shows what is "
             "sound, `podium store repair` keeps it and drops the rest; or restore a snapshot, or replace this member"
         )
         self.path = path
         self.where = where
         self.expected = expected
-        self.actual = found
+        self.actual = actual
 
 
 class LogFailed(LogError):

@@ -27,12 +27,12 @@ _CHUNK_HEADER = Struct("<II")
 class SnapshotDamaged(Exception):
     """The file is not a snapshot, or not a complete one."""
 
-    def __init__(self, path: str, where: str, expected: str, found: str) -> None:
-        super().__init__(f"{path} is no whole snapshot: at {where} expected {expected}, found {found}")
+    def __init__(self, path: str, where: str, expected: str, actual: str) -> None:
+        super().__init__(f"{path} is no whole snapshot: at {where} expected {expected}, found {actual}")
         self.path = path
         self.where = where
         self.expected = expected
-        self.actual = found
+        self.actual = actual
 
 
 def frame_chunks(chunks: Iterable[bytes]) -> Iterator[bytes]:

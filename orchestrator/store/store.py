@@ -18,12 +18,12 @@ from actors.timer import Alarm
 from orchestrator.store.commands import CompactCommand
 from orchestrator.store.log.interface import StoreLog
 from orchestrator.store.mvcc.causes import list_recent_values, trace_causes
+from orchestrator.store.mvcc.changes_since import read_changes_since
 from orchestrator.store.mvcc.interned import intern_changes
-from orchestrator.store.mvcc.machine import ApplyResult, StateMachine, refusal_code
+from orchestrator.store.mvcc.machine import ApplyResult, StateMachine, error_code_for
 from orchestrator.store.mvcc.reading import RevisionUnavailable, check_revision, read_keys, read_range
-from orchestrator.store.mvcc.recent import read_recent_changes
+from orchestrator.store.mvcc.recent_changes import read_recent_changes
 from orchestrator.store.mvcc.retention import DEFAULT_RETENTION, CompactionPlanner, Retention
-from orchestrator.store.mvcc.since import read_changes_since
 from orchestrator.store.mvcc.snapshot import dump_snapshot
 from orchestrator.store.mvcc.watch import WatchRegistry, send_to_mailbox
 from orchestrator.store.proposals import Proposal, to_command
@@ -231,7 +231,7 @@ class Store(Actor):
 
     def _handle_proposal(self, proposal: Proposal) -> Any:
         """Queues the proposal for the next group commit, which produces its reply."""
-        if self._member.waiting >= MAX_WAITING:
+        if self._member.queued_proposal_count >= MAX_WAITING:
             raise Refused("busy", f"{MAX_WAITING} proposals wait for the disk: try again")
         if isinstance(proposal, Batch):
             proposal = Batch(intern_changes(proposal.changes), proposal.request_id)
@@ -257,7 +257,7 @@ class Store(Actor):
         """Keeps the log short, its appends fast and the history bounded, in small steps."""
         self._propose_compaction_step()
         log = self._replica.log
-        if log.needs_checkpoint or not self._member.waiting:
+        if log.needs_checkpoint or not self._member.queued_proposal_count:
             await log.checkpoint()
         if self._replica.snapshot_due and (self._snapshot is None or self._snapshot.done()):
             self._snapshot = self.context.task(self._replica.take_snapshot(), "snapshot")
@@ -277,7 +277,7 @@ class Store(Actor):
                 else read_changes_since(self._state_machine, query)
             )
         except RevisionUnavailable as error:
-            raise Refused(refusal_code(error.refusal), str(error), (error.requested, error.limit)) from None
+            raise Refused(error_code_for(error.refusal), str(error), (error.requested, error.limit)) from None
 
     async def _read_linearizable(
         self, query: Get | Range | GetChangesSince
@@ -310,7 +310,7 @@ class Store(Actor):
             if watch.revision:
                 check_revision(self._state_machine, after)
         except RevisionUnavailable as error:
-            raise Refused(refusal_code(error.refusal), str(error), (error.requested, error.limit)) from None
+            raise Refused(error_code_for(error.refusal), str(error), (error.requested, error.limit)) from None
         missed = self._state_machine.history.records_after(after) if watch.revision else []
         self.context.watch(watch.subscriber)
         return WatchReply(self._watches.open(watch, current, missed), current)
@@ -394,7 +394,7 @@ class Store(Actor):
             log_entries=log.entries,
             log_bytes=log.bytes,
             raft_term=self._replica.raft.term,
-            raft_index=self._replica.raft.log.last,
+            raft_index=self._replica.raft.log.last_index,
             leader=self._leader_name(),
             member=self._name,
             watches=len(self._watches),

@@ -34,7 +34,7 @@ class BackgroundCluster:
         try:
             log_errors_only()
             from orchestrator.embedding import Cluster
-            from orchestrator.testing.pacing import let_time_pass
+            from orchestrator.testing.pacing import advance_time_for_clients
 
             cluster = Cluster.start(**self._options)
         except Exception as error:  # Report every kind of error, or the command would wait for ever.
@@ -45,7 +45,7 @@ class BackgroundCluster:
             self.started.set()
         self._cluster = cluster
         if self._options["clock"] == "virtual":
-            cluster.call(let_time_pass(cluster.cluster))  # type: ignore[arg-type]
+            cluster.call(advance_time_for_clients(cluster.cluster))  # type: ignore[arg-type]
 
     def report(self) -> list[tuple[str, str]]:
         """The cluster's state as pairs of title and text; empty if no client has used the cluster."""

@@ -12,7 +12,7 @@ from orchestrator.apimachinery.timestamps import parse_time
 from orchestrator.client.kinds import EVENTS, NODES, PODS
 from orchestrator.embedding.cluster import Cluster
 from orchestrator.embedding.kind_names import find_builtin_kind, title_of_key
-from orchestrator.embedding.unmet import Unmet, display_phase, explain_unready_pod, unready_pods
+from orchestrator.embedding.unmet import Unmet, explain_unready_pod, format_pod_phase, unready_pods
 from orchestrator.kubelet.runtime.runtime import LogOptions, RunState
 from orchestrator.store.protocol import GetRecentValues, Parts
 
@@ -54,7 +54,7 @@ async def _format_summary(cluster: Cluster) -> str:
     pods = (await cluster.client.list(PODS)).objects()
     counts: dict[str, int] = {}
     for pod in pods:
-        counts[display_phase(pod)] = counts.get(display_phase(pod), 0) + 1
+        counts[format_pod_phase(pod)] = counts.get(format_pod_phase(pod), 0) + 1
     powered_off = ", ".join(sorted(cluster.off))
     lines = [
         f"{cluster.age():.1f} s of its time; nodes {len(nodes)}"
@@ -70,7 +70,7 @@ async def _format_unready_pods(cluster: Cluster) -> str:
     pods = (await cluster.client.list(PODS)).objects()
     troubled = unready_pods(pods)
     lines = [
-        f"{pod['metadata']['namespace']}/{pod['metadata']['name']}  {display_phase(pod)} "
+        f"{pod['metadata']['namespace']}/{pod['metadata']['name']}  {format_pod_phase(pod)} "
         f" {explain_unready_pod(pod, nodes, pods)}"
         for pod in troubled[:MAX_PODS]
     ]

@@ -14,7 +14,7 @@ PAUSE_SECONDS = 0.01
 """Real time between two steps of virtual time. With the largest step of ``TimePacer`` that is an hour in a second."""
 
 
-async def let_time_pass(cluster: Cluster) -> None:
+async def advance_time_for_clients(cluster: Cluster) -> None:
     """Let the virtual time of a served cluster jump while a client waits, until cancelled.
 
     Otherwise it follows real time, so that a script that sleeps or polls by short commands still gets on.

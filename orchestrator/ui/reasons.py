@@ -13,7 +13,7 @@ from orchestrator.client.protocol import ApiRequest, Identity, Options
 from orchestrator.client.requests import list_
 from orchestrator.diagnostics.chain import ChainStep, find_cause_subject, trace_chain
 from orchestrator.diagnostics.diagnosis import explain_object
-from orchestrator.diagnostics.search import Reason, Subject, run_search_async
+from orchestrator.diagnostics.search import RootCause, Subject, run_search_async
 from orchestrator.ui.history import format_object_path
 from orchestrator.ui.reads import REQUEST_SECONDS, perform_read
 
@@ -36,7 +36,7 @@ NAMESPACE_KINDS = (kinds.SERVICES, kinds.REPLICASETS, kinds.STATEFULSETS, kinds.
 
 async def build_why_response(api: Ref[ServerRequest], identity: Identity, subject: Subject) -> Object:
     """The root cause and the next step; empty strings if nothing is wrong."""
-    diagnosis = await _diagnose_subject(api, identity, subject) or Reason("")
+    diagnosis = await _diagnose_subject(api, identity, subject) or RootCause("")
     return {"sentence": diagnosis.sentence, "next": diagnosis.next, "path": list(diagnosis.path)}
 
 
@@ -53,7 +53,7 @@ async def build_chain_response(
     return {"steps": [_encode_step(step) for step in steps], "placement": placement}
 
 
-async def _diagnose_subject(api: Ref[ServerRequest], identity: Identity, subject: Subject) -> Reason | None:
+async def _diagnose_subject(api: Ref[ServerRequest], identity: Identity, subject: Subject) -> RootCause | None:
     return await run_search_async(
         explain_object(subject.kind, subject.name, subject.namespace), partial(perform_read, api, identity)
     )

@@ -15,7 +15,7 @@ import structlog
 
 from actors import Intensity, Mailbox, Strategy, Supervisor, System, child
 from actors.testing import DeterministicLoop, MemoryNetwork
-from tests.actors.ledger import Ledger, Violation, check
+from tests.actors.ledger import Ledger, Violation, check_ledger
 from tests.actors.scenarios import SCENARIOS
 from tests.actors.scene import FAST, Scene
 from tests.actors.workload import GROUP, Hand, Monitor, Worker
@@ -30,39 +30,41 @@ def explore(seed: int) -> Ledger:
     """Run one seed and check the invariants. Raises ``Violation``."""
     loop = DeterministicLoop(seed, shuffle=True)
     unhandled: list[str] = []
-    loop.set_exception_handler(lambda _, what: unhandled.append(f"{what['message']}: {what.get('exception')!r}"))
+    loop.set_exception_handler(
+        lambda _, context: unhandled.append(f"{context['message']}: {context.get('exception')!r}")
+    )
     try:
         with structlog.testing.capture_logs() as logs, asyncio.Runner(loop_factory=lambda: loop) as runner:
-            ledger = runner.run(_play(seed))
+            ledger = runner.run(_run_scenarios(seed))
     except (Violation, KeyboardInterrupt):
         raise
     except BaseException as error:
         raise Violation(f"{type(error).__name__}: {error}") from error
     crashed = [str(entry) for entry in logs if entry["event"] == "a task of the actor library crashed"]
-    for problem in unhandled + crashed:
-        raise Violation(problem)
+    for failure in unhandled + crashed:
+        raise Violation(failure)
     return ledger
 
 
-async def _play(seed: int) -> Ledger:
+async def _run_scenarios(seed: int) -> Ledger:
     async with asyncio.timeout(LIMIT_SECONDS):
         network = MemoryNetwork(seed, loss=0.05, duplication=0.05)
         system = System("near", seed=seed, network=network.host("near"))
         scene = Scene(system, seed, network)
         async with system:
-            system.dead_letters.subscribe(scene.ledger.took_dead_letter)
+            system.dead_letters.subscribe(scene.ledger.record_dead_letter)
             await _start_workers(scene)
             await asyncio.gather(*(scenario(scene) for scenario in SCENARIOS))
             await asyncio.sleep(REST_SECONDS)
-            await _join_and_end(scene)
-            _check_rest(scene)
+            await _join_group_and_stop(scene)
+            _check_idle_state(scene)
             scene.ledger.stopping = True
-        check(scene.ledger, scene.workers)
+        check_ledger(scene.ledger, scene.workers)
         _check_nothing_left(system)
     return scene.ledger
 
 
-async def _join_and_end(scene: Scene) -> None:
+async def _join_group_and_stop(scene: Scene) -> None:
     """Let an actor join the group and end while the system is otherwise idle. The monitor must be notified."""
     last = await scene.system.spawn(Hand, scene.ledger, name="last")
     scene.system.groups.join(GROUP, last)
@@ -72,18 +74,18 @@ async def _join_and_end(scene: Scene) -> None:
 
 
 async def _start_workers(scene: Scene) -> None:
-    ledger, chance = scene.ledger, scene.chance("workers")
-    spec = {"mailbox": Mailbox(chance.choice((2, 4, 1024))), "backoff": FAST}
+    ledger, rng = scene.ledger, scene.chance("workers")
+    spec = {"mailbox": Mailbox(rng.choice((2, 4, 1024))), "backoff": FAST}
     children = [
         child(Worker, ledger, 0.1, name=path.removeprefix("top/"), **spec)  # type: ignore[arg-type]
         for path in scene.workers
     ]
-    tree = Supervisor(chance.choice(list(Strategy)), Intensity(1000, 10.0), children)
+    tree = Supervisor(rng.choice(list(Strategy)), Intensity(1000, 10.0), children)
     await scene.system.spawn(Monitor, ledger, scene.view, name="monitor")
     await scene.system.spawn(tree, name="top")
 
 
-def _check_rest(scene: Scene) -> None:
+def _check_idle_state(scene: Scene) -> None:
     """With the system idle, check that all workers run, and that group and monitor list exactly those."""
     lost = [path for path in scene.workers if not scene.alive(path)]
     scene.ledger.objects(not lost, f"actors were lost: {lost}")
@@ -91,25 +93,29 @@ def _check_rest(scene: Scene) -> None:
     scene.ledger.objects(members == scene.workers, f"the group has {members}, the living are {scene.workers}")
     view = sorted(scene.view)
     scene.ledger.objects(view == members, f"the monitor knows {view}, members are {members}")
-    tasks = [name for name in _tasks() if not name.startswith("actors worker") and not name.endswith(": chore")]
+    tasks = [
+        name
+        for name in _list_other_task_names()
+        if not name.startswith("actors worker") and not name.endswith(": chore")
+    ]
     scene.ledger.objects(not tasks, f"tasks at rest: {tasks}")
 
 
 def _check_nothing_left(system: System) -> None:
     loop = asyncio.get_running_loop()
     assert isinstance(loop, DeterministicLoop), "the exploration runs on a deterministic loop"
-    left = {
-        "tasks": _tasks(),
+    resources = {
+        "tasks": _list_other_task_names(),
         "timers": list(range(loop.timers() - 1)),  # one is the time limit of this run
         "actors": [path for path in system.cells if path],
         "names": list(system.names.all()),
         "groups": list(system.groups.names()),
         "asks": list(system.asks.waiting),
     }
-    found = {what: which for what, which in left.items() if which}
-    if found:
-        raise Violation(f"left after the stop: {found}")
+    leaked = {kind: items for kind, items in resources.items() if items}
+    if leaked:
+        raise Violation(f"left after the stop: {leaked}")
 
 
-def _tasks() -> list[str]:
+def _list_other_task_names() -> list[str]:
     return sorted(task.get_name() for task in asyncio.all_tasks() if task is not asyncio.current_task())

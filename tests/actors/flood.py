@@ -36,22 +36,22 @@ class Sample(Tell):
 class Consumer(Actor):
     """Deliberately slow. Records the number of messages, the last number of each key, and messages out of order."""
 
-    def __init__(self, seen: Seen) -> None:
+    def __init__(self, seen: ConsumerStats) -> None:
         self.seen = seen
 
     async def receive(self, message: Any) -> None:
-        seen = self.seen
-        seen.handled += 1
-        seen.disorder += message.number <= seen.last
-        seen.key_disorder += message.number <= seen.by_key.get(message.key, -1)
-        seen.last = message.number
-        seen.by_key[message.key] = message.number
-        if seen.handled % CONSUMER_BATCH == 0:
+        stats = self.seen
+        stats.handled += 1
+        stats.disorder += message.number <= stats.last
+        stats.key_disorder += message.number <= stats.by_key.get(message.key, -1)
+        stats.last = message.number
+        stats.by_key[message.key] = message.number
+        if stats.handled % CONSUMER_BATCH == 0:
             await asyncio.sleep(TICK_SECONDS)
 
 
 @dataclass
-class Seen:
+class ConsumerStats:
     handled: int = 0
     disorder: int = 0
     key_disorder: int = 0
@@ -60,11 +60,11 @@ class Seen:
 
 
 @dataclass(frozen=True)
-class Outcome:
+class FloodResult:
     sent: int
     refused: int
     """Messages for which the sender got ``MailboxFull`` or False."""
-    seen: Seen
+    seen: ConsumerStats
     dropped: int
     """According to the actor's statistics."""
     dead_letters: dict[str, int]
@@ -72,39 +72,43 @@ class Outcome:
     """Peak resident memory minus that of the first tenth of the run."""
 
 
-async def flood(mailbox: Mailbox, seconds: float, send: Send) -> Outcome:
+async def flood(mailbox: Mailbox, seconds: float, send: Send) -> FloodResult:
     """Offer ``RATE`` messages per second for ``seconds``; fewer if the sender has to wait."""
-    seen = Seen()
-    memory = Memory()
+    consumer_stats = ConsumerStats()
+    memory = MemorySampler()
     async with System() as system:
-        ref: Ref[Any] = await system.spawn(Consumer, seen, mailbox=mailbox)
-        held = mailbox.overflow is wait and send is tell
-        sent, refused = await _produce(ref, seconds if held else math.inf, int(RATE * seconds), send, memory)
+        ref: Ref[Any] = await system.spawn(Consumer, consumer_stats, mailbox=mailbox)
+        sender_blocks = mailbox.overflow is wait and send is tell
+        sent, refused = await _send_samples(
+            ref, seconds if sender_blocks else math.inf, int(RATE * seconds), send, memory
+        )
         while True:
-            found = system.statistics_of(ref)
-            assert found is not None
-            if seen.handled + found.dropped >= sent:
+            actor_stats = system.statistics_of(ref)
+            assert actor_stats is not None
+            if consumer_stats.handled + actor_stats.dropped >= sent:
                 break
             await asyncio.sleep(TICK_SECONDS)
         await asyncio.sleep(10 * TICK_SECONDS)  # Time for a surplus message to arrive.
-        letters = system.statistics().dead_letters
-    return Outcome(sent, refused, seen, found.dropped, letters, memory.grown())
+        dead_letters = system.statistics().dead_letters
+    return FloodResult(sent, refused, consumer_stats, actor_stats.dropped, dead_letters, memory.grown())
 
 
-async def _produce(ref: Ref[Any], seconds: float, total: int, send: Send, memory: Memory) -> tuple[int, int]:
+async def _send_samples(
+    ref: Ref[Any], seconds: float, total: int, send: Send, memory: MemorySampler
+) -> tuple[int, int]:
     """Send ``total`` messages and return how many were sent and how many of them were refused.
 
     A slow machine takes longer than ``seconds`` for the same number.
     """
     sent = refused = 0
-    begun = time.monotonic()
-    while sent < total and time.monotonic() - begun < seconds:
+    started_at = time.monotonic()
+    while sent < total and time.monotonic() - started_at < seconds:
         for _ in range(int(RATE * TICK_SECONDS)):
             refused += not await send(ref, Sample(sent, sent % KEYS, PAYLOAD))
             sent += 1
         memory.sample(sent / total)
-        ahead = begun + sent / RATE - time.monotonic()
-        await asyncio.sleep(max(0.0, ahead))
+        seconds_ahead = started_at + sent / RATE - time.monotonic()
+        await asyncio.sleep(max(0.0, seconds_ahead))
     return sent, refused
 
 
@@ -123,17 +127,17 @@ async def tell_nowait(ref: Ref[Any], message: Sample) -> bool:
     return ref.tell_nowait(message)
 
 
-class Memory:
+class MemorySampler:
     """Resident memory over the run; the first tenth is the baseline."""
 
     def __init__(self) -> None:
-        self._base = self._most = 0
+        self._baseline = self._peak = 0
 
-    def sample(self, part: float) -> None:
-        now = int(Path("/proc/self/statm").read_text().split()[1]) * PAGE_BYTES
-        if part < 0.1:
-            self._base = max(self._base, now)
-        self._most = max(self._most, now)
+    def sample(self, progress: float) -> None:
+        resident_bytes = int(Path("/proc/self/statm").read_text().split()[1]) * PAGE_BYTES
+        if progress < 0.1:
+            self._baseline = max(self._baseline, resident_bytes)
+        self._peak = max(self._peak, resident_bytes)
 
     def grown(self) -> int:
-        return self._most - self._base
+        return self._peak - self._baseline

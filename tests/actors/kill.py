@@ -17,7 +17,7 @@ from pathlib import Path
 from typing import Any
 
 from actors import Actor, Ask, Backoff, JobRules, Jobs, Keyed, PoolSize, PoolStatus, Ref, System, child, submit
-from tests.actors.lives import Count, Read, Story, Tally
+from tests.actors.power_cut_scenarios import Count, Read, Story, Tally
 
 ROOT = Path(__file__).parents[2]
 KEYS = ("a", "b", "c")
@@ -41,7 +41,7 @@ class Writer(Actor):
             file.write(f"{message.number}\n")
 
 
-async def work(folder: Path, run: str) -> None:
+async def run_workload(folder: Path, run: str) -> None:
     """The program of the process that is killed."""
     rules = JobRules(attempts=1000, backoff=Backoff(0.01, 0.01))
     async with System(store=folder / "state.db") as system:
@@ -54,10 +54,12 @@ async def work(folder: Path, run: str) -> None:
                 for key in KEYS:
                     print("final", tally.path, key, *await tally.of(key).ask(Read()), flush=True)
             return
-        await asyncio.gather(*(_client(tallies, jobs, int(run) * 1_000_000 + client * 100_000) for client in range(4)))
+        await asyncio.gather(
+            *(_run_client(tallies, jobs, int(run) * 1_000_000 + client * 100_000) for client in range(4))
+        )
 
 
-async def _client(tallies: list[Ref[Any]], jobs: Ref[Any], first: int) -> None:
+async def _run_client(tallies: list[Ref[Any]], jobs: Ref[Any], first: int) -> None:
     """Change durable actors and submit jobs until the process is killed."""
     for number in range(first, first + 100_000):
         tally, key = random.choice(tallies), random.choice(KEYS)
@@ -81,32 +83,36 @@ def run_once(folder: Path, run: str, seconds: float) -> list[list[str]]:
     return [line.split() for line in lines if line.endswith("\n")]
 
 
-def check(answered: list[list[str]], final: list[list[str]], done: Counter[str] | None = None) -> list[str]:
-    """The broken promises."""
+def find_violations(answered: list[list[str]], final: list[list[str]], done: Counter[str] | None = None) -> list[str]:
+    """Return the broken guarantees."""
     stored = {(path, key): numbers for _, path, key, *numbers in final}
-    faults = []
-    for what, *rest in answered:
-        if what == "job" and done is not None and not done[rest[0]]:
-            faults.append(f"job {rest[0]} was never done")
-        if what == "count":
+    violations = []
+    for kind, *rest in answered:
+        if kind == "job" and done is not None and not done[rest[0]]:
+            violations.append(f"job {rest[0]} was never done")
+        if kind == "count":
             path, key, number, count = rest
             if stored[path, key][int(count) - 1 : int(count)] != [number]:
-                faults.append(f"{path} {key} lost {number}")
-    faults += [f"{path} {key} has a number twice" for (path, key), all_ in stored.items() if len(set(all_)) < len(all_)]
-    return faults
+                violations.append(f"{path} {key} lost {number}")
+    violations += [
+        f"{path} {key} has a number twice"
+        for (path, key), numbers in stored.items()
+        if len(set(numbers)) < len(numbers)
+    ]
+    return violations
 
 
-def kill(folder: Path, kills: int, seed: int) -> str:
+def run_kill_cycles(folder: Path, kills: int, seed: int) -> str:
     """Run and kill the process ``kills`` times. Returns a summary; raises ``AssertionError`` for a broken promise."""
-    chance = random.Random(seed)
-    answered = [line for run in range(kills) for line in run_once(folder, str(run), chance.uniform(0.05, 0.5))]
+    rng = random.Random(seed)
+    answered = [line for run in range(kills) for line in run_once(folder, str(run), rng.uniform(0.05, 0.5))]
     final = run_once(folder, LAST, 0.0)
     done = Counter((folder / "done").read_text().split())
-    faults = check(answered, final, done)
-    assert not faults, f"{len(faults)} of {len(answered)} answers were broken: {faults[:5]}"
+    violations = find_violations(answered, final, done)
+    assert not violations, f"{len(violations)} of {len(answered)} answers were broken: {violations[:5]}"
     jobs = sum(line[0] == "job" for line in answered)
-    again = sum(count > 1 for count in done.values())
-    return f"{kills} kills: {len(answered) - jobs} changes kept, {jobs} jobs done, {again} of them more than once"
+    repeated = sum(count > 1 for count in done.values())
+    return f"{kills} kills: {len(answered) - jobs} changes kept, {jobs} jobs done, {repeated} of them more than once"
 
 
 def main() -> int:
@@ -117,10 +123,10 @@ def main() -> int:
     parser.add_argument("--run", help=argparse.SUPPRESS)
     options = parser.parse_args()
     if options.run is not None:
-        asyncio.run(work(options.folder, options.run))
+        asyncio.run(run_workload(options.folder, options.run))
         return 0
     with tempfile.TemporaryDirectory() as folder:
-        print(kill(Path(folder), options.kills, options.seed))
+        print(run_kill_cycles(Path(folder), options.kills, options.seed))
     return 0
 
 

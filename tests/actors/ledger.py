@@ -46,11 +46,11 @@ class Ledger:
     stopping: bool = False
     objections: list[str] = field(default_factory=list)
 
-    def objects(self, fine: bool, why: str) -> None:
-        if not fine:
-            self.objections.append(why)
+    def objects(self, condition: bool, message: str) -> None:
+        if not condition:
+            self.objections.append(message)
 
-    def took_dead_letter(self, letter: DeadLetter) -> None:
+    def record_dead_letter(self, letter: DeadLetter) -> None:
         kind = letter.header.type.rpartition(".")[2]
         if letter.reason == "late":
             self.late += 1
@@ -58,39 +58,43 @@ class Ledger:
             self.undeliverable.append(f"{kind} to {letter.header.receiver}: {letter.reason}")
 
 
-def check(ledger: Ledger, workers: list[str]) -> None:
+def check_ledger(ledger: Ledger, workers: list[str]) -> None:
     """Raise ``Violation`` for the first broken guarantee."""
     for objection in ledger.objections:
         raise Violation(objection)
-    _check_mail(ledger)
-    _expect(ledger.downs == ledger.watches, f"watches {dict(ledger.watches)} were told {dict(ledger.downs)} times")
-    _expect(ledger.starts == ledger.stops, f"started {dict(ledger.starts)}, stopped {dict(ledger.stops)}")
-    _expect(
+    _check_message_delivery(ledger)
+    _require_invariant(
+        ledger.downs == ledger.watches, f"watches {dict(ledger.watches)} were notified {dict(ledger.downs)} times"
+    )
+    _require_invariant(ledger.starts == ledger.stops, f"started {dict(ledger.starts)}, stopped {dict(ledger.stops)}")
+    _require_invariant(
         ledger.answered == ledger.replies + ledger.late,
         f"{ledger.answered} answers, {ledger.replies} reached their asker and {ledger.late} came too late",
     )
-    _expect(not ledger.undeliverable, f"nothing should be undeliverable: {ledger.undeliverable}")
+    _require_invariant(not ledger.undeliverable, f"nothing should be undeliverable: {ledger.undeliverable}")
     _check_stop_order(ledger, workers)
 
 
-def _check_mail(ledger: Ledger) -> None:
-    _expect(len(set(ledger.handled)) == len(ledger.handled), "a message was handled twice")
-    got: dict[tuple[str, int], list[int]] = {}
+def _check_message_delivery(ledger: Ledger) -> None:
+    _require_invariant(len(set(ledger.handled)) == len(ledger.handled), "a message was handled twice")
+    received: dict[tuple[str, int], list[int]] = {}
     for receiver, sender, number in ledger.handled:
-        got.setdefault((receiver, sender), []).append(number)
+        received.setdefault((receiver, sender), []).append(number)
     for pair, numbers in ledger.sent.items():
-        _expect(got.get(pair, []) == numbers, f"{pair} got {got.get(pair)} of {numbers}")
-    _expect(ledger.streamed == ledger.pushed, f"the stream of {ledger.pushed} was handled as {ledger.streamed}")
-    _expect(ledger.delivered == sorted(set(ledger.delivered)), f"the link delivered {ledger.delivered}")
+        _require_invariant(received.get(pair, []) == numbers, f"{pair} got {received.get(pair)} of {numbers}")
+    _require_invariant(
+        ledger.streamed == ledger.pushed, f"the stream of {ledger.pushed} was handled as {ledger.streamed}"
+    )
+    _require_invariant(ledger.delivered == sorted(set(ledger.delivered)), f"the link delivered {ledger.delivered}")
 
 
 def _check_stop_order(ledger: Ledger, workers: list[str]) -> None:
     """Check that the youngest were stopped first, and children before their parents."""
     expected = [path for name in reversed(workers) for path in (f"{name}/hand", name)]
-    found = [path for path in ledger.last_stops if path in expected]
-    _expect(found == expected, f"stopped in the order {found}, expected {expected}")
+    actual = [path for path in ledger.last_stops if path in expected]
+    _require_invariant(actual == expected, f"stopped in the order {actual}, expected {expected}")
 
 
-def _expect(fine: bool, why: str) -> None:
-    if not fine:
-        raise Violation(why)
+def _require_invariant(condition: bool, message: str) -> None:
+    if not condition:
+        raise Violation(message)

@@ -19,8 +19,8 @@ from typing import Any
 
 from actors import ActorError, Keyed, Ref, Secret, System
 from actors.durable.etcd import EtcdStore
-from tests.actors.kill import ROOT, check
-from tests.actors.lives import Count, Read, Story
+from tests.actors.kill import ROOT, find_violations
+from tests.actors.power_cut_scenarios import Count, Read, Story
 from tests.store import etcd
 
 SECRET = Secret(b"the machines of a long run")
@@ -33,8 +33,8 @@ LAST = "last"
 """The process that reads what is left."""
 
 
-async def work(url: str, name: str, first: int) -> None:
-    """One process: ``name`` is that of its system, ``first`` the number of its first change."""
+async def run_workload(url: str, name: str, first: int) -> None:
+    """Run the workload of one process. ``name`` names its system, and ``first`` is the number of its first change."""
     async with System(name, store=EtcdStore(url, "machines", lease_seconds=LEASE_SECONDS)) as system:
         await system.listen("tcp://127.0.0.1:0", SECRET)
         stories = await system.spawn(Keyed(Story, idle_seconds=2.0), name="stories")
@@ -43,11 +43,11 @@ async def work(url: str, name: str, first: int) -> None:
                 print("final stories", key, *await stories.of(key).ask(Read(), timeout=60.0), flush=True)
             return
         share = NUMBERS // CLIENTS
-        await asyncio.gather(*(_client(stories, first + client * share) for client in range(CLIENTS)))
+        await asyncio.gather(*(_run_client(stories, first + client * share) for client in range(CLIENTS)))
 
 
-async def _client(stories: Ref[Any], first: int) -> None:
-    """Change without end."""
+async def _run_client(stories: Ref[Any], first: int) -> None:
+    """Change the durable actors until the process is killed."""
     for number in itertools.count(first):
         key = random.choice(KEYS)
         try:
@@ -72,26 +72,26 @@ class Machine:
         return [line.split() for line in self.answers.read_text().splitlines(keepends=True) if line.endswith("\n")]
 
 
-def run(folder: Path, seconds: float, count: int, seed: int) -> str:
+def run_kill_cycles(folder: Path, seconds: float, count: int, seed: int) -> str:
     """Run and kill processes for ``seconds``. Returns a summary; raises ``AssertionError`` for a lost change."""
-    chance = random.Random(seed)
+    rng = random.Random(seed)
     lines: list[list[str]] = []
-    with etcd.running(folder / "etcd") as url:
+    with etcd.run_etcd(folder / "etcd") as url:
         numbers = itertools.count()
 
-        def start() -> Machine:
+        def start_machine() -> Machine:
             number = next(numbers)
             return Machine(url, f"web-{number}", number * NUMBERS, folder)
 
-        machines = [start() for _ in range(count)]
+        machines = [start_machine() for _ in range(count)]
         end = time.monotonic() + seconds
         while time.monotonic() < end:
-            time.sleep(chance.uniform(3.0, 15.0))
-            victim = machines.pop(chance.randrange(count))
+            time.sleep(rng.uniform(3.0, 15.0))
+            victim = machines.pop(rng.randrange(count))
             victim.process.kill()
             victim.process.wait()
             lines += victim.lines()
-            machines.append(start())
+            machines.append(start_machine())
         for machine in machines:
             machine.process.kill()
             machine.process.wait()
@@ -99,8 +99,8 @@ def run(folder: Path, seconds: float, count: int, seed: int) -> str:
         last = Machine(url, LAST, 0, folder)
         assert last.process.wait(300.0) == 0, (folder / "log").read_text()[-2000:]
     answered = [line for line in lines if line[0] == "count"]
-    faults = check(answered, last.lines())
-    assert not faults, f"{len(faults)} of {len(answered)} answers were broken: {faults[:5]}"
+    violations = find_violations(answered, last.lines())
+    assert not violations, f"{len(violations)} of {len(answered)} answers were broken: {violations[:5]}"
     assert answered, f"nothing was answered: {lines[:5]}"
     return f"{next(numbers)} processes, killed one after the other: {len(answered)} answered changes kept"
 
@@ -115,10 +115,10 @@ def main() -> int:
     parser.add_argument("--first", type=int, help=argparse.SUPPRESS)
     options = parser.parse_args()
     if options.url is not None:
-        asyncio.run(work(options.url, options.name, options.first))
+        asyncio.run(run_workload(options.url, options.name, options.first))
         return 0
     with tempfile.TemporaryDirectory() as folder:
-        print(run(Path(folder), options.seconds, options.machines, options.seed))
+        print(run_kill_cycles(Path(folder), options.seconds, options.machines, options.seed))
     return 0
 
 

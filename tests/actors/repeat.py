@@ -25,7 +25,7 @@ RUNS_PER_PROCESS = 20
 """pytest retains imported modules and reports; a new process frees them."""
 
 
-class Shuffled:
+class ShufflePlugin:
     """A pytest plugin that shuffles the tests by the seed and records failures."""
 
     def __init__(self, seed: int) -> None:
@@ -43,9 +43,9 @@ class Shuffled:
             self.passed += 1
 
 
-def run(seed: int) -> tuple[int, int, list[str]]:
+def run_suite(seed: int) -> tuple[int, int, list[str]]:
     """Run the tests once. Returns the seed, the number of passed tests, and the failures."""
-    plugin = Shuffled(seed)
+    plugin = ShufflePlugin(seed)
     output = io.StringIO()
     with contextlib.redirect_stdout(output), contextlib.redirect_stderr(output):
         code = pytest.main(["-q", "-p", "no:cacheprovider", "--seed", str(seed), str(SUITE)], plugins=[plugin])
@@ -55,9 +55,9 @@ def run(seed: int) -> tuple[int, int, list[str]]:
     return seed, plugin.passed, failed
 
 
-def results(seeds: range, jobs: int) -> Iterator[tuple[int, int, list[str]]]:
+def run_seeds(seeds: range, jobs: int) -> Iterator[tuple[int, int, list[str]]]:
     with multiprocessing.get_context("spawn").Pool(jobs, maxtasksperchild=RUNS_PER_PROCESS) as pool:
-        yield from pool.imap_unordered(run, seeds)
+        yield from pool.imap_unordered(run_suite, seeds)
 
 
 def main() -> int:
@@ -67,16 +67,16 @@ def main() -> int:
     parser.add_argument("--jobs", type=int, default=2)
     options = parser.parse_args()
     done = tests = 0
-    said = time.monotonic()
-    for seed, passed, failed in results(range(options.first, options.first + options.runs), options.jobs):
+    reported_at = time.monotonic()
+    for seed, passed, failed in run_seeds(range(options.first, options.first + options.runs), options.jobs):
         if failed:
             print(f"seed {seed}: " + "\n  ".join(failed))
             print(f"replay: python -m tests.actors.repeat --first {seed} --runs 1")
             return 1
         done += 1
         tests += passed
-        if time.monotonic() - said > PROGRESS_SECONDS:
-            said = time.monotonic()
+        if time.monotonic() - reported_at > PROGRESS_SECONDS:
+            reported_at = time.monotonic()
             print(f"{done} runs, {tests} tests", file=sys.stderr, flush=True)
     print(f"{done} passed, 0 failed ({tests} tests)")
     return 0

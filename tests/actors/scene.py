@@ -32,7 +32,7 @@ class Scene:
         cell = self.system.cells.get(path)
         return cell is not None and cell.state.value == "running"
 
-    async def until_alive(self, path: str) -> None:
+    async def wait_until_alive(self, path: str) -> None:
         await wait_until(lambda: self.alive(path), timeout_seconds=None, interval_seconds=0.01)
 
     def kill(self, path: str) -> None:

@@ -12,7 +12,7 @@ from actors import Actor, Ask, AskTimeout, Backoff, Durable, JobRules, Jobs, Poo
 from actors.remoting import peer
 from actors.testing import MemoryStore
 from tests.actors.remoting.nodes import two_nodes
-from tests.actors.remoting.test_placement import two
+from tests.actors.remoting.test_placement import two_nodes_with_spawner
 
 DIARY: list[str] = []
 
@@ -33,20 +33,20 @@ class Searcher(Actor):
     async def receive(self, message: Search | Index) -> Any:
         match message.way:
             case "later":
-                return self.context.later(self._search(message.name), while_asked=True)
+                return self.context.later(self._run_search(message.name), while_asked=True)
             case "block":
                 async with self.context.while_asked():
-                    return await self._search(message.name)
+                    return await self._run_search(message.name)
             case "late block":
                 await asyncio.sleep(2.0)
                 async with self.context.while_asked():
-                    return await self._search(message.name)
+                    return await self._run_search(message.name)
             case "crash":
-                await self._search(message.name)
+                await self._run_search(message.name)
                 raise RuntimeError("as told")
-        return await self._search(message.name)
+        return await self._run_search(message.name)
 
-    async def _search(self, name: str) -> str:
+    async def _run_search(self, name: str) -> str:
         DIARY.append(f"begin {name}")
         await asyncio.sleep(10.0)
         DIARY.append(f"end {name}")
@@ -67,13 +67,15 @@ def place(request: pytest.FixtureRequest) -> str:
     return str(request.param)
 
 
-async def searchers(place: str) -> AsyncIterator[Ref[Any]]:
+async def spawn_searcher(place: str) -> AsyncIterator[Ref[Any]]:
     if place in ("other node", "placed"):
-        async with two() as (a, b):
+        async with two_nodes_with_spawner() as (a, b):
             await b.spawn(Searcher, name="far")
             yield a.ref("far", "b") if place == "other node" else await a.spawn(Searcher, node="b")
             assert a.crashes == b.crashes == 0
-            assert [(one.asked, one.open_asks) for one in a.remoting.statistics().peers] == [(0, 0)]
+            assert [(peer_stats.asked, peer_stats.open_asks) for peer_stats in a.remoting.statistics().peers] == [
+                (0, 0)
+            ]
         return
     async with System(store=MemoryStore()) as system:
         if place in ("pool", "jobs"):
@@ -83,18 +85,18 @@ async def searchers(place: str) -> AsyncIterator[Ref[Any]]:
         assert system.crashes == 0
 
 
-async def give_up(ref: Ref[Any], message: Search, how: str = "cancel") -> None:
+async def ask_and_give_up(ref: Ref[Any], message: Search, mode: str = "cancel") -> None:
     """Ask, and leave after a second."""
     with pytest.raises(TimeoutError):
-        await (ref.ask(message, 1.0) if how == "timeout" else asyncio.wait_for(ref.ask(message, 60.0), 1.0))
+        await (ref.ask(message, 1.0) if mode == "timeout" else asyncio.wait_for(ref.ask(message, 60.0), 1.0))
 
 
 @pytest.mark.parametrize("how", ["cancel", "timeout"])
 @pytest.mark.parametrize("way", ["block", "later"])
 async def test_work_ends_when_its_asker_has_left(place: str, way: str, how: str) -> None:
     """SEMANTICS 8.11, 15.21, 16.7"""
-    async for ref in searchers(place):
-        await give_up(ref, Search("a", way), how)
+    async for ref in spawn_searcher(place):
+        await ask_and_give_up(ref, Search("a", way), how)
         assert await ref.ask(Search("b", way), 10.5) == "b"
         await asyncio.sleep(1.0)
     assert DIARY == ["begin a", "begin b", "end b"]
@@ -102,8 +104,8 @@ async def test_work_ends_when_its_asker_has_left(place: str, way: str, how: str)
 
 async def test_other_work_is_finished_before_the_next_begins(place: str) -> None:
     """SEMANTICS 8.11, 16.7"""
-    async for ref in searchers(place):
-        await give_up(ref, Search("a", "plain"))
+    async for ref in spawn_searcher(place):
+        await ask_and_give_up(ref, Search("a", "plain"))
         assert await ref.ask(Search("b"), 60.0) == "b"
         await asyncio.sleep(1.0)
     assert DIARY == ["begin a", "end a", "begin b", "end b"]
@@ -111,10 +113,10 @@ async def test_other_work_is_finished_before_the_next_begins(place: str) -> None
 
 async def test_a_queued_ask_that_was_cancelled_is_skipped(place: str) -> None:
     """SEMANTICS 8.7, 15.21"""
-    async for ref in searchers(place):
+    async for ref in spawn_searcher(place):
         first = asyncio.create_task(ref.ask(Search("a", "plain"), 60.0))
         await asyncio.sleep(0.5)
-        await give_up(ref, Search("b", "plain"))
+        await ask_and_give_up(ref, Search("b", "plain"))
         await first
         await asyncio.sleep(30.0)
     assert DIARY == ["begin a", "end a"]
@@ -122,8 +124,8 @@ async def test_a_queued_ask_that_was_cancelled_is_skipped(place: str) -> None:
 
 async def test_a_block_does_not_begin_for_an_asker_that_has_left() -> None:
     """SEMANTICS 8.11"""
-    async for ref in searchers("here"):
-        await give_up(ref, Search("a", "late block"))
+    async for ref in spawn_searcher("here"):
+        await ask_and_give_up(ref, Search("a", "late block"))
         await asyncio.sleep(30.0)
     assert DIARY == []
 
@@ -131,7 +133,7 @@ async def test_a_block_does_not_begin_for_an_asker_that_has_left() -> None:
 @pytest.mark.parametrize("way", ["block", "later"])
 async def test_the_work_for_a_tell_is_never_abandoned(way: str) -> None:
     """SEMANTICS 8.11"""
-    async for ref in searchers("here"):
+    async for ref in spawn_searcher("here"):
         await ref.tell(Index("a", way))
         await asyncio.sleep(30.0)
     assert DIARY == ["begin a", "end a"]
@@ -154,19 +156,19 @@ async def test_work_ends_when_the_node_of_its_asker_is_lost() -> None:
     """SEMANTICS 8.11"""
     async with two_nodes() as (a, b):
         await b.spawn(Searcher, name="far")
-        asked = asyncio.gather(a.ref("far", "b").ask(Search("a"), 60.0), return_exceptions=True)
+        pending_ask = asyncio.gather(a.ref("far", "b").ask(Search("a"), 60.0), return_exceptions=True)
         await asyncio.sleep(1.0)
         await a.stop()
-        await asked
+        await pending_ask
         await asyncio.sleep(30.0)
     assert DIARY == ["begin a"]
 
 
-async def test_an_older_node_is_not_told_of_a_cancelled_ask(monkeypatch: pytest.MonkeyPatch) -> None:
+async def test_an_older_node_is_not_notified_of_a_cancelled_ask(monkeypatch: pytest.MonkeyPatch) -> None:
     """SEMANTICS 15.21"""
     monkeypatch.setattr(peer, "HIGHEST_VERSION", 2)
-    async for ref in searchers("other node"):
-        await give_up(ref, Search("a"))
+    async for ref in spawn_searcher("other node"):
+        await ask_and_give_up(ref, Search("a"))
         await asyncio.sleep(30.0)
     assert DIARY == ["begin a", "end a"]
 
@@ -175,7 +177,7 @@ async def test_a_pool_kills_a_worker_that_exceeds_its_time_for_an_abandoned_job(
     """SEMANTICS 16.4, 16.7"""
     async with System() as system:
         pool = await system.spawn(Pool, Searcher, PoolSize(1, 1, job_seconds=3.0))
-        await give_up(pool, Search("a", "plain"))
+        await ask_and_give_up(pool, Search("a", "plain"))
         await asyncio.sleep(30.0)
         assert (DIARY, system.crashes) == (["begin a"], 1)
 
@@ -184,6 +186,6 @@ async def test_a_job_is_not_repeated_for_an_asker_that_has_left() -> None:
     """SEMANTICS 16.7"""
     async with System() as system:
         jobs = await system.spawn(Jobs, Searcher, PoolSize(), JobRules(backoff=Backoff(0.1)))
-        await give_up(jobs, Search("a", "crash"))
+        await ask_and_give_up(jobs, Search("a", "crash"))
         await asyncio.sleep(100.0)
     assert DIARY == ["begin a", "end a"]

@@ -40,29 +40,29 @@ asyncio.run(main())
 """
 
 
-def project(path: str) -> dict[str, Any]:
-    found: dict[str, Any] = tomllib.loads((ROOT / path).read_text())["project"]
-    return found
+def read_project_table(path: str) -> dict[str, Any]:
+    table: dict[str, Any] = tomllib.loads((ROOT / path).read_text())["project"]
+    return table
 
 
 @pytest.mark.slow
 def test_three_packages_and_what_they_need_suffice(tmp_path: Path) -> None:
     for name in PACKAGES:
-        found = find_spec(name)
-        assert found is not None
-        assert found.origin is not None
-        source = Path(found.origin)
-        source = source.parent if found.submodule_search_locations else source
+        spec = find_spec(name)
+        assert spec is not None
+        assert spec.origin is not None
+        source = Path(spec.origin)
+        source = source.parent if spec.submodule_search_locations else source
         (tmp_path / source.name).symlink_to(source)
     (tmp_path / "actors").symlink_to(ROOT / "actors")
     command = [sys.executable, "-S", "-c", PROGRAM, str(tmp_path / "state.db")]  # -S: no site-packages
     environment = {**os.environ, "PYTHONPATH": str(tmp_path)}
-    done = subprocess.run(command, capture_output=True, text=True, env=environment, check=False)
-    assert done.stdout == "3\n", done.stderr
+    process = subprocess.run(command, capture_output=True, text=True, env=environment, check=False)
+    assert process.stdout == "3\n", process.stderr
 
 
 def test_both_distributions_have_the_same_version_and_bounds() -> None:
-    alone, whole = project("actors/pyproject.toml"), project("pyproject.toml")
+    alone, whole = read_project_table("actors/pyproject.toml"), read_project_table("pyproject.toml")
     assert alone["version"] == whole["version"]
     assert alone["requires-python"] == whole["requires-python"]
     assert [line.partition(">")[0] for line in alone["dependencies"]] == ["anyio", "msgpack", "msgspec"]

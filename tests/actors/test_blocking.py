@@ -20,23 +20,23 @@ from actors.testing import Probe
 from actors.watchdog import BEAT_SECONDS, REPORT_WINDOW_SECONDS
 
 running = 0
-most = 0
+max_running = 0
 lock = threading.Lock()
 
 
-def work(seconds: float = 0.02) -> int:
-    global running, most
+def track_concurrency(seconds: float = 0.02) -> int:
+    global running, max_running
     with lock:
         running += 1
-        most = max(most, running)
+        max_running = max(max_running, running)
     time.sleep(seconds)
     with lock:
         running -= 1
     return threading.get_ident()
 
 
-def divide(one: int, other: int) -> float:
-    return one / other
+def divide(dividend: int, divisor: int) -> float:
+    return dividend / divisor
 
 
 def die() -> None:
@@ -46,12 +46,12 @@ def die() -> None:
 @pytest.mark.real_loop
 async def test_no_more_than_the_workers_run_at_once_and_never_in_the_thread_of_the_loop() -> None:
     """SEMANTICS 18.1"""
-    global most
-    most = 0
+    global max_running
+    max_running = 0
     async with System() as system:
         pool = await system.spawn(BlockingPool, 3)
-        threads = await asyncio.gather(*(pool.ask(run(work)) for _ in range(9)))
-        assert most <= 3
+        threads = await asyncio.gather(*(pool.ask(run(track_concurrency)) for _ in range(9)))
+        assert max_running <= 3
         assert threading.get_ident() not in threads
 
 
@@ -73,11 +73,11 @@ release = threading.Event()
 calls = 0
 
 
-def hold() -> None:
+def block_until_released() -> None:
     assert release.wait(30.0), "the test lets it go"
 
 
-def called() -> None:
+def count_call() -> None:
     global calls
     calls += 1
 
@@ -89,8 +89,8 @@ async def test_a_job_that_nobody_waits_for_any_more_is_given_up() -> None:
     async with System() as system:
         pool = await system.spawn(BlockingPool, 1, later=2, mailbox=Mailbox(1))
         with pytest.raises(AskTimeout):
-            await pool.ask(run(hold), timeout=0.05)
-        jobs = [asyncio.create_task(pool.ask(run(called), timeout=0.02)) for _ in range(4)]
+            await pool.ask(run(block_until_released), timeout=0.05)
+        jobs = [asyncio.create_task(pool.ask(run(count_call), timeout=0.02)) for _ in range(4)]
         results = await asyncio.gather(*jobs, return_exceptions=True)
         assert all(isinstance(result, AskTimeout) for result in results), "the abandoned thread still has the worker"
         release.set()
@@ -103,23 +103,23 @@ async def test_a_job_that_is_given_up_says_nothing_to_its_asker(monkeypatch: pyt
     """SEMANTICS 8.2: a reply could arrive before the asker's own timeout and hide it."""
     release.clear()
     async with System() as system:
-        said: list[int] = []
-        answer = system.asks.answer
+        statuses: list[int] = []
+        answer = system.asks.complete
 
-        def heard(correlation: int, status: int, body: bytes) -> bool:
-            said.append(status)
+        def record_status(correlation: int, status: int, body: bytes) -> bool:
+            statuses.append(status)
             return answer(correlation, status, body)
 
-        monkeypatch.setattr(system.asks, "answer", heard)
+        monkeypatch.setattr(system.asks, "complete", record_status)
         pool = await system.spawn(BlockingPool, 1)
         with pytest.raises(AskTimeout):
-            await pool.ask(run(hold), timeout=0.05)
+            await pool.ask(run(block_until_released), timeout=0.05)
         cell = system.cell_of(pool)
         assert cell is not None
         for task in list(cell.tasks or ()):
             await asyncio.wait([task])
         await asyncio.sleep(0)
-        assert said == [TIMEOUT]
+        assert statuses == [TIMEOUT]
         release.set()
 
 
@@ -168,13 +168,13 @@ class Rude(Actor):
             case Stare(seconds):
                 stare(seconds)
             case Busy():
-                self.context.task(self._busy(), "busy")
+                self.context.task(self._block_loop(), "busy")
 
-    async def _busy(self) -> None:
+    async def _block_loop(self) -> None:
         gape()
 
 
-async def hold_by(actor: str, probe: Probe, provoke: Callable[[], Awaitable[Any]]) -> Hold:
+async def provoke_hold(actor: str, probe: Probe, provoke: Callable[[], Awaitable[Any]]) -> Hold:
     """Call ``provoke`` until ``actor`` is reported.
 
     On a busy machine other code may be reported too, and the watchdog thread may be late and miss a hold.
@@ -187,7 +187,7 @@ async def hold_by(actor: str, probe: Probe, provoke: Callable[[], Awaitable[Any]
             return hold
 
 
-def stares(logs: Any) -> list[Any]:
+def find_stare_reports(logs: Any) -> list[Any]:
     """The reports about ``stare``."""
     return [entry for entry in logs if entry["event"] == "the loop is held" and "in stare" in entry["stack"]]
 
@@ -208,11 +208,11 @@ async def test_a_handler_that_holds_the_loop_is_reported_with_its_stack() -> Non
             probe = await Probe.spawn(system)
             await system.spawn(Watchdog, 0.05, probe.ref, name="watchdog")
             rude = await system.spawn(Rude, name="rude")
-            hold = await hold_by("rude", probe, lambda: rude.ask(Stare(0.12)))
+            hold = await provoke_hold("rude", probe, lambda: rude.ask(Stare(0.12)))
             assert 0.05 <= hold.seconds < 5.0
             assert "in stare" in "".join(hold.stack)
             assert [entry for entry in logs if entry["event"] == "the loop is held" and entry["actor"] == "rude"]
-            assert await hold_by("rude: busy", probe, lambda: rude.tell(Busy())), "an owned task is named too"
+            assert await provoke_hold("rude: busy", probe, lambda: rude.tell(Busy())), "an owned task is named too"
 
 
 @pytest.mark.real_loop
@@ -222,13 +222,13 @@ async def test_a_place_is_reported_once_in_a_while_and_counted_always() -> None:
         async with System() as system:
             watchdog = await system.spawn(Watchdog, 0.05)
             rude = await system.spawn(Rude)
-            began = time.monotonic()
+            started_at = time.monotonic()
             # On a busy machine the watchdog thread may be late and miss a hold.
-            while (statistics := await watchdog.ask(Holds())).holds < 3 or not stares(logs):
+            while (statistics := await watchdog.ask(Holds())).holds < 3 or not find_stare_reports(logs):
                 await rude.ask(Stare(0.15))
             assert statistics.longest_seconds >= 0.05
-            windows = 1 + (time.monotonic() - began) // REPORT_WINDOW_SECONDS
-    assert len(stares(logs)) <= windows
+            windows = 1 + (time.monotonic() - started_at) // REPORT_WINDOW_SECONDS
+    assert len(find_stare_reports(logs)) <= windows
     for thread in threading.enumerate():
         if thread.name == "actors watchdog":
             thread.join(5.0)

@@ -14,14 +14,14 @@ import pytest
 import actors
 from tools import api_docs
 
-MODULES = api_docs.modules()
+MODULES = api_docs.import_packages()
 
 
-def functions(module: ModuleType) -> Iterator[tuple[str, Any]]:
+def iter_public_functions(module: ModuleType) -> Iterator[tuple[str, Any]]:
     for name in api_docs.public_names(module):
         value = getattr(module, name)
         if inspect.isclass(value):
-            for member, function in api_docs.members(value):
+            for member, function in api_docs.public_members(value):
                 yield f"{name}.{member}", function
         elif inspect.isfunction(value):
             yield name, value
@@ -30,25 +30,27 @@ def functions(module: ModuleType) -> Iterator[tuple[str, Any]]:
 @pytest.mark.parametrize("module", MODULES, ids=lambda module: module.__name__)
 def test_every_public_name_says_what_it_is(module: ModuleType) -> None:
     classes = [getattr(module, name) for name in api_docs.public_names(module)]
-    silent = [cls.__name__ for cls in classes if inspect.isclass(cls) and not api_docs.own_doc(cls)]
-    silent += [name for name, function in functions(module) if not api_docs.own_doc(function)]
-    assert silent == []
+    undocumented = [cls.__name__ for cls in classes if inspect.isclass(cls) and not api_docs.own_doc(cls)]
+    undocumented += [name for name, function in iter_public_functions(module) if not api_docs.own_doc(function)]
+    assert undocumented == []
 
 
 @pytest.mark.parametrize("module", MODULES, ids=lambda module: module.__name__)
 def test_every_public_function_has_types(module: ModuleType) -> None:
     untyped = []
-    for name, function in functions(module):
-        found = inspect.signature(function)
-        wanted = [parameter for parameter in found.parameters.values() if parameter.name not in ("self", "cls")]
-        if found.return_annotation is found.empty or any(one.annotation is one.empty for one in wanted):
+    for name, function in iter_public_functions(module):
+        signature = inspect.signature(function)
+        parameters = [parameter for parameter in signature.parameters.values() if parameter.name not in ("self", "cls")]
+        if signature.return_annotation is signature.empty or any(
+            parameter.annotation is parameter.empty for parameter in parameters
+        ):
             untyped.append(name)
     assert untyped == []
 
 
 @pytest.mark.parametrize("module", MODULES, ids=lambda module: module.__name__)
 def test_what_is_said_to_be_raised_exists(module: ModuleType) -> None:
-    for name, function in functions(module):
+    for name, function in iter_public_functions(module):
         for sentence in re.findall(r"Raises (.+?)(?:\.\n|\.$|\n\n|\Z)", api_docs.own_doc(function), re.DOTALL):
             for word in re.findall(r"``([A-Z]\w+)``", sentence):
                 error = getattr(module, word, None) or getattr(actors, word, None) or getattr(builtins, word, None)
@@ -57,7 +59,7 @@ def test_what_is_said_to_be_raised_exists(module: ModuleType) -> None:
 
 
 def test_the_page_has_an_entry_for_each_name() -> None:
-    page = api_docs.page()
+    page = api_docs.render_page()
     for module in MODULES:
         for name in api_docs.public_names(module):
             assert re.search(rf"^### (class )?`(async )?{name}\b", page, re.MULTILINE), name

@@ -28,7 +28,7 @@ from actors import (
 from actors.testing import MemoryStore
 from tests.actors.cast import Counter, Sleep, Total
 from tests.actors.remoting.nodes import two_nodes
-from tests.actors.remoting.test_placement import SEEN, Row, Table, two
+from tests.actors.remoting.test_placement import SEEN, Row, Table, two_nodes_with_spawner
 
 
 class Item(Tell):
@@ -68,17 +68,17 @@ class Relay(Actor):
             case "pipe":
                 self.context.pipe_to(asyncio.sleep(5.0, message), self.to)
             case "later":
-                return self.context.later(self._tell(message))
+                return self.context.later(self._tell_after_delay(message))
             case _:
-                await self._tell(message)
+                await self._tell_after_delay(message)
         return None
 
-    async def _tell(self, message: Any) -> None:
+    async def _tell_after_delay(self, message: Any) -> None:
         await asyncio.sleep(2.0)
         await self.to.tell(message)
 
 
-async def fill(ref: Ref[Any], numbers: Any = range(10)) -> None:
+async def send_items(ref: Ref[Any], numbers: Any = range(10)) -> None:
     for number in numbers:
         await ref.tell(Item(number))
 
@@ -87,7 +87,7 @@ async def test_a_drain_ends_when_the_mailboxes_are_empty() -> None:
     """SEMANTICS 7.8"""
     done: list[int] = []
     async with System(drain_seconds=60.0) as system:
-        await fill(await system.spawn(Sink, done))
+        await send_items(await system.spawn(Sink, done))
     assert done == list(range(10))
     assert 10.0 <= system.clock.monotonic() < 10.1
     assert not system.statistics().dead_letters
@@ -97,7 +97,7 @@ async def test_a_drain_has_a_limit(caplog: pytest.LogCaptureFixture) -> None:
     """SEMANTICS 7.8"""
     done: list[int] = []
     async with System(drain_seconds=60.0) as system:
-        await fill(await system.spawn(Sink, done))
+        await send_items(await system.spawn(Sink, done))
         await system.stop(drain_seconds=3.5)
     assert done == [0, 1, 2, 3]
     assert system.statistics().dead_letters == {"stopped": 6}
@@ -110,7 +110,7 @@ async def test_a_drain_follows_the_work_from_actor_to_actor(way: str) -> None:
     async with System(drain_seconds=60.0) as system:
         relay = await system.spawn(Relay, system.ref("sink"), way)
         await system.spawn(Sink, done, name="sink")
-        await fill(relay, range(3))
+        await send_items(relay, range(3))
     assert sorted(done) == [0, 1, 2]
 
 
@@ -119,7 +119,7 @@ async def test_a_drain_waits_for_restarts_and_for_the_actors_of_keys() -> None:
     done: list[int] = []
     async with System(drain_seconds=60.0) as system:
         sinks = await system.spawn(Keyed(child(lambda key: Sink(done), backoff=Backoff(2.0))))
-        await fill(sinks.of("a"), [1, -1, 2])
+        await send_items(sinks.of("a"), [1, -1, 2])
     assert done == [1, 2]
 
 
@@ -139,8 +139,8 @@ async def test_one_actor_is_drained_while_others_are_busy() -> None:
     done: list[int] = []
     async with System() as system:
         sink = await system.spawn(Sink, done)
-        await fill(await system.spawn(Sink, []), range(100))
-        await fill(sink, range(3))
+        await send_items(await system.spawn(Sink, []), range(100))
+        await send_items(sink, range(3))
         await system.stop_actor(sink, drain_seconds=60.0)
         assert done == [0, 1, 2]
         assert system.clock.monotonic() < 3.1
@@ -148,7 +148,7 @@ async def test_one_actor_is_drained_while_others_are_busy() -> None:
 
 async def test_a_drain_waits_for_messages_sent_ahead_to_a_placed_actor() -> None:
     """SEMANTICS 7.8"""
-    async with two() as (a, _):
+    async with two_nodes_with_spawner() as (a, _):
         table = await a.spawn(Table, name="table", node="b")
         for number in range(100):
             await table.tell(Row(number, seconds=0.0 if number < 97 else 3.0))
@@ -175,7 +175,7 @@ class Padding(Tell):
 
 async def test_a_drain_that_is_cancelled_still_stops_the_system() -> None:
     async with System() as system:
-        await fill(await system.spawn(Sink, []))
+        await send_items(await system.spawn(Sink, []))
         with pytest.raises(TimeoutError):
             await asyncio.wait_for(system.stop(drain_seconds=60.0), 1.5)
         assert system.statistics().actors == 0
@@ -185,7 +185,7 @@ async def test_the_block_waits_for_a_stop_that_another_task_has_begun() -> None:
     """SEMANTICS 7.10"""
     done: list[int] = []
     async with System() as system:
-        await fill(await system.spawn(Sink, done), range(3))
+        await send_items(await system.spawn(Sink, done), range(3))
         stopping = asyncio.create_task(system.stop(drain_seconds=60.0))
         await asyncio.sleep(0.5)
     assert done == [0, 1, 2]
@@ -255,12 +255,12 @@ async def test_the_first_signal_ends_the_wait_and_the_second_the_drain(number: s
     before = signal.getsignal(number)
     async with asyncio.timeout(30.0), System(drain_seconds=1000.0) as system:
         counter = await system.spawn(Counter, stop_seconds=0.001)
-        asked = asyncio.ensure_future(counter.ask(Sleep(1000.0), 1000.0))
+        pending_ask = asyncio.ensure_future(counter.ask(Sleep(1000.0), 1000.0))
         system.loop.call_soon(signal.raise_signal, number)
         assert await system.until_signal() is number
         system.loop.call_soon(signal.raise_signal, number)
     with pytest.raises(Down):
-        await asked
+        await pending_ask
     assert signal.getsignal(number) == before
 
 

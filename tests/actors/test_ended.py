@@ -51,28 +51,28 @@ async def crash_for_good(system: System) -> Ref[Crash]:
     return ref
 
 
-async def serve(instead: type[BaseException] | None = None) -> None:
+async def run_application(replacement_error: type[BaseException] | None = None) -> None:
     """Run an application that waits for ever, and turns its cancellation into another error or none."""
     async with System() as system:
         await crash_for_good(system)
         try:
             await asyncio.get_running_loop().create_future()
         except asyncio.CancelledError:
-            if instead is not None:
-                raise instead from None
+            if replacement_error is not None:
+                raise replacement_error from None
 
 
 async def test_an_application_learns_that_an_actor_was_given_up() -> None:
     """SEMANTICS 6.13"""
     with pytest.raises(Escalated, match=r"faulty was given up: more than 5 restarts in 10 s, .* again"):
-        await serve(asyncio.CancelledError)
+        await run_application(asyncio.CancelledError)
     task = asyncio.current_task()
     assert task is not None
     assert task.cancelling() == 0
     with pytest.raises(Escalated):
-        await serve()
+        await run_application()
     with pytest.raises(KeyError):
-        await serve(KeyError)
+        await run_application(KeyError)
 
 
 async def test_an_application_may_handle_that_an_actor_was_given_up() -> None:

@@ -9,7 +9,7 @@ from pathlib import Path
 import pytest
 
 from tests.actors.exploration import explore
-from tests.actors.ledger import Ledger, Violation, check
+from tests.actors.ledger import Ledger, Violation, check_ledger
 
 ROOT = Path(__file__).parents[2]
 
@@ -30,18 +30,18 @@ def test_a_seed_repeats_its_run() -> None:
 
 
 def test_a_ledger_that_breaks_a_promise_is_found_out() -> None:
-    for broken, why in (
+    for broken, message in (
         (Ledger(handled=[("a", 0, 1), ("a", 0, 1)]), "handled twice"),
         (Ledger(handled=[("a", 0, 2), ("a", 0, 1)], sent={("a", 0): [1, 2]}), "got"),
         (Ledger(answered=3, replies=1, late=1), "3 answers"),
         (Ledger(objections=["mail overtook"]), "mail overtook"),
     ):
-        with pytest.raises(Violation, match=why):
-            check(broken, [])
+        with pytest.raises(Violation, match=message):
+            check_ledger(broken, [])
 
 
 def test_the_explorer_counts_what_passed() -> None:
     command = [sys.executable, "-m", "tests.actors.explore", "--first", "10", "--seeds", "2"]
-    done = subprocess.run(command, cwd=ROOT, capture_output=True, text=True)
-    assert done.returncode == 0, done.stdout + done.stderr
-    assert done.stdout.splitlines()[-1] == "2 passed, 0 failed"
+    process = subprocess.run(command, cwd=ROOT, capture_output=True, text=True)
+    assert process.returncode == 0, process.stdout + process.stderr
+    assert process.stdout.splitlines()[-1] == "2 passed, 0 failed"

@@ -48,10 +48,10 @@ async def test_a_forwarded_message_waits_for_room() -> None:
     async with System() as system:
         slow = await system.spawn(Slow, rows, mailbox=Mailbox(2))
         gate = await system.spawn(Gate, slow, mailbox=Mailbox(2))
-        began = system.clock.monotonic()
+        started_at = system.clock.monotonic()
         for number in range(50):
             await gate.tell(Row(number))
-        assert system.clock.monotonic() - began > 0.4, "the sender is slowed down too"
+        assert system.clock.monotonic() - started_at > 0.4, "the sender is slowed down too"
         assert await gate.ask(Count()) == 50
     assert rows == list(range(50))
 

@@ -38,7 +38,7 @@ class Worker(Actor):
         return message.number
 
 
-async def in_turn(asks: Iterable[Coroutine[Any, Any, Any]]) -> list[asyncio.Task[Any]]:
+async def start_in_order(asks: Iterable[Coroutine[Any, Any, Any]]) -> list[asyncio.Task[Any]]:
     """Start each after the one before it has been sent, in every order of ready callbacks."""
     tasks = []
     for ask in asks:
@@ -52,7 +52,7 @@ async def test_an_ask_whose_asker_was_cancelled_is_not_handled() -> None:
     done: list[int] = []
     async with System() as system:
         worker = await system.spawn(Worker, done)
-        asks = await in_turn(worker.ask(Job(number), timeout=60.0) for number in range(5))
+        asks = await start_in_order(worker.ask(Job(number), timeout=60.0) for number in range(5))
         await asyncio.sleep(0.5)
         for ask in asks[:4]:
             ask.cancel()
@@ -65,7 +65,7 @@ async def test_a_pool_skips_jobs_that_nobody_waits_for() -> None:
     done: list[int] = []
     async with System() as system:
         pool = await system.spawn(Pool, lambda: Worker(done), PoolSize(maximum=1), later=4)
-        asks = await in_turn(pool.ask(Job(number), timeout=60.0) for number in range(4))
+        asks = await start_in_order(pool.ask(Job(number), timeout=60.0) for number in range(4))
         await asyncio.sleep(0.5)
         late = asyncio.create_task(pool.ask(Job(4), timeout=60.0))
         for ask in asks[1:3]:
@@ -82,31 +82,31 @@ async def test_a_blocking_pool_skips_jobs_that_nobody_waits_for() -> None:
     """SEMANTICS 18.3"""
     gate = threading.Event()
     GATES[:], COUNTED[:] = [gate], []
-    HELD.clear()
+    THREAD_BLOCKED.clear()
     async with System() as system:
         pool = await system.spawn(BlockingPool, 1)
-        first = asyncio.create_task(pool.ask(run(hold)))
-        second = asyncio.create_task(pool.ask(run(count)))
-        while not HELD.is_set():  # noqa: ASYNC110 (set by a thread)
+        first = asyncio.create_task(pool.ask(run(block_on_gate)))
+        second = asyncio.create_task(pool.ask(run(count_call)))
+        while not THREAD_BLOCKED.is_set():  # noqa: ASYNC110 (set by a thread)
             await asyncio.sleep(0)
         second.cancel()
         await asyncio.gather(second, return_exceptions=True)
         gate.set()
         await first
-        assert await pool.ask(run(count)) == 1
+        assert await pool.ask(run(count_call)) == 1
 
 
 GATES: list[threading.Event] = []
-HELD = threading.Event()
+THREAD_BLOCKED = threading.Event()
 COUNTED: list[int] = []
 
 
-def hold() -> None:
-    HELD.set()
+def block_on_gate() -> None:
+    THREAD_BLOCKED.set()
     GATES.pop().wait(10.0)
 
 
-def count() -> int:
+def count_call() -> int:
     COUNTED.append(1)
     return len(COUNTED)
 
@@ -120,9 +120,9 @@ class Studio(Actor):
     async def receive(self, message: Job | ReceiveTimeout) -> Any:
         if isinstance(message, ReceiveTimeout):
             return self.context.stop()
-        return self.context.later(self._draw(message.number))
+        return self.context.later(self._draw_picture(message.number))
 
-    async def _draw(self, number: int) -> int:
+    async def _draw_picture(self, number: int) -> int:
         await self.context.clock.sleep(8.0)
         return number
 

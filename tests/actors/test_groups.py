@@ -69,50 +69,50 @@ class Monitor(Actor):
         return None
 
 
-def paths(groups: Groups, group: str) -> list[str]:
+def member_paths(groups: Groups, group: str) -> list[str]:
     return [ref.path for ref in groups.members(group)]
 
 
 async def test_members_are_known_in_the_order_of_joining_until_they_leave() -> None:
     """SEMANTICS 12.1"""
     async with System() as system:
-        one = await system.spawn(Worker, "w", name="one")
-        two = await system.spawn(Worker, "w", name="two")
-        assert paths(system.groups, "w") == ["one", "two"]
-        await one.ask(Join("w"))
-        await one.ask(Join("x"))
-        assert paths(system.groups, "w") == ["one", "two"], "joining twice is joining once"
-        assert system.groups.of(one) == ("w", "x")
+        first = await system.spawn(Worker, "w", name="one")
+        second = await system.spawn(Worker, "w", name="two")
+        assert member_paths(system.groups, "w") == ["one", "two"]
+        await first.ask(Join("w"))
+        await first.ask(Join("x"))
+        assert member_paths(system.groups, "w") == ["one", "two"], "joining twice is joining once"
+        assert system.groups.of(first) == ("w", "x")
         assert system.groups.names() == ("w", "x")
-        await one.ask(Leave("w"))
-        await two.ask(Leave("none"))
-        assert paths(system.groups, "w") == ["two"]
+        await first.ask(Leave("w"))
+        await second.ask(Leave("none"))
+        assert member_paths(system.groups, "w") == ["two"]
 
 
 async def test_a_member_leaves_at_the_moment_its_instance_ends_and_its_successor_joins_anew() -> None:
     """SEMANTICS 12.2"""
     async with System() as system:
-        one = await system.spawn(Worker, "w", name="one", backoff=Backoff(1.0))
-        await one.ask(Join("extra"))
+        worker = await system.spawn(Worker, "w", name="one", backoff=Backoff(1.0))
+        await worker.ask(Join("extra"))
         system.kill("one")
-        assert paths(system.groups, "w") == []
+        assert member_paths(system.groups, "w") == []
         await asyncio.sleep(5.0)
-        assert paths(system.groups, "w") == ["one"], "its start joined again"
-        assert paths(system.groups, "extra") == [], "nobody joined again"
+        assert member_paths(system.groups, "w") == ["one"], "its start joined again"
+        assert member_paths(system.groups, "extra") == [], "nobody joined again"
         system.kill("one")
-        assert paths(system.groups, "w") == [], "the second end counts as the first did"
+        assert member_paths(system.groups, "w") == [], "the second end counts as the first did"
 
 
 async def test_a_member_whose_stop_was_ordered_leaves_before_it_is_done() -> None:
     """SEMANTICS 12.2"""
     async with System() as system:
-        one = await system.spawn(Worker, "w", name="one")
-        asking = asyncio.create_task(one.ask(Sleep(3.0)))
+        worker = await system.spawn(Worker, "w", name="one")
+        asking = asyncio.create_task(worker.ask(Sleep(3.0)))
         await asyncio.sleep(1.0)
-        stopping = asyncio.create_task(system.stop_actor(one))
+        stopping = asyncio.create_task(system.stop_actor(worker))
         await asyncio.sleep(1.0)
         assert not stopping.done()
-        assert paths(system.groups, "w") == []
+        assert member_paths(system.groups, "w") == []
         await stopping
         await asking
 
@@ -133,7 +133,7 @@ async def test_who_joined_in_a_start_that_failed_is_no_member() -> None:
         system.kill("shaky")
         await asyncio.sleep(1.5)
         assert system.statistics().crashes == 2
-        assert paths(system.groups, "w") == []
+        assert member_paths(system.groups, "w") == []
 
 
 async def test_only_a_running_instance_can_join() -> None:
@@ -141,68 +141,68 @@ async def test_only_a_running_instance_can_join() -> None:
     async with System() as system:
         with pytest.raises(Down):
             system.groups.join("w", system.ref("nobody"))
-        one = await system.spawn(Worker, "w", name="one", backoff=Backoff(1.0))
+        worker = await system.spawn(Worker, "w", name="one", backoff=Backoff(1.0))
         system.kill("one")
         with pytest.raises(Down):
-            system.groups.join("w", one)
+            system.groups.join("w", worker)
         plain = await system.spawn(Counter)
         system.groups.join("w", plain)
-        assert paths(system.groups, "w") == [plain.path], "somebody else may do it"
+        assert member_paths(system.groups, "w") == [plain.path], "somebody else may do it"
 
 
 async def test_a_monitor_that_applies_each_change_knows_the_members() -> None:
     """SEMANTICS 12.4"""
     view: list[Ref[Any]] = []
-    seen: list[GroupChanged] = []
+    changes: list[GroupChanged] = []
     async with System() as system:
-        one = await system.spawn(Worker, "w", name="one", restart=temporary)
-        await system.spawn(Monitor, "w", view, seen)
+        first = await system.spawn(Worker, "w", name="one", restart=temporary)
+        await system.spawn(Monitor, "w", view, changes)
         assert [ref.path for ref in view] == ["one"]
-        two = await system.spawn(Worker, "w", name="two")
+        second = await system.spawn(Worker, "w", name="two")
         await system.idle()
-        assert seen[-1] == GroupChanged("w", (), (two,))
-        await one.tell(Crash())
+        assert changes[-1] == GroupChanged("w", (), (second,))
+        await first.tell(Crash())
         await system.idle()
-        assert seen[-1] == GroupChanged("w", (one,), ())
+        assert changes[-1] == GroupChanged("w", (first,), ())
         assert view == list(system.groups.members("w"))
 
 
 async def test_changes_that_a_busy_monitor_missed_are_one_signal_with_the_net_of_them() -> None:
     """SEMANTICS 12.4"""
     view: list[Ref[Any]] = []
-    seen: list[GroupChanged] = []
+    changes: list[GroupChanged] = []
     async with System() as system:
-        one = await system.spawn(Worker, "w", name="one")
-        watcher = await system.spawn(Monitor, "w", view, seen)
+        worker = await system.spawn(Worker, "w", name="one")
+        watcher = await system.spawn(Monitor, "w", view, changes)
         asking = asyncio.create_task(watcher.ask(Sleep(1.0)))
         await asyncio.sleep(0.1)
         for _ in range(100):
-            await one.ask(Leave("w"))
-            await one.ask(Join("w"))
-        gone = await system.spawn(Worker, "w", name="gone")
-        await system.stop_actor(gone)
+            await worker.ask(Leave("w"))
+            await worker.ask(Join("w"))
+        short_lived = await system.spawn(Worker, "w", name="gone")
+        await system.stop_actor(short_lived)
         await asking
         await system.idle()
-        assert seen == [GroupChanged("w", (one,), (one,))]
-        assert view == [one]
+        assert changes == [GroupChanged("w", (worker,), (worker,))]
+        assert view == [worker]
 
 
 async def test_a_monitor_hears_nothing_after_demonitor_or_in_its_next_instance() -> None:
     """SEMANTICS 12.5"""
     view: list[Ref[Any]] = []
-    seen: list[GroupChanged] = []
+    changes: list[GroupChanged] = []
     async with System() as system:
-        monitor = await system.spawn(Monitor, "w", view, seen)
+        monitor = await system.spawn(Monitor, "w", view, changes)
         await monitor.ask(Leave("w"))
         await system.spawn(Worker, "w")
         await system.idle()
-        assert seen == []
-        other = await system.spawn(Once, seen, backoff=Backoff(0.01))
+        assert changes == []
+        other = await system.spawn(Once, changes, backoff=Backoff(0.01))
         await other.tell(Crash())
         await asyncio.sleep(1.0)
         await system.spawn(Worker, "w")
         await system.idle()
-        assert seen == []
+        assert changes == []
 
 
 class Once(Actor):

@@ -19,7 +19,7 @@ from tests.actors.cast import Add, Counter, Crash, Sleep, Total
 LOOPS = {"asyncio": asyncio.new_event_loop, "uvloop": uvloop.new_event_loop}
 
 
-async def scene() -> int:
+async def run_scenario() -> int:
     """Messages, a crash and restart, a timeout, and a stop while a handler runs."""
     async with System() as system:
         ref = await system.spawn(Counter, backoff=Backoff(0.01))
@@ -39,10 +39,10 @@ async def scene() -> int:
 @pytest.mark.parametrize("loop", LOOPS.values(), ids=LOOPS)
 def test_it_lives_on_this_loop(loop: Callable[[], asyncio.AbstractEventLoop]) -> None:
     with asyncio.Runner(loop_factory=loop) as runner:
-        assert runner.run(scene()) == 5000
+        assert runner.run(run_scenario()) == 5000
 
 
-def fastapi_app(stopped: list[bool]) -> FastAPI:
+def create_fastapi_app(stopped: list[bool]) -> FastAPI:
     @asynccontextmanager
     async def lifespan(app: FastAPI) -> AsyncIterator[None]:
         async with System("web") as system:
@@ -64,7 +64,7 @@ def fastapi_app(stopped: list[bool]) -> FastAPI:
 @pytest.mark.real_loop
 async def test_it_lives_as_long_as_a_fastapi_application() -> None:
     stopped: list[bool] = []
-    app = fastapi_app(stopped)
+    app = create_fastapi_app(stopped)
     async with app.router.lifespan_context(app):
         transport = httpx.ASGITransport(app=app)
         async with httpx.AsyncClient(transport=transport, base_url="http://test") as client:

@@ -22,25 +22,25 @@ ALLOWED = [
 """``actors/__init__.py`` gives the reasons."""
 
 
-def modules(package: str) -> dict[str, ast.Module]:
-    found = {}
+def parse_modules(package: str) -> dict[str, ast.Module]:
+    trees = {}
     for path in sorted((ROOT / package).rglob("*.py")):
         name = ".".join(path.relative_to(ROOT).with_suffix("").parts).removesuffix(".__init__")
-        found[name] = ast.parse(path.read_text())
-    return found
+        trees[name] = ast.parse(path.read_text())
+    return trees
 
 
-def statements(node: ast.AST) -> Iterator[ast.stmt]:
+def iter_statements(node: ast.AST) -> Iterator[ast.stmt]:
     """All statements below ``node``. Skipping their expressions makes this several times as fast as ``ast.walk``."""
     for field in ("body", "orelse", "finalbody", "handlers"):
         for child in getattr(node, field, ()):
             yield child
-            yield from statements(child)
+            yield from iter_statements(child)
 
 
-def imports(tree: ast.Module, known: dict[str, ast.Module]) -> Iterator[str]:
+def iter_imports(tree: ast.Module, known: dict[str, ast.Module]) -> Iterator[str]:
     """The modules that ``tree`` imports anywhere. All imports of the library are absolute."""
-    for node in statements(tree):
+    for node in iter_statements(tree):
         if isinstance(node, ast.Import):
             yield from (alias.name for alias in node.names if alias.name in known)
         elif isinstance(node, ast.ImportFrom):
@@ -50,9 +50,9 @@ def imports(tree: ast.Module, known: dict[str, ast.Module]) -> Iterator[str]:
                 yield from [module for module in (name, node.module) if module in known][:1]
 
 
-def cycles(graph: dict[str, set[str]]) -> list[list[str]]:
+def find_cycles(graph: dict[str, set[str]]) -> list[list[str]]:
     """The groups of modules that import each other, directly or through others."""
-    reached = {name: reachable(graph, name) for name in graph}
+    reached = {name: find_reachable(graph, name) for name in graph}
     groups = {
         tuple(sorted(other for other in reached[name] if name in reached[other]))
         for name in graph
@@ -61,21 +61,21 @@ def cycles(graph: dict[str, set[str]]) -> list[list[str]]:
     return sorted(map(list, groups))
 
 
-def reachable(graph: dict[str, set[str]], start: str) -> set[str]:
-    found: set[str] = set()
-    waiting = [start]
-    while waiting:
-        for name in graph[waiting.pop()] - found:
-            found.add(name)
-            waiting.append(name)
-    return found
+def find_reachable(graph: dict[str, set[str]], start: str) -> set[str]:
+    visited: set[str] = set()
+    pending = [start]
+    while pending:
+        for name in graph[pending.pop()] - visited:
+            visited.add(name)
+            pending.append(name)
+    return visited
 
 
 def test_only_the_listed_modules_import_each_other() -> None:
-    known = modules("actors")
-    graph = {name: set(imports(tree, known)) - {name} for name, tree in known.items()}
-    assert sorted(cycles(graph)) == sorted(map(sorted, ALLOWED))
+    known = parse_modules("actors")
+    graph = {name: set(iter_imports(tree, known)) - {name} for name, tree in known.items()}
+    assert sorted(find_cycles(graph)) == sorted(map(sorted, ALLOWED))
 
 
 def test_a_cycle_through_a_third_module_is_found() -> None:
-    assert cycles({"a": {"b"}, "b": {"c"}, "c": {"a"}, "d": {"a"}}) == [["a", "b", "c"]]
+    assert find_cycles({"a": {"b"}, "b": {"c"}, "c": {"a"}, "d": {"a"}}) == [["a", "b", "c"]]

@@ -79,7 +79,7 @@ class Worker(Actor):
         return None
 
 
-async def make(system: System, begun: list[int], workers: int = 1, **rules: Any) -> Ref[Any]:
+async def spawn_jobs(system: System, begun: list[int], workers: int = 1, **rules: Any) -> Ref[Any]:
     size = PoolSize(0, workers, job_seconds=20.0)
     return await system.spawn(Jobs, child(Worker, begun), size, JobRules(backoff=STEADY, **rules), name="jobs")
 
@@ -88,7 +88,7 @@ async def test_a_message_is_a_job_as_with_a_pool() -> None:
     """SEMANTICS 23.1"""
     begun: list[int] = []
     async with System() as system:
-        jobs = await make(system, begun, workers=2)
+        jobs = await spawn_jobs(system, begun, workers=2)
         assert await asyncio.gather(*(jobs.ask(Square(number)) for number in range(4))) == [0, 1, 4, 9]
         assert system.clock.monotonic() == pytest.approx(2.0, abs=0.1)
         await jobs.tell(Note(7))
@@ -104,10 +104,10 @@ async def test_higher_priorities_begin_first() -> None:
     """SEMANTICS 23.1"""
     begun: list[int] = []
     async with System() as system:
-        jobs = await make(system, begun)
-        kept = [await submit(jobs, Square(number), priority=number % 3) for number in range(7)]
+        jobs = await spawn_jobs(system, begun)
+        submitted = [await submit(jobs, Square(number), priority=number % 3) for number in range(7)]
         assert (await jobs.ask(PoolStatus())).queued == 6
-        assert [await job.result() for job in kept] == [number * number for number in range(7)]
+        assert [await job.result() for job in submitted] == [number * number for number in range(7)]
         assert begun == [0, 2, 5, 1, 4, 3, 6]
 
 
@@ -115,7 +115,7 @@ async def test_a_job_is_repeated_after_crashes_up_to_its_limit() -> None:
     """SEMANTICS 23.2"""
     begun: list[int] = []
     async with System() as system:
-        jobs = await make(system, begun, workers=3, attempts=3)
+        jobs = await spawn_jobs(system, begun, workers=3, attempts=3)
         fine, hopeless, slow = [
             await submit(jobs, Square(number, seconds, crashes))
             for number, seconds, crashes in ((2, 1.0, 2), (3, 1.0, 3), (4, 1000.0, 0))
@@ -134,7 +134,7 @@ async def test_a_job_is_repeated_after_crashes_up_to_its_limit() -> None:
 async def test_a_refused_job_is_not_repeated() -> None:
     """SEMANTICS 23.2"""
     async with System() as system:
-        jobs = await make(system, [])
+        jobs = await spawn_jobs(system, [])
         for ask in (jobs.ask(No()), (await submit(jobs, No())).result()):
             with pytest.raises(Refused, match="as told") as refused:
                 await ask
@@ -146,7 +146,7 @@ async def test_a_refused_job_is_not_repeated() -> None:
 async def test_a_worker_can_ask_for_another_attempt() -> None:
     """SEMANTICS 23.2"""
     async with System() as system:
-        jobs = await make(system, [])
+        jobs = await spawn_jobs(system, [])
         job = await submit(jobs, Busy())
         await asyncio.sleep(0.5)
         assert (await job.status()).error == "crashed: busy"
@@ -158,21 +158,21 @@ async def test_a_worker_can_ask_for_another_attempt() -> None:
 async def test_jobs_keep_to_their_rate() -> None:
     """SEMANTICS 23.3"""
     async with System() as system:
-        jobs = await make(system, [], workers=8, per_second=2.0)
-        kept = [await submit(jobs, Square(number, 0.1)) for number in range(9)]
-        await asyncio.gather(*(job.result() for job in kept))
+        jobs = await spawn_jobs(system, [], workers=8, per_second=2.0)
+        submitted = [await submit(jobs, Square(number, 0.1)) for number in range(9)]
+        await asyncio.gather(*(job.result() for job in submitted))
         assert system.clock.monotonic() == pytest.approx(4.1, abs=0.05)
         await asyncio.sleep(60.0)
-        begun = system.clock.monotonic()
+        started_at = system.clock.monotonic()
         await asyncio.gather(*(jobs.ask(Square(number, 0.1)) for number in range(3)))
-        assert system.clock.monotonic() - begun == pytest.approx(1.1, abs=0.05), "a pause saves up nothing"
+        assert system.clock.monotonic() - started_at == pytest.approx(1.1, abs=0.05), "a pause saves up nothing"
 
 
 async def test_an_id_stands_for_one_job() -> None:
     """SEMANTICS 23.4"""
     begun: list[int] = []
     async with System(store=MemoryStore(0.5)) as system:
-        jobs = await make(system, begun)
+        jobs = await spawn_jobs(system, begun)
         now = system.clock.monotonic()
         first, second = await asyncio.gather(*(submit(jobs, Square(number), id="one") for number in (3, 4)))
         assert system.clock.monotonic() == pytest.approx(now + 0.5, abs=0.01), "it waited for the disk"
@@ -187,13 +187,13 @@ async def test_a_result_is_kept_for_a_while() -> None:
     """SEMANTICS 23.5"""
     store = MemoryStore(0.1)
     async with System(store=store) as system:
-        jobs = await make(system, [], keep_seconds=100.0)
+        jobs = await spawn_jobs(system, [], keep_seconds=100.0)
         job = await submit(jobs, Square(3), id="one")
         late = await submit(jobs, Square(4), delay_seconds=50.0)
         assert await asyncio.gather(*(job.result() for _ in range(300))) == [9] * 300
         assert (await late.status()).state is JobState.WAITING
     async with System(store=store) as system:
-        jobs = await make(system, [], keep_seconds=100.0)
+        jobs = await spawn_jobs(system, [], keep_seconds=100.0)
         again = Job(jobs, "one", Square)
         assert await again.result() == 9
         await asyncio.sleep(100.0)
@@ -208,7 +208,7 @@ async def test_a_cancelled_job_is_not_worked_on() -> None:
     """SEMANTICS 23.6"""
     begun: list[int] = []
     async with System(store=MemoryStore(0.1)) as system:
-        jobs = await make(system, begun)
+        jobs = await spawn_jobs(system, begun)
         running, waiting = [await submit(jobs, Square(number, 5.0)) for number in (1, 2)]
         result = asyncio.create_task(running.result())
         await asyncio.sleep(1.0)
@@ -227,7 +227,7 @@ async def test_a_new_job_with_an_old_id_waits_for_its_own_time() -> None:
     """SEMANTICS 23.4, 23.6"""
     begun: list[int] = []
     async with System() as system:
-        jobs = await make(system, begun, keep_seconds=0.001)
+        jobs = await spawn_jobs(system, begun, keep_seconds=0.001)
         old = await submit(jobs, Square(1), id="one", delay_seconds=10.0)
         assert await old.cancel()
         await asyncio.sleep(1.0)
@@ -243,7 +243,7 @@ async def test_a_stop_costs_no_attempt() -> None:
     store = MemoryStore(0.1)
     for run in range(4):
         async with System(store=store) as system:
-            jobs = await make(system, begun, attempts=1)
+            jobs = await spawn_jobs(system, begun, attempts=1)
             job = await submit(jobs, Square(5, 100.0 if run < 3 else 1.0), id="one")
             await asyncio.sleep(0.5)
             assert (await job.status()).attempts == 1
@@ -258,7 +258,7 @@ async def test_a_stop_lets_workers_finish() -> None:
     store = MemoryStore(0.1)
     for _ in range(2):
         async with System(store=store) as system:
-            job = await submit(await make(system, begun, workers=2), Square(5, 3.0), id="one")
+            job = await submit(await spawn_jobs(system, begun, workers=2), Square(5, 3.0), id="one")
             await asyncio.sleep(0.5)
     assert begun == [5]
     assert system.clock.monotonic() < 5.0, "there was nothing left to do"
@@ -271,7 +271,7 @@ async def test_a_job_that_kills_the_process_is_given_up() -> None:
     begun: list[int] = []
     for attempt in range(1, 4):
         async with System(store=store) as system:
-            jobs = await make(system, begun, attempts=2)
+            jobs = await spawn_jobs(system, begun, attempts=2)
             job = await submit(jobs, Square(5, 10.0), id="one")
             if attempt < 3:
                 await asyncio.sleep(0.5)
@@ -288,7 +288,7 @@ async def test_jobs_survive_their_actor() -> None:
     """SEMANTICS 23.7"""
     begun: list[int] = []
     async with System(store=MemoryStore(0.1)) as system:
-        jobs = await make(system, begun)
+        jobs = await spawn_jobs(system, begun)
         job = await submit(jobs, Square(5, 8.0))
         waiting = asyncio.create_task(job.result())
         await asyncio.sleep(1.0)
@@ -302,7 +302,7 @@ async def test_jobs_survive_their_actor() -> None:
 async def test_a_job_tells_its_progress() -> None:
     """SEMANTICS 23.8"""
     async with System() as system:
-        jobs = await make(system, [])
+        jobs = await spawn_jobs(system, [])
         job = await submit(jobs, Square(5, 1.0, 1))
         await asyncio.sleep(0.5)
         status = await job.status()
@@ -316,7 +316,7 @@ async def test_a_job_tells_its_progress() -> None:
 async def test_too_many_jobs_are_refused() -> None:
     """SEMANTICS 23.9"""
     async with System() as system:
-        jobs = await make(system, [], capacity=2)
+        jobs = await spawn_jobs(system, [], capacity=2)
         for number in range(2):
             await submit(jobs, Square(number))
         with pytest.raises(Refused, match="full: jobs has 2 jobs"):

@@ -45,14 +45,14 @@ class Cart(Actor):
         self.saved[f"{self.key} is open"] = 0
 
 
-def carts(saved: dict[str, int], **options: Any) -> Keyed:
+def keyed_carts(saved: dict[str, int], **options: Any) -> Keyed:
     return Keyed(child(Cart, saved, backoff=Backoff(0.01, 0.01)), IDLE_SECONDS, **options)
 
 
 async def test_the_first_message_creates_the_actor_of_a_key() -> None:
     """SEMANTICS 21.1"""
     async with System() as system:
-        shop = await system.spawn(carts({}), name="shop")
+        shop = await system.spawn(keyed_carts({}), name="shop")
         assert sorted(await asyncio.gather(*(shop.of("ann").ask(Add(1)) for _ in range(3)))) == [1, 2, 3]
         assert await shop.of("a/b%2F").ask(Add(5)) == 5
         assert await system.ref("shop/ann").ask(Add(1)) == 4
@@ -66,7 +66,7 @@ async def test_an_idle_actor_ends_and_the_next_message_creates_another() -> None
     """SEMANTICS 21.2"""
     saved: dict[str, int] = {}
     async with System() as system:
-        shop = await system.spawn(carts(saved), name="shop")
+        shop = await system.spawn(keyed_carts(saved), name="shop")
         ann = shop.of("ann")
         for _ in range(5):
             await ann.ask(Add(1))
@@ -85,15 +85,15 @@ async def test_messages_for_an_ending_actor_wait_for_the_next(ordered: bool) -> 
     """SEMANTICS 21.3"""
     saved: dict[str, int] = {}
     async with System() as system:
-        shop = await system.spawn(carts(saved), name="shop")
+        shop = await system.spawn(keyed_carts(saved), name="shop")
         ann = shop.of("ann")
         await ann.ask(Add(1))
         stopping = asyncio.create_task(system.stop_actor(ann)) if ordered else None
         await asyncio.sleep(0.1 if ordered else IDLE_SECONDS + 0.1)
         assert saved.get("ann") is None, "it is being saved"
-        answers = [asyncio.create_task(ref.ask(Add(10))) for ref in (ann, shop.of("ann"), ann)]
+        replies = [asyncio.create_task(ref.ask(Add(10))) for ref in (ann, shop.of("ann"), ann)]
         await asyncio.sleep(0.0)
-        assert sorted(await asyncio.gather(*answers)) == [11, 21, 31]
+        assert sorted(await asyncio.gather(*replies)) == [11, 21, 31]
         if stopping is not None:
             await stopping
         assert system.statistics().dead_letters == {}
@@ -104,7 +104,7 @@ async def test_messages_for_an_ending_actor_wait_for_the_next(ordered: bool) -> 
 async def test_a_crash_keeps_the_queued_messages_up_to_the_limit() -> None:
     """SEMANTICS 21.4"""
     async with System() as system:
-        shop = await system.spawn(carts({}, intensity=Intensity(1)), name="shop")
+        shop = await system.spawn(keyed_carts({}, intensity=Intensity(1)), name="shop")
         ann = shop.of("ann")
         await ann.ask(Add(1))
         crash = asyncio.create_task(ann.ask(Add(0, crash=True)))
@@ -120,7 +120,7 @@ async def test_a_crash_keeps_the_queued_messages_up_to_the_limit() -> None:
 async def test_keys_work_from_another_node_and_watching_creates_nobody() -> None:
     """SEMANTICS 21.5"""
     async with two_nodes() as (a, b):
-        shop = await b.spawn(carts({}), name="shop")
+        shop = await b.spawn(keyed_carts({}), name="shop")
         ann = a.ref("shop", "b").of("ann")
         assert (await ann.ended()).reason == "missing"
         assert (await shop.of("ann").ended()).reason == "missing"
@@ -135,7 +135,7 @@ async def test_stopping_everything_creates_nobody_new() -> None:
     """SEMANTICS 21.5"""
     saved: dict[str, int] = {}
     async with System() as system:
-        shop = await system.spawn(carts(saved), name="shop")
+        shop = await system.spawn(keyed_carts(saved), name="shop")
         ann = shop.of("ann")
         await ann.ask(Add(1))
         stopping = asyncio.create_task(system.stop_actor(shop))

@@ -113,9 +113,9 @@ def test_a_keyboard_interrupt_leaves_the_loop() -> None:
 
 class Tasker(Counter):
     async def start(self) -> None:
-        self.context.task(self._work(), "work")
+        self.context.task(self._fail_after_delay(), "work")
 
-    async def _work(self) -> None:
+    async def _fail_after_delay(self) -> None:
         await self.context.clock.sleep(1.0)
         raise OSError("lost the disk")
 
@@ -180,9 +180,9 @@ async def test_a_handler_that_never_ends_is_cancelled_or_abandoned(polite: bool,
         ref = await system.spawn(Stubborn, polite, stop_seconds=5.0)
         await ref.tell(Add(1))
         await asyncio.sleep(0.1)
-        began = system.clock.monotonic()
+        started_at = system.clock.monotonic()
         await system.stop_actor(ref)
-        assert system.clock.monotonic() - began == pytest.approx(seconds)
+        assert system.clock.monotonic() - started_at == pytest.approx(seconds)
         assert await (await system.spawn(Counter)).ask(Total()) == 0
 
 
@@ -246,7 +246,7 @@ async def test_an_actor_stops_itself_after_its_handler() -> None:
             await ref.ask(Total())
 
 
-async def test_a_watcher_is_told_once_for_each_watch() -> None:
+async def test_a_watcher_is_notified_once_for_each_watch() -> None:
     """SEMANTICS 9.1, 9.3"""
     async with System() as system:
         ref = await system.spawn(Counter, name="watched", backoff=Backoff(0.1))
@@ -301,10 +301,10 @@ class Haunted(Counter):
 
     async def start(self) -> None:
         if not self.starts:
-            self.context.task(self._linger(), "linger")
+            self.context.task(self._ignore_cancellation(), "linger")
         self.starts.append(None)
 
-    async def _linger(self) -> None:
+    async def _ignore_cancellation(self) -> None:
         for _ in range(3):
             with contextlib.suppress(asyncio.CancelledError):
                 await asyncio.sleep(5.0)

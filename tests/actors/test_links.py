@@ -41,7 +41,7 @@ class Linked(Counter):
         return None
 
 
-async def pair(system: System) -> tuple[Ref[Any], Ref[Any]]:
+async def spawn_linked_pair(system: System) -> tuple[Ref[Any], Ref[Any]]:
     """Two temporary actors with two links from ``a`` to ``b``, which count as one."""
     a, b = [await system.spawn(Linked, name=name, restart=temporary) for name in "ab"]
     await a.tell(Link(b))
@@ -50,7 +50,7 @@ async def pair(system: System) -> tuple[Ref[Any], Ref[Any]]:
     return a, b
 
 
-def alive(system: System) -> set[str]:
+def living_paths(system: System) -> set[str]:
     return {path for path in "ab" if system.whereis(path) is not None}
 
 
@@ -58,13 +58,13 @@ def alive(system: System) -> set[str]:
 async def test_an_abnormal_end_takes_the_linked_instance_with_it_in_both_directions(first: str) -> None:
     """SEMANTICS 9.4, 9.5"""
     async with System() as system:
-        await pair(system)
+        await spawn_linked_pair(system)
         other = system.ref("b" if first == "a" else "a")
         watched: list[Any] = []
         system.cells[other.path].watch(_Listener(watched))
         await system.ref(first).tell(Crash("as told"))
         await system.clock.sleep(1.0)
-        assert alive(system) == set()
+        assert living_paths(system) == set()
     assert [down.reason for down in watched] == ["linked"]
     assert "as told" in watched[0].message
 
@@ -72,8 +72,8 @@ async def test_an_abnormal_end_takes_the_linked_instance_with_it_in_both_directi
 class _Listener:
     """Records notifications in place of a watching actor."""
 
-    def __init__(self, heard: list[Any]) -> None:
-        self.hear = heard.append
+    def __init__(self, notifications: list[Any]) -> None:
+        self.hear = notifications.append
 
 
 async def test_a_killed_instance_takes_its_link_with_it_and_both_are_restarted_unlinked() -> None:
@@ -84,7 +84,7 @@ async def test_a_killed_instance_takes_its_link_with_it_and_both_are_restarted_u
         await system.clock.sleep(1.0)
         assert system.kill("a")
         await system.clock.sleep(5.0)
-        assert alive(system) == {"a", "b"}
+        assert living_paths(system) == {"a", "b"}
         assert system.statistics().restarts == 2
         await b.tell(Crash())
         await system.clock.sleep(5.0)
@@ -94,25 +94,25 @@ async def test_a_killed_instance_takes_its_link_with_it_and_both_are_restarted_u
 async def test_a_normal_end_and_a_stop_end_nobody_else() -> None:
     """SEMANTICS 9.4"""
     async with System() as system:
-        a, _ = await pair(system)
+        a, _ = await spawn_linked_pair(system)
         await a.tell(End())
         await system.clock.sleep(1.0)
-        assert alive(system) == {"b"}
+        assert living_paths(system) == {"b"}
     async with System() as system:
-        _, b = await pair(system)
+        _, b = await spawn_linked_pair(system)
         await system.stop_actor(b)
-        assert alive(system) == {"a"}
+        assert living_paths(system) == {"a"}
 
 
 async def test_either_side_unlinks() -> None:
     """SEMANTICS 9.5"""
     async with System() as system:
-        a, b = await pair(system)
+        a, b = await spawn_linked_pair(system)
         await b.tell(Unlink(a))
         await system.clock.sleep(1.0)
         await a.tell(Crash())
         await system.clock.sleep(1.0)
-        assert alive(system) == {"b"}
+        assert living_paths(system) == {"b"}
 
 
 async def test_linking_to_nobody_ends_the_instance() -> None:
@@ -125,7 +125,7 @@ async def test_linking_to_nobody_ends_the_instance() -> None:
         down = await probe.get(Down)
         assert (down.ref, down.reason) == (a, "linked")
         await system.clock.sleep(1.0)
-        assert alive(system) == set()
+        assert living_paths(system) == set()
 
 
 async def test_links_do_not_cross_nodes() -> None:

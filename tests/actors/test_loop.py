@@ -36,7 +36,7 @@ async def test_sockets_are_refused() -> None:
         await asyncio.open_connection("localhost", 1)
 
 
-async def _order() -> list[int]:
+async def _record_task_order() -> list[int]:
     order: list[int] = []
 
     async def note(number: int) -> None:
@@ -47,9 +47,9 @@ async def _order() -> list[int]:
 
 
 def test_a_seed_repeats_its_order_and_others_differ() -> None:
-    assert run(_order(), seed=1) == run(_order(), seed=1)
-    assert run(_order(), seed=1) != run(_order(), seed=2)
-    assert run(_order(), shuffle=False) == list(range(20))
+    assert run(_record_task_order(), seed=1) == run(_record_task_order(), seed=1)
+    assert run(_record_task_order(), seed=1) != run(_record_task_order(), seed=2)
+    assert run(_record_task_order(), shuffle=False) == list(range(20))
 
 
 def test_a_timer_never_fires_before_its_moment() -> None:

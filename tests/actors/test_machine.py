@@ -197,7 +197,7 @@ class Restless(Door):
         self.to({"locked": "closed", "closed": "locked"}[new])
 
 
-def test_a_state_without_a_method_is_told_when_the_class_is_made() -> None:
+def test_a_state_without_a_method_is_reported_when_the_class_is_defined() -> None:
     """SEMANTICS 17.1"""
     with pytest.raises(TypeError, match="expected an async method 'ajar'"):
 

@@ -51,7 +51,7 @@ class Notes(Actor):
                 self.seen.append((ref.path, reason))
 
 
-async def blocked(system: System, seen: list[Any], mailbox: Mailbox | None = None) -> Ref[Any]:
+async def spawn_busy_actor(system: System, seen: list[Any], mailbox: Mailbox | None = None) -> Ref[Any]:
     """Spawn a ``Notes`` actor whose handler is busy for a second."""
     ref = await system.spawn(Notes, seen, mailbox=mailbox, name="notes")
     await ref.tell(Block())
@@ -62,7 +62,7 @@ async def blocked(system: System, seen: list[Any], mailbox: Mailbox | None = Non
 async def test_a_mailbox_is_bounded_by_default() -> None:
     """SEMANTICS 2.1"""
     async with System() as system:
-        ref = await blocked(system, [])
+        ref = await spawn_busy_actor(system, [])
         taken = [ref.tell_nowait(Note("k", n)) for n in range(DEFAULT_CAPACITY + 5)]
         assert taken.count(True) == DEFAULT_CAPACITY == 1024
         assert system.tree().children[0].statistics.mailbox == DEFAULT_CAPACITY
@@ -72,7 +72,7 @@ async def test_a_teller_waits_its_turn() -> None:
     """SEMANTICS 2.2"""
     seen: list[Any] = []
     async with System() as system:
-        ref = await blocked(system, seen, Mailbox(2))
+        ref = await spawn_busy_actor(system, seen, Mailbox(2))
         tasks = []
         for number in range(5):
             tasks.append(asyncio.create_task(ref.tell(Note("k", number))))
@@ -87,7 +87,7 @@ async def test_a_teller_waits_its_turn() -> None:
 async def test_fail_raises_in_the_sender() -> None:
     """SEMANTICS 2.3"""
     async with System() as system:
-        ref = await blocked(system, [], Mailbox(1, fail))
+        ref = await spawn_busy_actor(system, [], Mailbox(1, fail))
         await ref.tell(Note("k", 1))
         with pytest.raises(MailboxFull, match="notes is full \\(1 messages\\)"):
             await ref.tell(Note("k", 2))
@@ -108,7 +108,7 @@ async def test_dropping_policies_keep_what_they_say(mailbox: Mailbox, expected: 
     """SEMANTICS 2.4, 2.5, 2.6"""
     seen: list[Any] = []
     async with System() as system:
-        ref = await blocked(system, seen, mailbox)
+        ref = await spawn_busy_actor(system, seen, mailbox)
         for note in (Note("a", 1), Note("a", 2), Note("b", 3), Note("a", 4)):
             await ref.tell(note)
         await system.idle()
@@ -141,7 +141,7 @@ class Flooder(Counter):
 async def test_a_full_mailbox_does_not_end_its_sender(mailbox: Mailbox) -> None:
     """SEMANTICS 2.7"""
     async with System() as system:
-        ref = await blocked(system, [], mailbox)
+        ref = await spawn_busy_actor(system, [], mailbox)
         flooder = await system.spawn(Flooder)
         await flooder.tell(Flood(ref, 20))
         assert await flooder.ask(Total()) == 20
@@ -151,7 +151,7 @@ async def test_a_full_mailbox_does_not_end_its_sender(mailbox: Mailbox) -> None:
 async def test_a_mailbox_that_fails_is_refused_in_the_sender_which_lives_on() -> None:
     """SEMANTICS 2.7"""
     async with System() as system:
-        ref = await blocked(system, [], Mailbox(1, fail))
+        ref = await spawn_busy_actor(system, [], Mailbox(1, fail))
         flooder = await system.spawn(Flooder)
         await flooder.tell(Flood(ref, 20))
         assert await flooder.ask(Total()) == 1
@@ -164,7 +164,7 @@ async def test_a_sender_cancelled_while_it_waits_leaves_nothing() -> None:
     """SEMANTICS 2.8"""
     seen: list[Any] = []
     async with System() as system:
-        ref = await blocked(system, seen, Mailbox(1))
+        ref = await spawn_busy_actor(system, seen, Mailbox(1))
         await ref.tell(Note("k", 1))
         waiting = asyncio.create_task(ref.tell(Note("k", 2)))
         after = asyncio.create_task(ref.tell(Note("k", 3)))
@@ -177,16 +177,16 @@ async def test_a_sender_cancelled_while_it_waits_leaves_nothing() -> None:
 
 async def test_dead_letters_are_counted_published_and_logged_at_a_bounded_rate(capsys: Any) -> None:
     """SEMANTICS 2.9"""
-    letters: list[DeadLetter] = []
+    dead_letters: list[DeadLetter] = []
     async with System() as system:
-        unsubscribe = system.dead_letters.subscribe(letters.append)
+        unsubscribe = system.dead_letters.subscribe(dead_letters.append)
         for _ in range(LOG_BURST * 3):
             await system.ref("nobody").tell(Add(1))
         unsubscribe()
         await system.ref("nobody").tell(Add(1))
         assert system.statistics().dead_letters == {"missing": LOG_BURST * 3 + 1}
-    assert len(letters) == LOG_BURST * 3
-    assert letters[0].header.receiver == "nobody"
+    assert len(dead_letters) == LOG_BURST * 3
+    assert dead_letters[0].header.receiver == "nobody"
     assert capsys.readouterr().out.count("event='dead letter'") == LOG_BURST
 
 
@@ -228,7 +228,7 @@ async def test_signals_overtake_mail() -> None:
     seen: list[Any] = []
     async with System() as system:
         counter = await system.spawn(Counter, name="counter", restart=temporary)
-        ref = await blocked(system, seen)
+        ref = await spawn_busy_actor(system, seen)
         cell = system.cells["notes"]
         system.cells["counter"].watch(cell)
         for number in range(3):
@@ -244,7 +244,7 @@ async def test_urgent_mail_goes_first_within_a_bound_of_its_own() -> None:
     """SEMANTICS 3.2"""
     seen: list[Any] = []
     async with System() as system:
-        ref = await blocked(system, seen, Mailbox(2))
+        ref = await spawn_busy_actor(system, seen, Mailbox(2))
         for number in range(2):
             assert ref.tell_nowait(Note("normal", number))
         for number in range(2):

@@ -45,9 +45,9 @@ class Keep(Tell):
     items: list[int]
 
 
-class Keeper(Actor):
-    def __init__(self, kept: list[list[int]]) -> None:
-        self.kept = kept
+class Collector(Actor):
+    def __init__(self, received_lists: list[list[int]]) -> None:
+        self.kept = received_lists
 
     async def receive(self, message: Any) -> None:
         if isinstance(message, Keep):
@@ -56,14 +56,14 @@ class Keeper(Actor):
 
 async def test_sender_and_receiver_share_no_object() -> None:
     """SEMANTICS 1.1"""
-    kept: list[list[int]] = []
+    received: list[list[int]] = []
     items = [1, 2]
     async with System() as system:
-        ref = await system.spawn(Keeper, kept)
+        ref = await system.spawn(Collector, received)
         await ref.tell(Keep(items))
         items.append(3)
         await system.idle()
-    assert kept == [[1, 2]]
+    assert received == [[1, 2]]
 
 
 async def test_what_cannot_be_packed_raises_in_the_sender_and_names_the_field() -> None:
@@ -126,13 +126,13 @@ async def test_the_message_in_hand_at_a_crash_is_not_handled_again() -> None:
 
 async def test_messages_of_one_sender_keep_their_order() -> None:
     """SEMANTICS 1.6"""
-    kept: list[list[int]] = []
+    received: list[list[int]] = []
     async with System() as system:
-        ref = await system.spawn(Keeper, kept)
+        ref = await system.spawn(Collector, received)
         for number in range(3000):
             await ref.tell(Keep([number]))
         await system.idle()
-    assert kept == [[number] for number in range(3000)]
+    assert received == [[number] for number in range(3000)]
 
 
 class Go(Ask[None]):
@@ -145,19 +145,19 @@ class Starter(Actor):
             case Go(to):
                 await to.tell(Add(1))
                 self.context.send_after(1.0, Add(2), to)
-                self.context.task(self._later(to), "tell later")
+                self.context.task(self._tell_later(to), "tell later")
         return None
 
-    async def _later(self, to: Ref[Any]) -> None:
+    async def _tell_later(self, to: Ref[Any]) -> None:
         await self.context.clock.sleep(2.0)
         await to.tell(Add(3))
 
 
 async def test_the_cause_travels_through_handlers_timers_and_tasks() -> None:
     """SEMANTICS 1.8"""
-    seen: list[Header] = []
+    headers: list[Header] = []
     cause = Trace("request-1", "test", "default/web", 4)
-    async with System(tap=lambda header, size: seen.append(header)) as system:
+    async with System(tap=lambda header, size: headers.append(header)) as system:
         counter = await system.spawn(Counter, name="counter")
         starter = await system.spawn(Starter, name="starter")
         from actors._core import current
@@ -167,6 +167,6 @@ async def test_the_cause_travels_through_handlers_timers_and_tasks() -> None:
         current.set_cause(None)
         await system.clock.sleep(3.0)
         await counter.tell(Add(9))
-    to_counter = [header for header in seen if header.receiver == "counter"]
+    to_counter = [header for header in headers if header.receiver == "counter"]
     assert [header.trace for header in to_counter] == [cause, cause, cause, None]
     assert to_counter[0].sender == "starter"

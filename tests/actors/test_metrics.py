@@ -28,7 +28,7 @@ class Speaker(Actor):
         self.context.log.warning("heard")
 
 
-async def test_prometheus_reads_the_figures_by_kind() -> None:
+async def test_prometheus_reads_the_metrics_by_kind() -> None:
     """SEMANTICS 20.5"""
     registry = CollectorRegistry()
     async with System(name="here") as system:
@@ -81,12 +81,12 @@ async def test_statistics_outlive_restarts_and_stand_in_the_tree() -> None:
         await ref.tell(Crash())
         await system.clock.sleep(1.0)
         assert await ref.ask(Total()) == 0
-        found = system.statistics_of(ref)
-        assert found is not None
-        assert (found.handled, found.restarts, found.crashes, found.mailbox) == (3, 1, 1, 0)
+        stats = system.statistics_of(ref)
+        assert stats is not None
+        assert (stats.handled, stats.restarts, stats.crashes, stats.mailbox) == (3, 1, 1, 0)
         (node,) = system.tree().children
         assert (node.path, node.kind, node.state) == ("counter", "Counter", "running")
-        assert node.statistics == found
+        assert node.statistics == stats
         assert system.statistics_of(system.ref("nobody")) is None
 
 
@@ -96,20 +96,28 @@ async def test_counters_never_fall() -> None:
     async with System(name="here") as system:
         registry.register(Metrics(system))
 
-        def figure(name: str) -> float | None:
+        def read_metric(name: str) -> float | None:
             return registry.get_sample_value(f"actors_{name}", {"system": "here", "kind": "Counter"})
 
-        made = [await system.spawn(lambda: Counter(), backoff=Backoff(0.1)) for _ in range(2)]
-        for ref in made:
+        refs = [await system.spawn(lambda: Counter(), backoff=Backoff(0.1)) for _ in range(2)]
+        for ref in refs:
             await ref.tell(Add(1))
             await ref.tell(Crash())
         await system.idle()
-        assert figure("handled_messages_total") == 4, "also while there is no instance"
+        assert read_metric("handled_messages_total") == 4, "also while there is no instance"
         await system.clock.sleep(1.0)
-        await system.stop_actor(made[0])
-        assert (figure("handled_messages_total"), figure("restarts_total"), figure("actors")) == (4, 2, 1)
-        await system.stop_actor(made[1])
-        assert (figure("handled_messages_total"), figure("crashes_total"), figure("actors")) == (4, 2, None)
+        await system.stop_actor(refs[0])
+        assert (read_metric("handled_messages_total"), read_metric("restarts_total"), read_metric("actors")) == (
+            4,
+            2,
+            1,
+        )
+        await system.stop_actor(refs[1])
+        assert (read_metric("handled_messages_total"), read_metric("crashes_total"), read_metric("actors")) == (
+            4,
+            2,
+            None,
+        )
 
 
 @pytest.mark.real_loop

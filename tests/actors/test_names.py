@@ -50,9 +50,9 @@ async def test_a_name_can_be_taken_away_and_an_actor_can_have_two() -> None:
         assert system.unregister("one")
         assert not system.unregister("one")
         assert system.names.of(ref) == ("two",)
-        found = system.whereis("two")
-        assert found is not None
-        assert await found.ask(Total()) == 0
+        resolved = system.whereis("two")
+        assert resolved is not None
+        assert await resolved.ask(Total()) == 0
 
 
 async def test_nobody_cannot_have_a_name() -> None:

@@ -38,7 +38,7 @@ class Clerk(Actor):
         return f"{task.get_name()} {below}".strip()
 
 
-async def turns_of(work: Any) -> int:
+async def count_loop_turns(work: Any) -> int:
     """The number of turns that the event loop makes meanwhile."""
     loop, turns = asyncio.get_running_loop(), 0
 
@@ -64,7 +64,7 @@ async def test_others_run_between_asks() -> None:
             for _ in range(10 * DIRECT_ASKS):
                 await clerk.ask(Who())
 
-        turns = await turns_of(ask_many())
+        turns = await count_loop_turns(ask_many())
         assert turns >= 10
         assert turns <= 30 or getattr(asyncio.get_running_loop(), "shuffled", False)
 
@@ -72,7 +72,7 @@ async def test_others_run_between_asks() -> None:
 async def test_asks_of_many_tasks_are_handled_together(monkeypatch: pytest.MonkeyPatch) -> None:
     batches, handle = 0, Workers._handle_batch
 
-    def counted(self: Workers, *args: Any) -> Any:
+    def count_batch(self: Workers, *args: Any) -> Any:
         nonlocal batches
         batches += 1
         return handle(self, *args)
@@ -80,7 +80,7 @@ async def test_asks_of_many_tasks_are_handled_together(monkeypatch: pytest.Monke
     async with System() as system:
         clerk = await system.spawn(Clerk)
         await clerk.ask(Who())
-        monkeypatch.setattr(Workers, "_handle_batch", counted)
+        monkeypatch.setattr(Workers, "_handle_batch", count_batch)
         await asyncio.gather(*[clerk.ask(Who()) for _ in range(50)])
         assert batches <= 5 or getattr(asyncio.get_running_loop(), "shuffled", False)
 
@@ -90,24 +90,24 @@ async def test_each_handler_has_a_task_of_its_own() -> None:
         last = await system.spawn(Clerk)
         for _ in range(20):
             last = await system.spawn(Clerk, last)
-        me = asyncio.current_task()
+        own_task = asyncio.current_task()
         for _ in range(3):
             tasks = (await last.ask(Who())).split()
             workers = [name for name in tasks if name.isdigit()]
             assert len(workers) == 21
             assert len(set(workers)) == 21
-        assert asyncio.current_task() is me
+        assert asyncio.current_task() is own_task
 
 
 async def test_a_handler_that_waits_does_not_hold_its_asker() -> None:
     async with System() as system:
         slow, quick = await system.spawn(Clerk), await system.spawn(Clerk)
         await quick.ask(Who())
-        answer = asyncio.create_task(slow.ask(Wait()))
+        pending_ask = asyncio.create_task(slow.ask(Wait()))
         await asyncio.sleep(0.0)
         assert await quick.ask(Who())
-        assert not answer.done()
-        assert await answer == 1
+        assert not pending_ask.done()
+        assert await pending_ask == 1
 
 
 class Kill(Ask[None]):
@@ -171,7 +171,7 @@ async def test_a_handler_cancelled_with_its_system_ends() -> None:
     async with System(stop_seconds=1.0) as system:
         clerk = await system.spawn(Clerk, stop_seconds=0.1)
         await clerk.ask(Who())
-        answer = asyncio.create_task(clerk.ask(Wait()))
+        pending_ask = asyncio.create_task(clerk.ask(Wait()))
         await asyncio.sleep(0.0)
     with pytest.raises(Down):
-        await answer
+        await pending_ask

@@ -51,9 +51,9 @@ class Worker(Actor):
 
     async def start(self) -> None:
         if self.dies_after is not None:
-            self.context.task(self._die(self.dies_after), "die")
+            self.context.task(self._crash_after(self.dies_after), "die")
 
-    async def _die(self, seconds: float) -> None:
+    async def _crash_after(self, seconds: float) -> None:
         await self.context.clock.sleep(seconds)
         raise RuntimeError("tired")
 
@@ -72,14 +72,14 @@ class Worker(Actor):
         return None
 
 
-async def make(system: System, size: PoolSize, *args: Any, **options: Any) -> Ref[Any]:
+async def spawn_pool(system: System, size: PoolSize, *args: Any, **options: Any) -> Ref[Any]:
     return await system.spawn(Pool, child(Worker, *args), size, name="pool", **options)
 
 
 async def test_a_pool_grows_with_its_queue_up_to_its_maximum() -> None:
     """SEMANTICS 16.1"""
     async with System() as system:
-        pool = await make(system, PoolSize(1, 4))
+        pool = await spawn_pool(system, PoolSize(1, 4))
         assert (await pool.ask(PoolStatus())).workers == 1
         jobs = [asyncio.create_task(pool.ask(Square(number), timeout=60.0)) for number in range(12)]
         await asyncio.sleep(0.5)
@@ -92,7 +92,7 @@ async def test_a_pool_grows_with_its_queue_up_to_its_maximum() -> None:
 async def test_a_worker_has_one_job_at_a_time() -> None:
     """SEMANTICS 16.1"""
     async with System() as system:
-        pool = await make(system, PoolSize(2, 2))
+        pool = await spawn_pool(system, PoolSize(2, 2))
         jobs = [asyncio.create_task(pool.ask(Square(1), timeout=60.0)) for _ in range(6)]
         await asyncio.sleep(0.5)
         workers = next(node for node in system.tree().children if node.path == "pool").children
@@ -103,7 +103,7 @@ async def test_a_worker_has_one_job_at_a_time() -> None:
 async def test_an_idle_worker_above_the_minimum_is_stopped() -> None:
     """SEMANTICS 16.2"""
     async with System() as system:
-        pool = await make(system, PoolSize(1, 8, idle_seconds=10.0))
+        pool = await spawn_pool(system, PoolSize(1, 8, idle_seconds=10.0))
         await asyncio.gather(*(pool.ask(Square(1), timeout=60.0) for _ in range(8)))
         assert (await pool.ask(PoolStatus())).workers == 8
         await asyncio.sleep(9.0)
@@ -116,7 +116,7 @@ async def test_an_idle_worker_above_the_minimum_is_stopped() -> None:
 async def test_a_pool_may_shrink_to_nothing_and_come_back() -> None:
     """SEMANTICS 16.2"""
     async with System() as system:
-        pool = await make(system, PoolSize(0, 2, idle_seconds=1.0))
+        pool = await spawn_pool(system, PoolSize(0, 2, idle_seconds=1.0))
         assert await pool.ask(Square(3)) == 9
         await asyncio.sleep(5.0)
         assert (await pool.ask(PoolStatus())).workers == 0
@@ -127,7 +127,7 @@ async def test_jobs_begin_in_the_order_in_which_they_came_tells_too() -> None:
     """SEMANTICS 16.3"""
     notes: list[int] = []
     async with System() as system:
-        pool = await make(system, PoolSize(1, 1), notes)
+        pool = await spawn_pool(system, PoolSize(1, 1), notes)
         for number in range(10):
             await pool.tell(Note(number))
         await asyncio.sleep(20.0)
@@ -137,7 +137,7 @@ async def test_jobs_begin_in_the_order_in_which_they_came_tells_too() -> None:
 async def test_a_job_that_crashes_its_worker_is_refused_and_the_worker_replaced() -> None:
     """SEMANTICS 16.4"""
     async with System() as system:
-        pool = await make(system, PoolSize(1, 2))
+        pool = await spawn_pool(system, PoolSize(1, 2))
         for _ in range(20):
             with pytest.raises(Refused, match="crashed"):
                 await pool.ask(Break())
@@ -152,7 +152,7 @@ async def test_a_job_that_crashes_its_worker_is_refused_and_the_worker_replaced(
 async def test_a_worker_that_is_not_done_in_time_is_killed() -> None:
     """SEMANTICS 16.4"""
     async with System() as system:
-        pool = await make(system, PoolSize(1, 1, job_seconds=5.0))
+        pool = await spawn_pool(system, PoolSize(1, 1, job_seconds=5.0))
         with pytest.raises(Refused, match="AskTimeout"):
             await pool.ask(Square(1, 1000.0), timeout=60.0)
         assert system.clock.monotonic() == pytest.approx(5.0, abs=0.1)
@@ -165,7 +165,7 @@ async def test_workers_that_die_without_a_job_take_the_pool_with_them_past_the_i
     """SEMANTICS 16.5"""
     async with System() as system:
         size = PoolSize(1, 1, intensity=Intensity(3, 10.0))
-        await make(system, size, None, 1.0, backoff=Backoff(100.0))
+        await spawn_pool(system, size, None, 1.0, backoff=Backoff(100.0))
         await asyncio.sleep(3.5)
         assert system.restarts == 0
         assert system.crashes == 3
@@ -177,7 +177,7 @@ async def test_workers_that_die_without_a_job_take_the_pool_with_them_past_the_i
 async def test_the_queue_has_a_bound_and_the_mailbox_decides_past_it() -> None:
     """SEMANTICS 16.3"""
     async with System() as system:
-        pool = await make(system, PoolSize(1, 1), later=3, mailbox=Mailbox(2, fail))
+        pool = await spawn_pool(system, PoolSize(1, 1), later=3, mailbox=Mailbox(2, fail))
         jobs = []
         for _ in range(10):
             jobs.append(asyncio.create_task(pool.ask(Square(1), timeout=60.0)))
@@ -187,6 +187,6 @@ async def test_the_queue_has_a_bound_and_the_mailbox_decides_past_it() -> None:
         assert sum(isinstance(result, MailboxFull) for result in results) == 5
 
 
-async def test_sizes_that_make_no_sense_are_told() -> None:
+async def test_invalid_sizes_are_rejected() -> None:
     with pytest.raises(ValueError, match="expected 0 <= minimum <= maximum, found 3 and 2"):
         PoolSize(3, 2)

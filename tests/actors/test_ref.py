@@ -34,10 +34,10 @@ async def test_an_ask_without_a_reply_in_time_raises_and_the_late_reply_is_dropp
     """SEMANTICS 8.2"""
     async with System() as system:
         counter = await system.spawn(Counter)
-        began = system.clock.monotonic()
+        started_at = system.clock.monotonic()
         with pytest.raises(AskTimeout, match=r"counter-1 did not answer Sleep within 1 s"):
             await counter.ask(Sleep(3.0), timeout=1.0)
-        assert system.clock.monotonic() - began == pytest.approx(1.0)
+        assert system.clock.monotonic() - started_at == pytest.approx(1.0)
         await system.clock.sleep(5.0)
         assert system.statistics().dead_letters == {"late": 1}
         assert system.statistics().asks == 0
@@ -129,9 +129,9 @@ async def test_ask_many_answers_in_order_with_failures_as_values() -> None:
     async with System() as system:
         refs: list[Ref[Any]] = [await system.spawn(Counter) for _ in range(2)]
         await refs[1].tell(Add(2))
-        answers = await ask_many([*refs, system.ref("nobody")], Total())
-    assert answers[:2] == [0, 2]
-    assert isinstance(answers[2], ActorError)
+        replies = await ask_many([*refs, system.ref("nobody")], Total())
+    assert replies[:2] == [0, 2]
+    assert isinstance(replies[2], ActorError)
 
 
 async def test_a_refusal_reaches_the_asker_and_the_actor_lives_on() -> None:

@@ -66,7 +66,7 @@ class Member(Actor):
         return None
 
 
-async def cast(system: System, count: int = 3, mailbox: Mailbox | None = None) -> list[tuple[str, int]]:
+async def spawn_members(system: System, count: int = 3, mailbox: Mailbox | None = None) -> list[tuple[str, int]]:
     seen: list[tuple[str, int]] = []
     for number in range(count):
         await system.spawn(Member, seen, name=f"m{number}", backoff=Backoff(10.0), mailbox=mailbox)
@@ -76,7 +76,7 @@ async def cast(system: System, count: int = 3, mailbox: Mailbox | None = None) -
 async def test_round_robin_gives_each_member_its_turn() -> None:
     """SEMANTICS 19.1"""
     async with System() as system:
-        await cast(system)
+        await spawn_members(system)
         router = await system.spawn(Router, "members")
         assert [await router.ask(Who()) for _ in range(6)] == ["m0", "m1", "m2"] * 2
 
@@ -84,7 +84,7 @@ async def test_round_robin_gives_each_member_its_turn() -> None:
 async def test_a_member_that_is_down_gets_nothing_until_it_is_back() -> None:
     """SEMANTICS 19.1"""
     async with System() as system:
-        await cast(system)
+        await spawn_members(system)
         router = await system.spawn(Router, "members")
         system.kill("m1")
         assert {await router.ask(Who()) for _ in range(6)} == {"m0", "m2"}
@@ -95,15 +95,15 @@ async def test_a_member_that_is_down_gets_nothing_until_it_is_back() -> None:
 async def test_the_same_key_goes_to_the_same_member() -> None:
     """SEMANTICS 19.2"""
     async with System() as system:
-        await cast(system, 5)
+        await spawn_members(system, 5)
         router = await system.spawn(Router, "members", lambda: ConsistentHash(lambda message: message.key))
         keys = [f"key-{number}" for number in range(20)]
         before = {key: await router.ask(Who(key)) for key in keys}
         assert before == {key: await router.ask(Who(key)) for key in keys}
-        gone = before["key-0"]
-        system.kill(gone)
+        victim = before["key-0"]
+        system.kill(victim)
         after = {key: await router.ask(Who(key)) for key in keys}
-        assert {key for key in keys if before[key] != after[key]} == {key for key in keys if before[key] == gone}
+        assert {key for key in keys if before[key] != after[key]} == {key for key in keys if before[key] == victim}
 
 
 async def test_an_empty_group_is_refused() -> None:
@@ -120,7 +120,7 @@ async def test_an_empty_group_is_refused() -> None:
 async def test_mail_of_one_sender_for_one_member_stays_in_order_and_waits_for_room() -> None:
     """SEMANTICS 19.4"""
     async with System() as system:
-        seen = await cast(system, 1, Mailbox(2))
+        seen = await spawn_members(system, 1, Mailbox(2))
         router = await system.spawn(Router, "members", mailbox=Mailbox(2))
         for number in range(20):
             await router.tell(Job("a", number, 0.1))
@@ -131,7 +131,7 @@ async def test_mail_of_one_sender_for_one_member_stays_in_order_and_waits_for_ro
 async def test_a_full_member_that_fails_costs_its_mail_and_not_the_router() -> None:
     """SEMANTICS 19.4"""
     async with System() as system:
-        seen = await cast(system, 1, Mailbox(1, fail))
+        seen = await spawn_members(system, 1, Mailbox(1, fail))
         router = await system.spawn(Router, "members")
         for number in range(10):
             await router.tell(Job("a", number, 1.0))
@@ -145,7 +145,7 @@ async def test_a_full_member_that_fails_costs_its_mail_and_not_the_router() -> N
 async def test_a_member_that_asks_its_router_while_that_waits_for_it_gets_a_cycle() -> None:
     """SEMANTICS 19.4"""
     async with System() as system:
-        await cast(system, 1, Mailbox(1))
+        await spawn_members(system, 1, Mailbox(1))
         router = await system.spawn(Router, "members")
         nested = asyncio.create_task(system.ref("m0").ask(Nested(router, 1.0)))
         await asyncio.sleep(0.1)
@@ -154,10 +154,10 @@ async def test_a_member_that_asks_its_router_while_that_waits_for_it_gets_a_cycl
         assert await nested == "cycle"
 
 
-async def test_an_ask_whose_member_dies_is_told_so() -> None:
+async def test_an_ask_whose_member_dies_raises_down() -> None:
     """SEMANTICS 19.1"""
     async with System() as system:
-        await cast(system, 1)
+        await spawn_members(system, 1)
         router = await system.spawn(partial(Router, "members"))
         slow = asyncio.create_task(router.ask(Nested(system.ref("nowhere"), 5.0), timeout=20.0))
         await asyncio.sleep(1.0)

@@ -31,9 +31,9 @@ class Browser:
         self._events: asyncio.Queue[Any] = asyncio.Queue()
         self._events.put_nowait({"type": "websocket.connect"})
         scope = {"type": "websocket", "path": path, "headers": [], "query_string": b""}
-        self._task = asyncio.create_task(web.app(scope, self._events.get, self._send))
+        self._task = asyncio.create_task(web.app(scope, self._events.get, self._receive_event))
 
-    async def _send(self, event: Any) -> None:
+    async def _receive_event(self, event: Any) -> None:
         if event["type"] == "websocket.send":
             await asyncio.sleep(self._seconds)
             self.shown.append(json.loads(event["text"]))
@@ -63,8 +63,8 @@ async def test_the_shop_shows_a_cart_on_each_websocket_and_skips_for_a_slow_one(
 async def test_a_device_uploads_by_its_timer_and_ends_when_it_is_silent() -> None:
     uploads: list[tuple[str, list[float]]] = []
     async with System() as system:
-        all_ = await devices.start(system, lambda *upload: uploads.append(upload))
-        await all_.of("a").tell(devices.Reading(1.5))
+        keyed_devices = await devices.start(system, lambda *upload: uploads.append(upload))
+        await keyed_devices.of("a").tell(devices.Reading(1.5))
         await asyncio.sleep(devices.UPLOAD_SECONDS + 1)
         assert uploads == [("a", [1.5])]
         await asyncio.sleep(devices.IDLE_SECONDS)
@@ -131,10 +131,10 @@ async def test_each_reader_gets_one_mail_at_the_allowed_rate() -> None:
         await newsletter.publish(system, provider)
     assert 0 < len(provider.sent) < newsletter.READERS
     async with System(seed=2, store=store) as system:
-        begun = system.clock.monotonic()
-        left = newsletter.READERS - len(provider.sent)
+        started_at = system.clock.monotonic()
+        remaining = newsletter.READERS - len(provider.sent)
         receipts = await asyncio.gather(*(job.result() for job in await newsletter.publish(system, provider)))
-        assert system.clock.monotonic() - begun > (left - 1) / (newsletter.RULES.per_second or 0.0)
+        assert system.clock.monotonic() - started_at > (remaining - 1) / (newsletter.RULES.per_second or 0.0)
     assert receipts[7] == "receipt for reader-7@example.com"
     assert set(provider.sent.values()) == {1}
     assert len(provider.sent) == newsletter.READERS
@@ -143,8 +143,8 @@ async def test_each_reader_gets_one_mail_at_the_allowed_rate() -> None:
 @pytest.mark.parametrize("victim", ["parser-0", "sums", "pieces"])
 async def test_the_pipeline_counts_each_line_once_whatever_ends(victim: str) -> None:
     async with System(seed=1, store=MemoryStore(0.01)) as system:
-        pieces, sums = await pipeline.build(system, [None, None])
-        jobs = [await pipeline.submit(pieces, pipeline.Piece(number, "GET / 200\n" * 10)) for number in range(20)]
+        chunk_jobs, sums = await pipeline.build(system, [None, None])
+        jobs = [await pipeline.submit(chunk_jobs, pipeline.Piece(number, "GET / 200\n" * 10)) for number in range(20)]
         assert system.kill(victim)
         await asyncio.sleep(10.0)
         await asyncio.gather(*(job.result() for job in jobs))

@@ -40,24 +40,26 @@ async def test_what_is_handed_over_holds_the_same_bytes() -> None:
         probe = await Probe.spawn(system, "probe")
         news = News(1, TEXT)
         assert probe.ref.hand(news)
-        got = await probe.get(News)
-        assert got == news
-        assert got is not news
-        assert got.text.obj is TEXT.obj
+        received = await probe.get(News)
+        assert received == news
+        assert received is not news
+        assert received.text.obj is TEXT.obj
 
 
 async def test_a_frame_is_bytes_though_its_message_is_handed_over() -> None:
-    seen: list[Frame] = []
-    async with System(tap=lambda header, frame: seen.append(frame)) as system:
+    frames: list[Frame] = []
+    async with System(tap=lambda header, frame: frames.append(frame)) as system:
         probe = await Probe.spawn(system, "probe")
         probe.ref.hand(News(1, TEXT))
         probe.ref.hand(News(2, TEXT))
         await probe.get(News)
-        parted = [frame for frame in seen if isinstance(frame[2], SplitBody)]
-        assert len(parted) == 2
-        assert all(isinstance(piece, bytes) for frame in parted for piece in frame)
-        assert max(len(piece) for frame in parted for piece in frame) < 100
-        assert [system.codec.encode(system.codec.decode(frame)) for frame in parted] == [*map(contiguous_body, parted)]
+        split_frames = [frame for frame in frames if isinstance(frame[2], SplitBody)]
+        assert len(split_frames) == 2
+        assert all(isinstance(part, bytes) for frame in split_frames for part in frame)
+        assert max(len(part) for frame in split_frames for part in frame) < 100
+        assert [system.codec.encode(system.codec.decode(frame)) for frame in split_frames] == [
+            *map(contiguous_body, split_frames)
+        ]
 
 
 async def test_a_handed_message_to_nobody_is_a_dead_letter() -> None:
@@ -66,14 +68,14 @@ async def test_a_handed_message_to_nobody_is_a_dead_letter() -> None:
         assert system.statistics().dead_letters == {"missing": 1}
 
 
-async def test_told_it_is_encoded_as_any_other() -> None:
+async def test_a_shared_message_sent_by_tell_is_encoded_like_any_other() -> None:
     async with System() as system:
         probe = await Probe.spawn(system, "probe")
         news = News(1, TEXT)
         await probe.ref.tell(news)
-        got = await probe.get(News)
-        assert got == news
-        assert got is not news
+        received = await probe.get(News)
+        assert received == news
+        assert received is not news
 
 
 async def test_it_reaches_another_node_handed_or_forwarded() -> None:

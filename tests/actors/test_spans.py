@@ -75,7 +75,7 @@ async def test_each_handler_is_a_span_below_its_sender(
     """SEMANTICS 20.2"""
     async with System(spans=OpenTelemetrySpans(provider)) as system:
         near, far = [await system.spawn(Reporter, name=name) for name in ("near", "far")]
-        seen = await ask_in_trace(near, Where(far))
+        traceparent = await ask_in_trace(near, Where(far))
         await near.ask(Where(far))  # no span without a trace
     spans = spans_by_actor(exporter)
     assert set(spans) == {"near", "far"}
@@ -90,7 +90,7 @@ async def test_each_handler_is_a_span_below_its_sender(
     assert near_span.context is not None
     assert far_span.parent.span_id == near_span.context.span_id
     assert far_span.context is not None
-    assert seen == f"00-{TRACE_ID}-{far_span.context.span_id:016x}-01"
+    assert traceparent == f"00-{TRACE_ID}-{far_span.context.span_id:016x}-01"
 
 
 async def test_what_a_handler_raises_is_in_its_span(provider: TracerProvider, exporter: InMemorySpanExporter) -> None:

@@ -63,8 +63,8 @@ class Draw(Ask[float]):
 
 
 class Alarm(Actor):
-    def __init__(self, heard: list[tuple[str, float]]) -> None:
-        self.heard = heard
+    def __init__(self, alarm_log: list[tuple[str, float]]) -> None:
+        self.heard = alarm_log
 
     async def receive(self, message: Any) -> Any:
         now = round(self.context.clock.monotonic(), 6)
@@ -89,39 +89,39 @@ class Alarm(Actor):
 
 async def test_timers_fire_by_the_clock_without_drift_and_end_when_cancelled() -> None:
     """SEMANTICS 11.1, 11.2"""
-    heard: list[tuple[str, float]] = []
+    alarm_log: list[tuple[str, float]] = []
     async with System() as system:
-        ref = await system.spawn(Alarm, heard)
+        ref = await system.spawn(Alarm, alarm_log)
         await ref.tell(Add(1))
         await system.clock.sleep(3.5)
         await ref.ask(Total())
         await system.clock.sleep(3.0)
-    assert heard == [("ring", t) for t in (0.5, 1.0, 2.0, 3.0)]
+    assert alarm_log == [("ring", t) for t in (0.5, 1.0, 2.0, 3.0)]
 
 
 async def test_silence_is_reported_after_silence_only() -> None:
     """SEMANTICS 11.3"""
-    heard: list[tuple[str, float]] = []
+    alarm_log: list[tuple[str, float]] = []
     async with System() as system:
-        ref = await system.spawn(Alarm, heard)
+        ref = await system.spawn(Alarm, alarm_log)
         await ref.tell(Silent(1.0))
         await system.clock.sleep(0.8)
         await ref.tell(Ring())
         await system.clock.sleep(2.0)
-    assert heard == [("ring", 0.8), ("silence", 2.1)]
+    assert alarm_log == [("ring", 0.8), ("silence", 2.1)]
 
 
 @pytest.mark.real_loop
 async def test_a_clock_moved_by_hand_drives_timers_on_any_loop() -> None:
     """SEMANTICS 11.1"""
-    heard: list[tuple[str, float]] = []
+    alarm_log: list[tuple[str, float]] = []
     clock = SimulatedClock()
     async with System(clock=clock) as system:
-        ref = await system.spawn(Alarm, heard)
+        ref = await system.spawn(Alarm, alarm_log)
         await ref.tell(Add(1))
         await system.idle()
         await clock.advance(2.0)
-        assert heard == [("ring", 0.5), ("ring", 1.0), ("ring", 2.0)]
+        assert alarm_log == [("ring", 0.5), ("ring", 1.0), ("ring", 2.0)]
         await clock.advance(1.0)
         await clock.advance(0.5)
 

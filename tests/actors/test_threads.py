@@ -43,28 +43,28 @@ class Reader(Actor):
         self.start_thread = start
 
     async def receive(self, message: Start) -> None:
-        await self.start_thread(self.context, self._read)
+        await self.start_thread(self.context, self._send_readings)
 
-    def _read(self) -> None:
+    def _send_readings(self) -> None:
         for number in range(100):
             assert self.to.tell_nowait(Reading(number))
 
 
-WAYS: dict[str, Callable[[Any, Callable[[], None]], Any]] = {
+THREAD_STARTERS: dict[str, Callable[[Any, Callable[[], None]], Any]] = {
     "blocking": lambda context, read: context.blocking(read),
     "to_thread": lambda context, read: asyncio.to_thread(read),
     "executor": lambda context, read: context.system.loop.run_in_executor(None, read),
 }
 
 
-@pytest.mark.parametrize("way", WAYS)
+@pytest.mark.parametrize("way", THREAD_STARTERS)
 async def test_a_message_from_a_thread_arrives_at_once_and_in_order(way: str) -> None:
     """SEMANTICS 1.10"""
     numbers: list[int] = []
     async with System() as system:
         enough = asyncio.Event()
         device = await system.spawn(Device, numbers, enough, 100)
-        reader = await system.spawn(Reader, device, WAYS[way])
+        reader = await system.spawn(Reader, device, THREAD_STARTERS[way])
         await reader.tell(Start())
         await asyncio.wait_for(enough.wait(), 10.0)
     assert numbers == list(range(100))
@@ -77,10 +77,10 @@ async def test_an_idle_loop_wakes_for_a_thread() -> None:
         enough = asyncio.Event()
         device = await system.spawn(Device, numbers, enough, 1)
         threading.Thread(target=device.tell_nowait, args=(Reading(7),)).start()
-        began = time.monotonic()
+        started_at = time.monotonic()
         async with asyncio.timeout(60.0):
             await enough.wait()
-        assert time.monotonic() - began < 30.0, "the loop would sleep until the timeout"
+        assert time.monotonic() - started_at < 30.0, "the loop would sleep until the timeout"
 
 
 async def test_another_event_loop_tells_too_and_errors_reach_it() -> None:

@@ -55,17 +55,17 @@ async def publish(topic: Ref[Any], count: int, symbol: str = "a") -> list[Price]
 
 async def test_each_subscriber_gets_each_publication_in_order() -> None:
     """SEMANTICS 14.1"""
-    one: list[Any] = []
-    two: list[Any] = []
+    first_received: list[Any] = []
+    second_received: list[Any] = []
     async with System() as system:
         topic = await system.spawn(Topic)
-        for seen in (one, two):
+        for seen in (first_received, second_received):
             await topic.ask(Subscribe(await system.spawn(Slow, seen, 0.0)))
         prices = await publish(topic, 100)
         await system.idle()
         await asyncio.sleep(1.0)
-        assert one == prices
-        assert two == prices
+        assert first_received == prices
+        assert second_received == prices
 
 
 async def test_a_slow_subscriber_delays_nobody_and_its_own_policy_decides() -> None:
@@ -147,7 +147,7 @@ async def test_a_subscription_lasts_until_it_is_taken_back_or_the_subscriber_end
         assert seen == [Price("after", 1)], "it was restarted and is subscribed still"
         await system.stop_actor(ref)
         await system.idle()
-        assert [one.subscriber for one in await topic.ask(Subscriptions())] == [probe.ref]
+        assert [subscription.subscriber for subscription in await topic.ask(Subscriptions())] == [probe.ref]
         assert await topic.ask(Unsubscribe(probe.ref))
         assert not await topic.ask(Unsubscribe(probe.ref))
         await topic.tell(Price("unheard", 1))

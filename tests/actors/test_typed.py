@@ -14,15 +14,15 @@ HERE = Path(__file__).parent / "typed"
 ERROR = re.compile(r"^.*?:(\d+): error: .*\[([a-z-]+)\]$", re.MULTILINE)
 
 
-def errors_in(path: Path) -> Counter[tuple[int, str]]:
+def collect_mypy_errors(path: Path) -> Counter[tuple[int, str]]:
     """Line and code of each error that mypy reports with the project's settings."""
     arguments = ["--config-file", str(ROOT / "pyproject.toml"), "--no-error-summary", str(path)]
-    found, trouble, _ = api.run(arguments)
-    assert not trouble, trouble
-    return Counter((int(line), code) for line, code in ERROR.findall(found))
+    report, stderr, _ = api.run(arguments)
+    assert not stderr, stderr
+    return Counter((int(line), code) for line, code in ERROR.findall(report))
 
 
-def marked_in(path: Path) -> Counter[tuple[int, str]]:
+def read_expected_errors(path: Path) -> Counter[tuple[int, str]]:
     lines = enumerate(path.read_text().splitlines(), 1)
     return Counter((number, code) for number, line in lines for code in line.partition("# refused: ")[2].split())
 
@@ -30,12 +30,12 @@ def marked_in(path: Path) -> Counter[tuple[int, str]]:
 @pytest.mark.slow
 def test_right_code_is_accepted(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.chdir(ROOT)
-    assert errors_in(HERE / "accepted.py") == Counter()
+    assert collect_mypy_errors(HERE / "accepted.py") == Counter()
 
 
 @pytest.mark.slow
 def test_wrong_lines_are_refused_and_no_others(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.chdir(ROOT)
-    wanted = marked_in(HERE / "refused.py")
-    assert len(wanted) >= 15, "the marks were not read"
-    assert errors_in(HERE / "refused.py") == wanted
+    expected = read_expected_errors(HERE / "refused.py")
+    assert len(expected) >= 15, "the marks were not read"
+    assert collect_mypy_errors(HERE / "refused.py") == expected

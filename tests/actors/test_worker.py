@@ -18,7 +18,7 @@ class Enter(Tell):
     seconds: float
 
 
-class Door(Actor):
+class OverlapRecorder(Actor):
     def __init__(self, inside: list[int]) -> None:
         self.inside = inside
         self.count = 0
@@ -35,9 +35,9 @@ async def test_a_handler_is_never_re_entered() -> None:
     """SEMANTICS 4.1"""
     inside: list[int] = []
     async with System() as system:
-        door = await system.spawn(Door, inside)
+        recorder = await system.spawn(OverlapRecorder, inside)
         for _ in range(5):
-            await door.tell(Enter(0.1))
+            await recorder.tell(Enter(0.1))
         await system.idle()
         assert system.clock.monotonic() == pytest.approx(0.5)
     assert inside == [1] * 5
@@ -73,12 +73,12 @@ async def test_a_suspended_handler_holds_up_nobody_else() -> None:
     """SEMANTICS 4.2"""
     async with System() as system:
         refs = [await system.spawn(Counter) for _ in range(50)]
-        answers = await asyncio.gather(*(ref.ask(Sleep(1.0)) for ref in refs))
-        assert answers == ["slept"] * 50
+        replies = await asyncio.gather(*(ref.ask(Sleep(1.0)) for ref in refs))
+        assert replies == ["slept"] * 50
         assert system.clock.monotonic() == pytest.approx(1.0)
 
 
-class Laborious(LoopClock):
+class SimulatedWorkClock(LoopClock):
     """A clock that only advances by simulated work."""
 
     def __init__(self) -> None:
@@ -88,7 +88,7 @@ class Laborious(LoopClock):
 
 
 class Worker(Actor):
-    def __init__(self, clock: Laborious, turns: list[int]) -> None:
+    def __init__(self, clock: SimulatedWorkClock, turns: list[int]) -> None:
         self.clock = clock
         self.turns = turns
 
@@ -99,7 +99,7 @@ class Worker(Actor):
 
 async def test_many_busy_actors_let_the_loop_have_its_turn_together() -> None:
     """SEMANTICS 4.2"""
-    clock, turns = Laborious(), [0]
+    clock, turns = SimulatedWorkClock(), [0]
     loop = asyncio.get_running_loop()
 
     def turn() -> None:
@@ -125,12 +125,12 @@ class Slow(Ask[str]):
 class Kitchen(Actor):
     async def receive(self, message: Any) -> Any:
         if isinstance(message, Slow):
-            return self.context.later(self._cook(message))
+            return self.context.later(self._cook_dish(message))
         if isinstance(message, Crash):
             raise RuntimeError(message.text)
         return 42 if isinstance(message, Total) else None
 
-    async def _cook(self, message: Slow) -> str:
+    async def _cook_dish(self, message: Slow) -> str:
         await self.context.clock.sleep(message.seconds)
         if message.fail == "refuse":
             raise Refused("burnt")
@@ -207,8 +207,8 @@ async def test_the_reply_of_a_later_may_be_a_future_that_others_fill() -> None:
             await asks[2]
         await asyncio.sleep(0.1)
         assert len(orders) == 4
-        for left in (orders[0], orders[3]):
-            left.set_result("late")
+        for order in (orders[0], orders[3]):
+            order.set_result("late")
         assert [await asks[0], await asks[3]] == ["late", "late"]
         assert system.tree().children[0].statistics.restarts == 0
 
@@ -278,12 +278,12 @@ async def test_the_askers_of_laters_hear_of_a_crash() -> None:
 class Switch(Actor):
     async def receive(self, message: Any) -> Any:
         if isinstance(message, Add):
-            self.context.become(self._other)
+            self.context.become(self._receive_after_switch)
         if isinstance(message, Crash):
             raise RuntimeError
         return 1
 
-    async def _other(self, message: Any) -> Any:
+    async def _receive_after_switch(self, message: Any) -> Any:
         if isinstance(message, Crash):
             raise RuntimeError
         return 2
@@ -389,13 +389,13 @@ async def test_a_forwarded_ask_is_answered_by_the_one_behind() -> None:
 class Piper(Actor):
     async def receive(self, message: Any) -> None:
         if isinstance(message, Open):
-            self.context.pipe_to(self._fetch(), self.context.ref)
+            self.context.pipe_to(self._produce_message(), self.context.ref)
         elif isinstance(message, Add):
             self.context.cause = None
             self.got = message.amount
             self.context.stop()
 
-    async def _fetch(self) -> Add:
+    async def _produce_message(self) -> Add:
         await self.context.clock.sleep(1.0)
         return Add(5)
 

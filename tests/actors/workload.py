@@ -101,22 +101,22 @@ class Worker(Recorded):
 
     async def start(self) -> None:
         await super().start()
-        chance = self.context.random
+        rng = self.context.random
         await self.context.spawn(Hand, self.ledger, name="hand")
         self.context.join(GROUP)
-        self.context.send_after(chance.uniform(0.0, 1.0), Tick())
+        self.context.send_after(rng.uniform(0.0, 1.0), Tick())
         self.chore = self.context.task(self.context.clock.sleep(CHORE_SECONDS), "chore")
-        if self.ledger.starts[self.context.path] > 1 and chance.random() < self.fragile:
+        if self.ledger.starts[self.context.path] > 1 and rng.random() < self.fragile:
             raise RuntimeError("a start that fails, as the seed wants it")
 
     async def receive(self, message: Any) -> Any:
         match message:
             case Step(sender, number, fatal):
                 self.ledger.handled.append((self.context.path, sender, number))
-                await self._work(fatal)
+                await self._simulate_work(fatal)
             case Item(number, fatal):
                 self.ledger.streamed.append(number)
-                await self._work(fatal)
+                await self._simulate_work(fatal)
             case Question(number, seconds):
                 if seconds:
                     await self.context.clock.sleep(seconds)
@@ -130,7 +130,7 @@ class Worker(Recorded):
             self.chore is None or self.chore.done(), f"a task of {self.context.path} outlives its instance"
         )
 
-    async def _work(self, fatal: bool) -> None:
+    async def _simulate_work(self, fatal: bool) -> None:
         if fatal:
             raise RuntimeError("a crash, as the seed wants it")
         seconds = self.context.random.choice((0.0, 0.0, 0.0, 0.005))
@@ -155,10 +155,10 @@ class Producer(Recorded):
                 self.ledger.pushed.append(number)
                 await self.stream.push(Item(number, fatal))
             case Drain():
-                return self.context.later(self._drain())
+                return self.context.later(self._wait_until_drained())
         return None
 
-    async def _drain(self) -> bool:
+    async def _wait_until_drained(self) -> bool:
         await self.stream.drained()
         return True
 
@@ -175,9 +175,9 @@ class Watcher(Recorded):
         match message:
             case Down(ref, reason):
                 self.ledger.downs[ref.path] += 1
-                self.ledger.objects(reason == KILLED, f"{ref.path} was killed, and its end is told as {reason}")
+                self.ledger.objects(reason == KILLED, f"{ref.path} was killed, and its end is reported as {reason}")
                 begun = self.expected.pop(ref.path, None)
-                self.ledger.objects(begun is not None, f"the end of {ref.path} was told twice, or to who had not asked")
+                self.ledger.objects(begun is not None, f"the end of {ref.path} was reported twice, or without a watch")
                 self.ledger.objects(begun == self.begun, f"mail overtook the end of {ref.path}: {begun}, {self.begun}")
             case Look(at):
                 self.begun += 1
@@ -231,9 +231,9 @@ class Link(Actor):
 
     async def receive(self, message: Any) -> None:
         to = self.context.system.ref("receiver" if isinstance(message, Parcel) else "courier")
-        chance = self.context.random
-        for _ in range(chance.choice((0, 1, 1, 2))):
-            self.context.send_after(chance.uniform(0.0, 0.02), message, to)
+        rng = self.context.random
+        for _ in range(rng.choice((0, 1, 1, 2))):
+            self.context.send_after(rng.uniform(0.0, 0.02), message, to)
 
 
 class Courier(Actor):
@@ -314,11 +314,11 @@ class Coin(Ask[None]):
 class Purse(Actor):
     """The actor of a key: takes coins, and saves their number when it ends."""
 
-    def __init__(self, key: str, ledger: Ledger, saved: dict[str, int], held: set[str]) -> None:
+    def __init__(self, key: str, ledger: Ledger, saved: dict[str, int], active_keys: set[str]) -> None:
         self.key = key
         self.ledger = ledger
         self.saved = saved
-        self.held = held
+        self.held = active_keys
 
     async def start(self) -> None:
         self.ledger.objects(self.key not in self.held, f"two actors have the key {self.key}")
@@ -357,12 +357,12 @@ class Reader(Actor):
             raise RuntimeError("an item that crashes its reader, as the seed wants it")
 
 
-class Nosy(Recorded):
+class EarlyWatcher(Recorded):
     """Watches a missing actor in a slow ``start``."""
 
-    def __init__(self, ledger: Ledger, heard: list[str]) -> None:
+    def __init__(self, ledger: Ledger, down_paths: list[str]) -> None:
         self.ledger = ledger
-        self.heard = heard
+        self.heard = down_paths
 
     async def start(self) -> None:
         await super().start()
@@ -374,6 +374,6 @@ class Nosy(Recorded):
             self.heard.append(message.ref.path)
 
 
-def instance(system: System, path: str) -> Any:
+def get_actor_instance(system: System, path: str) -> Any:
     """The running instance at ``path``, whose state the test reads directly."""
     return system.cells[path].actor

@@ -6,7 +6,7 @@ import pytest
 
 from orchestrator.api.groups.apps import set_stateful_set_defaults, validate_stateful_set
 from orchestrator.apimachinery.encoded import Object
-from tests.api.making import make
+from tests.api.create_steps import simulate_create
 
 
 def stateful_set(mounted: str) -> Object:
@@ -34,12 +34,12 @@ def test_a_container_may_mount_a_claim_template() -> None:
 
 
 def test_a_mount_without_volume_and_claim_template_is_refused() -> None:
-    assert [one.field for one in validate_stateful_set(stateful_set("other"))] == [
+    assert [error.field for error in validate_stateful_set(stateful_set("other"))] == [
         "spec.template.spec.containers[0].volumeMounts[0].name"
     ]
 
 
-def spec_on_the_host(**port: int) -> Object:
+def host_network_spec(**port: int) -> Object:
     return {"hostNetwork": True, "containers": [{"name": "c", "image": "i", "ports": [{"containerPort": 80, **port}]}]}
 
 
@@ -53,22 +53,22 @@ def workload(kind: str, spec: Object) -> tuple[str, Object]:
 
 @pytest.mark.parametrize("kind", ["Deployment", "ReplicaSet", "DaemonSet", "StatefulSet", "CronJob"])
 def test_a_template_on_the_host_network_gets_no_host_port(kind: str) -> None:
-    api_version, spec = workload(kind, spec_on_the_host())
-    obj, errors = make({"metadata": {"name": "x"}, "spec": spec}, api_version, kind)
+    api_version, spec = workload(kind, host_network_spec())
+    obj, errors = simulate_create({"metadata": {"name": "x"}, "spec": spec}, api_version, kind)
     template = obj["spec"]["jobTemplate"]["spec"]["template"] if kind == "CronJob" else obj["spec"]["template"]
     assert template["spec"]["containers"][0]["ports"] == [{"containerPort": 80, "protocol": "TCP"}]
     assert not errors
 
 
 def test_a_pod_on_the_host_network_gets_its_host_port() -> None:
-    obj, errors = make({"metadata": {"name": "x"}, "spec": spec_on_the_host()}, "v1", "Pod")
+    obj, errors = simulate_create({"metadata": {"name": "x"}, "spec": host_network_spec()}, "v1", "Pod")
     assert obj["spec"]["containers"][0]["ports"] == [{"containerPort": 80, "protocol": "TCP", "hostPort": 80}]
     assert not errors
 
 
 def test_a_host_port_on_the_host_network_is_that_of_the_container() -> None:
-    body = {"metadata": {"name": "x"}, "spec": workload("Deployment", spec_on_the_host(hostPort=81))[1]}
-    assert [str(error) for error in make(body, "apps/v1", "Deployment")[1]] == [
+    body = {"metadata": {"name": "x"}, "spec": workload("Deployment", host_network_spec(hostPort=81))[1]}
+    assert [str(error) for error in simulate_create(body, "apps/v1", "Deployment")[1]] == [
         "spec.template.spec.containers[0].ports[0].hostPort: Invalid value: 81: "
         "must match `containerPort` when `hostNetwork` is true"
     ]

@@ -13,14 +13,14 @@ CODES = {"operator": "In", "values": [42]}
 RULE = {"action": "Restart", "exitCodes": CODES}
 
 
-def problems(**container: Any) -> list[str]:
-    return [str(one) for one in validate_restart(container, Path("c"))]
+def restart_errors(**container: Any) -> list[str]:
+    return [str(error) for error in validate_restart(container, Path("c"))]
 
 
 def test_rules_need_a_policy() -> None:
-    assert problems(restartPolicy="Never", restartPolicyRules=[RULE]) == []
-    [problem] = problems(restartPolicyRules=[RULE])
-    assert "must specify restartPolicy when restart rules are used" in problem
+    assert restart_errors(restartPolicy="Never", restartPolicyRules=[RULE]) == []
+    [error] = restart_errors(restartPolicyRules=[RULE])
+    assert "must specify restartPolicy when restart rules are used" in error
 
 
 @pytest.mark.parametrize(
@@ -38,4 +38,4 @@ def test_rules_need_a_policy() -> None:
     ],
 )
 def test_wrong_values_are_refused(wrong: dict[str, Any]) -> None:
-    assert len(problems(**wrong)) == 1
+    assert len(restart_errors(**wrong)) == 1

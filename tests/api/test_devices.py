@@ -1,4 +1,4 @@
-"""Devices and claims for them are refused in Kubernetes' words."""
+"""Invalid devices and device claims are rejected with the messages of Kubernetes."""
 
 from __future__ import annotations
 
@@ -9,16 +9,16 @@ import pytest
 from orchestrator.api.rules import find_rules
 
 GROUP = "resource.k8s.io"
-WANTED = {"deviceClassName": "gpu.example.com"}
+GPU_REQUEST = {"deviceClassName": "gpu.example.com"}
 SLICE = {"driver": "gpu.example.com", "nodeName": "n", "pool": {"name": "p", "generation": 1, "resourceSliceCount": 1}}
 
 
-def errors(kind: str, spec: dict[str, Any]) -> list[str]:
-    its = find_rules(GROUP, kind)
-    meta = {"name": "a", **({"namespace": "b"} if its.namespaced else {})}
+def validation_errors(kind: str, spec: dict[str, Any]) -> list[str]:
+    rules = find_rules(GROUP, kind)
+    meta = {"name": "a", **({"namespace": "b"} if rules.namespaced else {})}
     obj = {"apiVersion": f"{GROUP}/v1", "kind": kind, "metadata": meta, "spec": spec}
-    its.default(obj)
-    return [str(each) for each in its.validate(obj)]
+    rules.default(obj)
+    return [str(error) for error in rules.validate(obj)]
 
 
 def claim(**request: Any) -> dict[str, Any]:
@@ -32,10 +32,13 @@ def device(**fields: Any) -> dict[str, Any]:
 @pytest.mark.parametrize(
     ("kind", "spec"),
     [
-        ("ResourceClaim", claim(exactly=WANTED)),
-        ("ResourceClaim", claim(firstAvailable=[{"name": "one", **WANTED}, {"name": "other", **WANTED}])),
-        ("ResourceClaim", claim(exactly={**WANTED, "selectors": [{"cel": {"expression": "device.driver == 'a'"}}]})),
-        ("ResourceClaimTemplate", {"metadata": {"labels": {"a": "b"}}, "spec": claim(exactly=WANTED)}),
+        ("ResourceClaim", claim(exactly=GPU_REQUEST)),
+        ("ResourceClaim", claim(firstAvailable=[{"name": "one", **GPU_REQUEST}, {"name": "other", **GPU_REQUEST}])),
+        (
+            "ResourceClaim",
+            claim(exactly={**GPU_REQUEST, "selectors": [{"cel": {"expression": "device.driver == 'a'"}}]}),
+        ),
+        ("ResourceClaimTemplate", {"metadata": {"labels": {"a": "b"}}, "spec": claim(exactly=GPU_REQUEST)}),
         ("DeviceClass", {"extendedResourceName": "example.com/gpu"}),
         ("DeviceTaintRule", {"deviceSelector": {"pool": "a/b"}, "taint": {"key": "broken", "effect": "None"}}),
         ("ResourceSlice", device(attributes={"example.com/model": {"version": "1.0.0-a+b"}})),
@@ -43,7 +46,7 @@ def device(**fields: Any) -> dict[str, Any]:
     ],
 )
 def test_valid_objects_are_accepted(kind: str, spec: dict[str, Any]) -> None:
-    assert errors(kind, spec) == []
+    assert validation_errors(kind, spec) == []
 
 
 @pytest.mark.parametrize(
@@ -56,24 +59,27 @@ def test_valid_objects_are_accepted(kind: str, spec: dict[str, Any]) -> None:
         ),
         (
             "ResourceClaim",
-            claim(exactly={**WANTED, "allocationMode": "All", "count": 2}),
+            claim(exactly={**GPU_REQUEST, "allocationMode": "All", "count": 2}),
             "spec.devices.requests[0].exactly.count: Invalid value: 2: "
             "must not be specified when allocationMode is 'All'",
         ),
         (
             "ResourceClaim",
-            claim(exactly={**WANTED, "selectors": [{}]}),
+            claim(exactly={**GPU_REQUEST, "selectors": [{}]}),
             "spec.devices.requests[0].exactly.selectors[0].cel: Required value",
         ),
         (
             "ResourceClaim",
-            {**claim(exactly=WANTED), "devices": {"constraints": [{"requests": ["x"], "matchAttribute": "a.com/b"}]}},
+            {
+                **claim(exactly=GPU_REQUEST),
+                "devices": {"constraints": [{"requests": ["x"], "matchAttribute": "a.com/b"}]},
+            },
             'spec.devices.constraints[0].requests[0]: Invalid value: "x": '
             "must be the name of a request in the claim or the name of a request and a subrequest separated by '/'",
         ),
         (
             "ResourceClaimTemplate",
-            {"metadata": {"generateName": "x"}, "spec": claim(exactly=WANTED)},
+            {"metadata": {"generateName": "x"}, "spec": claim(exactly=GPU_REQUEST)},
             "spec.metadata.generateName: Forbidden: cannot be set",
         ),
         (
@@ -129,4 +135,4 @@ def test_valid_objects_are_accepted(kind: str, spec: dict[str, Any]) -> None:
     ],
 )
 def test_mistakes_are_named(kind: str, spec: dict[str, Any], wanted: str) -> None:
-    assert errors(kind, spec) == [wanted]
+    assert validation_errors(kind, spec) == [wanted]

@@ -38,8 +38,8 @@ def test_the_preferred_version_is_the_newest_stable_one() -> None:
 
 
 def test_versions_sort_as_kubernetes_prefers_them() -> None:
-    given = ["v1alpha1", "foo", "v1", "v1beta1", "v2", "v10", "v1beta2"]
-    assert sorted(given, key=version_sort_key) == ["v10", "v2", "v1", "v1beta2", "v1beta1", "v1alpha1", "foo"]
+    versions = ["v1alpha1", "foo", "v1", "v1beta1", "v2", "v10", "v1beta2"]
+    assert sorted(versions, key=version_sort_key) == ["v10", "v2", "v1", "v1beta2", "v1beta1", "v1alpha1", "foo"]
 
 
 def test_a_group_or_version_without_resources_is_none() -> None:
@@ -81,14 +81,14 @@ def test_an_aggregated_resource_tells_scope_and_subresources() -> None:
 
 
 def test_the_documents_fit_their_own_types() -> None:
-    facts = load_schema()
+    schema = load_schema()
     for core in (True, False):
         document = build_aggregated_discovery(RESOURCES, core=core)
-        outcome = check_and_prune(document, facts.type("apidiscovery.k8s.io", "v2", "APIGroupDiscoveryList"))
+        outcome = check_and_prune(document, schema.type("apidiscovery.k8s.io", "v2", "APIGroupDiscoveryList"))
         assert (outcome.unknown, outcome.errors) == ([], [])
     for listed in (build_api_resource_list("", "v1", RESOURCES), build_api_group_list(RESOURCES)):
         assert listed is not None
         outcome = check_and_prune(
-            listed, facts.get_named_type(f"io.k8s.apimachinery.pkg.apis.meta.v1.{listed['kind']}")
+            listed, schema.get_named_type(f"io.k8s.apimachinery.pkg.apis.meta.v1.{listed['kind']}")
         )
         assert (outcome.unknown, outcome.errors) == ([], [])

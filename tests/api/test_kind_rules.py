@@ -11,7 +11,7 @@ from orchestrator.api.schema import load_schema
 from orchestrator.api.strategy import Rules
 from orchestrator.apimachinery.copying import deep_copy
 from orchestrator.apimachinery.field import FieldError
-from tests.api.making import NOW, make
+from tests.api.create_steps import NOW, simulate_create
 
 Body = dict[str, Any]
 VOLUME = {"capacity": {"storage": "1Gi"}, "accessModes": ["ReadWriteOnce"]}
@@ -20,16 +20,18 @@ EXTERNAL = {"type": "ExternalName", "externalName": "example.com"}
 TOKENS = {"spec": {"tokenRequests": [{"audience": "a"}]}}
 
 
-def made(kind: str, body: Body) -> tuple[Rules, Body, list[FieldError]]:
-    resource = next(each for each in load_schema().resources if each.kind == kind)
-    return find_rules(resource.group, kind), *make({"metadata": {"name": "a"}, **body}, resource.api_version, kind)
+def create_object(kind: str, body: Body) -> tuple[Rules, Body, list[FieldError]]:
+    resource = next(candidate for candidate in load_schema().resources if candidate.kind == kind)
+    return find_rules(resource.group, kind), *simulate_create(
+        {"metadata": {"name": "a"}, **body}, resource.api_version, kind
+    )
 
 
-def docker(text: str) -> Body:
+def dockercfg_secret(text: str) -> Body:
     return {"type": "kubernetes.io/dockercfg", "stringData": {".dockercfg": text}}
 
 
-def slice_of(**endpoint: Any) -> Body:
+def endpoint_slice(**endpoint: Any) -> Body:
     return {"addressType": "IPv4", "endpoints": [{"addresses": ["192.0.2.1"], **endpoint}]}
 
 
@@ -38,8 +40,8 @@ def slice_of(**endpoint: Any) -> Body:
     [
         ("Lease", {"spec": {"holderIdentity": ""}}, []),
         ("Secret", {"type": "kubernetes.io/ssh-auth", "data": {"ssh-privatekey": ""}}, ["data[ssh-privatekey]"]),
-        ("Secret", docker("{}"), []),
-        *(("Secret", docker(text), ["data[.dockercfg]"]) for text in ("", "x", "[]", "{} 1")),
+        ("Secret", dockercfg_secret("{}"), []),
+        *(("Secret", dockercfg_secret(text), ["data[.dockercfg]"]) for text in ("", "x", "[]", "{} 1")),
         ("Service", {"spec": {"ports": [{"port": 80, "appProtocol": "-x"}]}}, ["spec.ports[0].appProtocol"]),
         ("Service", {"spec": EXTERNAL | {"trafficDistribution": ""}}, ["spec.trafficDistribution"]),
         ("ClusterRole", {"aggregationRule": {}}, ["aggregationRule.clusterRoleSelectors"]),
@@ -59,8 +61,12 @@ def slice_of(**endpoint: Any) -> Body:
             ["spec.dataSource", "spec.dataSourceRef"],
         ),
         ("Node", {"status": {"capacity": {"pods": "1500m"}}}, ["status.capacity.pods", "status.allocatable.pods"]),
-        ("EndpointSlice", slice_of(nodeName="A"), ["endpoints[0].nodeName"]),
-        ("EndpointSlice", slice_of(hints={"forZones": [{"name": "a"}] * 2}), ["endpoints[0].hints.forZones[1].name"]),
+        ("EndpointSlice", endpoint_slice(nodeName="A"), ["endpoints[0].nodeName"]),
+        (
+            "EndpointSlice",
+            endpoint_slice(hints={"forZones": [{"name": "a"}] * 2}),
+            ["endpoints[0].hints.forZones[1].name"],
+        ),
         (
             "CSIDriver",
             {"spec": {"tokenRequests": [{"expirationSeconds": 5}]}},
@@ -73,7 +79,7 @@ def slice_of(**endpoint: Any) -> Body:
     ],
 )
 def test_a_new_object_is_refused_for_these_fields(kind: str, body: Body, fields: list[str]) -> None:
-    assert [each.field for each in made(kind, body)[2]] == fields
+    assert [error.field for error in create_object(kind, body)[2]] == fields
 
 
 @pytest.mark.parametrize(
@@ -87,13 +93,13 @@ def test_a_new_object_is_refused_for_these_fields(kind: str, body: Body, fields:
     ],
 )
 def test_a_new_object_has_this_warning(kind: str, body: Body, start: str) -> None:
-    its, obj, _ = made(kind, body)
-    assert [each[: len(start)] for each in its.warnings(obj, None)] == [start]
+    rules, obj, _ = create_object(kind, body)
+    assert [warning[: len(start)] for warning in rules.warnings(obj, None)] == [start]
 
 
 def test_unchanged_token_requests_cause_no_warning() -> None:
-    its, obj, _ = made("CSIDriver", TOKENS)
-    assert its.warnings(obj, obj) == []
+    rules, obj, _ = create_object("CSIDriver", TOKENS)
+    assert rules.warnings(obj, obj) == []
 
 
 @pytest.mark.parametrize(
@@ -105,7 +111,7 @@ def test_unchanged_token_requests_cause_no_warning() -> None:
     ],
 )
 def test_a_field_without_effect_is_dropped(kind: str, spec: Body, key: str) -> None:
-    assert key not in made(kind, {"spec": spec})[1]["spec"]
+    assert key not in create_object(kind, {"spec": spec})[1]["spec"]
 
 
 @pytest.mark.parametrize(
@@ -119,25 +125,25 @@ def test_a_field_without_effect_is_dropped(kind: str, spec: Body, key: str) -> N
     ],
 )
 def test_an_object_stored_without_todays_defaults_can_be_updated(kind: str, spec: Body) -> None:
-    its, new, _ = made(kind, {"spec": spec})
+    rules, new, _ = create_object(kind, {"spec": spec})
     old = deep_copy(new) | {"spec": new["spec"] | spec}
     assert old["spec"] != new["spec"]
-    assert its.validate_update(new, old) == []
+    assert rules.validate_update(new, old) == []
 
 
 @pytest.mark.parametrize(
     ("kind", "body"),
     [
-        ("Secret", docker("x")),
+        ("Secret", dockercfg_secret("x")),
         ("ClusterRole", {"aggregationRule": {}}),
         ("StorageClass", {"provisioner": "a", "allowedTopologies": [{}]}),
     ],
 )
 def test_an_object_stored_before_a_rule_existed_can_be_updated(kind: str, body: Body) -> None:
-    its, old, errors = made(kind, body)
+    rules, old, errors = create_object(kind, body)
     old["metadata"]["resourceVersion"] = "1"
     assert errors
-    assert its.validate_update(deep_copy(old), old) == []
+    assert rules.validate_update(deep_copy(old), old) == []
 
 
 def test_a_namespace_status_gets_its_phase_and_the_name_label() -> None:
@@ -147,14 +153,14 @@ def test_a_namespace_status_gets_its_phase_and_the_name_label() -> None:
 
 
 def test_a_lease_without_spec_gets_an_empty_one() -> None:
-    assert made("Lease", {})[1]["spec"] == {}
+    assert create_object("Lease", {})[1]["spec"] == {}
 
 
 def test_a_service_that_is_no_load_balancer_any_more_loses_its_address() -> None:
-    its, old, _ = made("Service", {"spec": {"type": "LoadBalancer", "ports": [{"port": 80}]}})
+    rules, old, _ = create_object("Service", {"spec": {"type": "LoadBalancer", "ports": [{"port": 80}]}})
     old["status"] = {"loadBalancer": {"ingress": [{"ip": "192.0.2.1"}]}}
-    new = made("Service", {"spec": {"ports": [{"port": 80}]}})[1]
-    its.prepare_update(new, old)
+    new = create_object("Service", {"spec": {"ports": [{"port": 80}]}})[1]
+    rules.prepare_update(new, old)
     assert (new["status"], len(old["status"]["loadBalancer"]["ingress"])) == ({"loadBalancer": {}}, 1)
 
 
@@ -162,19 +168,19 @@ def test_a_service_that_is_no_load_balancer_any_more_loses_its_address() -> None
     ("kind", "body", "cells"),
     [
         ("IPAddress", {"spec": {"parentRef": {"group": "g", "resource": "Rs", "name": "n"}}}, ["rs.g/n"]),
-        ("EndpointSlice", slice_of() | {"ports": [{"name": "web"}]}, ["IPv4", "web"]),
+        ("EndpointSlice", endpoint_slice() | {"ports": [{"name": "web"}]}, ["IPv4", "web"]),
         ("DeviceTaintRule", {"spec": {"taint": {"key": "k", "effect": "NoExecute"}}}, ["k", "", "NoExecute"]),
     ],
 )
 def test_a_row_has_these_cells_after_the_name(kind: str, body: Body, cells: list[str]) -> None:
-    its, obj, _ = made(kind, body)
-    assert its.row(obj, NOW)[1 : 1 + len(cells)] == cells
+    rules, obj, _ = create_object(kind, body)
+    assert rules.row(obj, NOW)[1 : 1 + len(cells)] == cells
 
 
 @pytest.mark.parametrize(("group", "kind"), [("", "Service"), ("networking.k8s.io", "Ingress")])
 def test_an_unusual_address_of_a_load_balancer_gets_a_warning(group: str, kind: str) -> None:
-    entrances = [{"hostname": "example.com"}, {"ip": "2001:db8:0:0::1"}]
-    assert find_rules(group, kind).warn_status({"status": {"loadBalancer": {"ingress": entrances}}}) == [
+    ingress = [{"hostname": "example.com"}, {"ip": "2001:db8:0:0::1"}]
+    assert find_rules(group, kind).warn_status({"status": {"loadBalancer": {"ingress": ingress}}}) == [
         'status.loadBalancer.ingress[1]: IPv6 address "2001:db8:0:0::1" should be in RFC 5952 canonical format '
         '("2001:db8::1")'
     ]
@@ -183,7 +189,7 @@ def test_an_unusual_address_of_a_load_balancer_gets_a_warning(group: str, kind: 
 def test_the_ratio_of_a_limit_range_fits_its_minimum_and_maximum() -> None:
     def errors(ratio: str) -> list[str]:
         limit = {"type": "Pod", "min": {"cpu": "500m"}, "max": {"cpu": "2"}, "maxLimitRequestRatio": {"cpu": ratio}}
-        return [each.detail for each in find_rules("", "LimitRange").check({"spec": {"limits": [limit]}})]
+        return [error.detail for error in find_rules("", "LimitRange").check({"spec": {"limits": [limit]}})]
 
     assert errors("4") == []
     assert errors("4100m") == ["ratio 4100m is greater than max/min = 4.000000"]

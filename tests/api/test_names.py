@@ -13,10 +13,10 @@ BUNDLE = {"trustBundle": "-----BEGIN CERTIFICATE-----"}
 
 
 def name_errors(group: str, kind: str, name: str, **fields: Any) -> list[str]:
-    its = find_rules(group, kind)
-    metadata = {"name": name, **({"namespace": "default"} if its.namespaced else {})}
+    rules = find_rules(group, kind)
+    metadata = {"name": name, **({"namespace": "default"} if rules.namespaced else {})}
     obj = {"kind": kind, "roleRef": {"kind": "Role", "name": "r"}, "metadata": metadata, **fields}
-    return [error.detail for error in its.validate(obj) if str(error.field) == "metadata.name"]
+    return [error.detail for error in rules.validate(obj) if str(error.field) == "metadata.name"]
 
 
 @pytest.mark.parametrize(
@@ -66,6 +66,6 @@ def test_the_name_of_a_trust_bundle_begins_with_its_signer() -> None:
 def test_a_signer_has_a_domain_and_a_path(signer: str, errors: int) -> None:
     owners = {f"{owner}{part}": "a" for owner in ("pod", "serviceAccount", "node") for part in ("Name", "UID")}
     obj: Any = {"metadata": {"name": "r", "namespace": "default"}, "spec": {**owners, "signerName": signer}}
-    its = find_rules(CERTIFICATES, "PodCertificateRequest")
-    its.default(obj)
-    assert [str(error.field) for error in its.validate(obj)] == ["spec.signerName"] * errors
+    rules = find_rules(CERTIFICATES, "PodCertificateRequest")
+    rules.default(obj)
+    assert [str(error.field) for error in rules.validate(obj)] == ["spec.signerName"] * errors

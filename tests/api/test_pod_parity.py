@@ -10,16 +10,16 @@ from orchestrator.api.pod.defaults import default_pull_policy
 from orchestrator.api.pod.validation import validate_changed_pod
 from orchestrator.api.rules import find_rules
 from orchestrator.apimachinery.copying import deep_copy
-from tests.api.making import make
+from tests.api.create_steps import simulate_create
 
 PODS = find_rules("", "Pod")
 PLAIN = {"name": "c", "image": "busybox"}
 COST = "controller.kubernetes.io/pod-deletion-cost"
 
 
-def pod(container: Any = None, meta: Any = None, **spec: Any) -> Any:
+def create_pod(container: Any = None, meta: Any = None, **spec: Any) -> Any:
     body = {"metadata": {"name": "a", **(meta or {})}, "spec": {"containers": [PLAIN | (container or {})], **spec}}
-    return make(body, "v1", "Pod")
+    return simulate_create(body, "v1", "Pod")
 
 
 def update_errors(new: Any, old: Any) -> list[str]:
@@ -45,9 +45,9 @@ def update_errors(new: Any, old: Any) -> list[str]:
     ],
 )
 def test_a_new_pod_gets_a_warning(given: Any, warning: str) -> None:
-    obj, errors = pod(**given)
-    [found] = PODS.warnings(obj, None)
-    assert found.endswith(warning)
+    obj, errors = create_pod(**given)
+    [actual] = PODS.warnings(obj, None)
+    assert actual.endswith(warning)
     assert not errors
 
 
@@ -57,7 +57,7 @@ def test_an_invalid_image_has_no_implied_tag(image: str) -> None:
 
 
 def test_a_disabled_field_is_dropped_unless_the_stored_pod_has_it() -> None:
-    old, _ = pod({"lifecycle": {"stopSignal": "SIGINT"}}, volumes=[{"name": "v", "emptyDir": {"mode": 1}}])
+    old, _ = create_pod({"lifecycle": {"stopSignal": "SIGINT"}}, volumes=[{"name": "v", "emptyDir": {"mode": 1}}])
     assert old["spec"]["containers"][0]["lifecycle"] == {"stopSignal": "SIGINT"}
     assert old["spec"]["volumes"][0]["emptyDir"] == {}
     old["spec"]["volumes"][0]["emptyDir"] = {"mode": 1}
@@ -68,23 +68,23 @@ def test_a_disabled_field_is_dropped_unless_the_stored_pod_has_it() -> None:
 
 def test_the_resources_of_a_pod_are_completed_from_its_containers_and_must_suffice() -> None:
     container = {"resources": {"limits": {"cpu": "2"}}}
-    obj, errors = pod(container, resources={"limits": {"memory": "1Gi"}})
+    obj, errors = create_pod(container, resources={"limits": {"memory": "1Gi"}})
     both = {"cpu": "2", "memory": "1Gi"}
     assert (obj["spec"]["resources"], errors) == ({"limits": both, "requests": both}, [])
     assert obj["status"]["qosClass"] == "Guaranteed"
-    _, errors = pod(container, resources={"requests": {"cpu": "1"}})
+    _, errors = create_pod(container, resources={"requests": {"cpu": "1"}})
     assert [error.field for error in errors] == ["spec.resources.requests[cpu]"]
 
 
 def test_a_gated_pod_may_only_narrow_its_node_selector() -> None:
-    old, _ = pod(schedulingGates=[{"name": "g"}], nodeSelector={"a": "1"})
+    old, _ = create_pod(schedulingGates=[{"name": "g"}], nodeSelector={"a": "1"})
     assert old["status"]["conditions"][0]["lastTransitionTime"] == old["metadata"]["creationTimestamp"]
     for selector, fields in (({"a": "1", "b": "2"}, []), ({"a": "2"}, ["spec.nodeSelector"])):
         assert update_errors(deep_copy(old) | {"spec": old["spec"] | {"nodeSelector": selector}}, old) == fields
 
 
 def test_an_invalid_annotation_is_refused_unless_it_is_stored() -> None:
-    old, errors = pod(meta={"annotations": {COST: "+1"}})
+    old, errors = create_pod(meta={"annotations": {COST: "+1"}})
     assert [error.field for error in errors] == [f"metadata.annotations[{COST}]"]
     new = deep_copy(old)
     new["metadata"]["annotations"]["other"] = "x"
@@ -100,13 +100,13 @@ def test_an_invalid_annotation_is_refused_unless_it_is_stored() -> None:
 )
 def test_a_new_job_is_refused(spec: Any, field: str) -> None:
     template = {"spec": {"restartPolicy": "Never", "containers": [PLAIN]}}
-    _, errors = make({"metadata": {"name": "a"}, "spec": {"template": template, **spec}}, "batch/v1", "Job")
+    _, errors = simulate_create({"metadata": {"name": "a"}, "spec": {"template": template, **spec}}, "batch/v1", "Job")
     assert [error.field for error in errors] == [field]
 
 
 def test_null_volume_sources_are_ignored() -> None:
     projected = {"sources": [{"podCertificate": None, "configMap": {"name": "a"}}]}
-    obj, errors = pod(volumes=[{"name": "v", "secret": None, "projected": projected}])
+    obj, errors = create_pod(volumes=[{"name": "v", "secret": None, "projected": projected}])
     assert (errors, PODS.warnings(obj, None)) == ([], [])
 
 
@@ -115,12 +115,12 @@ CLAIM = {"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage":
 TEMPLATE: Any = {"metadata": {"labels": {"a": "b"}}, "spec": {"containers": [PLAIN]}}
 
 
-def refused(api_version: str, kind: str, **body: Any) -> list[str]:
-    _, errors = make({"metadata": {"name": "a"}, **body}, api_version, kind)
+def rejected_fields(api_version: str, kind: str, **body: Any) -> list[str]:
+    _, errors = simulate_create({"metadata": {"name": "a"}, **body}, api_version, kind)
     return [error.field for error in errors]
 
 
-def ephemeral(**template: Any) -> Any:
+def ephemeral_volume_spec(**template: Any) -> Any:
     return {"volumes": [{"name": "v", "ephemeral": {"volumeClaimTemplate": {"spec": CLAIM, **template}}}]}
 
 
@@ -132,12 +132,12 @@ def ephemeral(**template: Any) -> Any:
         ({"volumes": [{"name": "v", "storageos": {}}]}, "storageos.volumeName"),
         ({"topologySpreadConstraints": [SPREAD | {"nodeTaintsPolicy": "abc"}]}, "nodeTaintsPolicy"),
         ({"topologySpreadConstraints": [SPREAD | {"matchLabelKeys": ["a"]}]}, "matchLabelKeys"),
-        (ephemeral(metadata={"namespace": "a"}), "metadata.namespace"),
-        (ephemeral(spec=CLAIM | {"dataSource": {"kind": "User", "name": "a"}}), "spec.dataSource"),
+        (ephemeral_volume_spec(metadata={"namespace": "a"}), "metadata.namespace"),
+        (ephemeral_volume_spec(spec=CLAIM | {"dataSource": {"kind": "User", "name": "a"}}), "spec.dataSource"),
     ],
 )
 def test_a_mistake_refuses_a_new_pod_but_not_the_update_of_a_stored_one(spec: Any, field: str) -> None:
-    old, errors = pod(**spec)
+    old, errors = create_pod(**spec)
     assert [error.field.endswith(field) for error in errors] == [True]
     assert validate_changed_pod(old, old) == []
     new = deep_copy(old)
@@ -146,7 +146,7 @@ def test_a_mistake_refuses_a_new_pod_but_not_the_update_of_a_stored_one(spec: An
 
 
 def test_the_status_of_a_claim_needs_the_claim_in_the_spec() -> None:
-    old, _ = pod(resourceClaims=[{"name": "gpu", "resourceClaimTemplateName": "t"}])
+    old, _ = create_pod(resourceClaims=[{"name": "gpu", "resourceClaimTemplateName": "t"}])
     new = old | {"status": old["status"] | {"resourceClaimStatuses": [{"name": "gpu"}, {"name": "other"}]}}
     assert [error.field for error in PODS.check_status(new, old)] == ["status.resourceClaimStatuses[1].name"]
 
@@ -155,34 +155,40 @@ def test_a_stateful_set_validates_its_claim_templates_and_not_what_its_controlle
     claims = [{"metadata": {"name": "data"}, "spec": spec} for spec in (CLAIM, CLAIM | {"accessModes": ["X"]})]
     template = TEMPLATE | {"spec": TEMPLATE["spec"] | {"hostname": "Not Valid"}}
     spec = {"selector": {"matchLabels": {"a": "b"}}, "template": template, "volumeClaimTemplates": claims}
-    assert refused("apps/v1", "StatefulSet", spec=spec) == ["spec.volumeClaimTemplates[1].spec.accessModes"]
+    assert rejected_fields("apps/v1", "StatefulSet", spec=spec) == ["spec.volumeClaimTemplates[1].spec.accessModes"]
 
 
 def test_a_controller_revision_holds_an_object_and_starts_at_zero() -> None:
-    assert refused("apps/v1", "ControllerRevision", data="x") == ["data"]
-    assert make({"metadata": {"name": "a"}, "data": {}}, "apps/v1", "ControllerRevision")[0]["revision"] == 0
+    assert rejected_fields("apps/v1", "ControllerRevision", data="x") == ["data"]
+    assert simulate_create({"metadata": {"name": "a"}, "data": {}}, "apps/v1", "ControllerRevision")[0]["revision"] == 0
 
 
 def test_a_replication_controller_has_the_limits_of_a_replica_set() -> None:
     spec = {"template": TEMPLATE, "minReadySeconds": -1}
-    assert refused("v1", "ReplicationController", spec=spec) == ["spec.minReadySeconds"]
+    assert rejected_fields("v1", "ReplicationController", spec=spec) == ["spec.minReadySeconds"]
     errors = find_rules("", "ReplicationController").check_status({"status": {"replicas": 1, "readyReplicas": 2}}, {})
     assert [error.field for error in errors] == ["status.readyReplicas"]
 
 
-GOAL: Any = {"metric": {"name": "m"}, "target": {"type": "AverageValue", "averageValue": "1"}}
+METRIC_SOURCE: Any = {"metric": {"name": "m"}, "target": {"type": "AverageValue", "averageValue": "1"}}
 
 
 @pytest.mark.parametrize(
     ("metric", "field"),
     [
-        ({"type": "Pods", "pods": {"target": GOAL["target"]}}, "pods.metric.name"),
-        ({"type": "Object", "object": GOAL | {"describedObject": {"name": "a"}}}, "object.describedObject.kind"),
-        ({"type": "External", "external": GOAL, "pods": GOAL}, "pods"),
-        ({"type": "External", "external": GOAL | {"target": GOAL["target"] | {"value": "1"}}}, "external.target.value"),
+        ({"type": "Pods", "pods": {"target": METRIC_SOURCE["target"]}}, "pods.metric.name"),
+        (
+            {"type": "Object", "object": METRIC_SOURCE | {"describedObject": {"name": "a"}}},
+            "object.describedObject.kind",
+        ),
+        ({"type": "External", "external": METRIC_SOURCE, "pods": METRIC_SOURCE}, "pods"),
+        (
+            {"type": "External", "external": METRIC_SOURCE | {"target": METRIC_SOURCE["target"] | {"value": "1"}}},
+            "external.target.value",
+        ),
     ],
 )
 def test_a_metric_of_an_autoscaler_has_one_complete_source(metric: Any, field: str) -> None:
     target = {"apiVersion": "apps/v1", "kind": "Deployment", "name": "a"}
     spec = {"maxReplicas": 2, "scaleTargetRef": target, "metrics": [metric]}
-    assert refused("autoscaling/v2", "HorizontalPodAutoscaler", spec=spec) == [f"spec.metrics[0].{field}"]
+    assert rejected_fields("autoscaling/v2", "HorizontalPodAutoscaler", spec=spec) == [f"spec.metrics[0].{field}"]

@@ -6,7 +6,7 @@ from typing import Any
 
 import pytest
 
-from orchestrator.api.groups.core.pod_table import status_text
+from orchestrator.api.groups.core.pod_table import format_pod_status
 from orchestrator.api.pod.defaults import default_pull_policy
 from orchestrator.api.rules import find_rules
 from orchestrator.apimachinery.copying import deep_copy
@@ -14,12 +14,12 @@ from orchestrator.apimachinery.copying import deep_copy
 PODS = find_rules("", "Pod")
 
 
-def pod(**more: Any) -> dict[str, Any]:
+def make_pod(**spec: Any) -> dict[str, Any]:
     obj: dict[str, Any] = {
         "apiVersion": "v1",
         "kind": "Pod",
         "metadata": {"name": "a", "namespace": "b", "resourceVersion": "1"},
-        "spec": {"containers": [{"name": "c", "image": "busybox"}], **more},
+        "spec": {"containers": [{"name": "c", "image": "busybox"}], **spec},
     }
     PODS.default(obj)
     PODS.prepare_create(obj)
@@ -42,20 +42,20 @@ def test_the_pull_policy_follows_the_tag(image: str, policy: str) -> None:
 
 def test_requests_follow_limits_and_make_the_class() -> None:
     limits = {"cpu": "0.5", "memory": "1024Mi"}
-    obj = pod(containers=[{"name": "c", "image": "a", "resources": {"limits": limits}}])
+    obj = make_pod(containers=[{"name": "c", "image": "a", "resources": {"limits": limits}}])
     assert obj["spec"]["containers"][0]["resources"]["requests"] == {"cpu": "500m", "memory": "1Gi"}
     assert obj["status"] == {"phase": "Pending", "qosClass": "Guaranteed"}
 
 
 def test_a_default_applied_twice_changes_nothing() -> None:
-    once = pod(volumes=[{"name": "v"}], hostNetwork=True)
+    once = make_pod(volumes=[{"name": "v"}], hostNetwork=True)
     twice = deep_copy(once)
     PODS.default(twice)
     assert twice == once
 
 
 def test_an_image_may_change_and_counts_the_generation() -> None:
-    old = pod()
+    old = make_pod()
     new = deep_copy(old)
     new["spec"]["containers"][0]["image"] = "other"
     PODS.prepare_update(new, old)
@@ -75,7 +75,7 @@ def test_an_image_may_change_and_counts_the_generation() -> None:
 def test_a_variable_can_come_from_a_file_of_an_empty_dir(reference: dict[str, Any], fields: list[str]) -> None:
     variable = {"name": "A", "valueFrom": {"fileKeyRef": reference}}
     volumes = [{"name": "files", "emptyDir": {}}, {"name": "host", "hostPath": {"path": "/"}}]
-    obj = pod(containers=[{"name": "c", "image": "a", "env": [variable]}], volumes=volumes)
+    obj = make_pod(containers=[{"name": "c", "image": "a", "env": [variable]}], volumes=volumes)
     assert [str(error.field).rpartition(".")[2] for error in PODS.validate(obj)] == fields
 
 
@@ -91,11 +91,11 @@ def test_a_variable_can_come_from_a_file_of_an_empty_dir(reference: dict[str, An
     ],
 )
 def test_a_host_name_in_place_of_the_pods_is_valid_and_alone(spec: dict[str, Any], reasons: list[str]) -> None:
-    assert [error.type for error in PODS.validate(pod(**spec))] == reasons
+    assert [error.type for error in PODS.validate(make_pod(**spec))] == reasons
 
 
 def test_the_node_may_not_change() -> None:
-    old = pod()
+    old = make_pod()
     new = deep_copy(old)
     new["spec"]["nodeName"] = "n"
     [error] = PODS.validate_update(new, old)
@@ -103,7 +103,7 @@ def test_the_node_may_not_change() -> None:
 
 
 def test_tolerations_may_only_be_added() -> None:
-    old = pod(tolerations=[{"key": "a", "operator": "Exists"}])
+    old = make_pod(tolerations=[{"key": "a", "operator": "Exists"}])
     new = deep_copy(old)
     new["spec"]["tolerations"].append({"key": "b", "operator": "Exists"})
     assert PODS.validate_update(new, old) == []
@@ -112,7 +112,7 @@ def test_tolerations_may_only_be_added() -> None:
 
 
 def test_an_update_keeps_the_status_and_a_status_write_keeps_the_spec() -> None:
-    old = pod()
+    old = make_pod()
     new = deep_copy(old)
     new["status"] = {"phase": "Running"}
     PODS.prepare_update(new, old)
@@ -128,7 +128,7 @@ def test_an_update_keeps_the_status_and_a_status_write_keeps_the_spec() -> None:
     [("", "Pending", None, 0), ("n", "Running", None, 30), ("n", "Running", 5, 5), ("n", "Succeeded", None, 0)],
 )
 def test_a_deleted_pod_waits_for_its_kubelet_only(node: str, phase: str, asked: int | None, seconds: int) -> None:
-    obj = pod(nodeName=node)
+    obj = make_pod(nodeName=node)
     obj["status"]["phase"] = phase
     assert PODS.grace_seconds is not None
     assert PODS.grace_seconds(obj, asked) == seconds
@@ -156,26 +156,26 @@ STATES: list[tuple[dict[str, Any], str]] = [
 
 @pytest.mark.parametrize(("status", "text"), STATES)
 def test_the_status_column_says_what_goes_on(status: dict[str, Any], text: str) -> None:
-    obj = pod(initContainers=[{"name": "i", "image": "a"}])
+    obj = make_pod(initContainers=[{"name": "i", "image": "a"}])
     obj["status"] = status
-    assert status_text(obj) == text
+    assert format_pod_status(obj) == text
 
 
 def test_a_pod_that_is_being_deleted_is_terminating() -> None:
-    obj = pod()
+    obj = make_pod()
     obj["metadata"]["deletionTimestamp"] = "2026-01-01T00:00:00Z"
-    assert status_text(obj) == "Terminating"
+    assert format_pod_status(obj) == "Terminating"
 
 
 def test_restarts_say_when_the_last_was() -> None:
-    obj = pod()
+    obj = make_pod()
     ended = {"terminated": {"finishedAt": "2026-01-01T00:00:00Z"}}
     obj["status"]["containerStatuses"] = [{"restartCount": 2, "lastState": ended}]
     assert PODS.row(obj, 1_767_225_660.0)[3] == "2 (60s ago)"
 
 
 def test_selectors_see_the_node_and_the_phase() -> None:
-    fields = PODS.fields(pod(nodeName="n"))
+    fields = PODS.fields(make_pod(nodeName="n"))
     assert (fields["spec.nodeName"], fields["status.phase"], fields["metadata.namespace"]) == ("n", "Pending", "b")
 
 
@@ -187,7 +187,7 @@ def test_label_keys_become_part_of_the_selector() -> None:
         "labelSelector": {"matchLabels": {"app": "web"}},
         "matchLabelKeys": ["hash", "absent"],
     }
-    obj = pod(topologySpreadConstraints=[constraint])
+    obj = make_pod(topologySpreadConstraints=[constraint])
     obj["metadata"]["labels"] = {"hash": "1"}
     PODS.prepare_create(obj)
     expressions = obj["spec"]["topologySpreadConstraints"][0]["labelSelector"]["matchExpressions"]

@@ -12,7 +12,7 @@ BUNDLE = {"signerName": "example.com/one", "path": "ca.crt"}
 CERTIFICATE = {"signerName": "example.com/one", "keyType": "ED25519", "credentialBundlePath": "all.pem"}
 
 
-def errors_of(*sources: dict[str, Any]) -> list[str]:
+def projected_errors(*sources: dict[str, Any]) -> list[str]:
     return [str(error) for error in validate_projected({"sources": list(sources)}, Path("projected"))]
 
 
@@ -21,7 +21,7 @@ def test_every_kind_of_source_is_accepted() -> None:
     downward = {"items": [{"path": "name", "fieldRef": {"fieldPath": "metadata.name"}}]}
     plain = ({"secret": {"name": "s", "items": items}}, {"configMap": {"name": "c"}}, {"downwardAPI": downward})
     more = ({"serviceAccountToken": TOKEN}, {"clusterTrustBundle": BUNDLE}, {"podCertificate": CERTIFICATE})
-    assert errors_of(*plain, *more) == []
+    assert projected_errors(*plain, *more) == []
 
 
 @pytest.mark.parametrize(
@@ -45,11 +45,11 @@ def test_every_kind_of_source_is_accepted() -> None:
     ],
 )
 def test_others_are_refused(source: dict[str, Any], where: str, why: str) -> None:
-    [error] = errors_of(source)
+    [error] = projected_errors(source)
     assert where in error
     assert why in error
 
 
 def test_two_sources_cannot_write_one_file() -> None:
-    [error] = errors_of({"clusterTrustBundle": BUNDLE}, {"podCertificate": CERTIFICATE | {"keyPath": "ca.crt"}})
+    [error] = projected_errors({"clusterTrustBundle": BUNDLE}, {"podCertificate": CERTIFICATE | {"keyPath": "ca.crt"}})
     assert "conflicting duplicate paths" in error

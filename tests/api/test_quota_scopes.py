@@ -8,11 +8,13 @@ from orchestrator.api.quota_scopes import is_in_quota_scope
 
 Object = dict[str, Any]
 CPU = {"containers": [{"resources": {"requests": {"cpu": "1"}}}]}
-ACROSS = {"podAffinity": {"requiredDuringSchedulingIgnoredDuringExecution": [{"namespaceSelector": {}}]}}
+CROSS_NAMESPACE_AFFINITY = {
+    "podAffinity": {"requiredDuringSchedulingIgnoredDuringExecution": [{"namespaceSelector": {}}]}
+}
 SILVER = {"volumeAttributesClassName": "silver"}
 
 
-def term(scope: str, operator: str = "Exists", *values: str) -> Object:
+def scope_selector(scope: str, operator: str = "Exists", *values: str) -> Object:
     return {"scopeSelector": {"matchExpressions": [{"scopeName": scope, "operator": operator, "values": values}]}}
 
 
@@ -22,14 +24,14 @@ def term(scope: str, operator: str = "Exists", *values: str) -> Object:
         ({}, {}, True),
         ({"scopes": ["Terminating", "BestEffort"]}, {"activeDeadlineSeconds": 0}, True),
         ({"scopes": ["Terminating", "BestEffort"]}, {"activeDeadlineSeconds": 0, **CPU}, False),
-        (term("NotTerminating"), {"activeDeadlineSeconds": 0}, False),
-        (term("NotBestEffort"), CPU, True),
-        (term("PriorityClass", "NotIn", "high"), {}, True),
-        (term("PriorityClass", "In", "high"), {"priorityClassName": "high"}, True),
-        (term("PriorityClass", "DoesNotExist"), {"priorityClassName": "high"}, False),
-        (term("CrossNamespacePodAffinity"), {"affinity": ACROSS}, True),
-        (term("CrossNamespacePodAffinity"), {"affinity": {"podAffinity": {}}}, False),
-        (term("VolumeAttributesClass"), {}, False),
+        (scope_selector("NotTerminating"), {"activeDeadlineSeconds": 0}, False),
+        (scope_selector("NotBestEffort"), CPU, True),
+        (scope_selector("PriorityClass", "NotIn", "high"), {}, True),
+        (scope_selector("PriorityClass", "In", "high"), {"priorityClassName": "high"}, True),
+        (scope_selector("PriorityClass", "DoesNotExist"), {"priorityClassName": "high"}, False),
+        (scope_selector("CrossNamespacePodAffinity"), {"affinity": CROSS_NAMESPACE_AFFINITY}, True),
+        (scope_selector("CrossNamespacePodAffinity"), {"affinity": {"podAffinity": {}}}, False),
+        (scope_selector("VolumeAttributesClass"), {}, False),
     ],
 )
 def test_scopes_of_pods(quota: Object, spec: Object, included: bool) -> None:
@@ -39,10 +41,15 @@ def test_scopes_of_pods(quota: Object, spec: Object, included: bool) -> None:
 @pytest.mark.parametrize(
     ("quota", "spec", "status", "included"),
     [
-        (term("VolumeAttributesClass", "In", "silver"), SILVER, {}, True),
-        (term("VolumeAttributesClass", "In", "gold"), SILVER, {"currentVolumeAttributesClassName": "gold"}, True),
-        (term("VolumeAttributesClass", "In", "gold"), SILVER, {}, False),
-        (term("VolumeAttributesClass"), {}, {}, False),
+        (scope_selector("VolumeAttributesClass", "In", "silver"), SILVER, {}, True),
+        (
+            scope_selector("VolumeAttributesClass", "In", "gold"),
+            SILVER,
+            {"currentVolumeAttributesClassName": "gold"},
+            True,
+        ),
+        (scope_selector("VolumeAttributesClass", "In", "gold"), SILVER, {}, False),
+        (scope_selector("VolumeAttributesClass"), {}, {}, False),
         ({"scopes": ["Terminating"]}, {}, {}, False),
     ],
 )

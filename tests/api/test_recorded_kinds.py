@@ -11,11 +11,11 @@ import pytest
 from orchestrator.api.rules import find_rules
 from orchestrator.api.schema import load_schema
 from orchestrator.apimachinery.tables import column_definitions
-from tests.api.making import NOW, make
+from tests.api.create_steps import NOW, simulate_create
 from tests.oracle.cases import HERE, manifests
 from tests.oracle.facts import scrub
 
-OTHERS = {
+EXTERNALLY_SET_FIELDS = {
     "Pod": ("preemptionPolicy", "priority", "serviceAccount", "serviceAccountName", "tolerations"),
     "Service": ("clusterIP", "clusterIPs", "ipFamilies", "ipFamilyPolicy"),
     "Node": ("taints",),
@@ -25,66 +25,67 @@ REFUSED = ("ClusterTrustBundle", "PriorityLevelConfiguration")
 
 
 @cache
-def recorded() -> dict[str, Any]:
-    found: dict[str, Any] = json.loads((HERE / "facts" / "kinds.json").read_text())
-    return found
+def load_recorded_responses() -> dict[str, Any]:
+    responses: dict[str, Any] = json.loads((HERE / "facts" / "kinds.json").read_text())
+    return responses
 
 
-def label(manifest: dict[str, Any]) -> str:
+def recording_key(manifest: dict[str, Any]) -> str:
     group, _, version = manifest["apiVersion"].rpartition("/")
     resource = load_schema().kind(group, version, manifest["kind"])
     assert resource is not None
     return f"{resource.plural}.{group or 'core'}/{version}/{manifest['metadata']['name']}"
 
 
-def made(manifest: dict[str, Any]) -> dict[str, Any]:
-    obj, errors = make(manifest, manifest["apiVersion"], manifest["kind"])
+def create_valid_object(manifest: dict[str, Any]) -> dict[str, Any]:
+    obj, errors = simulate_create(manifest, manifest["apiVersion"], manifest["kind"])
     assert errors == []
     return obj
 
 
-def comparable(obj: Any, kind: str) -> Any:
+def normalize_for_comparison(obj: Any, kind: str) -> Any:
     """The object without the fields that other parts of the API server set."""
     obj = json.loads(json.dumps(scrub(obj)))
     obj["metadata"].pop("finalizers", None)
-    for key in OTHERS.get(kind, ()):
+    for key in EXTERNALLY_SET_FIELDS.get(kind, ()):
         obj["spec"].pop(key, None)
     if kind == "Pod":
-        _without_tokens(obj["spec"])
+        _remove_token_volumes(obj["spec"])
     if kind == "PersistentVolume":
         obj["status"].pop("lastPhaseTransitionTime", None)
     return obj
 
 
-def _without_tokens(spec: dict[str, Any]) -> None:
-    for holder, key in [(spec, "volumes")] + [(each, "volumeMounts") for each in _containers(spec)]:
-        left = [each for each in holder.get(key, []) if not each["name"].startswith("kube-api-access")]
+def _remove_token_volumes(spec: dict[str, Any]) -> None:
+    for holder, key in [(spec, "volumes")] + [(container, "volumeMounts") for container in _list_all_containers(spec)]:
+        remaining = [entry for entry in holder.get(key, []) if not entry["name"].startswith("kube-api-access")]
         holder.pop(key, None)
-        if left:
-            holder[key] = left
+        if remaining:
+            holder[key] = remaining
 
 
-def _containers(spec: dict[str, Any]) -> list[dict[str, Any]]:
+def _list_all_containers(spec: dict[str, Any]) -> list[dict[str, Any]]:
     return [*spec.get("containers", []), *spec.get("initContainers", [])]
 
 
-CREATED = [each for each in manifests() if each["kind"] not in REFUSED]
+CREATED = [manifest for manifest in manifests() if manifest["kind"] not in REFUSED]
 
 
-@pytest.mark.parametrize("manifest", CREATED, ids=label)
+@pytest.mark.parametrize("manifest", CREATED, ids=recording_key)
 def test_an_object_is_made_as_kubernetes_makes_it(manifest: dict[str, Any]) -> None:
-    expected = recorded()[f"{label(manifest)} create"]["body"]
+    expected = load_recorded_responses()[f"{recording_key(manifest)} create"]["body"]
     kind = manifest["kind"]
-    assert comparable(made(manifest), kind) == comparable(expected, kind)
+    assert normalize_for_comparison(create_valid_object(manifest), kind) == normalize_for_comparison(expected, kind)
 
 
-@pytest.mark.parametrize("manifest", CREATED, ids=label)
+@pytest.mark.parametrize("manifest", CREATED, ids=recording_key)
 def test_a_kind_has_the_columns_of_kubernetes(manifest: dict[str, Any]) -> None:
-    expected = recorded()[f"{label(manifest)} table"]["body"]
-    its = find_rules(manifest["apiVersion"].rpartition("/")[0], manifest["kind"])
-    ours = [
-        {key: each[key] for key in ("name", "type", "format", "priority")} for each in column_definitions(its.columns)
+    expected = load_recorded_responses()[f"{recording_key(manifest)} table"]["body"]
+    rules = find_rules(manifest["apiVersion"].rpartition("/")[0], manifest["kind"])
+    columns = [
+        {key: column[key] for key in ("name", "type", "format", "priority")}
+        for column in column_definitions(rules.columns)
     ]
-    assert ours == expected["columnDefinitions"]
-    cells = its.row(made(manifest), NOW)
+    assert columns == expected["columnDefinitions"]
+    cells = rules.row(create_valid_object(manifest), NOW)
     assert [type(cell) for cell in cells] == [type(cell) for cell in expected["rows"][0]["cells"]]

@@ -12,15 +12,15 @@ from orchestrator.apimachinery.copying import deep_copy
 
 
 @pytest.mark.parametrize(
-    "resource", load_schema().resources, ids=lambda each: f"{each.kind}.{each.group}/{each.version}"
+    "resource", load_schema().resources, ids=lambda resource: f"{resource.kind}.{resource.group}/{resource.version}"
 )
 def test_every_kind_has_rules_of_its_scope(resource: Any) -> None:
-    its = find_rules(resource.group, resource.kind)
-    assert (its.group, its.kind, its.namespaced) == (resource.group, resource.kind, resource.namespaced)
+    rules = find_rules(resource.group, resource.kind)
+    assert (rules.group, rules.kind, rules.namespaced) == (resource.group, resource.kind, resource.namespaced)
 
 
 def test_a_kind_without_a_module_is_created_updated_and_printed() -> None:
-    its = build_generic_rules("example.com", "Widget", has_status=True, has_generation=True)
+    rules = build_generic_rules("example.com", "Widget", has_status=True, has_generation=True)
     old: dict[str, Any] = {
         "apiVersion": "example.com/v1",
         "kind": "Widget",
@@ -28,24 +28,24 @@ def test_a_kind_without_a_module_is_created_updated_and_printed() -> None:
         "spec": {"a": 1},
         "status": {"b": 2},
     }
-    its.prepare_create(old)
+    rules.prepare_create(old)
     assert "status" not in old
-    assert its.validate(old) == []
+    assert rules.validate(old) == []
     new = {**deep_copy(old), "spec": {"a": 2}}
-    its.prepare_update(new, old)
-    assert its.validate_update(new, old) == []
+    rules.prepare_update(new, old)
+    assert rules.validate_update(new, old) == []
     assert new["metadata"]["generation"] == 2
-    assert its.row(new, 0.0) == ["a", "t"]
+    assert rules.row(new, 0.0) == ["a", "t"]
 
 
 def update_errors(group: str, kind: str, old: dict[str, Any], **changes: Any) -> list[str]:
-    its = find_rules(group, kind)
+    rules = find_rules(group, kind)
     old = {"apiVersion": "v1", "kind": kind, "metadata": {"name": "a", "namespace": "b", "resourceVersion": "1"}, **old}
-    its.default(old)
+    rules.default(old)
     new = {**deep_copy(old), **changes}
-    its.default(new)
-    its.prepare_update(new, old)
-    return [str(error) for error in its.validate_update(new, old)]
+    rules.default(new)
+    rules.prepare_update(new, old)
+    return [str(error) for error in rules.validate_update(new, old)]
 
 
 def test_an_immutable_map_stays() -> None:

@@ -7,7 +7,7 @@ import pytest
 from orchestrator.api.schema import Type, load_schema
 
 
-def pod_spec() -> Type:
+def pod_spec_type() -> Type:
     return load_schema().type("", "v1", "Pod").fields["spec"].type
 
 
@@ -43,13 +43,13 @@ def test_subresources_name_the_kind_of_their_body() -> None:
 
 
 def test_every_served_kind_and_subresource_has_a_type() -> None:
-    facts = load_schema()
-    for resource in facts.resources:
-        assert facts.type(resource.group, resource.version, resource.kind).kind == "object"
+    schema = load_schema()
+    for resource in schema.resources:
+        assert schema.type(resource.group, resource.version, resource.kind).kind == "object"
         if "list" in resource.verbs:
-            assert "items" in facts.type(resource.group, resource.version, resource.list_kind).fields
-        for below in resource.subresources.values():
-            assert facts.type(below.group, below.version, below.kind).kind == "object"
+            assert "items" in schema.type(resource.group, resource.version, resource.list_kind).fields
+        for subresource in resource.subresources.values():
+            assert schema.type(subresource.group, subresource.version, subresource.kind).kind == "object"
 
 
 def test_every_type_that_a_kind_leads_to_resolves() -> None:
@@ -60,8 +60,8 @@ def test_every_type_that_a_kind_leads_to_resolves() -> None:
             return
         if visited.name:
             seen.add(visited.name)
-        for each in visited.fields.values():
-            walk(each.type)
+        for field in visited.fields.values():
+            walk(field.type)
         if visited.items is not None:
             walk(visited.items)
 
@@ -96,13 +96,13 @@ def test_a_kind_that_does_not_exist_is_named_in_the_error() -> None:
 
 
 def test_lists_know_how_they_are_merged() -> None:
-    containers = pod_spec().fields["containers"]
+    containers = pod_spec_type().fields["containers"]
     assert containers.list_type == "map"
     assert containers.list_map_keys == ("name",)
     assert containers.merge_key == "name"
     assert containers.strategies == ("merge",)
-    assert pod_spec().fields["volumes"].strategies == ("merge", "retainKeys")
-    assert pod_spec().fields["tolerations"].list_type == "atomic"
+    assert pod_spec_type().fields["volumes"].strategies == ("merge", "retainKeys")
+    assert pod_spec_type().fields["tolerations"].list_type == "atomic"
 
 
 def test_atomic_structs_say_so() -> None:
@@ -116,7 +116,7 @@ def test_required_pointers_defaults_and_numbers_are_known() -> None:
     assert spec.fields["replicas"].pointer
     assert not spec.fields["minReadySeconds"].pointer
     assert spec.fields["replicas"].number == 1
-    container = pod_spec().fields["containers"].type.items
+    container = pod_spec_type().fields["containers"].type.items
     assert container is not None
     port = container.fields["ports"].type.items
     assert port is not None
@@ -125,14 +125,14 @@ def test_required_pointers_defaults_and_numbers_are_known() -> None:
 
 
 def test_embedded_structs_are_flattened_but_remembered_for_protobuf() -> None:
-    volume = pod_spec().fields["volumes"].type.items
+    volume = pod_spec_type().fields["volumes"].type.items
     assert volume is not None
     assert volume.fields["configMap"].type.short_name == "ConfigMapVolumeSource"
-    assert [(each.number, each.type.short_name) for each in volume.inlined] == [(2, "VolumeSource")]
+    assert [(field.number, field.type.short_name) for field in volume.inlined] == [(2, "VolumeSource")]
 
 
 def test_go_names_are_those_of_decoding_errors() -> None:
-    assert pod_spec().fields["containers"].type.go_name == "[]v1.Container"
-    assert pod_spec().fields["nodeSelector"].type.go_name == "map[string]string"
-    assert pod_spec().fields["restartPolicy"].type.go_name == "v1.RestartPolicy"
-    assert pod_spec().fields["hostNetwork"].type.go_name == "bool"
+    assert pod_spec_type().fields["containers"].type.go_name == "[]v1.Container"
+    assert pod_spec_type().fields["nodeSelector"].type.go_name == "map[string]string"
+    assert pod_spec_type().fields["restartPolicy"].type.go_name == "v1.RestartPolicy"
+    assert pod_spec_type().fields["hostNetwork"].type.go_name == "bool"

@@ -8,14 +8,14 @@ import pytest
 
 from orchestrator.api.rules import find_rules
 from orchestrator.apimachinery.copying import deep_copy
-from tests.api.making import make
+from tests.api.create_steps import simulate_create
 
 ONLY_BALANCED = "may only be used when `type` is 'LoadBalancer'"
 
 
-def faults(**spec: Any) -> list[str]:
+def service_errors(**spec: Any) -> list[str]:
     body = {"metadata": {"name": "x"}, "spec": {"ports": [{"port": 80}], **spec}}
-    return [str(error) for error in make(body, "v1", "Service")[1]]
+    return [str(error) for error in simulate_create(body, "v1", "Service")[1]]
 
 
 @pytest.mark.parametrize(
@@ -50,20 +50,20 @@ def faults(**spec: Any) -> list[str]:
     ],
 )
 def test_a_service(spec: dict[str, Any], text: str) -> None:
-    assert faults(**spec) == [text]
+    assert service_errors(**spec) == [text]
 
 
 def test_a_traffic_policy_goes_with_the_external_addresses() -> None:
     body = {"metadata": {"name": "x"}, "spec": {"ports": [{"port": 80}], "externalIPs": ["10.1.2.3"]}}
-    old, errors = make(body, "v1", "Service")
+    old, errors = simulate_create(body, "v1", "Service")
     assert not errors
     assert old["spec"]["externalTrafficPolicy"] == "Cluster"
     new = deep_copy(old)
     del new["spec"]["externalIPs"]
-    its = find_rules("", "Service")
-    its.prepare_update(new, old)
+    rules = find_rules("", "Service")
+    rules.prepare_update(new, old)
     assert "externalTrafficPolicy" not in new["spec"]
-    assert not its.validate_update(new, old)
+    assert not rules.validate_update(new, old)
 
 
 @pytest.mark.parametrize(
@@ -83,12 +83,12 @@ def test_a_traffic_policy_goes_with_the_external_addresses() -> None:
 )
 def test_endpoints(subset: dict[str, Any], text: str) -> None:
     body = {"metadata": {"name": "x"}, "subsets": [subset]}
-    again = [text.partition(", (e.g.")[0]] if "valid IP address" in text else []  # upstream parses an address twice
-    assert [str(error) for error in make(body, "v1", "Endpoints")[1]] == [text, *again]
+    repeated = [text.partition(", (e.g.")[0]] if "valid IP address" in text else []  # upstream parses an address twice
+    assert [str(error) for error in simulate_create(body, "v1", "Endpoints")[1]] == [text, *repeated]
 
 
 def test_an_address_of_a_load_balancer_gets_its_mode_with_the_status() -> None:
-    old, _ = make(
+    old, _ = simulate_create(
         {"metadata": {"name": "x"}, "spec": {"type": "LoadBalancer", "ports": [{"port": 80}]}}, "v1", "Service"
     )
     new = deep_copy(old) | {"status": {"loadBalancer": {"ingress": [{"ip": "1.2.3.4"}, {"hostname": "a.b"}]}}}

@@ -10,14 +10,14 @@ from orchestrator.apimachinery.encoded import Object
 READY = {"type": "Ready", "status": "True", "lastTransitionTime": "2026-01-01T00:00:00Z", "reason": "Checked"}
 
 
-def told(new: list[Object], old: list[Object]) -> list[str]:
+def invalid_condition_fields(new: list[Object], old: list[Object]) -> list[str]:
     check = find_rules("admissionregistration.k8s.io", "ValidatingAdmissionPolicy").check_status
-    return [each.field for each in check({"status": {"conditions": new}}, {"status": {"conditions": old}})]
+    return [error.field for error in check({"status": {"conditions": new}}, {"status": {"conditions": old}})]
 
 
 def test_a_type_occurs_once() -> None:
-    assert told([READY], []) == []
-    assert told([READY, READY], [READY]) == ["status.conditions[1]"]
+    assert invalid_condition_fields([READY], []) == []
+    assert invalid_condition_fields([READY, READY], [READY]) == ["status.conditions[1]"]
 
 
 @pytest.mark.parametrize(
@@ -36,9 +36,9 @@ def test_a_type_occurs_once() -> None:
     ],
 )
 def test_a_wrong_field_is_named(key: str, value: object) -> None:
-    assert told([{**READY, key: value}], []) == [f"status.conditions[0].{key}"]
+    assert invalid_condition_fields([{**READY, key: value}], []) == [f"status.conditions[0].{key}"]
 
 
 def test_wrong_conditions_that_are_stored_may_stay() -> None:
     stored = [{"type": "Old"}, {"type": "Old"}]
-    assert told([*stored, READY], stored) == []
+    assert invalid_condition_fields([*stored, READY], stored) == []

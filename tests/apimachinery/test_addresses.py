@@ -2,10 +2,10 @@ from __future__ import annotations
 
 import pytest
 
-from orchestrator.apimachinery.addresses import address_errors, endpoint_errors, network_errors
+from orchestrator.apimachinery.addresses import validate_cidr, validate_endpoint_ip, validate_ip
 from orchestrator.apimachinery.field import Path
 
-AT = Path("at")
+FIELD_PATH = Path("at")
 
 
 @pytest.mark.parametrize(
@@ -20,11 +20,11 @@ AT = Path("at")
     ],
 )
 def test_an_address_is_parsed_strictly(text: str, detail: str) -> None:
-    assert [error.detail for error in address_errors(AT, text)] == ([detail] if detail else [])
+    assert [error.detail for error in validate_ip(FIELD_PATH, text)] == ([detail] if detail else [])
 
 
 def test_newer_fields_take_only_the_canonical_form() -> None:
-    assert [error.detail for error in address_errors(AT, "2001:DB8::1", canonical=True)] == [
+    assert [error.detail for error in validate_ip(FIELD_PATH, "2001:DB8::1", canonical=True)] == [
         'must be in canonical form ("2001:db8::1")'
     ]
 
@@ -42,12 +42,12 @@ def test_newer_fields_take_only_the_canonical_form() -> None:
     ],
 )
 def test_a_network_is_parsed_strictly(text: str, detail: str) -> None:
-    assert [error.detail for error in network_errors(AT, text)] == ([detail] if detail else [])
+    assert [error.detail for error in validate_cidr(FIELD_PATH, text)] == ([detail] if detail else [])
 
 
 @pytest.mark.parametrize(
     ("text", "word"), [("0.0.0.0", "unspecified"), ("169.254.1.1", "link-local range"), ("224.0.0.1", "multicast")]
 )
 def test_an_endpoint_has_an_address_that_can_be_reached(text: str, word: str) -> None:
-    assert word in endpoint_errors(AT, text)[0].detail
-    assert not endpoint_errors(AT, "127.64.0.1")
+    assert word in validate_endpoint_ip(FIELD_PATH, text)[0].detail
+    assert not validate_endpoint_ip(FIELD_PATH, "127.64.0.1")

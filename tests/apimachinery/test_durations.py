@@ -37,7 +37,7 @@ def test_the_history_age_may_include_a_short_duration(text, seconds):
 
 @short_durations
 def test_an_earlier_time_may_be_a_short_duration_ago(text, seconds):
-    assert point_in_time.to_server_format(text, None) == text
+    assert point_in_time.format_point_in_time(text, None) == text
     assert past._parse_past_reference(text, 100.0).at == round((100 - seconds) * 1000)
 
 

@@ -12,7 +12,7 @@ from orchestrator.apimachinery.errors import StatusError
 from orchestrator.apimachinery.managed_fields.apply import update_managed_fields
 from orchestrator.apimachinery.managed_fields.field_sets import sort_field_set
 from orchestrator.apimachinery.managed_fields.type_mismatches import describe_type_mismatches
-from tests.apimachinery.managed_fields.test_apply import NOW, TYPE, applied, deployment, managers, updated
+from tests.apimachinery.managed_fields.test_apply import NOW, TYPE, apply_as, deployment, fields_by_manager, update_as
 
 A, B = {"name": "V", "value": "a"}, {"name": "V", "value": "b"}
 WHOLE = {".": {}, "f:name": {}, "f:value": {}}
@@ -25,29 +25,31 @@ PROPERTIES = {
 }
 
 
-def with_env(*env: Any) -> dict[str, Any]:
+def deployment_with_env(*env: Any) -> dict[str, Any]:
     return deployment(template={"spec": {"containers": [{"name": "c", "env": list(env)}]}})
 
 
 def owned_variable(obj: Any, manager: str) -> Any:
-    containers = managers(obj)[manager]["f:spec"]["f:template"]["f:spec"]["f:containers"]
+    containers = fields_by_manager(obj)[manager]["f:spec"]["f:template"]["f:spec"]["f:containers"]
     return containers['k:{"name":"c"}']["f:env"].get('k:{"name":"V"}')
 
 
 @pytest.mark.parametrize(("old", "new", "owned"), [([A], [A, B], {}), ([A, A], [A, B], {}), ([A, B], [A], WHOLE)])
 def test_elements_with_one_key_change_their_owner_as_a_whole(old: Any, new: Any, owned: Any) -> None:
-    obj = updated(updated(None, with_env(*old), "first"), with_env(*new), "second")
+    obj = update_as(update_as(None, deployment_with_env(*old), "first"), deployment_with_env(*new), "second")
     assert (owned_variable(obj, "first"), owned_variable(obj, "second")) == (None, owned)
 
 
 def test_an_apply_replaces_all_elements_with_its_key() -> None:
-    obj = applied(updated(None, with_env(A, B), "first"), with_env({"name": "V"}), "me", force=True)
+    obj = apply_as(
+        update_as(None, deployment_with_env(A, B), "first"), deployment_with_env({"name": "V"}), "me", force=True
+    )
     assert obj["spec"]["template"]["spec"]["containers"][0]["env"] == [{"name": "V"}]
 
 
 @pytest.mark.parametrize(("element", "key"), [({"value": "a"}, 'k:{"name":""}'), ({"name": None}, 'k:{"name":null}')])
 def test_an_omitted_key_is_its_zero_value_and_a_null_stays(element: Any, key: str) -> None:
-    assert repr(key) in str(managers(applied(None, with_env(element), "me")))
+    assert repr(key) in str(fields_by_manager(apply_as(None, deployment_with_env(element), "me")))
 
 
 def test_null_keys_are_sorted_last() -> None:
@@ -66,15 +68,15 @@ def test_a_list_with_a_keyless_element_leaves_the_managers_as_they_were() -> Non
 
 
 def test_null_over_an_empty_object_is_a_change() -> None:
-    live = {**updated(None, deployment(), "first"), "status": {}}
-    assert applied(live, {**deployment(), "status": None}, "me")["metadata"]["managedFields"][0]["time"]
+    live = {**update_as(None, deployment(), "first"), "status": {}}
+    assert apply_as(live, {**deployment(), "status": None}, "me")["metadata"]["managedFields"][0]["time"]
 
 
 def test_a_conflict_names_the_entry_of_a_subresource_first() -> None:
-    live = updated(None, deployment(replicas=1, paused=True), "it")
-    live = updated(live, deployment(replicas=2, paused=True), "it", subresource="scale")
+    live = update_as(None, deployment(replicas=1, paused=True), "it")
+    live = update_as(live, deployment(replicas=2, paused=True), "it", subresource="scale")
     with pytest.raises(StatusError, match=r"(?s)\.spec\.replicas.*\.spec\.paused"):
-        applied(live, deployment(replicas=3, paused=False), "me")
+        apply_as(live, deployment(replicas=3, paused=False), "me")
 
 
 def test_a_set_has_no_null_and_a_time_is_any_scalar() -> None:

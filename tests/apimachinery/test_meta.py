@@ -16,7 +16,7 @@ from orchestrator.apimachinery.meta import (
 GOOD = {"name": "a", "namespace": "b", "uid": "1", "resourceVersion": "1"}
 
 
-def texts(errors: list[object]) -> list[str]:
+def error_texts(errors: list[object]) -> list[str]:
     return [str(error) for error in errors]
 
 
@@ -25,13 +25,13 @@ def test_a_valid_object_has_no_errors() -> None:
 
 
 def test_a_name_is_required() -> None:
-    found = texts([*validate_object_meta({"namespace": "b"}, True)])
-    assert found == ["metadata.name: Required value: name or generateName is required"]
+    errors = error_texts([*validate_object_meta({"namespace": "b"}, True)])
+    assert errors == ["metadata.name: Required value: name or generateName is required"]
 
 
 def test_a_cluster_object_has_no_namespace() -> None:
-    found = texts([*validate_object_meta(GOOD, False)])
-    assert found == ["metadata.namespace: Forbidden: not allowed on this type"]
+    errors = error_texts([*validate_object_meta(GOOD, False)])
+    assert errors == ["metadata.namespace: Forbidden: not allowed on this type"]
 
 
 def test_a_prefix_may_end_in_a_dash() -> None:
@@ -39,22 +39,22 @@ def test_a_prefix_may_end_in_a_dash() -> None:
 
 
 def test_the_uid_never_changes() -> None:
-    found = texts([*validate_object_meta_update({**GOOD, "uid": "2"}, GOOD)])
-    assert found == ['metadata.uid: Invalid value: "2": field is immutable']
+    errors = error_texts([*validate_object_meta_update({**GOOD, "uid": "2"}, GOOD)])
+    assert errors == ['metadata.uid: Invalid value: "2": field is immutable']
 
 
 def test_an_object_being_deleted_gets_no_new_finalizer() -> None:
     old = {**GOOD, "deletionTimestamp": "t", "finalizers": ["a/b"]}
-    found = texts([*validate_object_meta_update({**old, "finalizers": ["a/b", "a/c"]}, old)])
-    assert found == [
+    errors = error_texts([*validate_object_meta_update({**old, "finalizers": ["a/b", "a/c"]}, old)])
+    assert errors == [
         "metadata.finalizers: Forbidden: no new finalizers can be added if the object is being deleted, "
         'found new finalizers []string{"a/c"}'
     ]
 
 
 def test_the_total_size_of_annotations_is_limited() -> None:
-    found = validate_annotations({"a": "x" * 256 * 1024}, Path("metadata", "annotations"))
-    assert texts([*found]) == ["metadata.annotations: Too long: may not be more than 262144 bytes"]
+    errors = validate_annotations({"a": "x" * 256 * 1024}, Path("metadata", "annotations"))
+    assert error_texts([*errors]) == ["metadata.annotations: Too long: may not be more than 262144 bytes"]
 
 
 def test_only_one_owner_may_be_the_controller() -> None:

@@ -50,7 +50,7 @@ def test_a_missing_label_selector_selects_nothing_and_an_empty_one_everything() 
     assert from_label_selector({}).matches({})
 
 
-def test_a_label_selector_is_shown_in_the_order_of_keys() -> None:
+def test_a_label_selector_is_formatted_in_the_order_of_keys() -> None:
     expression = {"key": "b", "operator": "In", "values": ["y", "x"]}
     selector = from_label_selector({"matchLabels": {"c": "1"}, "matchExpressions": [expression]})
     assert str(selector) == "b in (x,y),c=1"

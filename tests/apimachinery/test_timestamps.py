@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from orchestrator.apimachinery.timestamps import format_age, parse_time, rfc3339, rfc3339_micro, short_duration
+from orchestrator.apimachinery.timestamps import format_age, format_short_duration, parse_time, rfc3339, rfc3339_micro
 
 
 def test_a_time_is_formatted_in_seconds_or_microseconds() -> None:
@@ -39,7 +39,7 @@ def test_an_invalid_time_is_refused() -> None:
     ],
 )
 def test_ages_are_short(seconds: float, text: str) -> None:
-    assert short_duration(seconds) == text
+    assert format_short_duration(seconds) == text
 
 
 def test_no_timestamp_is_unknown() -> None:

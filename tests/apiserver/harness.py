@@ -148,11 +148,11 @@ class ApiServerHarness(Harness):
         reply: BatchReply = await self.api.ask(BatchRequest([Batch(self.identity, list(requests))]))
         return reply.replies[0]
 
-    async def create(self, resource: str, body: Any, **more: Any) -> Response:
-        return await self.ask(request(Verb.CREATE, resource, body=body, **more))
+    async def create(self, resource: str, body: Any, **request_fields: Any) -> Response:
+        return await self.ask(request(Verb.CREATE, resource, body=body, **request_fields))
 
-    async def get(self, resource: str, name: str, **more: Any) -> Any:
-        response = await self.ask(request(Verb.GET, resource, name, **more))
+    async def get(self, resource: str, name: str, **request_fields: Any) -> Any:
+        response = await self.ask(request(Verb.GET, resource, name, **request_fields))
         return body_of(response)
 
     async def list(self, resource: str, **options: Any) -> Response:
@@ -163,9 +163,9 @@ class ApiServerHarness(Harness):
         return await self.ask(request(Verb.UPDATE, resource, name, body=body, subresource=subresource))
 
     async def patch(
-        self, resource: str, name: str, body: Any, kind: PatchType = PatchType.MERGE, **more: Any
+        self, resource: str, name: str, body: Any, kind: PatchType = PatchType.MERGE, **request_fields: Any
     ) -> Response:
-        return await self.ask(request(Verb.PATCH, resource, name, body=body, patch_type=kind, **more))
+        return await self.ask(request(Verb.PATCH, resource, name, body=body, patch_type=kind, **request_fields))
 
     async def delete(self, resource: str, name: str, **options: Any) -> Response:
         return await self.ask(request(Verb.DELETE, resource, name, options=Options(**options)))
@@ -174,8 +174,8 @@ class ApiServerHarness(Harness):
         frames: asyncio.Queue[Any] = asyncio.Queue()
         return await self.watch_with(request(Verb.WATCH, resource, options=Options(**options)), frames), frames
 
-    async def watch_with(self, asked: Request, frames: asyncio.Queue[Any]) -> Response:
-        return await self.ask(asked, await self.system.spawn(Collector, frames))
+    async def watch_with(self, watch_request: Request, frames: asyncio.Queue[Any]) -> Response:
+        return await self.ask(watch_request, await self.system.spawn(Collector, frames))
 
 
 def request(
@@ -197,7 +197,7 @@ def request(
 
 
 def body_of(response: Response) -> Any:
-    """The object or Status of an answer."""
+    """Decode the object or Status of a response."""
     return response.object.decode() if response.object is not None else msgspec.msgpack.decode(response.body)
 
 
@@ -210,7 +210,7 @@ def pod(name: str = "", **spec: Any) -> dict[str, Any]:
     return {"metadata": metadata, "spec": {"containers": [{"name": "c", "image": "nginx"}], **spec}}
 
 
-async def define(api: ApiServerHarness, definition: dict[str, Any]) -> None:
+async def install_crd(api: ApiServerHarness, definition: dict[str, Any]) -> None:
     """Create a CustomResourceDefinition and have it served."""
     assert (await api.create("customresourcedefinitions", definition)).code == 201
     status = {"conditions": [{"type": kind, "status": "True"} for kind in ("NamesAccepted", "Established")]}
@@ -222,7 +222,7 @@ async def define(api: ApiServerHarness, definition: dict[str, Any]) -> None:
 
 @asynccontextmanager
 async def start_api_server(*args: Any, **options: Any) -> AsyncIterator[ApiServerHarness]:
-    """``ApiServerHarness.start``, with the ServiceAccount ``default`` that pods need."""
+    """Start an ``ApiServerHarness`` and create the ServiceAccount ``default`` that pods need."""
     async with ApiServerHarness.start(*args, **options) as harness:
         await harness.create("serviceaccounts", {"metadata": {"name": "default"}})
         yield harness

@@ -38,7 +38,7 @@ class EchoSession(Actor):
                 await self._subscriber.tell(Output(STDOUT, data.upper()))
                 await self._subscriber.tell(Credit(1))
             case InputEnd():
-                await self._end()
+                await self._finish_session()
             case Hangup():
                 self.context.stop()
             case Credit():
@@ -50,13 +50,13 @@ class EchoSession(Actor):
         if not self._waits:
             await self._subscriber.tell(SessionFinished(self._code))
 
-    async def _end(self) -> None:
+    async def _finish_session(self) -> None:
         await self._subscriber.tell(SessionFinished(self._code))
         self.context.stop()
 
 
 class StreamKubelet(Actor):
-    """``usage`` is the resource usage that it reports."""
+    """A fake kubelet that opens echo sessions. ``usage`` is the resource usage that it reports."""
 
     usage = NodeUsage("here", 1000.0, 0, 0, [])
 
@@ -65,18 +65,18 @@ class StreamKubelet(Actor):
             case NodeStats():
                 return self.usage
             case OpenLog():
-                return await self._open(message.subscriber, b"line 1\nline 2\n", None, False)
+                return await self._open_session(message.subscriber, b"line 1\nline 2\n", None, False)
             case OpenExec(command=["false"]):
-                return await self._open(message.subscriber, b"", 1, False)
+                return await self._open_session(message.subscriber, b"", 1, False)
             case OpenExec(command=["missing"]):
                 raise Refused("not-running", "container not found")
             case OpenExec():
                 first = " ".join(message.command).encode() + b"\n"
-                return await self._open(message.subscriber, first, 0, message.stdin)
+                return await self._open_session(message.subscriber, first, 0, message.stdin)
             case OpenAttach():
-                return await self._open(message.subscriber, b"attached\n", 0, message.stdin)
+                return await self._open_session(message.subscriber, b"attached\n", 0, message.stdin)
             case OpenPort():
-                return await self._open(message.subscriber, b"", None, True)
+                return await self._open_session(message.subscriber, b"", None, True)
 
-    async def _open(self, subscriber: Ref[Any], first: bytes, code: int | None, waits: bool) -> SessionOpened:
+    async def _open_session(self, subscriber: Ref[Any], first: bytes, code: int | None, waits: bool) -> SessionOpened:
         return SessionOpened(await self.context.spawn(EchoSession, subscriber, first, code, waits, restart=temporary))

@@ -9,24 +9,24 @@ import pytest
 import yaml
 
 from orchestrator.apiserver.config import ADMISSION_ORDER, ServerConfig
-from orchestrator.apiserver.flags import server_settings
+from orchestrator.apiserver.flags import build_server_settings
 from orchestrator.cluster.config import ClusterConfig, document, load, settings
 from orchestrator.cluster.errors import ConfigError
 
 POLICY = "{apiVersion: audit.k8s.io/v1, kind: Policy, rules: [{level: Metadata}]}"
 
 
-def loaded(folder: Path, text: str) -> ServerConfig:
+def load_server_config(folder: Path, text: str) -> ServerConfig:
     (folder / "audit.yaml").write_text(POLICY)
     (folder / "podium.yaml").write_text(f"apiserver: {{{text}}}")
     config = load(folder / "podium.yaml", ClusterConfig())
     assert settings(document(config)).get("apiserver", {}) == config.apiserver
-    return ServerConfig(**server_settings(config.apiserver))
+    return ServerConfig(**build_server_settings(config.apiserver))
 
 
 def test_an_audit_log_is_configured_as_for_kube_apiserver(tmp_path: Path) -> None:
     text = "audit-policy-file: audit.yaml, audit-log-path: logs/a.log, audit-log-maxage: 3, audit-log-maxsize: 5"
-    audit = loaded(tmp_path, text).audit
+    audit = load_server_config(tmp_path, text).audit
     assert audit is not None
     assert audit.log is not None
     assert (audit.log.path, audit.log.max_days, audit.log.max_megabytes) == (str(tmp_path / "logs/a.log"), 3, 5)
@@ -38,50 +38,53 @@ def test_an_audit_webhook_is_configured_as_for_kube_apiserver(tmp_path: Path) ->
     access |= {"contexts": [{"name": "x", "context": {"cluster": "c"}}], "current-context": "x"}
     (tmp_path / "hook.yaml").write_text(yaml.safe_dump(access))
     text = "audit-policy-file: audit.yaml, audit-webhook-config-file: hook.yaml, audit-webhook-batch-max-size: 5"
-    audit = loaded(tmp_path, f"{text}, audit-webhook-batch-max-wait: 2s").audit
+    audit = load_server_config(tmp_path, f"{text}, audit-webhook-batch-max-wait: 2s").audit
     assert audit is not None
     assert audit.webhook is not None
     assert (audit.log, audit.webhook.max_size, audit.webhook.max_wait_seconds) == (None, 5, 2.0)
     with pytest.raises(ConfigError, match="expected 1 to audit-webhook-batch-buffer-size, found 0"):
-        loaded(tmp_path, f"{text.replace('5', '0')}")
+        load_server_config(tmp_path, f"{text.replace('5', '0')}")
 
 
 def test_anonymous_callers_can_be_refused(tmp_path: Path) -> None:
-    assert loaded(tmp_path, "").anonymous
-    assert not loaded(tmp_path, "anonymous-auth: false").anonymous
+    assert load_server_config(tmp_path, "").anonymous
+    assert not load_server_config(tmp_path, "anonymous-auth: false").anonymous
 
 
 def test_requests_in_flight_are_shared_by_priority_levels(tmp_path: Path) -> None:
-    assert loaded(tmp_path, "max-requests-inflight: 10").seats == 210
-    assert loaded(tmp_path, "enable-priority-and-fairness: false").seats == 0
+    assert load_server_config(tmp_path, "max-requests-inflight: 10").seats == 210
+    assert load_server_config(tmp_path, "enable-priority-and-fairness: false").seats == 0
 
 
 def test_authorizers_are_a_list_of_modes(tmp_path: Path) -> None:
-    found = loaded(tmp_path, "authorization-mode: 'Node,RBAC'").authorizers
-    assert found is not None
-    assert found.chain == ("Node", "RBAC")
+    authorizers = load_server_config(tmp_path, "authorization-mode: 'Node,RBAC'").authorizers
+    assert authorizers is not None
+    assert authorizers.chain == ("Node", "RBAC")
 
 
 def test_a_plugin_is_disabled_by_its_name(tmp_path: Path) -> None:
-    found = loaded(tmp_path, "disable-admission-plugins: 'PodSecurity, Priority'").admission
-    assert set(ADMISSION_ORDER) - set(found) == {"PodSecurity", "Priority"}
+    plugins = load_server_config(tmp_path, "disable-admission-plugins: 'PodSecurity, Priority'").admission
+    assert set(ADMISSION_ORDER) - set(plugins) == {"PodSecurity", "Priority"}
 
 
 def test_pod_security_has_defaults_and_exemptions(tmp_path: Path) -> None:
     defaults = {"enforce": "baseline", "enforce-version": "v1.30"}
-    its = {"apiVersion": "pod-security.admission.config.k8s.io/v1", "kind": "PodSecurityConfiguration"}
-    whole = {**its, "defaults": defaults, "exemptions": {"namespaces": ["kube-system"]}}
+    type_meta = {"apiVersion": "pod-security.admission.config.k8s.io/v1", "kind": "PodSecurityConfiguration"}
+    plugin_config = {**type_meta, "defaults": defaults, "exemptions": {"namespaces": ["kube-system"]}}
     head = {"apiVersion": "apiserver.config.k8s.io/v1", "kind": "AdmissionConfiguration"}
-    (tmp_path / "own.yaml").write_text(yaml.safe_dump(whole))
-    for plugin in ({"configuration": whole}, {"path": "own.yaml"}):
+    (tmp_path / "own.yaml").write_text(yaml.safe_dump(plugin_config))
+    for plugin in ({"configuration": plugin_config}, {"path": "own.yaml"}):
         (tmp_path / "a.yaml").write_text(yaml.safe_dump({**head, "plugins": [{"name": "PodSecurity", **plugin}]}))
-        found = loaded(tmp_path, "admission-control-config-file: a.yaml").pod_security
-        assert (str(found.defaults.enforce), str(found.defaults.warn)) == ("baseline:v1.30", "privileged:latest")
-        assert found.exempt_namespaces == {"kube-system"}
+        pod_security = load_server_config(tmp_path, "admission-control-config-file: a.yaml").pod_security
+        assert (str(pod_security.defaults.enforce), str(pod_security.defaults.warn)) == (
+            "baseline:v1.30",
+            "privileged:latest",
+        )
+        assert pod_security.exempt_namespaces == {"kube-system"}
     defaults["enforce"] = "strict"
-    (tmp_path / "own.yaml").write_text(yaml.safe_dump(whole))
+    (tmp_path / "own.yaml").write_text(yaml.safe_dump(plugin_config))
     with pytest.raises(ConfigError, match="must be one of privileged, baseline, restricted"):
-        loaded(tmp_path, "admission-control-config-file: a.yaml")
+        load_server_config(tmp_path, "admission-control-config-file: a.yaml")
 
 
 @pytest.mark.parametrize(
@@ -106,7 +109,7 @@ def test_pod_security_has_defaults_and_exemptions(tmp_path: Path) -> None:
 )
 def test_a_wrong_setting_is_refused(tmp_path: Path, text: str, message: str) -> None:
     with pytest.raises(ConfigError) as refused:
-        loaded(tmp_path, text)
+        load_server_config(tmp_path, text)
     assert message in str(refused.value)
 
 

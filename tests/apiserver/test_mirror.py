@@ -10,9 +10,9 @@ PARTS = encode({"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": "a
 def test_what_is_put_is_found_with_its_revision() -> None:
     mirror = ObjectMirror()
     mirror.put(KEY, PARTS, 3)
-    found = mirror.get(KEY)
-    assert found is not None
-    assert found["metadata"]["resourceVersion"] == "3"
+    mirrored = mirror.get(KEY)
+    assert mirrored is not None
+    assert mirrored["metadata"]["resourceVersion"] == "3"
 
 
 def test_an_older_event_changes_nothing() -> None:

@@ -9,25 +9,25 @@ from tests.apiserver.harness import body_of, config_map, pod, request, start_api
 
 async def test_a_new_server_has_the_first_namespaces() -> None:
     async with start_api_server() as api:
-        found = await api.list("namespaces")
-        names = [item.decode_metadata()["name"] for item in found.items or ()]
+        response = await api.list("namespaces")
+        names = [item.decode_metadata()["name"] for item in response.items or ()]
         assert names == ["default", "kube-node-lease", "kube-public", "kube-system"]
 
 
 async def test_what_was_created_is_read_back_with_uid_and_revision() -> None:
     async with start_api_server() as api:
         created = await api.create("configmaps", config_map("a", x="1"))
-        found = await api.get("configmaps", "a")
+        stored = await api.get("configmaps", "a")
         assert created.code == 201
-        assert found["data"] == {"x": "1"}
-        assert found["metadata"]["resourceVersion"] == str(created.revision)
-        assert len(found["metadata"]["uid"]) == 36
+        assert stored["data"] == {"x": "1"}
+        assert stored["metadata"]["resourceVersion"] == str(created.revision)
+        assert len(stored["metadata"]["uid"]) == 36
 
 
 async def test_an_unknown_resource_is_a_status_404() -> None:
     async with start_api_server() as api:
-        answer = await api.ask(request(Verb.GET, "things", "x"))
-        assert (answer.code, body_of(answer)["reason"]) == (404, "NotFound")
+        response = await api.ask(request(Verb.GET, "things", "x"))
+        assert (response.code, body_of(response)["reason"]) == (404, "NotFound")
 
 
 async def test_a_name_that_is_taken_is_a_conflict() -> None:
@@ -47,29 +47,29 @@ async def test_a_dry_run_writes_nothing() -> None:
 async def test_a_namespace_made_just_now_can_be_used() -> None:
     async with start_api_server() as api:
         await api.create("namespaces", {"metadata": {"name": "new"}})
-        made = await api.create("configmaps", config_map("a"), namespace="new")
-        assert made.code == 201
+        response = await api.create("configmaps", config_map("a"), namespace="new")
+        assert response.code == 201
 
 
 async def test_nothing_is_made_in_a_namespace_that_is_missing() -> None:
     async with start_api_server() as api:
-        answer = await api.create("configmaps", config_map("a"), namespace="none")
-        assert (answer.code, body_of(answer)["message"]) == (404, 'namespaces "none" not found')
+        response = await api.create("configmaps", config_map("a"), namespace="none")
+        assert (response.code, body_of(response)["message"]) == (404, 'namespaces "none" not found')
 
 
 async def test_an_unknown_field_is_a_warning_and_dropped() -> None:
     async with start_api_server() as api:
-        answer = await api.create("configmaps", {"metadata": {"name": "a"}, "colour": "red"})
-        assert answer.warnings == ('unknown field "colour"',)
-        assert "colour" not in body_of(answer)
+        response = await api.create("configmaps", {"metadata": {"name": "a"}, "colour": "red"})
+        assert response.warnings == ('unknown field "colour"',)
+        assert "colour" not in body_of(response)
 
 
 async def test_an_unknown_field_is_refused_when_validation_is_strict() -> None:
     async with start_api_server() as api:
         body = {"metadata": {"name": "a"}, "colour": "red"}
-        answer = await api.create("configmaps", body, options=Options(field_validation="Strict"))
-        assert answer.code == 400
-        assert 'strict decoding error: unknown field "colour"' in body_of(answer)["message"]
+        response = await api.create("configmaps", body, options=Options(field_validation="Strict"))
+        assert response.code == 400
+        assert 'strict decoding error: unknown field "colour"' in body_of(response)["message"]
 
 
 async def test_an_event_is_forgotten_after_its_time() -> None:

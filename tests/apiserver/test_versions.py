@@ -39,6 +39,6 @@ async def test_an_object_created_in_another_version_has_the_status_of_the_stored
             body = encode({"metadata": {"name": version}, "spec": spec})
             assert (await api.ask(Request(Verb.CREATE, target, body))).code == 201
         target = Target("autoscaling", "v2", "horizontalpodautoscalers", "default")
-        found = await api.ask(Request(Verb.LIST, target))
-        statuses = [item.decode_status() for item in found.items or ()]
+        response = await api.ask(Request(Verb.LIST, target))
+        statuses = [item.decode_status() for item in response.items or ()]
         assert statuses == [{"currentMetrics": None, "desiredReplicas": 0}] * 2

@@ -18,7 +18,8 @@ def test_a_pure_function_is_charged_to_its_caller() -> None:
 
 def test_shared_server_code_is_charged_to_the_verb_that_called_it() -> None:
     assert (
-        find_stack_component(("orchestrator/apiserver/managed.py:own_by_update", VERB, WRITER)) == "apiserver: status"
+        find_stack_component(("orchestrator/apiserver/managed_fields.py:own_by_update", VERB, WRITER))
+        == "apiserver: status"
     )
 
 
@@ -39,10 +40,10 @@ def test_other_stacks_belong_to_the_actor_library_or_the_loop() -> None:
 
 
 def test_the_measured_time_is_divided_in_proportion_to_the_samples() -> None:
-    hops = CpuProfiler()
-    hops.stacks.update({(VERB,): 3, (WORKER,): 1})
-    hops.seconds, hops.gc_seconds = 0.5, 0.1
-    rows = dict(line.rsplit(maxsplit=1) for line in hops.format_table(1000).splitlines())
+    profiler = CpuProfiler()
+    profiler.stacks.update({(VERB,): 3, (WORKER,): 1})
+    profiler.seconds, profiler.gc_seconds = 0.5, 0.1
+    rows = dict(line.rsplit(maxsplit=1) for line in profiler.format_table(1000).splitlines())
     assert rows["  apiserver: status"] == "300.0"
     assert rows["  actors"] == "100.0"
     assert rows["  garbage collector"] == "100.0"

@@ -41,6 +41,6 @@ async def test_an_object_that_the_store_shares_counts_for_the_store() -> None:
     async with System("census") as system:
         await system.spawn(Reader, part, name="reader")
         await system.spawn(Store, part, name="store")
-        held = measure_actor_memory(system)
-    assert held["Store"][0] > 100_000
-    assert held["Reader"][0] < 10_000
+        usage = measure_actor_memory(system)
+    assert usage["Store"][0] > 100_000
+    assert usage["Reader"][0] < 10_000

@@ -43,14 +43,14 @@ def test_two_pods_with_the_same_address_are_reported() -> None:
 
 def test_a_wrong_count_in_a_status_is_reported() -> None:
     owner = {"metadata": {"name": "web", "uid": "rs"}, "status": {"replicas": 2, "readyReplicas": 2}}
-    found = check_replica_counts([pod("a"), pod("b", ready=False)], [owner], [])
-    assert found == ["ReplicaSet web says 2 readyReplicas, there are 1"]
+    errors = check_replica_counts([pod("a"), pod("b", ready=False)], [owner], [])
+    assert errors == ["ReplicaSet web says 2 readyReplicas, there are 1"]
 
 
 def test_wrong_endpoints_of_a_service_are_reported() -> None:
     service = {"metadata": {"name": "web", "namespace": "default"}, "spec": {"selector": {"app": "web"}}}
     labels = {"kubernetes.io/service-name": "web"}
     endpoint = {"addresses": ["a"], "conditions": {"ready": True}}
-    one = {"metadata": {"name": "web-1", "namespace": "default", "labels": labels}, "endpoints": [endpoint]}
-    assert check_endpoints([pod("a")], [service], [one]) == []
-    assert len(check_endpoints([pod("a"), pod("b")], [service], [one])) == 1
+    endpoint_slice = {"metadata": {"name": "web-1", "namespace": "default", "labels": labels}, "endpoints": [endpoint]}
+    assert check_endpoints([pod("a")], [service], [endpoint_slice]) == []
+    assert len(check_endpoints([pod("a"), pod("b")], [service], [endpoint_slice])) == 1

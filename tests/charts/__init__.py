@@ -1,5 +1,5 @@
-"""Runs the workloads of Helm charts with a stand-in for their programs, which tells what it finds in its container.
+"""Runs the workloads of Helm charts with a stand-in for their programs, which reports what it finds in its container.
 
-- ``build_proxy_spec`` (pure) replaces the programs, and says what they should find
+- ``stand_in`` (pure) replaces the programs, and lists what they should find
 - ``__main__`` renders the charts, runs them on a cluster and compares
 """

@@ -15,11 +15,11 @@ MAX_DELAY_SECONDS = 2
 """Probes of real programs wait for slow starts. The script starts at once."""
 MIN_TIMEOUT_SECONDS = 20
 """A busy machine needs longer than charts allow to start a program in a container with little CPU."""
-ANSWER = r"""
+HTTP_RESPONDER_SCRIPT = r"""
 while read -r line && [ "${#line}" -gt 1 ]; do :; done
 printf "HTTP/1.1 200 OK\r\nContent-Length: 0\r\n\r\n"
 """
-REPORT = """
+REPORT_SCRIPT = """
 echo "user $(id -u)"; echo "group $(id -g)"; for one in $(id -G); do echo "member $one"; done
 (: > /.written) 2>/dev/null && echo "root writable" || echo "root closed"
 look() {
@@ -37,22 +37,22 @@ class Container(NamedTuple):
     expected: frozenset[str]
 
 
-def replace(spec: Spec, image: str, claims: tuple[str, ...] = ()) -> tuple[Spec, list[Container]]:
+def replace_programs(spec: Spec, image: str, claims: tuple[str, ...] = ()) -> tuple[Spec, list[Container]]:
     """The spec with the script in every container. ``claims`` are the names of volume claim templates."""
     spec = json.loads(json.dumps(spec))
     sources = {volume["name"]: next(key for key in volume if key != "name") for volume in spec.get("volumes") or ()}
     sources |= dict.fromkeys(claims, "persistentVolumeClaim")
-    told = []
+    expectations = []
     for kind in ("initContainers", "containers"):
         for container in spec.get(kind) or ():
-            told.append(Container(container["name"], _expected(spec, container, sources)))
+            expectations.append(Container(container["name"], _build_expected_lines(spec, container, sources)))
             ends = kind == "initContainers" and container.get("restartPolicy") != "Always"
             forever = not ends and spec.get("restartPolicy", "Always") == "Always"
-            _replace(container, image, forever=forever)
-    return spec, told
+            _replace_container_program(container, image, forever=forever)
+    return spec, expectations
 
 
-def _expected(spec: Spec, container: Spec, sources: dict[str, str]) -> frozenset[str]:
+def _build_expected_lines(spec: Spec, container: Spec, sources: dict[str, str]) -> frozenset[str]:
     pod, own = spec.get("securityContext") or {}, container.get("securityContext") or {}
     security = {**pod, **own}
     lines = {END}
@@ -60,7 +60,7 @@ def _expected(spec: Spec, container: Spec, sources: dict[str, str]) -> frozenset
         if security.get(field) is not None:
             lines.add(f"{name} {security[field]}")
     groups = [*(pod.get("supplementalGroups") or ()), *([pod["fsGroup"]] if pod.get("fsGroup") is not None else [])]
-    lines |= {f"member {one}" for one in groups}
+    lines |= {f"member {group}" for group in groups}
     if security.get("readOnlyRootFilesystem"):
         lines.add("root closed")
     for mount in container.get("volumeMounts") or ():
@@ -69,32 +69,34 @@ def _expected(spec: Spec, container: Spec, sources: dict[str, str]) -> frozenset
     return frozenset(lines)
 
 
-def _replace(container: Spec, image: str, *, forever: bool) -> None:
+def _replace_container_program(container: Spec, image: str, *, forever: bool) -> None:
     paths = [mount["mountPath"] for mount in container.get("volumeMounts") or ()]
-    script = [REPORT, *(f"look {shlex.quote(path)}" for path in paths), f"echo {shlex.quote(END)}"]
+    script = [REPORT_SCRIPT, *(f"look {shlex.quote(path)}" for path in paths), f"echo {shlex.quote(END)}"]
     if forever:
         ports = {port["containerPort"] for port in container.get("ports") or () if port.get("protocol") != "UDP"}
-        ports |= _probed(container)
-        script += [f"nc -ll -p {port} -e sh -c {shlex.quote(ANSWER)} &" for port in sorted(ports)]
+        ports |= _find_probed_ports(container)
+        script += [f"nc -ll -p {port} -e sh -c {shlex.quote(HTTP_RESPONDER_SCRIPT)} &" for port in sorted(ports)]
         script += ["trap 'exit 0' TERM", "while :; do sleep 1; done"]
     container |= {"image": image, "imagePullPolicy": "IfNotPresent", "command": ["sh", "-c", "\n".join(script)]}
     container.pop("args", None)
     for name in PROBES:
         if name in container:
-            container[name] = _probe(container[name])
+            container[name] = _adapt_probe(container[name])
     for hook in (container.get("lifecycle") or {}).values():
         if "exec" in hook:
             hook["exec"] = {"command": ["true"]}
 
 
-def _probed(container: Spec) -> set[int]:
+def _find_probed_ports(container: Spec) -> set[int]:
     """The ports that probes name by number: not all containers list them."""
     probes = [container.get(name) or {} for name in PROBES]
-    asked = [(one.get("httpGet") or one.get("tcpSocket") or one.get("grpc") or {}).get("port") for one in probes]
-    return {port for port in asked if isinstance(port, int)}
+    ports = [
+        (probe.get("httpGet") or probe.get("tcpSocket") or probe.get("grpc") or {}).get("port") for probe in probes
+    ]
+    return {port for port in ports if isinstance(port, int)}
 
 
-def _probe(probe: Spec) -> Spec:
+def _adapt_probe(probe: Spec) -> Spec:
     delay = min(probe.get("initialDelaySeconds", 0), MAX_DELAY_SECONDS)
     timeout = max(probe.get("timeoutSeconds", 1), MIN_TIMEOUT_SECONDS)
     probe = {**probe, "initialDelaySeconds": delay, "timeoutSeconds": timeout}

@@ -1,8 +1,8 @@
-"""What the stand-in for a chart's program is told to find."""
+"""What the stand-in for a chart's program is expected to find."""
 
 from __future__ import annotations
 
-from tests.charts.stand_in import replace
+from tests.charts.stand_in import replace_programs
 
 
 def test_a_container_should_find_the_user_groups_and_mounts_of_its_spec() -> None:
@@ -23,9 +23,9 @@ def test_a_container_should_find_the_user_groups_and_mounts_of_its_spec() -> Non
         ],
         "volumes": [{"name": "config", "configMap": {"name": "c"}}],
     }
-    replaced, [told] = replace(spec, "busybox", ("data",))
+    replaced, [expectation] = replace_programs(spec, "busybox", ("data",))
     [container] = replaced["containers"]
-    assert told.expected == {"user 6", "member 7", "mount /data writable", "mount /config readable", "the end"}
+    assert expectation.expected == {"user 6", "member 7", "mount /data writable", "mount /config readable", "the end"}
     assert (container["image"], "args" in container) == ("busybox", False)
     assert container["readinessProbe"]["exec"] == {"command": ["true"]}
     assert container["readinessProbe"]["initialDelaySeconds"] == 2

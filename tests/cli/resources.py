@@ -25,7 +25,7 @@ METRIC_PODS = DiscoveredResource("metrics.k8s.io", "v1beta1", "pods", "", "PodMe
 SERVED = (PODS, SERVICES, NODES, EVENTS, DEPLOYMENTS, OLD_DEPLOYMENTS, METRIC_PODS)
 
 
-class Answers:
+class FakeConnection:
     """A fake connection: returns documents by path and 404 for other paths."""
 
     def __init__(self, documents: dict[str, dict[str, Any]]) -> None:
@@ -41,9 +41,9 @@ class Answers:
         return self._documents[path]
 
 
-def session(documents: dict[str, dict[str, Any]] | None = None) -> CommandSession:
-    connection = cast(ApiConnection, Answers(documents or {}))
-    served = Discovery(connection, Path("/nonexistent"), now=0.0)
-    served._resources = SERVED
-    served._fresh = True
-    return CommandSession(connection, served, "default", now=1000.0)
+def make_session(documents: dict[str, dict[str, Any]] | None = None) -> CommandSession:
+    connection = cast(ApiConnection, FakeConnection(documents or {}))
+    discovery = Discovery(connection, Path("/nonexistent"), now=0.0)
+    discovery._resources = SERVED
+    discovery._fresh = True
+    return CommandSession(connection, discovery, "default", now=1000.0)

@@ -27,24 +27,26 @@ LEAVE_SECONDS = 5.0
 """How long a process that was killed may take to disappear."""
 
 
-def start(folder: Path, *command: str) -> subprocess.Popen[str]:
+def start_run(folder: Path, *command: str) -> subprocess.Popen[str]:
     """One run whose temporary files are in ``folder``."""
     environment = {**os.environ, "TMPDIR": str(folder), "PYTHONPATH": str(ROOT), MARK: str(folder)}
-    words = [sys.executable, "-m", "orchestrator.cli.main", "test", "--", *command]
-    return subprocess.Popen(words, env=environment, stdout=subprocess.PIPE, text=True)
+    arguments = [sys.executable, "-m", "orchestrator.cli.main", "test", "--", *command]
+    return subprocess.Popen(arguments, env=environment, stdout=subprocess.PIPE, text=True)
 
 
-def processes(folder: Path) -> list[str]:
+def find_live_processes(folder: Path) -> list[str]:
     """The processes of the runs in ``folder`` that still live."""
     mark = f"{MARK}={folder}".encode()
-    found = []
+    descriptions = []
     for process in Path("/proc").glob("[0-9]*"):
         try:
             if mark in (process / "environ").read_bytes().split(b"\0"):
-                found.append(f"process {process.name}: {(process / 'cmdline').read_bytes().replace(bytes(1), b' ')!r}")
+                descriptions.append(
+                    f"process {process.name}: {(process / 'cmdline').read_bytes().replace(bytes(1), b' ')!r}"
+                )
         except OSError:  # it ended meanwhile, or is another user's
             continue
-    return found
+    return descriptions
 
 
 def is_open(port: int) -> bool:
@@ -52,23 +54,23 @@ def is_open(port: int) -> bool:
         return connection.connect_ex(("127.0.0.1", port)) == 0
 
 
-def left_behind(folder: Path, ports: list[int]) -> list[str]:
+def find_leaks(folder: Path, ports: list[int]) -> list[str]:
     deadline = time.monotonic() + LEAVE_SECONDS
-    while (living := processes(folder)) and time.monotonic() < deadline:
+    while (living := find_live_processes(folder)) and time.monotonic() < deadline:
         time.sleep(0.01)
     files = [f"file {path}" for path in folder.iterdir()]
     return [*living, *files, *(f"port {port}" for port in ports if is_open(port))]
 
 
-def pair(folder: Path) -> list[str]:
-    """Two runs at once. Returns what is wrong."""
-    runs = [start(folder, "sh", "-c", 'cat "$KUBECONFIG"') for _ in range(2)]
+def run_pair(folder: Path) -> list[str]:
+    """Start two runs at once, and return the errors."""
+    runs = [start_run(folder, "sh", "-c", 'cat "$KUBECONFIG"') for _ in range(2)]
     clusters = [json.loads(run.communicate()[0])["clusters"][0]["cluster"] for run in runs]
-    wrong = [f"exit code {run.returncode}" for run in runs if run.returncode]
+    errors = [f"exit code {run.returncode}" for run in runs if run.returncode]
     for field in ("server", "certificate-authority-data"):
         if clusters[0][field] == clusters[1][field]:
-            wrong.append(f"two runs at once have the same {field}")
-    return wrong + left_behind(folder, [urlsplit(cluster["server"]).port or 0 for cluster in clusters])
+            errors.append(f"two runs at once have the same {field}")
+    return errors + find_leaks(folder, [urlsplit(cluster["server"]).port or 0 for cluster in clusters])
 
 
 def main() -> int:
@@ -78,11 +80,11 @@ def main() -> int:
     seconds = []
     with tempfile.TemporaryDirectory(prefix="podium-starts-") as name:
         for number in range(0, runs, 2):
-            began = time.perf_counter()
-            wrong = pair(Path(name))
-            seconds.append(time.perf_counter() - began)
-            if wrong:
-                print(f"runs {number + 1} and {number + 2}:", *wrong, sep="\n  ")
+            started_at = time.perf_counter()
+            errors = run_pair(Path(name))
+            seconds.append(time.perf_counter() - started_at)
+            if errors:
+                print(f"runs {number + 1} and {number + 2}:", *errors, sep="\n  ")
                 return 1
     print(f"{2 * len(seconds)} runs left nothing behind; two at once took {statistics.median(seconds):.2f} s (median)")
     return 0

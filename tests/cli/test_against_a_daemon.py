@@ -16,7 +16,7 @@ from pathlib import Path
 
 import pytest
 
-from tests.pace import slowness
+from tests.pace import measure_slowdown
 
 pytestmark = [pytest.mark.slow, pytest.mark.real_loop]
 RUN_SECONDS = 60
@@ -34,66 +34,66 @@ spec:
 """
 
 
-class Podium:
+class PodiumCli:
     def __init__(self, folder: Path) -> None:
         self.folder = folder
         cache = {"XDG_CACHE_HOME": str(folder / "cache"), "KUBECONFIG": str(folder / "data" / "kubeconfig")}
         self.environment = {**os.environ, **cache}
 
-    def run(self, *words: str, stdin: str = "") -> subprocess.CompletedProcess[str]:
-        command = [sys.executable, "-m", "orchestrator.cli.main", *words]
+    def run(self, *arguments: str, stdin: str = "") -> subprocess.CompletedProcess[str]:
+        command = [sys.executable, "-m", "orchestrator.cli.main", *arguments]
         return subprocess.run(
             command, input=stdin, capture_output=True, text=True, timeout=RUN_SECONDS, env=self.environment, check=False
         )
 
-    def says(self, *words: str, stdin: str = "") -> str:
-        done = self.run(*words, stdin=stdin)
-        assert done.returncode == 0, done.stderr
-        return done.stdout
+    def says(self, *arguments: str, stdin: str = "") -> str:
+        process = self.run(*arguments, stdin=stdin)
+        assert process.returncode == 0, process.stderr
+        return process.stdout
 
-    def refuses(self, *words: str) -> str:
-        done = self.run(*words)
-        assert done.returncode == 1, done.stdout
-        assert done.stderr.count("\n") == 1, done.stderr
-        return done.stderr.strip()
+    def refuses(self, *arguments: str) -> str:
+        process = self.run(*arguments)
+        assert process.returncode == 1, process.stdout
+        assert process.stderr.count("\n") == 1, process.stderr
+        return process.stderr.strip()
 
 
 @pytest.fixture(scope="module")
-def podium(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Podium]:
+def podium(tmp_path_factory: pytest.TempPathFactory) -> Iterator[PodiumCli]:
     folder = tmp_path_factory.mktemp("podium")
-    made = Podium(folder)
-    place = ("--data-dir", str(folder / "data"))
-    made.says("up", "--detach", *place, "--runtime", "simulated", "--nodes", "3", "--listen", "127.0.0.1:0")
-    yield made
-    made.run("down", *place)
+    cli = PodiumCli(folder)
+    data_dir_flag = ("--data-dir", str(folder / "data"))
+    cli.says("up", "--detach", *data_dir_flag, "--runtime", "simulated", "--nodes", "3", "--listen", "127.0.0.1:0")
+    yield cli
+    cli.run("down", *data_dir_flag)
 
 
 @pytest.fixture(scope="module")
-def web(podium: Podium) -> str:
-    said = podium.says("apply", "-f", "-", stdin=WEB)
+def web(podium: PodiumCli) -> str:
+    output = podium.says("apply", "-f", "-", stdin=WEB)
     podium.says("rollout", "status", "deploy/web", "--timeout", "30s")
-    return said
+    return output
 
 
-def test_an_object_is_applied_once(podium: Podium, web: str) -> None:
+def test_an_object_is_applied_once(podium: PodiumCli, web: str) -> None:
     assert web == "deployment.apps/web created\n"
     assert podium.says("apply", "-f", "-", stdin=WEB) == "deployment.apps/web unchanged\n"
 
 
-def test_get_prints_the_tables_of_the_server(podium: Podium, web: str) -> None:
+def test_get_prints_the_tables_of_the_server(podium: PodiumCli, web: str) -> None:
     head, row = podium.says("get", "deploy/web").splitlines()
     assert head.split() == ["NAME", "READY", "UP-TO-DATE", "AVAILABLE", "AGE"]
     assert row.split()[:2] == ["web", "2/2"]
     assert podium.says("get", "no", "-o", "name").split() == ["node/node-1", "node/node-2", "node/node-3"]
 
 
-def test_a_missing_object_or_type_is_a_one_line_error(podium: Podium) -> None:
+def test_a_missing_object_or_type_is_a_one_line_error(podium: PodiumCli) -> None:
     assert podium.refuses("get", "deploy", "nope") == 'deployments.apps "nope" not found'
     assert podium.refuses("get", "gadgets").startswith("the server has no resource type 'gadgets'")
     assert podium.run("get", "deploy", "nope", "--ignore-not-found").returncode == 0
 
 
-def test_a_rollout_is_undone(podium: Podium, web: str) -> None:
+def test_a_rollout_is_undone(podium: PodiumCli, web: str) -> None:
     change = '{"spec":{"template":{"spec":{"containers":[{"name":"web","image":"web:2"}]}}}}'
     podium.says("patch", "deploy/web", "-p", change)
     assert "successfully rolled out" in podium.says("rollout", "status", "deploy/web", "--timeout", "30s")
@@ -103,7 +103,7 @@ def test_a_rollout_is_undone(podium: Podium, web: str) -> None:
     assert podium.says("get", "deploy/web", "-o", image) == "web:1\n"
 
 
-def test_fields_of_containers_are_set(podium: Podium) -> None:
+def test_fields_of_containers_are_set(podium: PodiumCli) -> None:
     podium.says("create", "deployment", "set", "--image=x")
     dry = ("--dry-run", "server")
     assert podium.says("set", "image", "deploy/set", "*=y:2", *dry) == "deployment.apps/set image updated\n"
@@ -113,11 +113,11 @@ def test_fields_of_containers_are_set(podium: Podium) -> None:
     podium.says("set", "env", "deploy/set", "A-")
     podium.says("set", "resources", "deploy/set", "--limits", "cpu=1")
     [container] = json.loads(podium.says("get", "deploy/set", "-o", "json"))["spec"]["template"]["spec"]["containers"]
-    found = container["image"], container["env"], container["resources"]
-    assert found == ("y:2", [{"name": "B", "value": "2"}], {"limits": {"cpu": "1"}})
+    fields = container["image"], container["env"], container["resources"]
+    assert fields == ("y:2", [{"name": "B", "value": "2"}], {"limits": {"cpu": "1"}})
 
 
-def test_rights_are_told(podium: Podium) -> None:
+def test_permissions_are_reported(podium: PodiumCli) -> None:
     assert podium.says("auth", "whoami") == "podium-admin  groups system:masters, system:authenticated\n"
     assert podium.says("auth", "can-i", "delete", "deploy/web") == "yes\n"
     assert podium.says("auth", "can-i", "*", "*") == "yes\n"
@@ -125,28 +125,28 @@ def test_rights_are_told(podium: Podium) -> None:
     assert "no resource type 'gadgets'" in podium.refuses("auth", "can-i", "get", "gadgets")
 
 
-def test_replicas_are_scaled_and_waited_for(podium: Podium) -> None:
+def test_replicas_are_scaled_and_waited_for(podium: PodiumCli) -> None:
     podium.says("create", "deployment", "sized", "--image=x", "--replicas=1")
     assert podium.says("scale", "deploy/sized", "--replicas=2") == "deployment.apps/sized scaled\n"
     podium.says("wait", "deploy/sized", "--for=jsonpath={.status.readyReplicas}=2", "--timeout=30s")
     assert "has no condition Nope" in podium.refuses("wait", "deploy/sized", "--for=condition=Nope", "--timeout=1s")
 
 
-def test_a_deleted_object_is_gone_when_the_command_ends(podium: Podium) -> None:
+def test_a_deleted_object_is_gone_when_the_command_ends(podium: PodiumCli) -> None:
     podium.says("run", "one", "--image=x")
     podium.says("wait", "pod/one", "--for=condition=Ready", "--timeout=30s")
     assert podium.says("delete", "pod", "one") == "pod/one deleted\n"
     assert podium.refuses("get", "pod/one") == 'pods "one" not found'
 
 
-def test_labels_are_not_overwritten_by_accident(podium: Podium) -> None:
+def test_labels_are_not_overwritten_by_accident(podium: PodiumCli) -> None:
     podium.says("create", "cm", "marked", "--from-literal=a=b")
     assert podium.says("label", "cm", "marked", "x=1") == "configmap/marked labeled\n"
     assert podium.refuses("label", "cm/marked", "x=2") == "configmap/marked has x=1 already; --overwrite changes it"
     assert podium.says("get", "cm", "-l", "x=1", "-o", "name") == "configmap/marked\n"
 
 
-def test_an_edit_is_written_and_a_refused_one_is_kept(podium: Podium) -> None:
+def test_an_edit_is_written_and_a_refused_one_is_kept(podium: PodiumCli) -> None:
     podium.says("create", "cm", "edited", "--from-literal=a=before")
     podium.environment["KUBE_EDITOR"] = "sed -i s/before/after/"
     assert podium.says("edit", "cm/edited") == "configmap/edited edited\n"
@@ -154,47 +154,47 @@ def test_an_edit_is_written_and_a_refused_one_is_kept(podium: Podium) -> None:
     assert "your text is kept in" in podium.refuses("edit", "cm/edited")
 
 
-def test_a_node_is_drained(podium: Podium, web: str) -> None:
+def test_a_node_is_drained(podium: PodiumCli, web: str) -> None:
     assert podium.says("drain", "node-1", "--force").splitlines()[-1] == "node/node-1 drained"
     assert podium.says("get", "pods", "-A", "--field-selector", "spec.nodeName=node-1", "-o", "name") == ""
     assert podium.says("uncordon", "node-1") == "node/node-1 uncordoned\n"
 
 
-def test_a_description_has_the_events(podium: Podium, web: str) -> None:
+def test_a_description_has_the_events(podium: PodiumCli, web: str) -> None:
     lines = podium.says("describe", "deploy/web")
     assert "ScalingReplicaSet" in lines
     assert "StrategyType:" in lines
 
 
-def test_a_field_is_explained(podium: Podium) -> None:
+def test_a_field_is_explained(podium: PodiumCli) -> None:
     assert "FIELD: replicas <integer>" in podium.says("explain", "deploy.spec.replicas")
     assert "has no field 'nope'" in podium.refuses("explain", "deploy.spec.nope")
 
 
-def test_a_get_takes_little_cpu_time(podium: Podium, web: str) -> None:
+def test_a_get_takes_little_cpu_time(podium: PodiumCli, web: str) -> None:
     """The best of five runs in CPU time."""
-    taken = []
+    cpu_seconds = []
     for _ in range(5):
         before = resource.getrusage(resource.RUSAGE_CHILDREN)
         podium.says("get", "pods")
         after = resource.getrusage(resource.RUSAGE_CHILDREN)
-        taken.append(after.ru_utime + after.ru_stime - before.ru_utime - before.ru_stime)
-    assert min(taken) * 1000 < START_MILLISECONDS * slowness()
+        cpu_seconds.append(after.ru_utime + after.ru_stime - before.ru_utime - before.ru_stime)
+    assert min(cpu_seconds) * 1000 < START_MILLISECONDS * measure_slowdown()
 
 
-def test_ui_prints_a_link_that_works_once(podium: Podium) -> None:
+def test_ui_prints_a_link_that_works_once(podium: PodiumCli) -> None:
     link = podium.says("ui", "--print").strip()
     address, _, code = link.partition("/ui/#login=")
     assert address.startswith("https://127.0.0.1:")
     context = ssl._create_unverified_context()
     request = urllib.request.Request(f"{address}/ui/session", json.dumps({"code": code}).encode(), method="POST")
-    with urllib.request.urlopen(request, context=context) as answer:
-        assert json.load(answer)["user"] == "podium-admin"
+    with urllib.request.urlopen(request, context=context) as response:
+        assert json.load(response)["user"] == "podium-admin"
     with pytest.raises(urllib.error.HTTPError, match="401"):
         urllib.request.urlopen(request, context=context)
 
 
-def test_why_names_the_cause_and_the_next_step(podium: Podium) -> None:
+def test_why_names_the_cause_and_the_next_step(podium: PodiumCli) -> None:
     spec = "{selector: {a: b}, ports: [{port: 80}]}"
     podium.says("apply", "-f", "-", stdin=f"{{apiVersion: v1, kind: Service, metadata: {{name: lost}}, spec: {spec}}}")
     (line,) = podium.says("why", "service/lost", "--short").splitlines()
@@ -204,17 +204,17 @@ def test_why_names_the_cause_and_the_next_step(podium: Podium) -> None:
 
 
 @pytest.mark.usefixtures("web")
-def test_why_tells_who_made_a_pod_and_why_it_has_its_node(podium: Podium) -> None:
+def test_why_tells_who_made_a_pod_and_why_it_has_its_node(podium: PodiumCli) -> None:
     name = podium.says("get", "pods", "-l", "app=web", "-o", "name").split()[0]
     first, *others = podium.says("why", name).splitlines()
     assert first == f"{name} is as it should be"
     assert any(line.endswith(f"the replicaset controller created {name}") for line in others), others
-    told = json.loads(podium.says("why", name, "--json"))
-    assert told["steps"][0]["object"] == "deployment/web"
-    assert told["placement"]["node"] == told["placement"]["ranked"][0]["node"]
+    explanation = json.loads(podium.says("why", name, "--json"))
+    assert explanation["steps"][0]["object"] == "deployment/web"
+    assert explanation["placement"]["node"] == explanation["placement"]["ranked"][0]["node"]
 
 
-def test_a_simulated_daemon_takes_faults(podium: Podium) -> None:
+def test_a_simulated_daemon_takes_faults(podium: PodiumCli) -> None:
     podium.says("fault", "refuse", "403", "--path", "configmaps", "--times", "1", "--message", "not now")
     assert "not now" in podium.refuses("get", "configmaps")
     podium.says("get", "configmaps")
@@ -225,19 +225,19 @@ def test_a_simulated_daemon_takes_faults(podium: Podium) -> None:
 
 @pytest.mark.parametrize("allowed", [False, True])
 def test_a_daemon_with_real_containers_takes_faults_only_by_its_setting(tmp_path: Path, allowed: bool) -> None:
-    podium, place = Podium(tmp_path), ("--data-dir", str(tmp_path / "data"))
+    podium, data_dir_flag = PodiumCli(tmp_path), ("--data-dir", str(tmp_path / "data"))
     (tmp_path / "podium.yaml").write_text("runtime: process\nlisten: 127.0.0.1:0\n" + "faults: true\n" * allowed)
-    podium.says("up", "--detach", *place, "--config", str(tmp_path / "podium.yaml"))
+    podium.says("up", "--detach", *data_dir_flag, "--config", str(tmp_path / "podium.yaml"))
     try:
         if allowed:
             podium.says("fault", "kill", "control-plane/scheduler")
-        why = podium.refuses("fault", "power-off", "node-1")
-        assert ("needs simulated nodes" if allowed else "needs the setting `faults: true`") in why
+        error = podium.refuses("fault", "power-off", "node-1")
+        assert ("needs simulated nodes" if allowed else "needs the setting `faults: true`") in error
     finally:
-        podium.run("down", *place)
+        podium.run("down", *data_dir_flag)
 
 
-def test_a_deleted_object_comes_back_as_it_was(podium: Podium) -> None:
+def test_a_deleted_object_comes_back_as_it_was(podium: PodiumCli) -> None:
     podium.says("create", "configmap", "colours", "--from-literal=sky=blue")
     podium.says("patch", "configmap", "colours", "-p", '{"data": {"sky": "grey"}}')
     assert "  data.sky: blue -> grey" in podium.says("history", "configmap/colours").splitlines()
@@ -249,7 +249,7 @@ def test_a_deleted_object_comes_back_as_it_was(podium: Podium) -> None:
     assert "is unknown" in podium.refuses("undelete", "configmap/never")
 
 
-def test_objects_are_shown_and_compared_as_they_were(podium: Podium) -> None:
+def test_objects_are_printed_and_compared_as_they_were(podium: PodiumCli) -> None:
     podium.says("create", "namespace", "past")
     for name, number in (("one", "1"), ("two", "1"), ("gone", "1")):
         podium.says("create", "configmap", name, f"--from-literal=x={number}", "-n", "past")
@@ -269,7 +269,7 @@ def test_objects_are_shown_and_compared_as_they_were(podium: Podium) -> None:
     assert "before the recorded history, which begins at" in podium.refuses("get", "cm", "--at", "2020-01-01T00:00:00Z")
 
 
-def test_what_apply_would_change_is_shown(podium: Podium) -> None:
+def test_diff_prints_what_apply_would_change(podium: PodiumCli) -> None:
     manifest = "{apiVersion: v1, kind: ConfigMap, metadata: {name: planned}, data: {x: '%s'}}"
     assert podium.run("diff", "-f", "-", stdin=manifest % 1).stdout == "configmap/planned created\n"
     podium.says("apply", "-f", "-", stdin=manifest % 1)
@@ -278,8 +278,8 @@ def test_what_apply_would_change_is_shown(podium: Podium) -> None:
 
 
 def test_a_killed_daemon_loses_nothing_of_the_history(tmp_path: Path) -> None:
-    podium, place = Podium(tmp_path), ("--data-dir", str(tmp_path / "data"))
-    up = ("up", "--detach", *place, "--runtime", "simulated", "--nodes", "0", "--listen", "127.0.0.1:0")
+    podium, data_dir_flag = PodiumCli(tmp_path), ("--data-dir", str(tmp_path / "data"))
+    up = ("up", "--detach", *data_dir_flag, "--runtime", "simulated", "--nodes", "0", "--listen", "127.0.0.1:0")
     podium.says(*up)
     podium.says("create", "configmap", "counted", "--from-literal=x=0")
     for number in range(1, 4):
@@ -291,19 +291,19 @@ def test_a_killed_daemon_loses_nothing_of_the_history(tmp_path: Path) -> None:
         assert [version["object"]["data"]["x"] for version in versions] == ["0", "1", "2", "3"]
         assert all(version["time"] and version["by"] for version in versions)
     finally:
-        podium.says("down", *place)
+        podium.says("down", *data_dir_flag)
 
 
-def test_a_fork_shows_what_a_command_would_do(podium: Podium, web: str) -> None:
+def test_a_fork_shows_what_a_command_would_do(podium: PodiumCli, web: str) -> None:
     before = podium.says("get", "pods", "-o", "name")
     command = (sys.executable, "-m", "orchestrator.cli.main", "scale", "deploy/web", "--replicas=6")
-    said = podium.says("fork", "--", *command)
-    assert "deployment default/web: 6 ready, 2 before" in said
+    output = podium.says("fork", "--", *command)
+    assert "deployment default/web: 6 ready, 2 before" in output
     assert podium.says("get", "pods", "-o", "name") == before
     assert podium.run("fork", "--", "false").returncode == 1
 
 
-def test_a_fork_begins_at_an_earlier_moment_or_in_a_snapshot(podium: Podium, web: str) -> None:
+def test_a_fork_begins_at_an_earlier_revision_or_in_a_snapshot(podium: PodiumCli, web: str) -> None:
     podium.says("create", "deployment", "forked", "--image=x", "--replicas=2")
     podium.says("wait", "deploy/forked", "--for=jsonpath={.status.readyReplicas}=2", "--timeout=30s")
     revision = podium.says("get", "deploy", "forked", "-o", "jsonpath={.metadata.resourceVersion}").strip()
@@ -316,7 +316,7 @@ def test_a_fork_begins_at_an_earlier_moment_or_in_a_snapshot(podium: Podium, web
     assert "is no whole snapshot" in podium.refuses("fork", "--snapshot", sys.executable, "--", "true")
 
 
-def test_simulated_nodes_need_no_images(podium: Podium) -> None:
+def test_simulated_nodes_need_no_images(podium: PodiumCli) -> None:
     note = "simulated containers run no program, so every image name works"
     assert podium.run("image", "list").stderr == f"node-1, node-2, node-3: {note}\n"
     assert podium.says("image", "load", "web:1") == f"nothing to load: {note} (node-1, node-2, node-3)\n"

@@ -1,4 +1,4 @@
-"""The words of ``podium join`` and ``podium token``."""
+"""The arguments of ``podium join`` and ``podium token``."""
 
 from __future__ import annotations
 
@@ -45,12 +45,12 @@ def test_the_members_of_a_control_plane_are_named_with_commas() -> None:
 def test_a_node_learns_of_more_members_but_stays_in_its_cluster(tmp_path: Path) -> None:
     first, second, third = (f"https://10.0.0.{number}:6443" for number in (1, 2, 3))
     cluster = ClusterInfo("", first, "10.96.0.0/12", "cluster.local", "0.1.0")
-    held = join.replace_server_urls(
+    membership = join.replace_server_urls(
         Membership(url=first, cluster=cluster, name="a", address="10.0.0.9"), [second, first], tmp_path
     )
-    assert (held.url, held.others) == (second, (first,))
+    assert (membership.url, membership.others) == (second, (first,))
     with pytest.raises(JoinError, match="belongs to a node of"):
-        join.replace_server_urls(held, [third], tmp_path)
+        join.replace_server_urls(membership, [third], tmp_path)
 
 
 def test_labels_and_taints_are_read() -> None:
@@ -83,9 +83,9 @@ def test_the_first_start_needs_the_whole_command(tmp_path: Path, capsys: pytest.
 
 
 def test_the_secret_of_a_token_is_the_one_of_kubeadm() -> None:
-    made = token.build_token_secret("abcdef.0123456789abcdef", 1_800_000_000.0, "")
-    assert (made["metadata"]["name"], made["type"]) == ("bootstrap-token-abcdef", "bootstrap.kubernetes.io/token")
-    assert token.decode_secret_data(made) == {
+    secret = token.build_token_secret("abcdef.0123456789abcdef", 1_800_000_000.0, "")
+    assert (secret["metadata"]["name"], secret["type"]) == ("bootstrap-token-abcdef", "bootstrap.kubernetes.io/token")
+    assert token.decode_secret_data(secret) == {
         "token-id": "abcdef",
         "token-secret": "0123456789abcdef",
         "usage-bootstrap-authentication": "true",
@@ -96,6 +96,9 @@ def test_the_secret_of_a_token_is_the_one_of_kubeadm() -> None:
 
 
 def test_the_list_says_when_tokens_end() -> None:
-    found = [{"token-id": "a"}, {"token-id": "b", "expiration": "2027-01-15T08:00:00Z", "description": "for b"}]
-    assert token.build_token_rows(found, 1_800_000_000.0 - 3600) == [("a", "never", ""), ("b", "in 1 h 0 min", "for b")]
-    assert token.build_token_rows(found[1:], 1_800_000_001.0) == [("b", "has ended", "for b")]
+    tokens = [{"token-id": "a"}, {"token-id": "b", "expiration": "2027-01-15T08:00:00Z", "description": "for b"}]
+    assert token.build_token_rows(tokens, 1_800_000_000.0 - 3600) == [
+        ("a", "never", ""),
+        ("b", "in 1 h 0 min", "for b"),
+    ]
+    assert token.build_token_rows(tokens[1:], 1_800_000_001.0) == [("b", "has ended", "for b")]

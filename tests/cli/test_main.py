@@ -54,5 +54,5 @@ def test_a_get_imports_nothing_heavy() -> None:
 def test_output_that_cannot_be_written_is_one_line(mode: str, word: str) -> None:
     command = [sys.executable, mode, "-m", "orchestrator.cli.main", word]
     with Path("/dev/full").open("w") as full:
-        done = subprocess.run(command, stdout=full, stderr=subprocess.PIPE, text=True, check=False)
-    assert (done.returncode, done.stderr) == (1, f"podium {word}: No space left on device\n")
+        process = subprocess.run(command, stdout=full, stderr=subprocess.PIPE, text=True, check=False)
+    assert (process.returncode, process.stderr) == (1, f"podium {word}: No space left on device\n")

@@ -17,28 +17,28 @@ from orchestrator.kubelet.runtime.docker import tool
 pytestmark = pytest.mark.real_loop
 
 
-def fill(folder: Path) -> None:
+def create_cluster_files(folder: Path) -> None:
     """Create everything that a cluster may create, and a file of the user."""
     for name in CLUSTER_FILES:
         (folder / name / "below").mkdir(parents=True)
     (folder / "podium.yaml").write_text("nodes: 3")
 
 
-def reset(folder: Path) -> int:
+def run_reset(folder: Path) -> int:
     return main(["reset", "--yes", "--data-dir", str(folder)])
 
 
 def test_only_what_a_cluster_creates_is_deleted(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
-    fill(tmp_path)
-    assert reset(tmp_path) == 0
+    create_cluster_files(tmp_path)
+    assert run_reset(tmp_path) == 0
     assert os.listdir(tmp_path) == ["podium.yaml"]
     assert capsys.readouterr().out == f"deleted the cluster in {tmp_path}\n"
 
 
 def test_members_are_deleted_too(tmp_path: Path) -> None:
     (tmp_path / "member-1" / "store").mkdir(parents=True)
-    fill(tmp_path / "member-2")
-    assert reset(tmp_path) == 0
+    create_cluster_files(tmp_path / "member-2")
+    assert run_reset(tmp_path) == 0
     assert sorted(str(path.relative_to(tmp_path)) for path in tmp_path.rglob("*")) == [
         "member-2",
         "member-2/podium.yaml",
@@ -47,12 +47,12 @@ def test_members_are_deleted_too(tmp_path: Path) -> None:
 
 def test_nothing_is_deleted_while_a_member_runs(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
     for number in (1, 2):
-        fill(tmp_path / f"member-{number}")
+        create_cluster_files(tmp_path / f"member-{number}")
     shutil.rmtree(tmp_path / "member-2" / "daemon.json")
     ticks = process_start_ticks(os.getpid())
     assert ticks is not None
     write_record(tmp_path / "member-2", DaemonRecord(os.getpid(), ticks, "", 1, "process", "", "", 0.1))
-    assert reset(tmp_path) == 1
+    assert run_reset(tmp_path) == 1
     assert (tmp_path / "member-1" / "store").exists()
     assert f"Podium runs in {tmp_path}/member-2" in capsys.readouterr().err
 
@@ -60,16 +60,16 @@ def test_nothing_is_deleted_while_a_member_runs(tmp_path: Path, capsys: pytest.C
 def test_files_of_another_user_are_named(
     tmp_path: Path, capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    fill(tmp_path)
+    create_cluster_files(tmp_path)
     monkeypatch.setattr(tool, "try_remove_locally", lambda folder: folder.name != "claims")
-    assert reset(tmp_path) == 1
+    assert run_reset(tmp_path) == 1
     assert capsys.readouterr().err.startswith(
         f"podium reset: {tmp_path}/claims: there are files of another user; repeat it when Docker answers"
     )
 
 
 def test_without_an_answer_nothing_is_deleted(tmp_path, capsys, monkeypatch):
-    fill(tmp_path)
+    create_cluster_files(tmp_path)
     monkeypatch.setattr("sys.stdin", io.StringIO())
     assert main(["reset", "--data-dir", str(tmp_path)]) == 1
     assert "--yes" in capsys.readouterr().err

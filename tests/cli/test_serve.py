@@ -14,16 +14,16 @@ from orchestrator.cluster.membership import format_store_name, load_member_tls
 THREE = "1=10.0.0.1:2380,2=10.0.0.2:2380,3=10.0.0.3:2380"
 
 
-def options(folder: Path, *words: str) -> argparse.Namespace:
+def parse_options(folder: Path, *arguments: str) -> argparse.Namespace:
     parser = argparse.ArgumentParser()
     serve.arguments(parser)
-    parsed = parser.parse_args(words)
+    parsed = parser.parse_args(arguments)
     parsed.data_dir = folder
     return parsed
 
 
 def test_a_single_store_needs_no_keys(tmp_path: Path) -> None:
-    config = serve.build_store_config(options(tmp_path))
+    config = serve.build_store_config(parse_options(tmp_path))
     assert (config.member, config.members, format_store_name(config)) == (0, {}, "local")
     assert not (tmp_path / "pki").exists()
 
@@ -32,8 +32,8 @@ def test_members_have_keys_of_one_authority(tmp_path: Path) -> None:
     keys = tmp_path / "keys"
     for number in (1, 2):
         data = tmp_path / str(number)
-        words = ("--member", str(number), "--members", THREE, "--authority", str(keys))
-        config = serve.build_store_config(options(data, *words))
+        arguments = ("--member", str(number), "--members", THREE, "--authority", str(keys))
+        config = serve.build_store_config(parse_options(data, *arguments))
         assert config.members[3] == "tcp://10.0.0.3:2380"
         assert format_store_name(config) == f"member-{number}"
         assert load_member_tls(data / "pki", number).context(server=True)
@@ -42,10 +42,10 @@ def test_members_have_keys_of_one_authority(tmp_path: Path) -> None:
 
 
 def test_a_member_that_has_its_keys_needs_no_authority(tmp_path: Path) -> None:
-    words = ("--member", "1", "--members", THREE)
-    serve.build_store_config(options(tmp_path, *words, "--authority", str(tmp_path / "keys")))
+    arguments = ("--member", "1", "--members", THREE)
+    serve.build_store_config(parse_options(tmp_path, *arguments, "--authority", str(tmp_path / "keys")))
     before = sorted(path.name for path in (tmp_path / "pki").iterdir())
-    serve.build_store_config(options(tmp_path, *words))
+    serve.build_store_config(parse_options(tmp_path, *arguments))
     assert sorted(path.name for path in (tmp_path / "pki").iterdir()) == before
 
 
@@ -60,5 +60,5 @@ def test_a_member_that_has_its_keys_needs_no_authority(tmp_path: Path) -> None:
 )
 def test_invalid_members_are_a_one_line_error(tmp_path: Path, words: list[str], said: str) -> None:
     with pytest.raises(CommandError, match=said) as refused:
-        serve.run(options(tmp_path, *words))
+        serve.run(parse_options(tmp_path, *words))
     assert refused.value.exit_code == 2

@@ -5,12 +5,12 @@ from typing import Any
 from orchestrator.cli.status_view import render_status
 
 
-def actor(name: str, *children: dict[str, Any], **facts: Any) -> dict[str, Any]:
+def actor(name: str, *children: dict[str, Any], **fields: Any) -> dict[str, Any]:
     base = {"name": name, "kind": "Actor", "state": "running", "mailbox": 0, "handled": 10, "perSecond": 1.0}
-    return {**base, "restarts": 0, "children": list(children), "lastRestartReason": None, **facts}
+    return {**base, "restarts": 0, "children": list(children), "lastRestartReason": None, **fields}
 
 
-def status(*branches: dict[str, Any], **facts: Any) -> dict[str, Any]:
+def status(*branches: dict[str, Any], **fields: Any) -> dict[str, Any]:
     return {
         "version": "0.1.0",
         "uptimeSeconds": 41 * 86400.0,
@@ -21,7 +21,7 @@ def status(*branches: dict[str, Any], **facts: Any) -> dict[str, Any]:
         "requestsPerSecond": 312.4,
         "watches": 1204,
         "tree": actor("podium", *branches),
-        **facts,
+        **fields,
     }
 
 
@@ -30,7 +30,7 @@ def test_the_first_line_is_a_summary() -> None:
     assert first == "podium 0.1.0 · up 41 d · 1 member · revision 8 812 441 · 3 nodes · 9 801 pods"
 
 
-def test_each_component_has_one_line_with_its_figures() -> None:
+def test_each_component_has_one_line_with_its_stats() -> None:
     lines = render_status(status(actor("store"), actor("apiserver"), actor("scheduler", mailbox=7)), 120)
     assert lines[1] == "store          ●  12 keys · log 214 MB"
     assert lines[2] == "apiserver      ●  312 req/s · 1 204 watches"
@@ -53,7 +53,7 @@ def test_an_actor_that_is_down_is_counted_and_marked() -> None:
     assert any("job (stopped)" in line for line in lines)
 
 
-def test_missing_nodes_are_shown() -> None:
+def test_missing_nodes_are_reported() -> None:
     lines = render_status(status(nodes={"ready": 2, "total": 3}), 120)
     assert lines[1] == "nodes          ◐  2 of 3 ready"
 

@@ -22,12 +22,12 @@ PUT = {"key": "a2V5", "value": "dmFsdWU="}
 @pytest.fixture
 def data(tmp_path: Path) -> Path:
     """A data directory with a store of one key."""
-    with serving(tmp_path / "data") as url:
+    with StoreProcess(tmp_path / "data") as url:
         post(url, "kv/put", PUT)
     return tmp_path / "data"
 
 
-class serving:
+class StoreProcess:
     """``podium store serve`` on a free port."""
 
     def __init__(self, data: Path) -> None:
@@ -47,48 +47,48 @@ class serving:
 
 
 def post(url: str, path: str, body: object) -> dict[str, object]:
-    with urllib.request.urlopen(f"{url}/v3/{path}", data=json.dumps(body).encode()) as answer:
-        found: dict[str, object] = json.loads(answer.read())
-        return found
+    with urllib.request.urlopen(f"{url}/v3/{path}", data=json.dumps(body).encode()) as response:
+        document: dict[str, object] = json.loads(response.read())
+        return document
 
 
-def run(capsys: pytest.CaptureFixture[str], *words: str) -> tuple[int, str]:
-    code = main(["store", *words])
+def run_store_command(capsys: pytest.CaptureFixture[str], *arguments: str) -> tuple[int, str]:
+    code = main(["store", *arguments])
     captured = capsys.readouterr()
     return code, captured.out + captured.err
 
 
 @pytest.fixture
 def served(data: Path) -> Iterator[str]:
-    with serving(data) as url:
+    with StoreProcess(data) as url:
         yield url
 
 
 def test_a_running_store_is_reached_by_its_endpoint(
     served: str, data: Path, tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
-    assert "revision 2 · 1 keys" in run(capsys, "status", "--endpoint", served)[1]
-    assert "local" in run(capsys, "member", "list", "--endpoint", served)[1]
-    assert run(capsys, "quota", "1", "--endpoint", served)[0] == 0
-    assert "NOSPACE" in run(capsys, "status", "--endpoint", served)[1]
-    assert "whole" in run(capsys, "snapshot", "save", str(tmp_path / "s"), "--endpoint", served)[1]
-    code, said = run(capsys, "check", "--data-dir", str(data))
+    assert "revision 2 · 1 keys" in run_store_command(capsys, "status", "--endpoint", served)[1]
+    assert "local" in run_store_command(capsys, "member", "list", "--endpoint", served)[1]
+    assert run_store_command(capsys, "quota", "1", "--endpoint", served)[0] == 0
+    assert "NOSPACE" in run_store_command(capsys, "status", "--endpoint", served)[1]
+    assert "whole" in run_store_command(capsys, "snapshot", "save", str(tmp_path / "s"), "--endpoint", served)[1]
+    code, output = run_store_command(capsys, "check", "--data-dir", str(data))
     assert code == 1
-    assert "is in use by process" in said
+    assert "is in use by process" in output
 
 
 def test_a_sound_log_is_checked_saved_restored_and_defragmented(
     data: Path, tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
-    assert "is sound" in run(capsys, "check", "--data-dir", str(data))[1]
-    assert "nothing was done" in run(capsys, "repair", "--data-dir", str(data))[1]
-    assert "bytes before" in run(capsys, "defrag", "--data-dir", str(data))[1]
+    assert "is sound" in run_store_command(capsys, "check", "--data-dir", str(data))[1]
+    assert "nothing was done" in run_store_command(capsys, "repair", "--data-dir", str(data))[1]
+    assert "bytes before" in run_store_command(capsys, "defrag", "--data-dir", str(data))[1]
     snapshot = str(tmp_path / "snapshot")
-    assert run(capsys, "snapshot", "save", snapshot, "--data-dir", str(data))[0] == 0
-    assert "1 keys" in run(capsys, "snapshot", "status", snapshot)[1]
-    assert "there already" in run(capsys, "snapshot", "restore", snapshot, "--data-dir", str(data))[1]
-    assert run(capsys, "snapshot", "restore", snapshot, "--data-dir", str(tmp_path / "new"))[0] == 0
-    with serving(tmp_path / "new") as url:
+    assert run_store_command(capsys, "snapshot", "save", snapshot, "--data-dir", str(data))[0] == 0
+    assert "1 keys" in run_store_command(capsys, "snapshot", "status", snapshot)[1]
+    assert "there already" in run_store_command(capsys, "snapshot", "restore", snapshot, "--data-dir", str(data))[1]
+    assert run_store_command(capsys, "snapshot", "restore", snapshot, "--data-dir", str(tmp_path / "new"))[0] == 0
+    with StoreProcess(tmp_path / "new") as url:
         assert post(url, "kv/range", {"key": PUT["key"]})["count"] == "1"
 
 
@@ -97,23 +97,23 @@ def test_a_damaged_log_is_reported_and_repaired_with_yes(data: Path, capsys: pyt
     connection.execute("UPDATE batches SET data = zeroblob(60) WHERE id = (SELECT max(id) FROM batches)")
     connection.commit()
     connection.close()
-    code, said = run(capsys, "check", "--data-dir", str(data))
+    code, output = run_store_command(capsys, "check", "--data-dir", str(data))
     assert code == 1
-    assert "is damaged" in said
-    assert "--yes does it" in run(capsys, "repair", "--data-dir", str(data))[1]
-    assert "kept" in run(capsys, "repair", "--yes", "--data-dir", str(data))[1]
-    assert "is sound" in run(capsys, "check", "--data-dir", str(data))[1]
+    assert "is damaged" in output
+    assert "--yes does it" in run_store_command(capsys, "repair", "--data-dir", str(data))[1]
+    assert "kept" in run_store_command(capsys, "repair", "--yes", "--data-dir", str(data))[1]
+    assert "is sound" in run_store_command(capsys, "check", "--data-dir", str(data))[1]
 
 
 def test_a_truncated_snapshot_is_refused(data: Path, tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
     snapshot = tmp_path / "snapshot"
-    run(capsys, "snapshot", "save", str(snapshot), "--data-dir", str(data))
+    run_store_command(capsys, "snapshot", "save", str(snapshot), "--data-dir", str(data))
     snapshot.write_bytes(snapshot.read_bytes()[:-5])
-    code, said = run(capsys, "snapshot", "status", str(snapshot))
+    code, output = run_store_command(capsys, "snapshot", "status", str(snapshot))
     assert code == 1
-    assert "no whole snapshot" in said
+    assert "no whole snapshot" in output
 
 
 def test_commands_report_that_no_store_runs(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
-    assert "no store runs here" in run(capsys, "status", "--data-dir", str(tmp_path))[1]
-    assert "there is no log" in run(capsys, "check", "--data-dir", str(tmp_path))[1]
+    assert "no store runs here" in run_store_command(capsys, "status", "--data-dir", str(tmp_path))[1]
+    assert "there is no log" in run_store_command(capsys, "check", "--data-dir", str(tmp_path))[1]

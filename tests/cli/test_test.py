@@ -14,7 +14,7 @@ import pytest
 from orchestrator.cli.errors import CommandError
 from orchestrator.cli.test import build_environment, read_rules
 from orchestrator.kubelet.runtime.behaviour import Behaviour, Rule
-from tests.cli.starts import pair
+from tests.cli.starts import run_pair
 
 pytestmark = pytest.mark.slow
 PROGRAM = """
@@ -27,7 +27,7 @@ spec = {"nodeSelector": {"a": "b"}, "containers": [{"name": "c", "image": "x:1"}
 core.create_namespaced_pod("default", {"metadata": {"name": "p"}, "spec": spec})
 sys.exit(int(sys.argv[1]))
 """
-HOUR = """
+HOURLY_JOB_PROGRAM = """
 from kubernetes import client, config, watch
 config.load_kube_config()
 batch = client.BatchV1Api()
@@ -39,7 +39,7 @@ for event in watch.Watch().stream(batch.list_namespaced_job, "default", timeout_
         print("done")
         break
 """
-POLLER = """
+POLLING_PROGRAM = """
 from kubernetes import client, config
 config.load_kube_config()
 batch = client.BatchV1Api()
@@ -52,10 +52,10 @@ print((status.completion_time - status.start_time).seconds // 60)
 PODIUM = f'podium() {{ {sys.executable} -m orchestrator.cli.main "$@"; }}'
 
 
-def start(folder: Path, *words: str) -> subprocess.Popen[str]:
+def start_podium_test(folder: Path, *arguments: str) -> subprocess.Popen[str]:
     environment = {**os.environ, "TMPDIR": str(folder), "PYTHONPATH": str(Path(__file__).parents[2])}
     return subprocess.Popen(
-        [sys.executable, "-m", "orchestrator.cli.main", "test", *words],
+        [sys.executable, "-m", "orchestrator.cli.main", "test", *arguments],
         env=environment,
         stdout=subprocess.PIPE,
         stderr=subprocess.PIPE,
@@ -63,7 +63,7 @@ def start(folder: Path, *words: str) -> subprocess.Popen[str]:
     )
 
 
-def ended(process: subprocess.Popen[str]) -> tuple[int, str, str]:
+def wait_for_exit(process: subprocess.Popen[str]) -> tuple[int, str, str]:
     with process:
         try:
             out, err = process.communicate(timeout=120)
@@ -74,20 +74,22 @@ def ended(process: subprocess.Popen[str]) -> tuple[int, str, str]:
 
 
 def test_the_command_gets_a_cluster_and_its_exit_code_is_passed_on(tmp_path: Path) -> None:
-    both = [start(tmp_path, "--nodes", str(n), "--", sys.executable, "-c", PROGRAM, str(n)) for n in (2, 3)]
-    found = [ended(one) for one in both]
-    assert [code for code, _, _ in found] == [2, 3]
-    assert [out.split()[0] for _, out, _ in found] == ["2", "3"]
-    assert found[0][1].split()[1] != found[1][1].split()[1]
-    assert "default/p  Pending  no node fits: 2 without the label a=b" in found[0][2]
+    processes = [
+        start_podium_test(tmp_path, "--nodes", str(n), "--", sys.executable, "-c", PROGRAM, str(n)) for n in (2, 3)
+    ]
+    results = [wait_for_exit(process) for process in processes]
+    assert [code for code, _, _ in results] == [2, 3]
+    assert [out.split()[0] for _, out, _ in results] == ["2", "3"]
+    assert results[0][1].split()[1] != results[1][1].split()[1]
+    assert "default/p  Pending  no node fits: 2 without the label a=b" in results[0][2]
     assert list(tmp_path.iterdir()) == []
 
 
 def test_the_command_finds_this_cluster_and_these_stand_ins(tmp_path: Path) -> None:
-    given = {"USE_EXISTING_CLUSTER": "true", "KUBECONFIG": "other", "KUBEBUILDER_ASSETS": "binaries"}
-    found = build_environment(tmp_path / "kubeconfig", {"KUBEBUILDER_ASSETS": "ours"}, given)
-    assert (found["USE_EXISTING_CLUSTER"], found["KUBEBUILDER_ASSETS"]) == ("true", "ours")
-    assert found["KUBECONFIG"] == str(tmp_path / "kubeconfig")
+    inherited = {"USE_EXISTING_CLUSTER": "true", "KUBECONFIG": "other", "KUBEBUILDER_ASSETS": "binaries"}
+    environment = build_environment(tmp_path / "kubeconfig", {"KUBEBUILDER_ASSETS": "ours"}, inherited)
+    assert (environment["USE_EXISTING_CLUSTER"], environment["KUBEBUILDER_ASSETS"]) == ("true", "ours")
+    assert environment["KUBECONFIG"] == str(tmp_path / "kubeconfig")
 
 
 @pytest.mark.parametrize(
@@ -102,50 +104,56 @@ def test_the_command_finds_this_cluster_and_these_stand_ins(tmp_path: Path) -> N
     ],
 )
 def test_commands_that_need_no_cluster_end_at_once(words: list[str], code: int, message: str, tmp_path: Path) -> None:
-    found = ended(start(tmp_path, *words))
-    assert found[:2] == (code, "")
-    assert message in found[2]
-    assert bool(message) == bool(found[2])
+    result = wait_for_exit(start_podium_test(tmp_path, *words))
+    assert result[:2] == (code, "")
+    assert message in result[2]
+    assert bool(message) == bool(result[2])
     assert list(tmp_path.iterdir()) == []
 
 
 def test_two_at_once_have_clusters_of_their_own_and_leave_nothing_behind(tmp_path: Path) -> None:
-    assert pair(tmp_path) == []
+    assert run_pair(tmp_path) == []
 
 
 def test_a_signal_reaches_the_command(tmp_path: Path) -> None:
-    process = start(
+    process = start_podium_test(
         tmp_path, "--", "sh", "-c", "trap 'echo bye; exit 5' TERM; echo ready; while :; do sleep 0.05; done"
     )
     assert process.stdout is not None
     assert process.stdout.readline() == "ready\n"
     process.send_signal(signal.SIGTERM)
-    assert ended(process)[:2] == (5, "bye\n")
+    assert wait_for_exit(process)[:2] == (5, "bye\n")
     assert list(tmp_path.iterdir()) == []
 
 
 def test_virtual_time_passes_while_a_client_waits(tmp_path: Path) -> None:
-    """An hour passes: ``ended`` would not wait for it."""
-    assert ended(start(tmp_path, "--virtual", "--", sys.executable, "-c", HOUR))[:2] == (0, "done\n")
+    """An hour of virtual time passes; ``wait_for_exit`` would not wait that long."""
+    assert wait_for_exit(start_podium_test(tmp_path, "--virtual", "--", sys.executable, "-c", HOURLY_JOB_PROGRAM))[
+        :2
+    ] == (0, "done\n")
 
 
 def test_a_client_that_polls_sees_a_job_run_as_long_as_its_behaviour_says(tmp_path: Path) -> None:
     rules = tmp_path / "rules.yaml"
     rules.write_text("[{image: 'x:*', runSeconds: 3600}]")
-    found = ended(start(tmp_path, "--virtual", "--behaviours", str(rules), "--", sys.executable, "-c", POLLER))
-    assert found[:2] == (0, "60\n"), found[2]
+    result = wait_for_exit(
+        start_podium_test(
+            tmp_path, "--virtual", "--behaviours", str(rules), "--", sys.executable, "-c", POLLING_PROGRAM
+        )
+    )
+    assert result[:2] == (0, "60\n"), result[2]
 
 
-def test_advancing_costs_only_the_time_asked_for(tmp_path: Path) -> None:
+def test_advancing_costs_only_the_requested_time(tmp_path: Path) -> None:
     script = f"{PODIUM}; for i in 1 2 3; do podium advance 1s; done"
-    out = ended(start(tmp_path, "--virtual", "--", "sh", "-c", script))[1]
+    out = wait_for_exit(start_podium_test(tmp_path, "--virtual", "--", "sh", "-c", script))[1]
     first, *later = (datetime.fromisoformat(line.split()[-1]) for line in out.splitlines())
-    assert [(one - first).seconds for one in later] == [1, 2]
+    assert [(timestamp - first).seconds for timestamp in later] == [1, 2]
 
 
 def test_short_commands_do_not_use_up_an_outage(tmp_path: Path) -> None:
     script = f"{PODIUM}; podium fault outage 30; ! podium get ns && podium advance 30s && podium get ns"
-    code, _, err = ended(start(tmp_path, "--virtual", "--", "sh", "-c", script))
+    code, _, err = wait_for_exit(start_podium_test(tmp_path, "--virtual", "--", "sh", "-c", script))
     assert code == 0, err
     assert "its response broke off" in err
 
@@ -171,14 +179,14 @@ def test_a_mistake_in_the_rules_is_named(text: str, message: str, tmp_path: Path
         read_rules(tmp_path / "rules.yaml")
 
 
-def test_a_command_turns_time_and_faults(tmp_path: Path) -> None:
+def test_a_command_advances_time_and_injects_faults(tmp_path: Path) -> None:
     script = f"""
     podium() {{ {sys.executable} -m orchestrator.cli.main "$@"; }}
     podium fault refuse 503 --verb list --path configmaps --times 1 && ! podium get configmaps && podium get configmaps
     podium fault kill control-plane/scheduler
     podium advance 12h
     """
-    code, out, err = ended(start(tmp_path, "--nodes", "0", "--virtual", "--", "sh", "-c", script))
+    code, out, err = wait_for_exit(start_podium_test(tmp_path, "--nodes", "0", "--virtual", "--", "sh", "-c", script))
     lines = out.splitlines()
     assert (code, lines[0]) == (0, "answer the next 1 list requests for configmaps of * with 503"), err
     assert "kube-root-ca.crt" in out

@@ -18,8 +18,8 @@ def running(tmp_path: Path) -> Path:
     """The data directory of a daemon with two simulated nodes."""
     ticks = process_start_ticks(os.getpid())
     assert ticks is not None
-    held = document(ClusterConfig(tmp_path, ("127.0.0.1", 7001), nodes=2, runtime="simulated"))
-    record = DaemonRecord(os.getpid(), ticks, "https://x", 2, "simulated", "", "", 0.1, settings=held)
+    settings = document(ClusterConfig(tmp_path, ("127.0.0.1", 7001), nodes=2, runtime="simulated"))
+    record = DaemonRecord(os.getpid(), ticks, "https://x", 2, "simulated", "", "", 0.1, settings=settings)
     write_record(tmp_path, record)
     return tmp_path
 
@@ -44,7 +44,7 @@ def test_up_says_which_settings_do_not_change(
 
 @pytest.fixture
 def start(tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]):
-    """Runs ``podium up`` without its daemon. Returns the configuration and what the command remarked."""
+    """Runs ``podium up`` without its daemon. Returns the configuration and the command's standard error."""
     started = []
 
     def detach(config):
@@ -62,21 +62,21 @@ def start(tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.Captur
 def test_without_options_those_of_the_last_start_apply(start, tmp_path, monkeypatch):
     (tmp_path / "my file.yaml").write_text("clusterDomain: a.test")
     monkeypatch.chdir(tmp_path)
-    first, said = start("--nodes", "2", "--listen", "127.0.0.1:7002", "--tls-san", "a", "--config", "my file.yaml")
-    assert said == ""
+    first, stderr = start("--nodes", "2", "--listen", "127.0.0.1:7002", "--tls-san", "a", "--config", "my file.yaml")
+    assert stderr == ""
     monkeypatch.chdir("/")
-    words = f"--nodes 2 --listen 127.0.0.1:7002 --tls-san a --config '{tmp_path}/my file.yaml'"
+    options = f"--nodes 2 --listen 127.0.0.1:7002 --tls-san a --config '{tmp_path}/my file.yaml'"
     for _ in range(2):
-        assert start() == (first, f"podium up: as at the last start, with {words}\n")
+        assert start() == (first, f"podium up: as at the last start, with {options}\n")
     (tmp_path / "my file.yaml").write_text("clusterDomain: b.test")
     assert start()[0].cluster_domain == "b.test"
 
 
 def test_new_options_replace_all_of_the_last_start(start):
     start("--nodes", "2", "--runtime", "process")
-    config, said = start("--nodes", "3")
+    config, stderr = start("--nodes", "3")
     assert (config.nodes, config.runtime) == (3, "auto")
-    assert said == "podium up: unlike the last start, without --runtime process\n"
+    assert stderr == "podium up: unlike the last start, without --runtime process\n"
     assert start()[0] == config
 
 

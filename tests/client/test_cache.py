@@ -10,40 +10,40 @@ from orchestrator.client.kinds import PODS
 from orchestrator.client.view import View
 
 
-def by_app(view: View) -> Iterable[str]:
+def index_by_app(view: View) -> Iterable[str]:
     return (view.labels.get("app", ""),)
 
 
-def by_tier(view: View) -> Iterable[str]:
+def index_by_tier(view: View) -> Iterable[str]:
     return (view.labels.get("tier", ""),)
 
 
-def cache() -> MutableCache:
-    one = MutableCache(PODS, {"label": by_app})
+def make_cache() -> MutableCache:
+    cache = MutableCache(PODS, {"label": index_by_app})
     metadata = {"name": "a", "namespace": "default", "uid": "1", "labels": {"app": "web", "tier": "front"}}
-    one.put(encode({"apiVersion": "v1", "kind": "Pod", "metadata": metadata}, 5))
-    return one
+    cache.put(encode({"apiVersion": "v1", "kind": "Pod", "metadata": metadata}, 5))
+    return cache
 
 
 def test_a_new_index_includes_existing_objects() -> None:
-    one = cache()
-    one.add_index("tier", by_tier)
-    assert [view.name for view in one.by_index("tier", "front")] == ["a"]
+    cache = make_cache()
+    cache.add_index("tier", index_by_tier)
+    assert [view.name for view in cache.by_index("tier", "front")] == ["a"]
 
 
 def test_two_components_may_add_the_same_index() -> None:
-    one = cache()
-    one.add_index("label", by_app)
-    assert [view.name for view in one.by_index("label", "web")] == ["a"]
+    cache = make_cache()
+    cache.add_index("label", index_by_app)
+    assert [view.name for view in cache.by_index("label", "web")] == ["a"]
 
 
 def test_an_index_name_belongs_to_one_function() -> None:
     with pytest.raises(ValueError, match=r"index 'label' of pods is .*by_app, not .*by_tier"):
-        cache().add_index("label", by_tier)
+        make_cache().add_index("label", index_by_tier)
 
 
 def test_verify_finds_an_index_that_differs_from_the_objects() -> None:
-    one = cache()
-    assert one.verify() == []
-    one._indexes["label"]["nobody"] = {"default/a": None}
-    assert one.verify() == ["pods: the index label finds 1 under nobody, there are 0"]
+    cache = make_cache()
+    assert cache.verify_indexes() == []
+    cache._indexes["label"]["nobody"] = {"default/a": None}
+    assert cache.verify_indexes() == ["pods: the index label finds 1 under nobody, there are 0"]

@@ -18,7 +18,7 @@ class Worker(Actor):
     async def receive(self, message: Any) -> None: ...
 
 
-class Mute(MailboxTransport):
+class SilenceableTransport(MailboxTransport):
     """While ``silent``, replies never arrive, as from a store member that has lost its quorum."""
 
     silent = False
@@ -33,12 +33,12 @@ class Mute(MailboxTransport):
         return await super().request(request)
 
 
-def leading(system: System, name: str) -> bool:
+def is_leading(system: System, name: str) -> bool:
     return f"{name}/leader" in system.cells
 
 
-async def stand(cluster: Cluster, name: str) -> Mute:
-    transport = Mute(cluster)
+async def start_candidate(cluster: Cluster, name: str) -> SilenceableTransport:
+    transport = SilenceableTransport(cluster)
     client = Client(transport)
     await cluster.system.spawn(lambda: LeaderElector(client, "default", "part", name, child(Worker)), name=name)
     return transport
@@ -46,44 +46,44 @@ async def stand(cluster: Cluster, name: str) -> Mute:
 
 async def test_one_of_two_candidates_leads_and_the_other_replaces_it() -> None:
     async with Cluster(clock="virtual") as cluster:
-        await stand(cluster, "one")
+        await start_candidate(cluster, "one")
         await cluster.advance(1)
-        await stand(cluster, "two")
+        await start_candidate(cluster, "two")
         await cluster.advance(60)
-        assert (leading(cluster.system, "one"), leading(cluster.system, "two")) == (True, False)
+        assert (is_leading(cluster.system, "one"), is_leading(cluster.system, "two")) == (True, False)
         await cluster.system.stop_actor(cluster.system.ref("one"))
         await cluster.advance(2 * RETRY_SECONDS)
-        assert leading(cluster.system, "two")
+        assert is_leading(cluster.system, "two")
         assert (await cluster.client.get(LEASES, "part", "default"))["spec"]["holderIdentity"] == "two"
 
 
 async def test_a_leader_without_replies_stops_before_another_may_lead() -> None:
     async with Cluster(clock="virtual") as cluster:
-        one = await stand(cluster, "one")
+        first = await start_candidate(cluster, "one")
         await cluster.advance(1)
-        await stand(cluster, "two")
+        await start_candidate(cluster, "two")
         await cluster.advance(10)
-        one.silent = True
+        first.silent = True
         await cluster.advance(RENEW_SECONDS + 0.1)
-        assert (leading(cluster.system, "one"), leading(cluster.system, "two")) == (False, False)
+        assert (is_leading(cluster.system, "one"), is_leading(cluster.system, "two")) == (False, False)
         await cluster.advance(LEASE_SECONDS - RENEW_SECONDS + 2 * RETRY_SECONDS)
-        assert (leading(cluster.system, "one"), leading(cluster.system, "two")) == (False, True)
-        one.silent = False
+        assert (is_leading(cluster.system, "one"), is_leading(cluster.system, "two")) == (False, True)
+        first.silent = False
         await cluster.advance(60)
-        assert (leading(cluster.system, "one"), leading(cluster.system, "two")) == (False, True)
+        assert (is_leading(cluster.system, "one"), is_leading(cluster.system, "two")) == (False, True)
 
 
 async def test_a_lease_expires_relative_to_the_reply_that_showed_its_renewal() -> None:
     """Regression: a reply that took seventeen seconds led to two leaders."""
     async with Cluster(clock="virtual") as cluster:
-        one = await stand(cluster, "one")
+        first = await start_candidate(cluster, "one")
         await cluster.advance(1)
-        two = await stand(cluster, "two")
+        second = await start_candidate(cluster, "two")
         await cluster.advance(10)
-        two.silent = True
+        second.silent = True
         await cluster.advance(LEASE_SECONDS + 2 * RETRY_SECONDS)
-        two.silent = False
+        second.silent = False
         await cluster.advance(1.0)  # The delayed reply arrives. The last renewal is at most one second old.
-        one.silent = True
+        first.silent = True
         await cluster.advance(2 * RETRY_SECONDS)
-        assert (leading(cluster.system, "one"), leading(cluster.system, "two")) == (True, False)
+        assert (is_leading(cluster.system, "one"), is_leading(cluster.system, "two")) == (True, False)

@@ -22,7 +22,7 @@ from orchestrator.client.protocol import Options
 from orchestrator.store.protocol import Changes, Refusal, WatchEnded
 
 
-def config(name: str, revision: int) -> Object:
+def make_config_map(name: str, revision: int) -> Object:
     metadata = {"name": name, "namespace": "default", "uid": "u", "resourceVersion": str(revision)}
     return {"apiVersion": "v1", "kind": "ConfigMap", "metadata": metadata}
 
@@ -62,23 +62,23 @@ async def serve(app: web.Application) -> tuple[web.AppRunner, str]:
     return runner, f"http://{host}:{port}"
 
 
-async def items(request: web.Request) -> web.StreamResponse:
+async def handle_list_or_watch(request: web.Request) -> web.StreamResponse:
     if request.query.get("watch") != "true":
         body = {"kind": "ConfigMapList", "apiVersion": "v1", "metadata": {"resourceVersion": "7"}}
-        return web.json_response({**body, "items": [config("one", 5)]})
-    answer = web.StreamResponse()
-    await answer.prepare(request)
+        return web.json_response({**body, "items": [make_config_map("one", 5)]})
+    response = web.StreamResponse()
+    await response.prepare(request)
     lines = [
-        {"type": "ADDED", "object": config("two", 8)},
+        {"type": "ADDED", "object": make_config_map("two", 8)},
         {"type": "BOOKMARK", "object": {"metadata": {"resourceVersion": "9"}}},
     ]
     lines.append({"type": "ERROR", "object": {"kind": "Status", "code": 410, "message": "too old"}})
     for line in lines:
-        await answer.write(orjson.dumps(line) + b"\n")
-    return answer
+        await response.write(orjson.dumps(line) + b"\n")
+    return response
 
 
-async def missing(request: web.Request) -> web.Response:
+async def handle_not_found(request: web.Request) -> web.Response:
     status = {"kind": "Status", "code": 404, "reason": "NotFound", "message": "no"}
     return web.json_response(status, status=404)
 
@@ -86,8 +86,8 @@ async def missing(request: web.Request) -> web.Response:
 @pytest.mark.real_loop
 async def test_lists_watches_and_errors_are_the_same_as_by_mailbox() -> None:
     app = web.Application()
-    app.router.add_get("/api/v1/configmaps", items)
-    app.router.add_get("/api/v1/namespaces/default/configmaps/none", missing)
+    app.router.add_get("/api/v1/configmaps", handle_list_or_watch)
+    app.router.add_get("/api/v1/namespaces/default/configmaps/none", handle_not_found)
     runner, url = await serve(app)
     transport = HttpTransport(ClusterAccess(url))
     client = Client(transport)
@@ -105,7 +105,7 @@ async def test_lists_watches_and_errors_are_the_same_as_by_mailbox() -> None:
             if subscriber.messages and isinstance(subscriber.messages[-1], WatchEnded):
                 break
             await asyncio.sleep(0.001)
-        changes = [event for held in subscriber.messages if isinstance(held, Changes) for event in held.events]
+        changes = [event for message in subscriber.messages if isinstance(message, Changes) for event in message.events]
         assert [event.value.key for event in changes] == ["core/configmaps/default/two"]
         assert subscriber.messages[-1].reason == Refusal.COMPACTED
     await transport.close()
@@ -114,42 +114,42 @@ async def test_lists_watches_and_errors_are_the_same_as_by_mailbox() -> None:
 
 @pytest.mark.real_loop
 async def test_requests_switch_to_the_next_server_and_stay_there() -> None:
-    asked: list[str] = []
+    methods: list[str] = []
 
-    async def answer(request: web.Request) -> web.Response:
-        asked.append(request.method)
+    async def handle_request(request: web.Request) -> web.Response:
+        methods.append(request.method)
         return web.json_response({"kind": "ConfigMap", "metadata": {"name": "a", "uid": "1", "resourceVersion": "3"}})
 
     app = web.Application()
-    app.router.add_get("/api/v1/namespaces/default/configmaps/a", answer)
-    app.router.add_post("/api/v1/namespaces/default/configmaps", answer)
+    app.router.add_get("/api/v1/namespaces/default/configmaps/a", handle_request)
+    app.router.add_post("/api/v1/namespaces/default/configmaps", handle_request)
     runner, url = await serve(app)
     transport = HttpTransport(ClusterAccess("http://127.0.0.1:1", others=("http://127.0.0.1:2", url)))
     client = Client(transport)
     await client.create(CONFIGMAPS, {"metadata": {"name": "a"}}, "default")
     await client.get(CONFIGMAPS, "a", "default")
-    assert asked == ["POST", "GET"]
+    assert methods == ["POST", "GET"]
     await transport.close()
     await runner.cleanup()
 
 
 @pytest.mark.real_loop
 async def test_a_write_without_a_reply_is_not_repeated() -> None:
-    asked: list[str] = []
+    methods: list[str] = []
 
-    async def lose(request: web.Request) -> web.Response:
-        asked.append(request.method)
+    async def drop_connection(request: web.Request) -> web.Response:
+        methods.append(request.method)
         assert request.transport is not None
         request.transport.close()
         return web.Response()
 
-    async def answer(request: web.Request) -> web.Response:
-        asked.append(f"{request.method} again")
+    async def handle_request(request: web.Request) -> web.Response:
+        methods.append(f"{request.method} again")
         return web.json_response({"kind": "ConfigMap", "metadata": {"name": "a", "uid": "1", "resourceVersion": "3"}})
 
     runners = []
     urls = []
-    for handler in (lose, answer):
+    for handler in (drop_connection, handle_request):
         app = web.Application()
         app.router.add_route("*", "/{path:.*}", handler)
         runner, url = await serve(app)
@@ -159,9 +159,9 @@ async def test_a_write_without_a_reply_is_not_repeated() -> None:
     client = Client(transport)
     with pytest.raises(TransportError):
         await client.create(CONFIGMAPS, {"metadata": {"name": "a"}}, "default")
-    assert asked == ["POST"]
+    assert methods == ["POST"]
     await client.get(CONFIGMAPS, "a", "default")
-    assert asked == ["POST", "GET again"]
+    assert methods == ["POST", "GET again"]
     await transport.close()
     for runner in runners:
         await runner.cleanup()

@@ -44,8 +44,8 @@ def test_a_status_update_has_the_revision_and_the_new_status() -> None:
 
 def test_equal_specs_are_decoded_once() -> None:
     parts = PartDecoder()
-    one, two = View(pod("a", 1), parts), View(pod("b", 2), parts)
-    assert one.spec is two.spec
+    first, second = View(pod("a", 1), parts), View(pod("b", 2), parts)
+    assert first.spec is second.spec
     assert len(parts) == 1
 
 
@@ -62,17 +62,17 @@ def lease(name: str, revision: int) -> EncodedObject:
 
 
 def test_nodes_share_equal_metadata() -> None:
-    one, two = View(node("a", 1), PartDecoder()), View(node("b", 2), PartDecoder())
-    assert one.annotations is two.annotations
-    assert one.labels["pool"] is two.labels["pool"]
-    assert one.labels["kubernetes.io/hostname"] is one.name
+    first, second = View(node("a", 1), PartDecoder()), View(node("b", 2), PartDecoder())
+    assert first.annotations is second.annotations
+    assert first.labels["pool"] is second.labels["pool"]
+    assert first.labels["kubernetes.io/hostname"] is first.name
 
 
 def test_the_owner_reference_of_a_lease_shares_the_strings_of_its_node() -> None:
-    held, view = View(node("a", 1), PartDecoder()), View(lease("a", 2), PartDecoder())
+    node_view, view = View(node("a", 1), PartDecoder()), View(lease("a", 2), PartDecoder())
     [owner] = view.meta.ownerReferences
-    assert owner.uid is held.uid
-    assert owner.name is held.name
+    assert owner.uid is node_view.uid
+    assert owner.name is node_view.name
     assert owner == view.meta.ownerReferences[0]
     assert (owner.apiVersion, owner.kind, owner.controller) == ("v1", "Node", None)
 
@@ -82,10 +82,10 @@ def test_the_next_revision_shares_the_key_of_the_previous_one() -> None:
     cache.put(pod("a", 1))
     key = next(cache.keys())
     cache.put(pod("a", 2, app="other"), cache.get_key("default/a"))
-    found = cache.get_key("default/a")
-    assert found is not None
-    assert found.revision == 2
-    assert found.key is key
+    view = cache.get_key("default/a")
+    assert view is not None
+    assert view.revision == 2
+    assert view.key is key
 
 
 def test_the_cache_of_decoded_parts_is_bounded() -> None:

@@ -15,7 +15,7 @@ from orchestrator.testing.swarm.exploring import (
     print_scenario,
 )
 from orchestrator.testing.swarm.simulation import simulate
-from tests.cluster.summary import Summary
+from tests.cluster.summary import RunSummary
 
 REPLAY = "python -m tests.cluster.explore --first {seed} --seeds 1"
 
@@ -32,13 +32,13 @@ def main() -> int:
         for seed in range(options.first, options.first + options.seeds):
             print_scenario(seed)
     if options.summary:
-        return _prove(options.seeds, options.jobs, options.summary)
+        return _continue_recorded_run(options.seeds, options.jobs, options.summary)
     return explore_seeds(options.first, options.seeds, SeedTally(), replay=REPLAY, jobs=options.jobs)
 
 
-def _prove(seeds: int, jobs: int, path: Path) -> int:
+def _continue_recorded_run(seeds: int, jobs: int, path: Path) -> int:
     """Repeat the seeds that failed last time, then simulate the seeds below ``seeds`` that are not recorded yet."""
-    summary = Summary(path)
+    summary = RunSummary(path)
     first = summary.next_seed
     prepare_process()
     print(f"{first} seeds are on record")
@@ -46,7 +46,9 @@ def _prove(seeds: int, jobs: int, path: Path) -> int:
         passed = summary.again(simulate(failed.seed))
         print(f"seed {failed.seed}, which failed on {failed.commit}, {'passes' if passed else 'fails again'}")
     try:
-        explore_seeds(first, max(seeds - first, 0), summary.tally, replay=REPLAY, jobs=jobs, on_result=summary.noted)
+        explore_seeds(
+            first, max(seeds - first, 0), summary.tally, replay=REPLAY, jobs=jobs, on_result=summary.record_result
+        )
     finally:
         summary.save()
     return 1 if summary.record.failed or list_unseen_faults(summary.tally) else 0

@@ -35,7 +35,7 @@ def service(name: str = "web") -> Object:
     }
 
 
-def rolled_out(obj: Object | None) -> bool:
+def is_rolled_out(obj: Object | None) -> bool:
     """Whether ``kubectl rollout status`` would report the Deployment as complete."""
     if obj is None:
         return False
@@ -45,44 +45,44 @@ def rolled_out(obj: Object | None) -> bool:
     return [status.get(name, 0) for name in ("updatedReplicas", "replicas", "availableReplicas")] == [replicas] * 3
 
 
-def ready(pod: Object) -> bool:
+def is_ready(pod: Object) -> bool:
     conditions = pod["status"].get("conditions") or ()
-    return any(held["type"] == "Ready" and held["status"] == "True" for held in conditions)
+    return any(condition["type"] == "Ready" and condition["status"] == "True" for condition in conditions)
 
 
 async def check_rollout(cluster: Cluster, name: str, replicas: int, image: str) -> None:
     """Check that exactly the wanted pods exist after a rollout, and that the EndpointSlices list exactly the ready
     ones."""
-    found = await cluster.find("deployment", name)
-    assert rolled_out(found), found
-    sets = [held for held in await cluster.list("replicasets") if held["spec"]["replicas"]]
-    assert [held["spec"]["replicas"] for held in sets] == [replicas]
+    stored = await cluster.find("deployment", name)
+    assert is_rolled_out(stored), stored
+    replica_sets = [replica_set for replica_set in await cluster.list("replicasets") if replica_set["spec"]["replicas"]]
+    assert [replica_set["spec"]["replicas"] for replica_set in replica_sets] == [replicas]
     pods = await cluster.list("pods", app=name)
     assert len(pods) == replicas
-    assert {pod["metadata"]["ownerReferences"][0]["uid"] for pod in pods} == {sets[0]["metadata"]["uid"]}
+    assert {pod["metadata"]["ownerReferences"][0]["uid"] for pod in pods} == {replica_sets[0]["metadata"]["uid"]}
     assert {pod["spec"]["containers"][0]["image"] for pod in pods} == {image}
-    assert all(ready(pod) for pod in pods)
-    assert await addresses(cluster, name) == sorted(pod["status"]["podIP"] for pod in pods)
+    assert all(is_ready(pod) for pod in pods)
+    assert await list_ready_addresses(cluster, name) == sorted(pod["status"]["podIP"] for pod in pods)
 
 
-def components(cluster: Cluster) -> list[str]:
+def list_component_paths(cluster: Cluster) -> list[str]:
     """The paths of all actors except the one that injects faults, parents before their children."""
-    return [node.path for node in walk(cluster.system.tree()) if node.path not in ("", FAULT_ACTOR_PATH)]
+    return [node.path for node in walk_tree(cluster.system.tree()) if node.path not in ("", FAULT_ACTOR_PATH)]
 
 
-def walk(node: Node) -> Iterator[Node]:
+def walk_tree(node: Node) -> Iterator[Node]:
     yield node
     for child in node.children:
-        yield from walk(child)
+        yield from walk_tree(child)
 
 
-async def addresses(cluster: Cluster, name: str) -> list[str]:
+async def list_ready_addresses(cluster: Cluster, name: str) -> list[str]:
     """The ready addresses in the EndpointSlices of a Service, including duplicates."""
     slices = await cluster.list("endpointslices", selector=f"kubernetes.io/service-name={name}")
     return sorted(
         address
-        for held in slices
-        for endpoint in held.get("endpoints") or ()
+        for endpoint_slice in slices
+        for endpoint in endpoint_slice.get("endpoints") or ()
         if endpoint["conditions"].get("ready")
         for address in endpoint["addresses"]
     )

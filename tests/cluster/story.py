@@ -15,10 +15,10 @@ from orchestrator.client.kinds import DEPLOYMENTS
 from orchestrator.embedding import Cluster
 from orchestrator.kubelet.runtime.behaviour import Behaviour, Rule
 from orchestrator.testing import Recording
-from tests.cluster.objects import deployment, rolled_out, service
+from tests.cluster.objects import deployment, is_rolled_out, service
 
 APPLICATIONS = ("one", "two", "three")
-KILLED = ("server/apiserver", "nodes/node-1", "control-plane/controllers/replicaset", "server/store", "informers")
+KILLED_PATHS = ("server/apiserver", "nodes/node-1", "control-plane/controllers/replicaset", "server/store", "informers")
 
 
 async def main(seed: int, recording: Recording) -> None:
@@ -29,9 +29,9 @@ async def main(seed: int, recording: Recording) -> None:
             await cluster.apply(deployment(name))
             await cluster.apply(service(name))
         for name in APPLICATIONS:
-            await cluster.wait(f"deployment/{name}", rolled_out)
+            await cluster.wait(f"deployment/{name}", is_rolled_out)
             await cluster.apply(deployment(name, image="nginx:2"))
-        for path in KILLED:
+        for path in KILLED_PATHS:
             await cluster.kill(path)
             await clock.sleep(0.3)
         await cluster.power_off("node-5")

@@ -24,7 +24,7 @@ def deployment(replicas: int) -> dict[str, Any]:
     }
 
 
-async def calls_until_ready(replicas: int) -> int:
+async def count_calls_until_ready(replicas: int) -> int:
     calls = 0
 
     def count(frame: Any, event: str, argument: Any) -> None:
@@ -44,6 +44,6 @@ async def calls_until_ready(replicas: int) -> int:
 
 @pytest.mark.slow
 async def test_a_ready_pod_costs_few_function_calls() -> None:
-    await calls_until_ready(FEW)  # fills caches
-    each = (await calls_until_ready(MANY) - await calls_until_ready(FEW)) / (MANY - FEW)
-    assert 500 < each < 1_700
+    await count_calls_until_ready(FEW)  # fills caches
+    calls_per_pod = (await count_calls_until_ready(MANY) - await count_calls_until_ready(FEW)) / (MANY - FEW)
+    assert 500 < calls_per_pod < 1_700

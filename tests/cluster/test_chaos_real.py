@@ -27,7 +27,7 @@ TIMES = int(os.environ.get("CHAOS_TIMES", "100"))
 """The number of rollouts in the test marked ``prove``."""
 
 
-def web(version: int) -> Object:
+def web_deployment(version: int) -> Object:
     labels = {"app": "web"}
     template = {"metadata": {"labels": labels}, "spec": {"containers": [{"name": "main", "image": f"web:{version}"}]}}
     return {
@@ -38,27 +38,27 @@ def web(version: int) -> Object:
     }
 
 
-def rolled_out(obj: Object) -> bool:
+def is_rolled_out(obj: Object) -> bool:
     status = obj.get("status") or {}
     if status.get("observedGeneration", 0) < obj["metadata"]["generation"]:
         return False
     return [status.get(name, 0) for name in ("updatedReplicas", "replicas", "availableReplicas")] == [PODS_WANTED] * 3
 
 
-async def rolled_out_under_fire(seed: int) -> tuple[int, int]:
-    """(kills, wrong pods)."""
+async def roll_out_with_kills(seed: int) -> tuple[int, int]:
+    """Run a rollout while random actors are killed. Returns the numbers of kills and of wrong pods."""
     async with Cluster(nodes=20) as cluster:
         cluster.behave(Rule(Behaviour(start_seconds=0.5, jitter_seconds=0.5)))
-        await cluster.apply(web(1))
-        await cluster.wait("deployment/web", rolled_out, timeout=HEALED_SECONDS)
-        await cluster.apply(web(2))
+        await cluster.apply(web_deployment(1))
+        await cluster.wait("deployment/web", is_rolled_out, timeout=HEALED_SECONDS)
+        await cluster.apply(web_deployment(2))
         killed: list[str] = []
-        killer = asyncio.create_task(kill_all_the_time(cluster, random.Random(seed), killed))
+        killer = asyncio.create_task(kill_actors_forever(cluster, random.Random(seed), killed))
         with suppress(Unmet, StatusError, TransportError):
-            await cluster.wait("deployment/web", rolled_out, timeout=MAX_CHAOS_SECONDS)
+            await cluster.wait("deployment/web", is_rolled_out, timeout=MAX_CHAOS_SECONDS)
         killer.cancel()
         await asyncio.gather(killer, return_exceptions=True)
-        await cluster.wait("deployment/web", rolled_out, timeout=HEALED_SECONDS)
+        await cluster.wait("deployment/web", is_rolled_out, timeout=HEALED_SECONDS)
         for pod in (await cluster.client.list(PODS, "default")).objects():
             if "deletionTimestamp" in pod["metadata"]:  # The Deployment's status does not count terminating pods.
                 await cluster.wait(f"pod/{pod['metadata']['name']}", "deleted", timeout=HEALED_SECONDS)
@@ -69,10 +69,10 @@ async def rolled_out_under_fire(seed: int) -> tuple[int, int]:
         )
 
 
-async def kill_all_the_time(cluster: Cluster, choice: random.Random, killed: list[str]) -> None:
+async def kill_actors_forever(cluster: Cluster, rng: random.Random, killed: list[str]) -> None:
     while True:
         await asyncio.sleep(KILL_SECONDS)
-        path = choice.choice([path for path in cluster.system.cells if path not in ("", FAULT_ACTOR_PATH)])
+        path = rng.choice([path for path in cluster.system.cells if path not in ("", FAULT_ACTOR_PATH)])
         if await cluster.kill(path):
             killed.append(path)
 
@@ -84,7 +84,7 @@ async def test_a_rollout_of_a_thousand_pods_survives_a_kill_every_50_ms(
     seed: int, capsys: pytest.CaptureFixture[str]
 ) -> None:
     began = time.monotonic()
-    kills, wrong = await rolled_out_under_fire(seed)
+    kills, wrong = await roll_out_with_kills(seed)
     with capsys.disabled():
         print(f"\nseed {seed}: {kills} kills, {wrong} wrong pods, {time.monotonic() - began:.0f} s")
     assert kills > 0
@@ -96,7 +96,7 @@ async def test_a_rollout_of_a_thousand_pods_survives_a_kill_every_50_ms(
 async def test_a_hundred_rollouts_survive(capsys: pytest.CaptureFixture[str]) -> None:
     total = 0
     for seed in range(TIMES):
-        kills, wrong = await rolled_out_under_fire(seed)
+        kills, wrong = await roll_out_with_kills(seed)
         total += kills
         with capsys.disabled():
             print(f"\nseed {seed}: {kills} kills, {wrong} wrong pods", flush=True)

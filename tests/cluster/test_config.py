@@ -88,9 +88,9 @@ def test_the_scheduler_is_configured_inline_or_by_a_file(tmp_path: Path) -> None
     (tmp_path / "scheduler.yaml").write_text(SCHEDULER + "profiles: [{schedulerName: packing}]\n")
     path = tmp_path / "podium.yaml"
     path.write_text("scheduler: scheduler.yaml\n")
-    found = load(path, ClusterConfig())
-    assert found.scheduler is not None
-    assert [profile.scheduler for profile in found.scheduler.profiles] == ["packing"]
+    config = load(path, ClusterConfig())
+    assert config.scheduler is not None
+    assert [profile.scheduler for profile in config.scheduler.profiles] == ["packing"]
     path.write_text("scheduler: {apiVersion: v1, kind: Pod}\n")
     with pytest.raises(ConfigError, match=r"scheduler\.kind: expected kubescheduler\.config\.k8s\.io/v1"):
         load(path, ClusterConfig())
@@ -112,8 +112,8 @@ def test_each_documented_setting_is_accepted(tmp_path: Path) -> None:
     for name, kind in files.items():
         text = next((block for block in blocks if f"kind: {kind}\n" in block), policy)
         (tmp_path / name).write_text(text)
-    found = [settings(yaml.safe_load(block), tmp_path) for block in blocks if "\nkind: " not in block]
-    assert {"images", "behaviours"} <= {name for one in found for name in one}
+    parsed = [settings(yaml.safe_load(block), tmp_path) for block in blocks if "\nkind: " not in block]
+    assert {"images", "behaviours"} <= {name for block_settings in parsed for name in block_settings}
 
 
 @pytest.mark.parametrize("text", ["off", "{age: 36h, size: 5Gi}", "{age: 90m}"])
@@ -127,7 +127,7 @@ def test_how_much_history_is_recorded_reaches_the_daemon(tmp_path: Path, text: s
 
 
 def test_another_process_gets_every_setting() -> None:
-    given = {
+    all_settings = {
         "dataDir": "/data", "listen": "127.0.0.1:7443", "nodes": 2, "runtime": "process", "images": {"a": "b"},
         "registryMirrors": {"*": "mirror.example"}, "containerRuntimeEndpoint": "unix:///a",
         "behaviours": [{"image": "a"}],
@@ -137,8 +137,8 @@ def test_another_process_gets_every_setting() -> None:
         "faults": True, "kubelet": {"nodes": {"a": {"staticPodPath": "pods"}}},
         "joins": True, "history": {"age": "1h"},
     }  # fmt: skip
-    config = ClusterConfig(**settings(given))
+    config = ClusterConfig(**settings(all_settings))
     assert ClusterConfig(**settings(document(config))) == config
-    usual = ClusterConfig()
-    unset = [one.name for one in fields(config) if getattr(config, one.name) == getattr(usual, one.name)]
+    defaults = ClusterConfig()
+    unset = [field.name for field in fields(config) if getattr(config, field.name) == getattr(defaults, field.name)]
     assert unset == ["scheduler", "store", "node_name", "node_address", "kernel"]

@@ -26,7 +26,7 @@ SCHEDULES = (
 AUTOSCALED = 20
 
 
-def due(schedule: str, hours: int) -> int:
+def count_scheduled_runs(schedule: str, hours: int) -> int:
     """The number of scheduled times in the first ``hours`` after midnight."""
     return {
         "* * * * *": hours * 60,
@@ -49,7 +49,7 @@ def cronjob(number: int, schedule: str) -> Object:
     }
 
 
-def autoscaled(number: int) -> list[Object]:
+def autoscaled_objects(number: int) -> list[Object]:
     name = f"app-{number}"
     container = {"name": "main", "image": "app:1", "resources": {"requests": {"cpu": "100m"}}}
     labels = {"app": name}
@@ -74,39 +74,42 @@ def autoscaled(number: int) -> list[Object]:
     ]
 
 
-def curve(age: float, moment: float) -> float:
+def daily_cpu_curve(age: float, timestamp: float) -> float:
     """Milli-CPU of a pod, hour by hour: quiet at midnight, busy at noon."""
-    hour = moment % DAY // 3600
+    hour = timestamp % DAY // 3600
     return 10.0 + 90.0 * (1.0 - math.cos(2.0 * math.pi * hour / 24)) / 2.0
 
 
-class Day:
+class DaySimulation:
     """Counts the Jobs of each CronJob, and records the highest number of replicas of an autoscaled Deployment."""
 
     def __init__(self, cluster: Cluster) -> None:
         self._cluster = cluster
         self._midnight = 0.0
-        self._looked: set[bytes] = set()
-        self._seen: set[str] = set()
+        self._last_job_metadata: set[bytes] = set()
+        self._counted_uids: set[str] = set()
         self.made: Counter[str] = Counter()
         self.most = 0
 
     async def begin(self) -> None:
-        rules = (Rule(Behaviour(run_seconds=5.0), image="work:*"), Rule(Behaviour(cpu_curve=curve), image="app:*"))
+        rules = (
+            Rule(Behaviour(run_seconds=5.0), image="work:*"),
+            Rule(Behaviour(cpu_curve=daily_cpu_curve), image="app:*"),
+        )
         self._cluster.behave(*rules)
         for number in range(AUTOSCALED):
-            await self._cluster.apply(autoscaled(number))
+            await self._cluster.apply(autoscaled_objects(number))
         for number, schedule in enumerate(SCHEDULES):
             await self._cluster.apply(cronjob(number, schedule))
 
     async def look(self) -> None:
-        looked, self._looked = self._looked, set()
+        previous, self._last_job_metadata = self._last_job_metadata, set()
         for job in (await self._cluster.client.list(JOBS)).items:
-            self._looked.add(job.metadata)
-            if job.metadata not in looked:  # otherwise it existed a minute ago and is counted already
+            self._last_job_metadata.add(job.metadata)
+            if job.metadata not in previous:  # otherwise it existed a minute ago and is counted already
                 metadata = job.decode_metadata()
-                if metadata["uid"] not in self._seen:
-                    self._seen.add(metadata["uid"])
+                if metadata["uid"] not in self._counted_uids:
+                    self._counted_uids.add(metadata["uid"])
                     self.made[metadata["ownerReferences"][0]["name"]] += 1
 
     async def pass_hour(self, hour: int) -> None:
@@ -123,13 +126,13 @@ class Day:
         if hour % 8 == 1:
             await self._cluster.revive(node)
         scaled = (await self._cluster.client.list(DEPLOYMENTS)).objects()
-        self.most = max(self.most, *(held["spec"]["replicas"] for held in scaled))
+        self.most = max(self.most, *(deployment["spec"]["replicas"] for deployment in scaled))
 
 
-async def live(hours: int) -> tuple[dict[str, int], int]:
-    """(Jobs by CronJob, highest number of replicas) in the first ``hours`` after midnight."""
+async def simulate_hours(hours: int) -> tuple[dict[str, int], int]:
+    """Simulate the first ``hours`` after midnight. Returns the Jobs by CronJob and the highest number of replicas."""
     async with Cluster(nodes=5, clock="virtual", begin="2026-01-01T00:00:00Z") as cluster:
-        day = Day(cluster)
+        day = DaySimulation(cluster)
         await day.begin()
         for hour in range(hours):
             await day.pass_hour(hour)
@@ -138,8 +141,8 @@ async def live(hours: int) -> tuple[dict[str, int], int]:
     return dict(day.made), day.most
 
 
-def expected(hours: int) -> dict[str, int]:
-    times = {f"cron-{number}": due(schedule, hours) for number, schedule in enumerate(SCHEDULES)}
+def expected_job_counts(hours: int) -> dict[str, int]:
+    times = {f"cron-{number}": count_scheduled_runs(schedule, hours) for number, schedule in enumerate(SCHEDULES)}
     return {name: number for name, number in times.items() if number}
 
 
@@ -149,9 +152,11 @@ async def test_a_day_of_cronjobs_and_autoscalers_has_exactly_the_jobs_that_the_s
     capsys: pytest.CaptureFixture[str],
 ) -> None:
     wall, cpu = time.monotonic(), time.process_time()
-    made, most = await live(24)
+    job_counts, max_replicas = await simulate_hours(24)
     wall, cpu = time.monotonic() - wall, time.process_time() - cpu
     with capsys.disabled():
-        print(f"\na day: {sum(made.values())} jobs, up to {most} replicas, {wall:.1f} s, {cpu:.1f} s of CPU")
-    assert made == expected(24)
-    assert most > 1, "the busy hours were scaled up for"
+        print(
+            f"\na day: {sum(job_counts.values())} jobs, up to {max_replicas} replicas, {wall:.1f} s, {cpu:.1f} s of CPU"
+        )
+    assert job_counts == expected_job_counts(24)
+    assert max_replicas > 1, "the busy hours were scaled up for"

@@ -13,8 +13,8 @@ import pytest
 
 from orchestrator.embedding import Cluster
 from orchestrator.testing import Recording
-from tests.cluster.objects import deployment, rolled_out, service
-from tests.pace import slowness
+from tests.cluster.objects import deployment, is_rolled_out, service
+from tests.pace import measure_slowdown
 
 PROGRAM = Path(__file__).with_name("story.py")
 HOUR = 3600.0
@@ -23,15 +23,15 @@ MAX_CPU_SECONDS = 2.5
 
 
 @pytest.mark.slow
-async def test_an_hour_of_a_cluster_passes_in_a_moment() -> None:
+async def test_an_hour_of_a_cluster_takes_little_cpu_time() -> None:
     async with Cluster(nodes=3, seed=1) as cluster:
         await cluster.apply(deployment())
-        await cluster.wait("deployment/web", rolled_out, timeout=5.0)
+        await cluster.wait("deployment/web", is_rolled_out, timeout=5.0)
         began, before = cluster.system.clock.time(), time.process_time()
         await cluster.pause(HOUR)
         assert cluster.system.clock.time() - began == pytest.approx(HOUR)
-        assert time.process_time() - before < MAX_CPU_SECONDS * slowness()
-        assert rolled_out(await cluster.find("deployment/web"))
+        assert time.process_time() - before < MAX_CPU_SECONDS * measure_slowdown()
+        assert is_rolled_out(await cluster.find("deployment/web"))
 
 
 async def test_a_stopped_cluster_leaves_no_task() -> None:
@@ -48,27 +48,27 @@ async def test_a_recording_has_the_frames_in_order_with_their_virtual_time() -> 
     async with Cluster(nodes=1, seed=1, tap=recording.note) as cluster:
         await cluster.apply(service())
         await cluster.pause(1.0)
-    moments = [seen.at for seen in recording.frames]
-    assert moments == sorted(moments)
-    assert [seen.number for seen in recording.frames] == list(range(1, recording.count + 1))
+    timestamps = [frame.at for frame in recording.frames]
+    assert timestamps == sorted(timestamps)
+    assert [frame.number for frame in recording.frames] == list(range(1, recording.count + 1))
     assert len(recording.digest()) == 64
 
 
-def story(seed: int, hash_seed: int) -> str:
+def run_story(seed: int, hash_seed: int) -> str:
     environment = os.environ | {"PYTHONHASHSEED": str(hash_seed), "PYTHONPATH": str(PROGRAM.parents[2])}
-    done = subprocess.run(
+    result = subprocess.run(
         [sys.executable, str(PROGRAM), str(seed)], env=environment, capture_output=True, text=True, timeout=120
     )
-    assert done.returncode == 0, done.stderr[-2000:]
-    return done.stdout.strip().splitlines()[-1]
+    assert result.returncode == 0, result.stderr[-2000:]
+    return result.stdout.strip().splitlines()[-1]
 
 
 @pytest.mark.slow
 @pytest.mark.parametrize("seed", [1, 2])
 def test_two_processes_with_other_hashes_tell_the_same_story_of_one_seed(seed: int) -> None:
-    assert story(seed, hash_seed=1) == story(seed, hash_seed=4242)
+    assert run_story(seed, hash_seed=1) == run_story(seed, hash_seed=4242)
 
 
 @pytest.mark.slow
 def test_another_seed_is_another_story() -> None:
-    assert story(1, hash_seed=1) != story(2, hash_seed=1)
+    assert run_story(1, hash_seed=1) != run_story(2, hash_seed=1)

@@ -34,7 +34,7 @@ async def test_a_foreign_claim_of_the_same_name_holds_the_pod_back_until_it_is_g
         await cluster.apply([foreign, pod()])
         await cluster.advance(seconds=30)
         assert (await cluster.get("pod/p"))["status"]["phase"] == "Pending"
-        said = [each["message"] for each in await cluster.list("events") if each["reason"] == "FailedBinding"]
-        assert "ephemeral volume data: PVC default/p-data was not created for pod default/p" in said[0]
+        messages = [event["message"] for event in await cluster.list("events") if event["reason"] == "FailedBinding"]
+        assert "ephemeral volume data: PVC default/p-data was not created for pod default/p" in messages[0]
         await cluster.delete("pvc/p-data")
         await cluster.wait("pod/p")

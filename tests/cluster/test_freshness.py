@@ -47,7 +47,7 @@ async def test_a_credit_of_nothing_asks_a_watch_for_progress() -> None:
         assert frame.revision > granted.revision
 
 
-async def test_a_hastened_cache_reaches_the_server_though_nothing_of_its_kind_changes() -> None:
+async def test_a_progress_request_updates_a_cache_though_nothing_of_its_kind_changes() -> None:
     async with Cluster(nodes=0, seed=1) as cluster:
         cache = await cluster.informers.synced(NODES)
         await cluster.apply(service())

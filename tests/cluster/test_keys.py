@@ -62,11 +62,11 @@ def test_a_server_on_all_addresses_has_every_name_of_the_machine(tmp_path: Path)
         load_pem_x509_certificate(path.read_bytes()).extensions.get_extension_for_class(SubjectAlternativeName).value
     )
     assert {"localhost", "podium.example.com", socket.gethostname()} <= set(names.get_values_for_type(DNSName))
-    assert {"127.0.0.1", "192.0.2.9"} <= {str(one) for one in names.get_values_for_type(IPAddress)}
+    assert {"127.0.0.1", "192.0.2.9"} <= {str(address) for address in names.get_values_for_type(IPAddress)}
 
 
 @pytest.mark.slow
 def test_keys_created_in_a_child_process_load_no_cryptography_here(tmp_path: Path) -> None:
     for _ in range(2):
-        done = subprocess.run([sys.executable, "-c", START, tmp_path], capture_output=True, text=True, check=True)
-        assert done.stdout.split() == ["False", "1"], done.stderr
+        result = subprocess.run([sys.executable, "-c", START, tmp_path], capture_output=True, text=True, check=True)
+        assert result.stdout.split() == ["False", "1"], result.stderr

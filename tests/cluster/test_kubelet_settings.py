@@ -13,7 +13,7 @@ from orchestrator.cluster.errors import ConfigError
 from orchestrator.cluster.kubelet_settings import read_node_settings
 from orchestrator.cluster.runtime import ClusterRuntime
 
-THREE = """
+THREE_NODES_CONFIG = """
 nodes: 3
 runtime: simulated
 kubelet:
@@ -33,14 +33,14 @@ kubelet:
 """
 
 
-def loaded(folder: Path, text: str) -> ClusterConfig:
+def load_config_text(folder: Path, text: str) -> ClusterConfig:
     (folder / "podium.yaml").write_text(text)
     return load(folder / "podium.yaml", ClusterConfig())
 
 
 @pytest.mark.slow
 async def test_nodes_have_the_settings_of_all_and_their_own(tmp_path: Path) -> None:
-    async with ClusterRuntime(loaded(tmp_path, THREE), seed=1) as cluster:
+    async with ClusterRuntime(load_config_text(tmp_path, THREE_NODES_CONFIG), seed=1) as cluster:
         await asyncio.sleep(2)
         for node in ("node-1", "node-2"):
             spec = {"nodeName": node, "containers": [{"name": "app", "image": "web"}]}
@@ -48,19 +48,19 @@ async def test_nodes_have_the_settings_of_all_and_their_own(tmp_path: Path) -> N
             pod = {"apiVersion": "v1", "kind": "Pod", "metadata": {"name": node}, "spec": spec}
             await cluster.client.create(PODS, pod, "default")
         await asyncio.sleep(2)
-        one, two, _ = (await cluster.client.list(NODES)).objects()
+        first, second, _ = (await cluster.client.list(NODES)).objects()
         pods = (await cluster.client.list(PODS)).objects()
-    assert {"rack": "a", "disk": "hdd"}.items() <= one["metadata"]["labels"].items()
-    assert {"rack": "a", "disk": "ssd"}.items() <= two["metadata"]["labels"].items()
-    assert (one["spec"].get("taints"), two["spec"]["taints"]) == (None, [{"key": "db", "effect": "NoSchedule"}])
-    assert {"cpu": "2", "memory": "4Gi", "pods": "110"}.items() <= one["status"]["capacity"].items()
-    assert {"cpu": "1900m", "memory": "3484Mi"}.items() <= one["status"]["allocatable"].items()
-    assert {"cpu": "1", "memory": "2560Mi", "pods": "7"}.items() <= two["status"]["allocatable"].items()
+    assert {"rack": "a", "disk": "hdd"}.items() <= first["metadata"]["labels"].items()
+    assert {"rack": "a", "disk": "ssd"}.items() <= second["metadata"]["labels"].items()
+    assert (first["spec"].get("taints"), second["spec"]["taints"]) == (None, [{"key": "db", "effect": "NoSchedule"}])
+    assert {"cpu": "2", "memory": "4Gi", "pods": "110"}.items() <= first["status"]["capacity"].items()
+    assert {"cpu": "1900m", "memory": "3484Mi"}.items() <= first["status"]["allocatable"].items()
+    assert {"cpu": "1", "memory": "2560Mi", "pods": "7"}.items() <= second["status"]["allocatable"].items()
     assert [pod["status"].get("reason") for pod in pods] == ["SysctlForbidden", None]
 
 
 def test_a_relative_path_begins_at_the_file(tmp_path: Path) -> None:
-    section = loaded(tmp_path, "kubelet: {staticPodPath: all, nodes: {b: {staticPodPath: ''}, c: }}").kubelet
+    section = load_config_text(tmp_path, "kubelet: {staticPodPath: all, nodes: {b: {staticPodPath: ''}, c: }}").kubelet
     assert [read_node_settings(section, name).static_pod_path for name in "abc"] == [
         f"{tmp_path}/all",
         "",
@@ -98,4 +98,4 @@ def test_a_relative_path_begins_at_the_file(tmp_path: Path) -> None:
 )
 def test_a_wrong_setting_is_named(tmp_path: Path, text: str, message: str) -> None:
     with pytest.raises(ConfigError, match=message):
-        loaded(tmp_path, f"kubelet: {{{text}}}")
+        load_config_text(tmp_path, f"kubelet: {{{text}}}")

@@ -1,4 +1,4 @@
-"""The rates of resource usage, and when kubelets are asked for their counters."""
+"""The rates of resource usage, and when the counters of kubelets are read."""
 
 from __future__ import annotations
 
@@ -15,67 +15,69 @@ from orchestrator.cluster.metrics import NODES_PER_TURN, MeasureNow, UsageCollec
 SECOND = 1_000_000_000
 
 
-def node(taken_at: float, cpu_seconds: float, *, started_at: float = 0.0, name: str = "n") -> dict[str, NodeUsage]:
+def node_usage(
+    taken_at: float, cpu_seconds: float, *, started_at: float = 0.0, name: str = "n"
+) -> dict[str, NodeUsage]:
     container = ContainerUsage("c", int(cpu_seconds * SECOND), 1024, started_at)
     pods = [PodUsage("default", "p", "uid", [container])]
     return {name: NodeUsage(name, taken_at, container.cpu_nanoseconds, 1024, pods)}
 
 
 def test_cpu_is_the_rate_between_two_samples() -> None:
-    usage = compute_usage_between(node(100, 10), node(110, 15))
+    usage = compute_usage_between(node_usage(100, 10), node_usage(110, 15))
     assert usage.pods["default/p"].amounts == {"c": ResourceAmount(SECOND // 2, 1024)}
     assert usage.pods["default/p"].window_seconds == 10
     assert usage.nodes["n"].amounts == {"": ResourceAmount(SECOND // 2, 1024)}
 
 
 def test_counters_of_a_restarted_container_begin_at_its_start() -> None:
-    usage = compute_usage_between(node(100, 10), node(110, 1, started_at=106))
+    usage = compute_usage_between(node_usage(100, 10), node_usage(110, 1, started_at=106))
     assert usage.pods["default/p"].amounts["c"].cpu_nanocores == SECOND // 4
 
 
 def test_a_node_with_one_sample_has_no_usage() -> None:
-    assert compute_usage_between({}, node(110, 15)) == Usage({}, {})
+    assert compute_usage_between({}, node_usage(110, 15)) == Usage({}, {})
 
 
-class Kubelet(Actor):
+class FakeKubelet(Actor):
     """A kubelet whose pod uses one core; it counts the requests."""
 
-    def __init__(self, asked: list[float]) -> None:
-        self._asked = asked
+    def __init__(self, request_times: list[float]) -> None:
+        self._asked = request_times
 
     async def receive(self, message: Any) -> NodeUsage:
         assert isinstance(message, NodeStats)
         now = self.context.clock.time()
         self._asked.append(now)
-        return node(now, now)["n"]
+        return node_usage(now, now)["n"]
 
 
-async def test_an_answer_is_reused_for_a_short_time() -> None:
-    asked: list[float] = []
+async def test_a_reply_is_reused_for_a_short_time() -> None:
+    request_times: list[float] = []
     async with System(seed=1) as system:
-        await system.spawn(Kubelet, asked, name="n")
+        await system.spawn(FakeKubelet, request_times, name="n")
         metrics = await system.spawn(UsageCollector, lambda: ["n"], system.ref, name="metrics")
         usage = await metrics.ask(MeasureNow())
         assert usage.pods["default/p"].window_seconds > 0
         assert await metrics.ask(MeasureNow()) == usage
-        assert len(asked) == 2
+        assert len(request_times) == 2
 
 
 async def test_regular_requests_get_the_rate_since_the_previous_one() -> None:
-    asked: list[float] = []
+    request_times: list[float] = []
     async with System(seed=1) as system:
-        await system.spawn(Kubelet, asked, name="n")
+        await system.spawn(FakeKubelet, request_times, name="n")
         metrics = await system.spawn(UsageCollector, lambda: ["n"], system.ref, name="metrics")
         await metrics.ask(MeasureNow())
         await system.clock.sleep(15.0)
         usage = await metrics.ask(MeasureNow())
-        assert len(asked) == 3
+        assert len(request_times) == 3
         assert round(usage.pods["default/p"].window_seconds) == 15
 
 
 async def test_an_unreachable_node_is_left_out() -> None:
     async with System(seed=1) as system:
-        await system.spawn(Kubelet, [], name="n")
+        await system.spawn(FakeKubelet, [], name="n")
         metrics = await system.spawn(UsageCollector, lambda: ["gone", "n"], system.ref, name="metrics")
         assert list((await metrics.ask(MeasureNow())).nodes) == ["n"]
 
@@ -90,12 +92,12 @@ async def test_an_unreachable_node_is_logged_once(capsys: pytest.CaptureFixture[
 
 
 async def test_other_work_goes_on_while_many_nodes_are_read() -> None:
-    asked: list[float] = []
+    request_times: list[float] = []
     async with System(seed=1) as system:
-        kubelet = await system.spawn(Kubelet, asked)
+        kubelet = await system.spawn(FakeKubelet, request_times)
         metrics = await system.spawn(UsageCollector, lambda: map(str, range(200)), lambda name: kubelet)
         measuring = asyncio.ensure_future(metrics.ask(MeasureNow()))
-        while (before := len(asked)) < 200:
+        while (before := len(request_times)) < 200:
             await asyncio.sleep(0)
-            assert len(asked) - before <= 3 * NODES_PER_TURN
+            assert len(request_times) - before <= 3 * NODES_PER_TURN
         await measuring

@@ -18,15 +18,20 @@ from orchestrator.cluster.config import ClusterConfig, document, settings
 from orchestrator.cluster.errors import ConfigError
 from orchestrator.cluster.placement import CONTROLLER_PARTS, PARTS, parse_placement
 from orchestrator.embedding import Cluster
-from tests.cluster.objects import walk
+from tests.cluster.objects import walk_tree
 from tests.polling import wait_until
 
-TOUCHED = ("deployment-controller", "replicaset-controller", "endpointslice-controller", "garbage-collector-controller")
+ROLLOUT_CONTROLLERS = (
+    "deployment-controller",
+    "replicaset-controller",
+    "endpointslice-controller",
+    "garbage-collector-controller",
+)
 """Controllers that every rollout needs."""
 PODS_OF_A_LONG_ROLLOUT = 150
 
 
-def web(image: str, replicas: int) -> Object:
+def web_deployment(image: str, replicas: int) -> Object:
     labels = {"app": "web"}
     return {
         "apiVersion": "apps/v1",
@@ -59,77 +64,84 @@ class PlacedCluster(Cluster):
         self.config = ClusterConfig(nodes=nodes, runtime="simulated", place=place)
 
 
-def rolled_out(image: str, replicas: int) -> Callable[[Object | None], bool]:
-    def done(found: Object | None) -> bool:
-        if found is None or found["spec"]["template"]["spec"]["containers"][0]["image"] != image:
+def make_rollout_predicate(image: str, replicas: int) -> Callable[[Object | None], bool]:
+    def is_done(deployment: Object | None) -> bool:
+        if deployment is None or deployment["spec"]["template"]["spec"]["containers"][0]["image"] != image:
             return False
-        status = found.get("status", {})
+        status = deployment.get("status", {})
         counts = [status.get(name) for name in ("replicas", "updatedReplicas", "readyReplicas", "availableReplicas")]
-        return counts == [replicas] * 4 and status.get("observedGeneration") == found["metadata"]["generation"]
+        return counts == [replicas] * 4 and status.get("observedGeneration") == deployment["metadata"]["generation"]
 
-    return done
+    return is_done
 
 
 async def roll_out(cluster: Cluster) -> None:
     """Create, update, scale and delete a Deployment with a Service, and wait for the result of each step."""
     await cluster.apply(SERVICE)
-    await cluster.apply(web("web:1", 3))
-    await cluster.wait("deployment/web", rolled_out("web:1", 3))
-    await ready_addresses(cluster, 3)
-    await cluster.apply(web("web:2", 3))
-    await cluster.wait("deployment/web", rolled_out("web:2", 3))
-    await cluster.apply(web("web:2", 1))
-    await cluster.wait("deployment/web", rolled_out("web:2", 1))
-    await ready_addresses(cluster, 1)
+    await cluster.apply(web_deployment("web:1", 3))
+    await cluster.wait("deployment/web", make_rollout_predicate("web:1", 3))
+    await wait_for_addresses(cluster, 3)
+    await cluster.apply(web_deployment("web:2", 3))
+    await cluster.wait("deployment/web", make_rollout_predicate("web:2", 3))
+    await cluster.apply(web_deployment("web:2", 1))
+    await cluster.wait("deployment/web", make_rollout_predicate("web:2", 1))
+    await wait_for_addresses(cluster, 1)
     await cluster.client.delete(DEPLOYMENTS, "web", "default")
 
-    async def gone() -> bool:
+    async def are_pods_gone() -> bool:
         return not await cluster.list("pods", app="web")
 
-    await wait_until(gone, timeout_seconds=30, interval_seconds=0.05)
+    await wait_until(are_pods_gone, timeout_seconds=30, interval_seconds=0.05)
 
 
-async def ready_addresses(cluster: Cluster, count: int) -> None:
-    async def ready() -> bool:
+async def wait_for_addresses(cluster: Cluster, count: int) -> None:
+    async def has_all_addresses() -> bool:
         slices = await cluster.list("endpointslices", selector="kubernetes.io/service-name=web")
-        return sum(len(one["addresses"]) for found in slices for one in found.get("endpoints") or ()) == count
+        return (
+            sum(
+                len(endpoint["addresses"])
+                for endpoint_slice in slices
+                for endpoint in endpoint_slice.get("endpoints") or ()
+            )
+            == count
+        )
 
-    await wait_until(ready, timeout_seconds=30, interval_seconds=0.05)
+    await wait_until(has_all_addresses, timeout_seconds=30, interval_seconds=0.05)
 
 
-def processes() -> list[int]:
+def list_worker_pids() -> list[int]:
     """The worker processes below this one."""
     command = ["ps", "-ww", "-o", "pid=,args=", "--ppid", str(os.getpid())]
-    found = subprocess.run(command, capture_output=True, text=True)
-    return [int(line.split()[0]) for line in found.stdout.splitlines() if "actors.remoting.worker" in line]
+    result = subprocess.run(command, capture_output=True, text=True)
+    return [int(line.split()[0]) for line in result.stdout.splitlines() if "actors.remoting.worker" in line]
 
 
-async def roll_out_with(place: dict[str, str], workers: int) -> None:
+async def check_rollout_with_placement(place: dict[str, str], workers: int) -> None:
     async with PlacedCluster(place) as cluster:
-        assert len(processes()) == workers
+        assert len(list_worker_pids()) == workers
         await roll_out(cluster)
-        assert not [node.path for node in walk(cluster.system.tree()) if node.statistics.restarts]
-    assert not processes()
+        assert not [node.path for node in walk_tree(cluster.system.tree()) if node.statistics.restarts]
+    assert not list_worker_pids()
 
 
 @pytest.mark.slow
 @pytest.mark.real_loop
-@pytest.mark.parametrize("part", ["scheduler", *TOUCHED, "kubelets"])
+@pytest.mark.parametrize("part", ["scheduler", *ROLLOUT_CONTROLLERS, "kubelets"])
 async def test_a_rollout_does_not_see_where_a_component_runs(part: str) -> None:
-    await roll_out_with({part: "worker"}, 1)
+    await check_rollout_with_placement({part: "worker"}, 1)
 
 
 @pytest.mark.prove
 @pytest.mark.real_loop
-@pytest.mark.parametrize("part", [part for part in CONTROLLER_PARTS if part not in TOUCHED])
+@pytest.mark.parametrize("part", [part for part in CONTROLLER_PARTS if part not in ROLLOUT_CONTROLLERS])
 async def test_a_rollout_does_not_see_where_any_other_controller_runs(part: str) -> None:
-    await roll_out_with({part: "worker"}, 1)
+    await check_rollout_with_placement({part: "worker"}, 1)
 
 
 @pytest.mark.slow
 @pytest.mark.real_loop
 async def test_everything_but_the_server_runs_in_three_workers() -> None:
-    await roll_out_with({"all": "others", "scheduler": "scheduling", "kubelets": "nodes"}, 3)
+    await check_rollout_with_placement({"all": "others", "scheduler": "scheduling", "kubelets": "nodes"}, 3)
 
 
 @pytest.mark.slow
@@ -139,27 +151,29 @@ async def test_a_worker_that_is_killed_in_the_middle_of_a_rollout_is_made_up_for
     async with PlacedCluster(place, nodes=3) as cluster:
         for number in range(3):
             image = f"web:{number}"
-            await cluster.apply(web(image, PODS_OF_A_LONG_ROLLOUT))
-            await wait_until(partial(begun, cluster, image), timeout_seconds=30, interval_seconds=0.05)
-            [pid] = processes()
+            await cluster.apply(web_deployment(image, PODS_OF_A_LONG_ROLLOUT))
+            await wait_until(partial(has_rollout_begun, cluster, image), timeout_seconds=30, interval_seconds=0.05)
+            [pid] = list_worker_pids()
             os.kill(pid, signal.SIGKILL)
-            found = await cluster.find("deployment/web")
-            assert not rolled_out(image, PODS_OF_A_LONG_ROLLOUT)(found), "it was done before the worker was killed"
-            await cluster.wait("deployment/web", rolled_out(image, PODS_OF_A_LONG_ROLLOUT))
-            [again] = processes()
-            assert again != pid
+            deployment = await cluster.find("deployment/web")
+            assert not make_rollout_predicate(image, PODS_OF_A_LONG_ROLLOUT)(deployment), (
+                "it was done before the worker was killed"
+            )
+            await cluster.wait("deployment/web", make_rollout_predicate(image, PODS_OF_A_LONG_ROLLOUT))
+            [new_pid] = list_worker_pids()
+            assert new_pid != pid
         pods = await cluster.list("pods", app="web")
         alive = [pod for pod in pods if not pod["metadata"].get("deletionTimestamp")]
         assert len(alive) == PODS_OF_A_LONG_ROLLOUT
 
 
-async def begun(cluster: Cluster, image: str) -> bool:
+async def has_rollout_begun(cluster: Cluster, image: str) -> bool:
     """Whether there are pods of the new template."""
     pods = await cluster.list("pods", app="web")
     return any(pod["spec"]["containers"][0]["image"] == image for pod in pods)
 
 
-def test_what_can_be_placed_is_said() -> None:
+def test_a_placement_is_parsed_and_validated() -> None:
     assert parse_placement("scheduler=a, deployment-controller=b") == {"scheduler": "a", "deployment-controller": "b"}
     assert parse_placement("all=w,dns=x") == {**dict.fromkeys(PARTS, "w"), "dns": "x"}
     for wrong in ("store=w", "scheduler", "scheduler=", "scheduler=podium", "scheduler=a/b"):

@@ -5,7 +5,7 @@ from __future__ import annotations
 from orchestrator import Cluster
 from orchestrator.client.kinds import NODES
 from orchestrator.kubelet.runtime.behaviour import Behaviour, Rule
-from tests.cluster.test_day import autoscaled
+from tests.cluster.test_day import autoscaled_objects
 
 LEASES, STATUSES = 30, 1
 """A node renews its lease every ten seconds, and writes its status every five minutes."""
@@ -13,9 +13,9 @@ LEASES, STATUSES = 30, 1
 
 async def test_five_quiet_minutes_with_autoscalers_write_only_the_heartbeats_of_the_node() -> None:
     async with Cluster(nodes=1, clock="virtual") as cluster:
-        cluster.behave(Rule(Behaviour(cpu_curve=lambda age, moment: 100.0 / 3), image="app:*"))
-        await cluster.apply(autoscaled(1))
-        stopped, scaler = autoscaled(2)
+        cluster.behave(Rule(Behaviour(cpu_curve=lambda age, timestamp: 100.0 / 3), image="app:*"))
+        await cluster.apply(autoscaled_objects(1))
+        stopped, scaler = autoscaled_objects(2)
         stopped["spec"]["replicas"] = 0
         await cluster.apply([stopped, scaler])
         await cluster.advance(minutes=2)

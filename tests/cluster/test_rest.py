@@ -19,7 +19,7 @@ from orchestrator.embedding.injection.link_transport import LinkTransport
 
 EXAMPLES = Path(__file__).parents[2] / "examples"
 FILES = ("web.yaml", "agent.yaml", "scaling.yaml", "batch.yaml", "storage.yaml", "configuration.yaml")
-RENEWED = ("leases", "events")
+RENEWED_RESOURCES = ("leases", "events")
 READS = (Verb.GET, Verb.LIST, Verb.WATCH)
 REST_SECONDS = 200.0
 """Shorter than the five minutes after which an unchanged node reports itself."""
@@ -31,22 +31,22 @@ def writes(monkeypatch: pytest.MonkeyPatch) -> Counter[str]:
     counts: Counter[str] = Counter()
     request, batch = LinkTransport.request, LinkTransport.batch
 
-    def note(one: Request) -> None:
-        target = one.target
-        if one.verb not in READS and target.resource not in RENEWED:
+    def count_write(api_request: Request) -> None:
+        target = api_request.target
+        if api_request.verb not in READS and target.resource not in RENEWED_RESOURCES:
             counts["/".join(filter(None, (target.resource, target.name, target.subresource)))] += 1
 
-    async def noted_request(self, one):
-        note(one)
-        return await request(self, one)
+    async def counting_request(self, api_request):
+        count_write(api_request)
+        return await request(self, api_request)
 
-    async def noted_batch(self, several):
-        for one in several:
-            note(one)
-        return await batch(self, several)
+    async def counting_batch(self, api_requests):
+        for api_request in api_requests:
+            count_write(api_request)
+        return await batch(self, api_requests)
 
-    monkeypatch.setattr(LinkTransport, "request", noted_request)
-    monkeypatch.setattr(LinkTransport, "batch", noted_batch)
+    monkeypatch.setattr(LinkTransport, "request", counting_request)
+    monkeypatch.setattr(LinkTransport, "batch", counting_batch)
     return counts
 
 
@@ -70,11 +70,17 @@ async def test_the_status_of_a_new_pod_is_written_once_and_kept_as_it_is(
     sent = {}
     batch = LinkTransport.batch
 
-    async def kept(self, several):
-        sent.update({one.target.name: decode_part(one.body) for one in several if one.target.subresource == "status"})
-        return await batch(self, several)
+    async def recording_batch(self, requests):
+        sent.update(
+            {
+                request.target.name: decode_part(request.body)
+                for request in requests
+                if request.target.subresource == "status"
+            }
+        )
+        return await batch(self, requests)
 
-    monkeypatch.setattr(LinkTransport, "batch", kept)
+    monkeypatch.setattr(LinkTransport, "batch", recording_batch)
     async with Cluster(nodes=1, seed=1) as cluster:
         await cluster.apply(EXAMPLES / "web.yaml")
         await cluster.advance(60.0)

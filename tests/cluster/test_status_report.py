@@ -9,11 +9,11 @@ from orchestrator.cluster.status_report import StatusReportBuilder, find_nodes_u
 async def test_a_report_has_the_node_counts_and_every_actor() -> None:
     async with ClusterRuntime(ClusterConfig(nodes=2, runtime="simulated")) as cluster:
         await cluster.system.clock.sleep(2.0)
-        report = StatusReportBuilder(cluster.system, cluster.store, cluster.client, cluster.system.clock)
-        found = await report()
-        assert found["nodes"] == {"ready": 2, "total": 2}
-        assert {branch["name"] for branch in found["tree"]["children"]} >= {"server", "control-plane", "nodes"}
-        lines = render_status(found, 100)
+        build_report = StatusReportBuilder(cluster.system, cluster.store, cluster.client, cluster.system.clock)
+        status = await build_report()
+        assert status["nodes"] == {"ready": 2, "total": 2}
+        assert {branch["name"] for branch in status["tree"]["children"]} >= {"server", "control-plane", "nodes"}
+        lines = render_status(status, 100)
         assert "2 nodes" in lines[0]
         assert any("scheduler" in line for line in lines)
 

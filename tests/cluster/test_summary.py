@@ -7,57 +7,57 @@ from pathlib import Path
 import msgspec
 
 from orchestrator.testing.swarm.simulation import SeedResult
-from tests.cluster.summary import Mended, Record, Sitting, Summary
+from tests.cluster.summary import FixedSeed, RunRecord, RunSegment, RunSummary
 
 
-def live(summary: Summary, *lives: SeedResult) -> None:
-    for life in lives:
-        summary.tally.add(life)
-        summary.noted(life)
+def record_results(summary: RunSummary, *results: SeedResult) -> None:
+    for result in results:
+        summary.tally.add(result)
+        summary.record_result(result)
     summary.save()
 
 
-def life(seed: int, *violations: str) -> SeedResult:
+def seed_result(seed: int, *violations: str) -> SeedResult:
     return SeedResult(seed, list(violations), {"Kill": 2}, {"changes": 10})
 
 
-def read(path: Path) -> Record:
-    record = msgspec.json.decode(path.read_bytes(), type=Record)
-    for sitting in record.sittings:
-        sitting.wall_seconds = 0.0
+def read_record(path: Path) -> RunRecord:
+    record = msgspec.json.decode(path.read_bytes(), type=RunRecord)
+    for segment in record.sittings:
+        segment.wall_seconds = 0.0
     return record
 
 
-def test_the_next_sitting_goes_on_and_both_stand_with_their_commits(tmp_path: Path) -> None:
+def test_the_next_segment_continues_and_both_are_recorded_with_their_commits(tmp_path: Path) -> None:
     path = tmp_path / "swarm.json"
-    live(Summary(path, "first"), life(0), life(1))
-    second = Summary(path, "second")
+    record_results(RunSummary(path, "first"), seed_result(0), seed_result(1))
+    second = RunSummary(path, "second")
     assert second.next_seed == 2
-    live(second, life(2))
-    record = read(path)
+    record_results(second, seed_result(2))
+    record = read_record(path)
     assert record.seeds == 3
-    assert record.sittings == [Sitting("first", 0, 2), Sitting("second", 2, 1)]
+    assert record.sittings == [RunSegment("first", 0, 2), RunSegment("second", 2, 1)]
     assert record.faults == {"Kill": 6}
     assert record.witnessed == {"changes": 30}
 
 
 def test_a_failure_stays_on_record_until_the_seed_passes(tmp_path: Path) -> None:
     path = tmp_path / "swarm.json"
-    live(Summary(path, "first"), life(0), life(1, "a pod ran twice"))
-    second = Summary(path, "second")
-    assert not second.again(life(1, "a pod ran twice"))
+    record_results(RunSummary(path, "first"), seed_result(0), seed_result(1, "a pod ran twice"))
+    second = RunSummary(path, "second")
+    assert not second.again(seed_result(1, "a pod ran twice"))
     second.save()
-    assert [failed.seed for failed in read(path).failed] == [1]
-    third = Summary(path, "third")
-    assert third.again(life(1))
+    assert [failed.seed for failed in read_record(path).failed] == [1]
+    third = RunSummary(path, "third")
+    assert third.again(seed_result(1))
     third.save()
-    record = read(path)
-    assert (record.seeds, record.failed, record.mended) == (2, [], [Mended(1, "first", "third")])
+    record = read_record(path)
+    assert (record.seeds, record.failed, record.mended) == (2, [], [FixedSeed(1, "first", "third")])
 
 
-def test_saving_in_the_middle_of_a_sitting_counts_it_once(tmp_path: Path) -> None:
+def test_saving_in_the_middle_of_a_segment_counts_it_once(tmp_path: Path) -> None:
     path = tmp_path / "swarm.json"
-    summary = Summary(path, "first")
-    live(summary, life(0))
-    live(summary, life(1))
-    assert read(path).sittings == [Sitting("first", 0, 2)]
+    summary = RunSummary(path, "first")
+    record_results(summary, seed_result(0))
+    record_results(summary, seed_result(1))
+    assert read_record(path).sittings == [RunSegment("first", 0, 2)]

@@ -12,7 +12,7 @@ from tests.cluster.test_calls import deployment
 ZONE = "topology.kubernetes.io/zone"
 
 
-def labelled(number: int) -> Object:
+def labelled_pod(number: int) -> Object:
     """Pods that differ only in their labels must not get the same result from the server's cache of equal writes."""
     metadata = {"name": f"p{number}", "labels": {"own": f"p{number}"}}
     return {
@@ -29,8 +29,8 @@ async def test_each_pod_of_a_burst_gets_the_zone_of_its_own_node() -> None:
     async with Cluster(nodes=3, clock="virtual") as cluster:
         for node, zone in zones.items():
             await cluster.client.patch(NODES, node, document={"metadata": {"labels": {ZONE: zone, "other": "x"}}})
-        await cluster.apply([deployment(30), *map(labelled, range(12))])
-        await cluster.wait("deployment/web", lambda found: found["status"].get("readyReplicas") == 30)
+        await cluster.apply([deployment(30), *map(labelled_pod, range(12))])
+        await cluster.wait("deployment/web", lambda obj: obj["status"].get("readyReplicas") == 30)
         pods = await cluster.list("pods")
         assert {pod["spec"]["nodeName"] for pod in pods} == {*zones, "node-3"}
         for pod in pods:

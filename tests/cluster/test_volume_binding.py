@@ -68,10 +68,10 @@ def volume(name: str, node: str) -> Object:
     }
 
 
-async def awaited(cluster: Cluster, what: str, goal: str) -> Object:
-    found = await cluster.wait(what, goal)
-    assert found is not None
-    return found
+async def wait_for_object(cluster: Cluster, reference: str, goal: str) -> Object:
+    obj = await cluster.wait(reference, goal)
+    assert obj is not None
+    return obj
 
 
 async def test_a_claim_is_provisioned_for_the_node_that_the_scheduler_selected() -> None:
@@ -82,16 +82,16 @@ async def test_a_claim_is_provisioned_for_the_node_that_the_scheduler_selected()
         waiting = await cluster.get("pvc/data")
         assert (waiting.get("status") or {}).get("phase") != "Bound"
         await cluster.apply(pod())
-        placed = await awaited(cluster, "pod/db", "phase=Running")
-        held = await awaited(cluster, "pvc/data", "phase=Bound")
+        placed = await wait_for_object(cluster, "pod/db", "phase=Running")
+        bound_claim = await wait_for_object(cluster, "pvc/data", "phase=Bound")
         node = placed["spec"]["nodeName"]
-        assert held["metadata"]["annotations"][SELECTED_NODE] == node
-        made = await cluster.client.get(PERSISTENTVOLUMES, held["spec"]["volumeName"])
-        (term,) = made["spec"]["nodeAffinity"]["required"]["nodeSelectorTerms"]
+        assert bound_claim["metadata"]["annotations"][SELECTED_NODE] == node
+        provisioned = await cluster.client.get(PERSISTENTVOLUMES, bound_claim["spec"]["volumeName"])
+        (term,) = provisioned["spec"]["nodeAffinity"]["required"]["nodeSelectorTerms"]
         assert term["matchExpressions"][0]["values"] == [node]
         await cluster.client.delete(PODS, "db", "default", grace_seconds=0)
         await cluster.apply(pod("again"))
-        assert (await awaited(cluster, "pod/again", "phase=Running"))["spec"]["nodeName"] == node
+        assert (await wait_for_object(cluster, "pod/again", "phase=Running"))["spec"]["nodeName"] == node
 
 
 async def test_a_pod_goes_where_a_free_volume_is() -> None:
@@ -100,14 +100,14 @@ async def test_a_pod_goes_where_a_free_volume_is() -> None:
         await cluster.apply(claim())
         await cluster.apply(pod())
         await cluster.pause(5.0)
-        events = [held["message"] for held in await cluster.list("events")]
+        events = [event["message"] for event in await cluster.list("events")]
         text = "0/3 nodes are available: 3 node(s) didn't find available persistent volumes to bind."
         assert any(message.startswith(text) for message in events), events
         await cluster.apply(volume("disk", "node-2"))
-        placed = await awaited(cluster, "pod/db", "phase=Running")
+        placed = await wait_for_object(cluster, "pod/db", "phase=Running")
         assert placed["spec"]["nodeName"] == "node-2"
-        held = await awaited(cluster, "pvc/data", "phase=Bound")
-        assert held["spec"]["volumeName"] == "disk"
+        bound_claim = await wait_for_object(cluster, "pvc/data", "phase=Bound")
+        assert bound_claim["spec"]["volumeName"] == "disk"
 
 
 async def test_a_pod_waits_for_a_claim_that_is_not_there_yet() -> None:
@@ -115,8 +115,8 @@ async def test_a_pod_waits_for_a_claim_that_is_not_there_yet() -> None:
         await cluster.apply(storage_class())
         await cluster.apply(pod())
         await cluster.pause(5.0)
-        events = [held["message"] for held in await cluster.list("events")]
+        events = [event["message"] for event in await cluster.list("events")]
         text = '0/1 nodes are available: persistentvolumeclaim "data" not found. preemption: '
         assert text + "0/1 nodes are available: 1 Preemption is not helpful for scheduling." in events
         await cluster.apply(claim())
-        await awaited(cluster, "pod/db", "phase=Running")
+        await wait_for_object(cluster, "pod/db", "phase=Running")

@@ -18,8 +18,8 @@ def main() -> int:
     seed, recording = int(sys.argv[1]), Recording()
     loop = GuardedLoop(seed)
     with asyncio.Runner(loop_factory=lambda: loop) as runner:
-        life = runner.run(run_scenario(draw_scenario(seed), tap=recording.note))
-    print(len(life.violations), recording.count, recording.digest())
+        result = runner.run(run_scenario(draw_scenario(seed), tap=recording.note))
+    print(len(result.violations), recording.count, recording.digest())
     return 0
 
 

@@ -10,7 +10,7 @@ from orchestrator.store.mvcc.history import ChangeRecord
 from orchestrator.store.mvcc.machine import StateMachine
 
 
-class Why(msgspec.Struct, frozen=True, array_like=True):
+class StoredCause(msgspec.Struct, frozen=True, array_like=True):
     """The cause as it is stored."""
 
     actor: str
@@ -18,7 +18,7 @@ class Why(msgspec.Struct, frozen=True, array_like=True):
     revision: int
 
 
-async def records(cluster: Cluster) -> list[ChangeRecord]:
+async def read_change_records(cluster: Cluster) -> list[ChangeRecord]:
     """All revisions in order, from the entries of the log in memory."""
     assert cluster.memory is not None, "the cluster keeps its log in memory"
     recovered = await cluster.memory.open()
@@ -29,16 +29,16 @@ async def records(cluster: Cluster) -> list[ChangeRecord]:
     return machine.history.records_after(0)
 
 
-def why(record: ChangeRecord) -> Why:
-    return msgspec.msgpack.decode(record.cause, type=Why)
+def decode_cause(record: ChangeRecord) -> StoredCause:
+    return msgspec.msgpack.decode(record.cause, type=StoredCause)
 
 
-def chain(found: dict[int, ChangeRecord], revision: int) -> list[tuple[str, Why]]:
+def trace_cause_chain(by_revision: dict[int, ChangeRecord], revision: int) -> list[tuple[str, StoredCause]]:
     """(key, cause) for this revision, the one that caused it and so on, back to the first."""
     steps = []
     while revision:
-        cause = why(found[revision])
-        steps.append((found[revision].value.key, cause))
+        cause = decode_cause(by_revision[revision])
+        steps.append((by_revision[revision].value.key, cause))
         assert cause.revision < revision, "a cause is older than its effect"
         revision = cause.revision
     return steps

@@ -12,7 +12,7 @@ from collections.abc import Iterator
 from contextlib import ExitStack, contextmanager
 from pathlib import Path
 
-from tests.conformance.report import outcomes, table
+from tests.conformance.report import format_outcomes, parse_outcomes
 from tests.e2e.containerd import run_containerd
 from tests.e2e.daemon import Daemon
 
@@ -21,7 +21,7 @@ NODES = 2
 AREAS = "api-machinery,apps,architecture,auth,cli,instrumentation,network,node,scheduling,storage"
 
 
-def arguments() -> argparse.Namespace:
+def parse_arguments() -> argparse.Namespace:
     parser = argparse.ArgumentParser(prog="python -m tests.conformance", description=__doc__)
     parser.add_argument("programs", type=Path, help="the directory with e2e.test, ginkgo and kubectl, or their bin")
     parser.add_argument("--areas", default=AREAS, help="the SIGs whose tests to run (default: all)")
@@ -36,32 +36,34 @@ def arguments() -> argparse.Namespace:
 
 
 @contextmanager
-def cluster(programs: Path, runtime: str) -> Iterator[Path]:
+def start_cluster(programs: Path, runtime: str) -> Iterator[Path]:
     """The kubeconfig of a new cluster with ``NODES`` nodes."""
     with tempfile.TemporaryDirectory(prefix="podium-conformance-") as folder, ExitStack() as stack:
         if runtime == "cri":
-            place = Path(folder, "containerd")
-            place.mkdir()
-            os.environ["CONTAINER_RUNTIME_ENDPOINT"] = f"unix://{stack.enter_context(run_containerd(place))}"
+            containerd_dir = Path(folder, "containerd")
+            containerd_dir.mkdir()
+            os.environ["CONTAINER_RUNTIME_ENDPOINT"] = f"unix://{stack.enter_context(run_containerd(containerd_dir))}"
         daemon = Daemon(Path(folder, "podium"), runtime, programs / "kubectl", nodes=NODES)
         try:
             daemon.up()
             if runtime == "cri":
-                daemon.podium("image", "load", *images(programs), timeout=1800)
+                daemon.podium("image", "load", *list_available_images(programs), timeout=1800)
             yield daemon.kubeconfig
         finally:
             daemon.down()
 
 
-def images(programs: Path) -> list[str]:
+def list_available_images(programs: Path) -> list[str]:
     """The images of the suite that the Docker engine has."""
-    named = subprocess.run([programs / "e2e.test", "--list-images"], stdout=subprocess.PIPE, text=True, check=True)
+    suite_images = subprocess.run(
+        [programs / "e2e.test", "--list-images"], stdout=subprocess.PIPE, text=True, check=True
+    )
     command = ["docker", "images", "--format", "{{.Repository}}:{{.Tag}}"]
-    held = subprocess.run(command, stdout=subprocess.PIPE, text=True, check=True)
-    return sorted({*named.stdout.split()} & {*held.stdout.split()})
+    engine_images = subprocess.run(command, stdout=subprocess.PIPE, text=True, check=True)
+    return sorted({*suite_images.stdout.split()} & {*engine_images.stdout.split()})
 
 
-def suite(options: argparse.Namespace, programs: Path, kubeconfig: Path) -> list[str]:
+def build_suite_command(options: argparse.Namespace, programs: Path, kubeconfig: Path) -> list[str]:
     areas = "|".join(options.areas.split(","))
     return [
         str(programs / "ginkgo"),
@@ -84,7 +86,7 @@ def suite(options: argparse.Namespace, programs: Path, kubeconfig: Path) -> list
 
 
 def main() -> int:
-    options = arguments()
+    options = parse_arguments()
     programs = (options.programs / "bin" if (options.programs / "bin").is_dir() else options.programs).absolute()
     missing = [name for name in ("ginkgo", "e2e.test", "kubectl") if shutil.which(programs / name) is None]
     if missing:
@@ -96,19 +98,21 @@ def main() -> int:
     print(f"the log is {log}", flush=True)
     with log.open("w") as file:
         if options.kubeconfig is not None:
-            ran = subprocess.run(suite(options, programs, options.kubeconfig.absolute()), stdout=file, stderr=file)
+            process = subprocess.run(
+                build_suite_command(options, programs, options.kubeconfig.absolute()), stdout=file, stderr=file
+            )
         else:
-            with cluster(programs, options.runtime) as kubeconfig:
-                ran = subprocess.run(suite(options, programs, kubeconfig), stdout=file, stderr=file)
+            with start_cluster(programs, options.runtime) as kubeconfig:
+                process = subprocess.run(build_suite_command(options, programs, kubeconfig), stdout=file, stderr=file)
     if not report.exists():
         print(f"the suite did not run: {log} says why", file=sys.stderr)
         return 2
-    found = outcomes(report.read_bytes())
-    if not found:
+    results = parse_outcomes(report.read_bytes())
+    if not results:
         print("expected tests of these areas and this focus, found none", file=sys.stderr)
         return 2
-    print(table(found))
-    return ran.returncode
+    print(format_outcomes(results))
+    return process.returncode
 
 
 if __name__ == "__main__":

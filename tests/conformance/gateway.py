@@ -1,6 +1,6 @@
 """Runs the conformance suite of Gateway API, built from its Go modules, against a new cluster with Docker.
 
-Its programs answer requests with what they were asked. They are built here too, since no registry is needed then.
+Its backends echo the requests that they receive. They are built here too, since no registry is needed then.
 """
 
 from __future__ import annotations
@@ -15,31 +15,31 @@ import tempfile
 from pathlib import Path
 
 from orchestrator.network.gateway_api.status import FEATURES
-from tests.e2e.binaries import CACHE, binary
+from tests.e2e.binaries import CACHE, require_binary
 from tests.e2e.daemon import Daemon
-from tests.operators.building import Module
+from tests.operators.building import GoModule
 
 VERSION = "v1.6.0"
 MODULE = "sigs.k8s.io/gateway-api"
 ECHO = "registry.k8s.io/gateway-api/echo-basic"
 DNS = "registry.k8s.io/coredns/coredns"
-"""Only tests of UDP ask it; its pod has to be ready for all."""
+"""Only tests of UDP query this server; its pod has to be ready for all."""
 
 
-def build(folder: Path) -> None:
-    """The suite is a module in a folder of the API's module."""
+def build_suite(folder: Path) -> None:
+    """Build the suite and its echo server. The suite is a module in a folder of the API's module."""
     if (folder / "conformance.test").exists():
         return
     tree = folder / "source"
-    shutil.copytree(Module(MODULE, VERSION).folder(), tree)
+    shutil.copytree(GoModule(MODULE, VERSION).folder(), tree)
     subprocess.run(["chmod", "-R", "u+w", str(tree)], check=True)
-    shutil.copytree(Module(f"{MODULE}/conformance", VERSION).folder(), tree / "conformance", dirs_exist_ok=True)
+    shutil.copytree(GoModule(f"{MODULE}/conformance", VERSION).folder(), tree / "conformance", dirs_exist_ok=True)
     subprocess.run(["chmod", "-R", "u+w", str(tree)], check=True)
     for file in tree.glob("go.work*"):
         file.unlink()
-    plain = {**os.environ, "CGO_ENABLED": "0"}
+    environment = {**os.environ, "CGO_ENABLED": "0"}
     for command in (["build", "-o", str(folder / "echo"), "./echo-basic"], ["test", "-vet=off", "-c", "."]):
-        subprocess.run(["go", *command], cwd=tree / "conformance", env=plain, check=True)
+        subprocess.run(["go", *command], cwd=tree / "conformance", env=environment, check=True)
     (tree / "conformance" / "conformance.test").rename(folder / "conformance.test")
 
 
@@ -58,10 +58,10 @@ def main() -> int:
     options = parser.parse_args()
     folder = CACHE / f"gateway-api-{VERSION}"
     folder.mkdir(parents=True, exist_ok=True)
-    build(folder)
+    build_suite(folder)
     import_images(folder)
-    with tempfile.TemporaryDirectory(prefix="podium-gateway-") as place:
-        daemon = Daemon(Path(place), "docker", binary("kubectl-1.37"))
+    with tempfile.TemporaryDirectory(prefix="podium-gateway-") as data_dir:
+        daemon = Daemon(Path(data_dir), "docker", require_binary("kubectl-1.37"))
         daemon.up()
         try:
             definitions = folder / "source" / "config" / "crd" / "standard"

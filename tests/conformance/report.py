@@ -29,17 +29,17 @@ class Suite(msgspec.Struct, rename="pascal"):
     spec_reports: list[Spec] | None = None
 
 
-class Outcome(NamedTuple):
-    """``why``: the first line of the failure; "" for a test that has passed."""
+class SpecOutcome(NamedTuple):
+    """The result of one test. ``why`` is the first line of the failure, or "" for a test that has passed."""
 
     area: str
     name: str
     why: str
 
 
-def outcomes(report: bytes) -> list[Outcome]:
+def parse_outcomes(report: bytes) -> list[SpecOutcome]:
     """The tests that have run."""
-    found = []
+    outcomes = []
     for suite in msgspec.json.decode(report, type=list[Suite]):
         for spec in suite.spec_reports or ():
             if spec.leaf_node_type != "It" or spec.state in NOT_RUN:
@@ -48,14 +48,19 @@ def outcomes(report: bytes) -> list[Outcome]:
             area = AREA.match(name)
             message = spec.failure.message if spec.failure else ""
             why = "" if spec.state == "passed" else message.strip().partition("\n")[0] or spec.state
-            found.append(Outcome(area[1] if area else "other", name, why))
-    return found
+            outcomes.append(SpecOutcome(area[1] if area else "other", name, why))
+    return outcomes
 
 
-def table(found: Sequence[Outcome]) -> str:
+def format_outcomes(outcomes: Sequence[SpecOutcome]) -> str:
     """The counts by area, then the tests that have failed."""
-    good, bad = (Counter(one.area for one in found if bool(one.why) is failed) for failed in (False, True))
-    lines = [f"{area:<20}{good[area]:>4} passed {bad[area]:>4} failed" for area in sorted(good | bad)]
-    lines.append(f"{'all':<20}{good.total():>4} passed {bad.total():>4} failed")
-    failures = [f"\n{one.name}\n    {one.why}" for one in found if one.why]
+    passes, failures_by_area = (
+        Counter(outcome.area for outcome in outcomes if bool(outcome.why) is failed) for failed in (False, True)
+    )
+    lines = [
+        f"{area:<20}{passes[area]:>4} passed {failures_by_area[area]:>4} failed"
+        for area in sorted(passes | failures_by_area)
+    ]
+    lines.append(f"{'all':<20}{passes.total():>4} passed {failures_by_area.total():>4} failed")
+    failures = [f"\n{outcome.name}\n    {outcome.why}" for outcome in outcomes if outcome.why]
     return "\n".join(lines + failures)

@@ -19,7 +19,10 @@ from tests.harness import FakeApiHarness
 
 
 class ControllerHarness(FakeApiHarness):
-    """``actors`` has every controller instance that was created, including those of restarts."""
+    """A fake API server with informers and an event recorder, in which a test starts controllers.
+
+    ``actors`` has every controller instance that was created, including those of restarts.
+    """
 
     informers: Informers
     recorder: EventRecorder
@@ -31,7 +34,7 @@ class ControllerHarness(FakeApiHarness):
         """Run the harness with caches that show each change after ``lag_seconds``."""
         async with super().start() as harness:
             harness.recorder = await harness.start_recorder("test")
-            harness.informers = harness.create_informers(lambda informer: lagging(informer, lag_seconds))
+            harness.informers = harness.create_informers(lambda informer: delay_informer(informer, lag_seconds))
             harness.actors = []
             yield harness
 
@@ -53,23 +56,23 @@ class ControllerHarness(FakeApiHarness):
 
 
 def ready_status(now: float, number: int = 0) -> Object:
-    moment = rfc3339(now)
+    timestamp = rfc3339(now)
     return {
         "phase": "Running",
         "podIP": f"10.0.{number // 250}.{number % 250 + 1}",
-        "conditions": [{"type": "Ready", "status": "True", "lastTransitionTime": moment}],
+        "conditions": [{"type": "Ready", "status": "True", "lastTransitionTime": timestamp}],
     }
 
 
-def lagging(informer: Informer, seconds: float) -> Informer:
+def delay_informer(informer: Informer, seconds: float) -> Informer:
     receive = informer.receive
 
-    async def late(message: Any) -> Any:
+    async def receive_late(message: Any) -> Any:
         if seconds and isinstance(message, Changes):
             await informer.context.clock.sleep(seconds)
         return await receive(message)
 
-    informer.receive = late  # type: ignore[method-assign]
+    informer.receive = receive_late  # type: ignore[method-assign]
     return informer
 
 

@@ -15,7 +15,7 @@ from orchestrator.client.kinds import (
     PODS,
     VOLUMEATTACHMENTS,
 )
-from orchestrator.controllers.volumes.attachment import OUT_OF_SERVICE, UNMOUNT_SECONDS, VolumeAttachments
+from orchestrator.controllers.volumes.attachment import OUT_OF_SERVICE, UNMOUNT_SECONDS, AttachDetachController
 from orchestrator.kubelet.csi.volume_spec import attachment_name
 from tests.controllers.harness import ControllerHarness, bare_pod
 from tests.controllers.test_volumes import claim, node
@@ -24,126 +24,128 @@ DRIVER = "disks.example.com"
 IN_USE = f"kubernetes.io/csi/{DRIVER}^disk-1"
 
 
-async def prepare(s: ControllerHarness, *, mode: str = "ReadWriteOnce", required: bool = True) -> None:
-    """Two nodes, a driver and a bound claim."""
-    await s.start_controller(VolumeAttachments)
+async def create_nodes_and_claim(
+    harness: ControllerHarness, *, mode: str = "ReadWriteOnce", required: bool = True
+) -> None:
+    """Start the controller, and create two nodes, a driver and a bound claim."""
+    await harness.start_controller(AttachDetachController)
     for name in ("n1", "n2"):
-        await s.client.create(NODES, node(name))
+        await harness.client.create(NODES, node(name))
     driver = {"apiVersion": "storage.k8s.io/v1", "kind": "CSIDriver", "metadata": {"name": DRIVER}}
-    await s.client.create(CSIDRIVERS, {**driver, "spec": {"attachRequired": required}})
-    await s.client.create(PERSISTENTVOLUMECLAIMS, claim(volumeName="pv", accessModes=[mode]))
+    await harness.client.create(CSIDRIVERS, {**driver, "spec": {"attachRequired": required}})
+    await harness.client.create(PERSISTENTVOLUMECLAIMS, claim(volumeName="pv", accessModes=[mode]))
     reference = {"namespace": "default", "name": "data"}
     spec = {"csi": {"driver": DRIVER, "volumeHandle": "disk-1"}, "accessModes": [mode], "claimRef": reference}
     volume = {"apiVersion": "v1", "kind": "PersistentVolume", "metadata": {"name": "pv"}, "spec": spec}
-    await s.client.create(PERSISTENTVOLUMES, volume)
-    await s.settle()
+    await harness.client.create(PERSISTENTVOLUMES, volume)
+    await harness.settle()
 
 
-async def use(s: ControllerHarness, name: str, node: str) -> Object:
+async def create_pod_with_claim(harness: ControllerHarness, name: str, node: str) -> Object:
     volumes = [{"name": "v", "persistentVolumeClaim": {"claimName": "data"}}]
-    made = await s.client.create(PODS, bare_pod(name, {}, volumes=volumes, nodeName=node))
-    await s.settle()
-    return made
+    pod = await harness.client.create(PODS, bare_pod(name, {}, volumes=volumes, nodeName=node))
+    await harness.settle()
+    return pod
 
 
-async def attachments(s: ControllerHarness) -> list[str]:
-    return sorted(one["spec"]["nodeName"] for one in await s.objects(VOLUMEATTACHMENTS))
+async def list_attached_nodes(harness: ControllerHarness) -> list[str]:
+    return sorted(attachment["spec"]["nodeName"] for attachment in await harness.objects(VOLUMEATTACHMENTS))
 
 
-async def set_node(s: ControllerHarness, name: str, **status: Any) -> None:
-    await s.client.patch(NODES, name, document={"status": status}, subresource="status")
-    await s.settle()
+async def patch_node_status(harness: ControllerHarness, name: str, **status: Any) -> None:
+    await harness.client.patch(NODES, name, document={"status": status}, subresource="status")
+    await harness.settle()
 
 
 async def test_a_volume_is_attached_to_the_node_of_its_pod() -> None:
-    async with ControllerHarness.start() as s:
-        await prepare(s)
-        assert await attachments(s) == []
-        await use(s, "a", "n1")
-        [held] = await s.objects(VOLUMEATTACHMENTS)
-        assert held["spec"] == {"attacher": DRIVER, "nodeName": "n1", "source": {"persistentVolumeName": "pv"}}
-        assert held["metadata"]["name"] == attachment_name("disk-1", DRIVER, "n1")
+    async with ControllerHarness.start() as harness:
+        await create_nodes_and_claim(harness)
+        assert await list_attached_nodes(harness) == []
+        await create_pod_with_claim(harness, "a", "n1")
+        [attachment] = await harness.objects(VOLUMEATTACHMENTS)
+        assert attachment["spec"] == {"attacher": DRIVER, "nodeName": "n1", "source": {"persistentVolumeName": "pv"}}
+        assert attachment["metadata"]["name"] == attachment_name("disk-1", DRIVER, "n1")
 
 
 async def test_a_driver_that_does_not_attach_gets_no_attachment() -> None:
-    async with ControllerHarness.start() as s:
-        await prepare(s, required=False)
-        await use(s, "a", "n1")
-        assert await attachments(s) == []
+    async with ControllerHarness.start() as harness:
+        await create_nodes_and_claim(harness, required=False)
+        await create_pod_with_claim(harness, "a", "n1")
+        assert await list_attached_nodes(harness) == []
 
 
 async def test_a_volume_of_one_node_waits_until_the_other_has_unmounted_it() -> None:
-    async with ControllerHarness.start() as s:
-        await prepare(s)
-        await use(s, "a", "n1")
-        await set_node(s, "n1", volumesInUse=[IN_USE])
-        await use(s, "b", "n2")
-        assert await attachments(s) == ["n1"]
-        [event] = [one for one in await s.objects(EVENTS) if one["reason"] == "FailedAttachVolume"]
+    async with ControllerHarness.start() as harness:
+        await create_nodes_and_claim(harness)
+        await create_pod_with_claim(harness, "a", "n1")
+        await patch_node_status(harness, "n1", volumesInUse=[IN_USE])
+        await create_pod_with_claim(harness, "b", "n2")
+        assert await list_attached_nodes(harness) == ["n1"]
+        [event] = [item for item in await harness.objects(EVENTS) if item["reason"] == "FailedAttachVolume"]
         assert "Multi-Attach error" in event["message"]
-        await s.client.delete(PODS, "a", "default")
-        await s.settle(60.0)
-        assert await attachments(s) == ["n1"]
-        await set_node(s, "n1", volumesInUse=None)
-        assert await attachments(s) == ["n2"]
+        await harness.client.delete(PODS, "a", "default")
+        await harness.settle(60.0)
+        assert await list_attached_nodes(harness) == ["n1"]
+        await patch_node_status(harness, "n1", volumesInUse=None)
+        assert await list_attached_nodes(harness) == ["n2"]
 
 
 async def test_a_shared_volume_is_attached_to_all_nodes_of_its_pods() -> None:
-    async with ControllerHarness.start() as s:
-        await prepare(s, mode="ReadWriteMany")
-        await use(s, "a", "n1")
-        await use(s, "b", "n2")
-        assert await attachments(s) == ["n1", "n2"]
+    async with ControllerHarness.start() as harness:
+        await create_nodes_and_claim(harness, mode="ReadWriteMany")
+        await create_pod_with_claim(harness, "a", "n1")
+        await create_pod_with_claim(harness, "b", "n2")
+        assert await list_attached_nodes(harness) == ["n1", "n2"]
 
 
 async def test_a_finished_pod_does_not_use_its_volume() -> None:
-    async with ControllerHarness.start() as s:
-        await prepare(s)
-        made = await use(s, "a", "n1")
-        await s.client.update_status(PODS, {**made, "status": {"phase": "Succeeded"}})
-        await s.settle()
-        assert await attachments(s) == []
+    async with ControllerHarness.start() as harness:
+        await create_nodes_and_claim(harness)
+        pod = await create_pod_with_claim(harness, "a", "n1")
+        await harness.client.update_status(PODS, {**pod, "status": {"phase": "Succeeded"}})
+        await harness.settle()
+        assert await list_attached_nodes(harness) == []
 
 
 async def test_a_volume_is_detached_from_a_node_that_is_lost_for_long() -> None:
-    async with ControllerHarness.start() as s:
-        await prepare(s)
-        await use(s, "a", "n1")
-        moment = rfc3339(s.system.clock.time())
-        conditions = [{"type": "Ready", "status": "Unknown", "lastTransitionTime": moment}]
-        await set_node(s, "n1", volumesInUse=[IN_USE], conditions=conditions)
-        await s.client.delete(PODS, "a", "default")
-        await s.settle(UNMOUNT_SECONDS / 2)
-        assert await attachments(s) == ["n1"]
-        await s.settle(UNMOUNT_SECONDS)
-        assert await attachments(s) == []
+    async with ControllerHarness.start() as harness:
+        await create_nodes_and_claim(harness)
+        await create_pod_with_claim(harness, "a", "n1")
+        timestamp = rfc3339(harness.system.clock.time())
+        conditions = [{"type": "Ready", "status": "Unknown", "lastTransitionTime": timestamp}]
+        await patch_node_status(harness, "n1", volumesInUse=[IN_USE], conditions=conditions)
+        await harness.client.delete(PODS, "a", "default")
+        await harness.settle(UNMOUNT_SECONDS / 2)
+        assert await list_attached_nodes(harness) == ["n1"]
+        await harness.settle(UNMOUNT_SECONDS)
+        assert await list_attached_nodes(harness) == []
 
 
 async def test_a_volume_is_detached_at_once_from_a_node_that_is_out_of_service() -> None:
-    async with ControllerHarness.start() as s:
-        await prepare(s)
-        await use(s, "a", "n1")
-        await set_node(s, "n1", volumesInUse=[IN_USE])
-        await s.client.delete(PODS, "a", "default")
-        await s.settle()
+    async with ControllerHarness.start() as harness:
+        await create_nodes_and_claim(harness)
+        await create_pod_with_claim(harness, "a", "n1")
+        await patch_node_status(harness, "n1", volumesInUse=[IN_USE])
+        await harness.client.delete(PODS, "a", "default")
+        await harness.settle()
         taints = [{"key": OUT_OF_SERVICE, "effect": "NoExecute"}]
-        await s.client.patch(NODES, "n1", document={"spec": {"taints": taints}})
-        await s.settle()
-        assert await attachments(s) == []
+        await harness.client.patch(NODES, "n1", document={"spec": {"taints": taints}})
+        await harness.settle()
+        assert await list_attached_nodes(harness) == []
 
 
 async def test_an_attachment_of_somebody_else_stays_without_its_volume() -> None:
-    async with ControllerHarness.start() as s:
-        await prepare(s)
-        await use(s, "a", "n1")
+    async with ControllerHarness.start() as harness:
+        await create_nodes_and_claim(harness)
+        await create_pod_with_claim(harness, "a", "n1")
         spec = {"attacher": DRIVER, "nodeName": "n2", "source": {"persistentVolumeName": "unknown"}}
-        made = {
+        attachment = {
             "apiVersion": "storage.k8s.io/v1",
             "kind": "VolumeAttachment",
             "metadata": {"name": "own"},
             "spec": spec,
         }
-        await s.client.create(VOLUMEATTACHMENTS, made)
-        await s.client.delete(PERSISTENTVOLUMES, "pv")
-        await s.settle()
-        assert await attachments(s) == ["n2"]
+        await harness.client.create(VOLUMEATTACHMENTS, attachment)
+        await harness.client.delete(PERSISTENTVOLUMES, "pv")
+        await harness.settle()
+        assert await list_attached_nodes(harness) == ["n2"]

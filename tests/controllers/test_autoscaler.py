@@ -13,14 +13,14 @@ from orchestrator.api.usage import Measurement, ResourceAmount, Usage
 from orchestrator.apimachinery.encoded import Object, encode
 from orchestrator.apimachinery.selectors import parse_label_selector
 from orchestrator.apimachinery.timestamps import rfc3339
-from orchestrator.apiserver.registry.scale import scale_of
+from orchestrator.apiserver.registry.scale import build_scale
 from orchestrator.client.cache import MutableCache
 from orchestrator.client.client import Client
 from orchestrator.client.kinds import DEPLOYMENTS, HORIZONTALPODAUTOSCALERS, PODS, SERVICEACCOUNTS
 from orchestrator.client.view import PartDecoder, View
 from orchestrator.controllers.framework.outcome import Outcome
 from orchestrator.controllers.registry import CONTROLLERS
-from orchestrator.controllers.workloads.autoscaler import STEADY_CHECK_KEY, Autoscalers, plan_scale
+from orchestrator.controllers.workloads.autoscaler import STEADY_CHECK_KEY, AutoscalerController, plan_scale
 from orchestrator.controllers.workloads.autoscaler_behavior import (
     ScalingHistory,
     TimedReplicas,
@@ -41,11 +41,11 @@ NOW = 1_000_000.0
 MILLI = 1_000_000
 
 
-def cpu(target: Object, **more: Any) -> Object:
-    return {"type": "Resource", "resource": {"name": "cpu", "target": target, **more}}
+def cpu_metric(target: Object, **fields: Any) -> Object:
+    return {"type": "Resource", "resource": {"name": "cpu", "target": target, **fields}}
 
 
-HALF = cpu({"type": "Utilization", "averageUtilization": 50})
+HALF_CPU_METRIC = cpu_metric({"type": "Utilization", "averageUtilization": 50})
 
 
 def pod(name: str, *, request: str = "100m", ready: bool = True, phase: str = "Running", age: float = 3600) -> View:
@@ -64,17 +64,17 @@ def pod(name: str, *, request: str = "100m", ready: bool = True, phase: str = "R
     return View(encode(obj, 1), PartDecoder())
 
 
-def uses(milli: int, memory: int = 0, *, at: float = NOW) -> Measurement:
+def measurement(milli: int, memory: int = 0, *, at: float = NOW) -> Measurement:
     return Measurement(at, 15.0, {"c": ResourceAmount(milli * MILLI, memory)})
 
 
-def proposed(metric: Object, pods: list[View], figures: list[int | None], current: int | None = None) -> int:
-    measured = {view.key: uses(figure) for view, figure in zip(pods, figures, strict=True) if figure is not None}
+def propose_replicas(metric: Object, pods: list[View], usages: list[int | None], current: int | None = None) -> int:
+    measured = {view.key: measurement(usage) for view, usage in zip(pods, usages, strict=True) if usage is not None}
     return propose_for_resource_metric(metric, current or len(pods), pods, measured, Tolerances(), NOW).replicas
 
 
-def three(**more: Any) -> list[View]:
-    return [pod(f"p{number}", **more) for number in range(3)]
+def three_pods(**options: Any) -> list[View]:
+    return [pod(f"p{number}", **options) for number in range(3)]
 
 
 @pytest.mark.parametrize(
@@ -83,22 +83,22 @@ def three(**more: Any) -> list[View]:
     ids=["above", "below", "a little above", "a little below"],
 )
 def test_replicas_follow_the_ratio_of_utilization_to_its_target(figures: list[int | None], wanted: int) -> None:
-    assert proposed(HALF, three(), figures) == wanted
+    assert propose_replicas(HALF_CPU_METRIC, three_pods(), figures) == wanted
 
 
 def test_an_average_value_is_a_target_for_each_pod() -> None:
-    metric = cpu({"type": "AverageValue", "averageValue": "30m"})
-    assert proposed(metric, three(), [60, 60, 60]) == 6
+    metric = cpu_metric({"type": "AverageValue", "averageValue": "30m"})
+    assert propose_replicas(metric, three_pods(), [60, 60, 60]) == 6
 
 
 def test_memory_is_compared_in_bytes() -> None:
     target = {"type": "Utilization", "averageUtilization": 50}
     metric = {"type": "Resource", "resource": {"name": "memory", "target": target}}
-    found = propose_for_resource_metric(
-        metric, 1, [pod("p")], {"default/p": uses(0, 100 * 1024 * 1024)}, Tolerances(), NOW
+    proposal = propose_for_resource_metric(
+        metric, 1, [pod("p")], {"default/p": measurement(0, 100 * 1024 * 1024)}, Tolerances(), NOW
     )
-    assert found.replicas == 2
-    assert found.status["resource"]["current"] == {"averageUtilization": 100, "averageValue": "100Mi"}
+    assert proposal.replicas == 2
+    assert proposal.status["resource"]["current"] == {"averageUtilization": 100, "averageValue": "100Mi"}
 
 
 def test_a_container_metric_uses_only_that_container() -> None:
@@ -109,26 +109,26 @@ def test_a_container_metric_uses_only_that_container() -> None:
 
 
 def test_a_pod_without_metrics_counts_as_idle_when_scaling_up() -> None:
-    assert proposed(HALF, three(), [100, 100, None]) == 4
+    assert propose_replicas(HALF_CPU_METRIC, three_pods(), [100, 100, None]) == 4
 
 
 def test_a_pod_without_metrics_counts_as_busy_when_scaling_down() -> None:
-    assert proposed(HALF, three(), [10, 10, None]) == 3
+    assert propose_replicas(HALF_CPU_METRIC, three_pods(), [10, 10, None]) == 3
 
 
 def test_a_pod_that_is_not_ready_counts_as_idle_when_scaling_up() -> None:
-    pods = [*three()[:2], pod("late", phase="Pending")]
-    assert proposed(HALF, pods, [80, 80, None]) == 3
+    pods = [*three_pods()[:2], pod("late", phase="Pending")]
+    assert propose_replicas(HALF_CPU_METRIC, pods, [80, 80, None]) == 3
 
 
 def test_the_cpu_usage_of_a_starting_pod_is_ignored() -> None:
     pods = [pod("old"), pod("young", age=20, ready=False)]
-    assert proposed(HALF, pods, [50, 1000]) == 2
+    assert propose_replicas(HALF_CPU_METRIC, pods, [50, 1000]) == 2
 
 
 def test_a_failed_pod_is_ignored() -> None:
     pods = [pod("good"), pod("bad", phase="Failed")]
-    assert proposed(HALF, pods, [100, None], current=1) == 2
+    assert propose_replicas(HALF_CPU_METRIC, pods, [100, None], current=1) == 2
 
 
 def test_utilization_needs_a_request() -> None:
@@ -146,28 +146,28 @@ def test_utilization_needs_a_request() -> None:
         PartDecoder(),
     )
     with pytest.raises(MetricError, match="missing request for cpu in container c of Pod p"):
-        proposed(HALF, [bare], [10])
+        propose_replicas(HALF_CPU_METRIC, [bare], [10])
 
 
 def test_an_unsupported_metric_type_is_refused() -> None:
     with pytest.raises(MetricError) as failure:
-        proposed({"type": "External", "external": {}}, three(), [1, 1, 1])
+        propose_replicas({"type": "External", "external": {}}, three_pods(), [1, 1, 1])
     assert failure.value.reason == "FailedGetExternalMetric"
 
 
-SPEC: Object = {"minReplicas": 1, "maxReplicas": 20, "metrics": [HALF]}
+SPEC: Object = {"minReplicas": 1, "maxReplicas": 20, "metrics": [HALF_CPU_METRIC]}
 
 
 def test_scaling_down_stops_at_the_highest_recommendation_of_five_minutes() -> None:
     recommendations = [TimedReplicas(NOW - 400, 10), TimedReplicas(NOW - 200, 6)]
-    found = stabilize_recommendation(SPEC, 10, 2, recommendations, NOW)
-    assert (found.replicas, found.reason) == (6, "ScaleDownStabilized")
+    recommendation = stabilize_recommendation(SPEC, 10, 2, recommendations, NOW)
+    assert (recommendation.replicas, recommendation.reason) == (6, "ScaleDownStabilized")
 
 
 def test_scaling_up_waits_for_its_stabilization_window() -> None:
     spec = {**SPEC, "behavior": {"scaleUp": {"stabilizationWindowSeconds": 60}}}
-    found = stabilize_recommendation(spec, 3, 8, [TimedReplicas(NOW - 30, 4)], NOW)
-    assert (found.replicas, found.reason) == (4, "ScaleUpStabilized")
+    recommendation = stabilize_recommendation(spec, 3, 8, [TimedReplicas(NOW - 30, 4)], NOW)
+    assert (recommendation.replicas, recommendation.reason) == (4, "ScaleUpStabilized")
 
 
 @pytest.mark.parametrize(
@@ -181,8 +181,8 @@ def test_scaling_up_waits_for_its_stabilization_window() -> None:
     ],
 )
 def test_a_change_stays_within_bounds_and_policies(current: int, wanted: int, replicas: int, reason: str) -> None:
-    found = apply_scaling_limits(SPEC, current, wanted, [], NOW)
-    assert (found.replicas, found.reason) == (replicas, reason)
+    limited = apply_scaling_limits(SPEC, current, wanted, [], NOW)
+    assert (limited.replicas, limited.reason) == (replicas, reason)
 
 
 def test_earlier_changes_in_the_period_count_against_the_policy() -> None:
@@ -198,13 +198,13 @@ def test_a_disabled_policy_prevents_scaling() -> None:
 
 
 def test_an_unreadable_metric_prevents_scaling_down() -> None:
-    spec = {**SPEC, "metrics": [HALF, {"type": "External", "external": {}}]}
-    measured = {view.key: uses(1) for view in three()}
-    found = plan_scale(spec, ScaleTarget(3, 3, "app=web"), three(), measured, ScalingHistory(), NOW)
-    assert found.replicas is None
-    assert found.conditions[1][:3] == ("ScalingActive", False, "FailedGetExternalMetric")
-    measured = {view.key: uses(100) for view in three()}
-    assert plan_scale(spec, ScaleTarget(3, 3, "app=web"), three(), measured, ScalingHistory(), NOW).replicas == 6
+    spec = {**SPEC, "metrics": [HALF_CPU_METRIC, {"type": "External", "external": {}}]}
+    measured = {view.key: measurement(1) for view in three_pods()}
+    plan = plan_scale(spec, ScaleTarget(3, 3, "app=web"), three_pods(), measured, ScalingHistory(), NOW)
+    assert plan.replicas is None
+    assert plan.conditions[1][:3] == ("ScalingActive", False, "FailedGetExternalMetric")
+    measured = {view.key: measurement(100) for view in three_pods()}
+    assert plan_scale(spec, ScaleTarget(3, 3, "app=web"), three_pods(), measured, ScalingHistory(), NOW).replicas == 6
 
 
 def test_a_repeated_recommendation_stays_in_every_window() -> None:
@@ -212,9 +212,13 @@ def test_a_repeated_recommendation_stays_in_every_window() -> None:
     for ago in (300, 200, 100):
         history.record_recommendation(NOW - ago, 6)
     history.record_recommendation(NOW, 2)
-    assert [(NOW - held.at, held.replicas) for held in history.recommendations] == [(400, 10), (100, 6), (0, 2)]
+    assert [(NOW - recommendation.at, recommendation.replicas) for recommendation in history.recommendations] == [
+        (400, 10),
+        (100, 6),
+        (0, 2),
+    ]
     history.drop_expired(NOW + 3550)
-    assert [held.replicas for held in history.recommendations] == [2]
+    assert [recommendation.replicas for recommendation in history.recommendations] == [2]
 
 
 def test_pods_by_label_selects_what_the_selector_matches() -> None:
@@ -245,19 +249,19 @@ def test_a_target_is_the_same_from_the_cache_and_from_its_scale(selector: Object
         "status": {"replicas": 2},
     }
     view = View(encode(workload, 7), PartDecoder())
-    assert read_workload_scale(view) == parse_scale(scale_of(workload))
+    assert read_workload_scale(view) == parse_scale(build_scale(workload))
 
 
 def test_a_target_of_zero_replicas_is_left_alone() -> None:
-    found = plan_scale(SPEC, ScaleTarget(0, 0, "app=web"), [], {}, ScalingHistory(), NOW)
-    assert (found.replicas, found.conditions[1][2]) == (None, "ScalingDisabled")
+    plan = plan_scale(SPEC, ScaleTarget(0, 0, "app=web"), [], {}, ScalingHistory(), NOW)
+    assert (plan.replicas, plan.conditions[1][2]) == (None, "ScalingDisabled")
 
 
 def test_a_scale_out_of_bounds_is_corrected_without_metrics() -> None:
     assert plan_scale(SPEC, ScaleTarget(30, 30, "app=web"), [], {}, ScalingHistory(), NOW).replicas == 20
 
 
-class Load:
+class FakeLoad:
     """The usage of all pods in the cluster."""
 
     milli = 0
@@ -268,18 +272,18 @@ class Load:
 
     async def measure(self) -> Usage:
         pods = await self._client.list(PODS)
-        keys = [f"default/{one['metadata']['name']}" for one in pods.objects()]
-        return Usage({key: uses(self.milli, at=self._now()) for key in keys}, {})
+        keys = [f"default/{item['metadata']['name']}" for item in pods.objects()]
+        return Usage({key: measurement(self.milli, at=self._now()) for key in keys}, {})
 
 
 @asynccontextmanager
 async def start_autoscaler(
-    metrics: list[Object], controller: type[Autoscalers] = Autoscalers, **options: Any
-) -> AsyncIterator[tuple[System, Client, Load]]:
+    metrics: list[Object], controller: type[AutoscalerController] = AutoscalerController, **options: Any
+) -> AsyncIterator[tuple[System, Client, FakeLoad]]:
     """A Deployment with two ready pods, and an autoscaler with its own identity in front of the real API server."""
-    identity = next(entry.identity for entry in CONTROLLERS if entry.controller is Autoscalers)
+    identity = next(entry.identity for entry in CONTROLLERS if entry.controller is AutoscalerController)
     async with ApiServerHarness.start() as harness:
-        system, client, own = harness.system, harness.client, harness.client_of(identity)
+        system, client, controller_client = harness.system, harness.client, harness.client_of(identity)
         await client.create(DEPLOYMENTS, deployment(replicas=2))
         await client.create(SERVICEACCOUNTS, {"metadata": {"name": "default", "namespace": "default"}}, "default")
         for name in ("one", "two"):
@@ -288,10 +292,10 @@ async def start_autoscaler(
             status["conditions"] = [{**status["conditions"][0], "lastTransitionTime": status["startTime"]}]
             await client.patch(PODS, name, "default", {"status": status}, subresource="status")
         await client.create(HORIZONTALPODAUTOSCALERS, autoscaler(metrics))
-        load = Load(client, system.clock.time)
+        load = FakeLoad(client, system.clock.time)
         informers = harness.create_informers()
         await system.spawn(
-            child(lambda: controller(own, informers, measure=load.measure, **options)), name="autoscaler"
+            child(lambda: controller(controller_client, informers, measure=load.measure, **options)), name="autoscaler"
         )
         yield system, client, load
 
@@ -320,69 +324,71 @@ def autoscaler(metrics: list[Object]) -> Object:
     }
 
 
-async def replicas(client: Client) -> int:
+async def get_replicas(client: Client) -> int:
     return int((await client.get(DEPLOYMENTS, "web", "default"))["spec"]["replicas"])
 
 
 async def test_a_busy_deployment_is_scaled_up_with_an_event() -> None:
-    async with start_autoscaler([HALF]) as (system, client, load):
+    async with start_autoscaler([HALF_CPU_METRIC]) as (system, client, load):
         load.milli = 100
         await system.clock.sleep(20.0)
-        assert await replicas(client) == 4
+        assert await get_replicas(client) == 4
         status = (await client.get(HORIZONTALPODAUTOSCALERS, "web", "default"))["status"]
         assert status["desiredReplicas"] == 4
         assert status["currentMetrics"][0]["resource"]["current"]["averageUtilization"] == 100
-        held = {one["type"]: (one["status"], one["reason"]) for one in status["conditions"]}
-        assert held["ScalingActive"] == ("True", "ValidMetricFound")
+        conditions = {
+            condition["type"]: (condition["status"], condition["reason"]) for condition in status["conditions"]
+        }
+        assert conditions["ScalingActive"] == ("True", "ValidMetricFound")
 
 
 async def test_an_idle_deployment_is_scaled_down_after_five_minutes() -> None:
-    async with start_autoscaler([HALF]) as (system, client, load):
+    async with start_autoscaler([HALF_CPU_METRIC]) as (system, client, load):
         load.milli = 1
         await system.clock.sleep(200.0)
-        assert await replicas(client) == 2
+        assert await get_replicas(client) == 2
         await system.clock.sleep(130.0)
-        assert await replicas(client) == 1
+        assert await get_replicas(client) == 1
 
 
 async def test_an_autoscaler_at_rest_follows_each_change_at_once() -> None:
-    async with start_autoscaler([HALF]) as (system, client, load):
+    async with start_autoscaler([HALF_CPU_METRIC]) as (system, client, load):
         load.milli = 50
         await system.clock.sleep(1200.0)
-        assert await replicas(client) == 2
+        assert await get_replicas(client) == 2
         load.milli = 100
         await system.clock.sleep(20.0)
-        assert await replicas(client) == 4
-    async with start_autoscaler([HALF]) as (system, client, load):
+        assert await get_replicas(client) == 4
+    async with start_autoscaler([HALF_CPU_METRIC]) as (system, client, load):
         load.milli = 50
         await system.clock.sleep(1200.0)
         change = {"spec": {"minReplicas": 3}}
         await client.patch(HORIZONTALPODAUTOSCALERS, "web", "default", change)
         await system.clock.sleep(1.0)
-        assert await replicas(client) == 3
+        assert await get_replicas(client) == 3
 
 
 async def test_an_autoscaler_at_rest_counts_a_new_pod_and_a_scale_by_hand() -> None:
-    async with start_autoscaler([HALF]) as (system, client, load):
+    async with start_autoscaler([HALF_CPU_METRIC]) as (system, client, load):
         load.milli = 50
         await system.clock.sleep(1200.0)
         await client.patch(DEPLOYMENTS, "web", "default", {"spec": {"replicas": 12}})
         await system.clock.sleep(20.0)
-        assert await replicas(client) == 10
+        assert await get_replicas(client) == 10
 
 
 async def test_autoscalers_at_rest_are_compared_together_and_not_evaluated() -> None:
-    worked: list[str] = []
+    reconciled_keys: list[str] = []
 
-    class Watched(Autoscalers, kind=HORIZONTALPODAUTOSCALERS):
+    class RecordingAutoscalers(AutoscalerController, kind=HORIZONTALPODAUTOSCALERS):
         async def reconcile(self, key: str) -> Outcome:
-            worked.append(key)
+            reconciled_keys.append(key)
             return await super().reconcile(key)
 
     # The second one asks for more than its maximum all the time.
-    async with start_autoscaler([HALF], Watched) as (system, client, load):
+    async with start_autoscaler([HALF_CPU_METRIC], RecordingAutoscalers) as (system, client, load):
         load.milli = 50
-        full = autoscaler([cpu({"type": "Utilization", "averageUtilization": 10})])
+        full = autoscaler([cpu_metric({"type": "Utilization", "averageUtilization": 10})])
         full["metadata"]["name"], full["spec"]["maxReplicas"] = "full", 2
         full["spec"]["scaleTargetRef"]["name"] = "full"
         await client.create(
@@ -390,17 +396,19 @@ async def test_autoscalers_at_rest_are_compared_together_and_not_evaluated() -> 
         )
         await client.create(HORIZONTALPODAUTOSCALERS, full)
         await system.clock.sleep(1200.0)
-        worked.clear()
+        reconciled_keys.clear()
         await system.clock.sleep(600.0)
-        assert worked == [STEADY_CHECK_KEY] * 40
+        assert reconciled_keys == [STEADY_CHECK_KEY] * 40
         load.milli = 4
         await system.clock.sleep(15.0)
-        assert set(worked) == {STEADY_CHECK_KEY, "default/web", "default/full"}
+        assert set(reconciled_keys) == {STEADY_CHECK_KEY, "default/web", "default/full"}
 
 
 async def test_a_missing_target_is_reported() -> None:
-    async with start_autoscaler([HALF]) as (system, client, _):
+    async with start_autoscaler([HALF_CPU_METRIC]) as (system, client, _):
         await client.delete(DEPLOYMENTS, "web", "default")
         await system.clock.sleep(20.0)
         status = (await client.get(HORIZONTALPODAUTOSCALERS, "web", "default"))["status"]
-        assert [one["reason"] for one in status["conditions"] if one["type"] == "AbleToScale"] == ["FailedGetScale"]
+        assert [condition["reason"] for condition in status["conditions"] if condition["type"] == "AbleToScale"] == [
+            "FailedGetScale"
+        ]

@@ -17,25 +17,25 @@ from orchestrator.controllers.workloads.autoscaler_behavior import ScalingHistor
 from orchestrator.controllers.workloads.autoscaler_metrics import MetricError, ReplicaProposal, Tolerances
 from orchestrator.controllers.workloads.autoscaler_sources import propose_for_aggregated_metric, read_aggregated_metrics
 from orchestrator.controllers.workloads.autoscaler_target import ScaleTarget
-from tests.controllers.test_autoscaler import HALF, NOW, pod, replicas, start_autoscaler, three
+from tests.controllers.test_autoscaler import HALF_CPU_METRIC, NOW, get_replicas, pod, start_autoscaler, three_pods
 
 
-def external(target: Object, **more: Any) -> Object:
-    return {"type": "External", "external": {"metric": {"name": "queue_length", **more}, "target": target}}
+def external_metric(target: Object, **fields: Any) -> Object:
+    return {"type": "External", "external": {"metric": {"name": "queue_length", **fields}, "target": target}}
 
 
-def of_pods(average: str) -> Object:
+def pods_metric(average: str) -> Object:
     target = {"type": "AverageValue", "averageValue": average}
     return {"type": "Pods", "pods": {"metric": {"name": "requests"}, "target": target}}
 
 
-def of_service(target: Object, kind: str = "Service", version: str = "v1") -> Object:
+def object_metric(target: Object, kind: str = "Service", version: str = "v1") -> Object:
     described = {"apiVersion": version, "kind": kind, "name": "front"}
     return {"type": "Object", "object": {"metric": {"name": "hits"}, "describedObject": described, "target": target}}
 
 
-class Adapter:
-    """Answers with ``values``, each about a pod of that name, and remembers the paths."""
+class FakeMetricsAdapter:
+    """A metrics adapter that returns ``values``, each for the pod of that name, and records the requested paths."""
 
     def __init__(self, **values: str) -> None:
         self.values = values
@@ -50,36 +50,45 @@ class Adapter:
         return {"items": [{"describedObject": {"name": name}, "value": value} for name, value in self.values.items()]}
 
 
-async def proposed(metric: Object, adapter: Adapter, target: ScaleTarget, pods: list[View]) -> ReplicaProposal:
+async def propose_from_adapter(
+    metric: Object, adapter: FakeMetricsAdapter, target: ScaleTarget, pods: list[View]
+) -> ReplicaProposal:
     readings = await read_aggregated_metrics({"metrics": [metric]}, "default", "app=web", adapter)
     return propose_for_aggregated_metric(metric, target, pods, readings[0], Tolerances(), NOW)
 
 
-THREE = ScaleTarget(3, 3, "app=web")
+THREE_REPLICAS = ScaleTarget(3, 3, "app=web")
 
 
 async def test_an_external_value_is_shared_by_the_ready_pods() -> None:
-    adapter = Adapter(a="30", b="30")
-    metric = external({"type": "Value", "value": "20"}, selector={"matchLabels": {"queue": "mail"}})
-    found = await proposed(metric, adapter, THREE, [*three()[:2], pod("late", ready=False)])
+    adapter = FakeMetricsAdapter(a="30", b="30")
+    metric = external_metric({"type": "Value", "value": "20"}, selector={"matchLabels": {"queue": "mail"}})
+    proposal = await propose_from_adapter(
+        metric, adapter, THREE_REPLICAS, [*three_pods()[:2], pod("late", ready=False)]
+    )
     assert adapter.asked == [("external.metrics.k8s.io", "default", "queue_length", "", "", "labelSelector=queue=mail")]
-    assert found.replicas == 6
-    assert found.name == "external metric queue_length(queue=mail)"
-    assert found.status["external"]["current"] == {"value": "60"}
+    assert proposal.replicas == 6
+    assert proposal.name == "external metric queue_length(queue=mail)"
+    assert proposal.status["external"]["current"] == {"value": "60"}
 
 
 @pytest.mark.parametrize(("value", "wanted"), [("100", 10), ("31", 3), ("0", 0), ("500m", 1)])
 async def test_an_average_value_is_the_part_of_each_pod(value: str, wanted: int) -> None:
-    found = await proposed(external({"type": "AverageValue", "averageValue": "10"}), Adapter(a=value), THREE, three())
-    assert found.replicas == wanted
+    proposal = await propose_from_adapter(
+        external_metric({"type": "AverageValue", "averageValue": "10"}),
+        FakeMetricsAdapter(a=value),
+        THREE_REPLICAS,
+        three_pods(),
+    )
+    assert proposal.replicas == wanted
 
 
 async def test_a_metric_of_pods_counts_those_of_the_target() -> None:
-    adapter = Adapter(p0="20", p1="20", p2="20", stranger="900")
-    found = await proposed(of_pods("10"), adapter, THREE, three())
-    assert found.replicas == 6
+    adapter = FakeMetricsAdapter(p0="20", p1="20", p2="20", stranger="900")
+    proposal = await propose_from_adapter(pods_metric("10"), adapter, THREE_REPLICAS, three_pods())
+    assert proposal.replicas == 6
     assert adapter.asked == [("custom.metrics.k8s.io", "default", "pods", "*", "requests", "labelSelector=app=web")]
-    assert found.status["pods"]["current"] == {"averageValue": "20"}
+    assert proposal.status["pods"]["current"] == {"averageValue": "20"}
 
 
 @pytest.mark.parametrize(
@@ -91,54 +100,56 @@ async def test_a_metric_of_pods_counts_those_of_the_target() -> None:
     ],
 )
 async def test_a_metric_can_describe_any_object(kind: str, version: str, asked: tuple[str, ...]) -> None:
-    adapter = Adapter(front="40")
+    adapter = FakeMetricsAdapter(front="40")
     adapter.versions = ("v1beta1",)
-    metric = of_service({"type": "Value", "value": "10"}, kind, version)
-    found = await proposed(metric, adapter, THREE, three())
-    assert (found.replicas, found.name) == (12, f"{kind} metric hits")
+    metric = object_metric({"type": "Value", "value": "10"}, kind, version)
+    proposal = await propose_from_adapter(metric, adapter, THREE_REPLICAS, three_pods())
+    assert (proposal.replicas, proposal.name) == (12, f"{kind} metric hits")
     assert adapter.asked == [("custom.metrics.k8s.io", "default", *asked)]
 
 
 async def test_a_missing_adapter_is_named_in_the_reason() -> None:
-    adapter = Adapter()
+    adapter = FakeMetricsAdapter()
     adapter.versions = ()
     with pytest.raises(
         MetricError, match="unable to get metric requests: unable to fetch metrics from custom"
-    ) as found:
-        await proposed(of_pods("10"), adapter, THREE, three())
-    assert found.value.reason == "FailedGetPodsMetric"
+    ) as raised:
+        await propose_from_adapter(pods_metric("10"), adapter, THREE_REPLICAS, three_pods())
+    assert raised.value.reason == "FailedGetPodsMetric"
     with pytest.raises(MetricError, match="no metrics returned from external metrics API"):
-        await proposed(external({"type": "Value", "value": "1"}), Adapter(), THREE, three())
+        await propose_from_adapter(
+            external_metric({"type": "Value", "value": "1"}), FakeMetricsAdapter(), THREE_REPLICAS, three_pods()
+        )
 
 
-SPEC: Object = {"minReplicas": 0, "maxReplicas": 20, "metrics": [external({"type": "Value", "value": "10"})]}
+SPEC: Object = {"minReplicas": 0, "maxReplicas": 20, "metrics": [external_metric({"type": "Value", "value": "10"})]}
 
 
 async def test_only_a_target_that_an_autoscaler_emptied_is_scaled_up_from_zero() -> None:
-    readings = await read_aggregated_metrics(SPEC, "default", "app=web", Adapter(a="25"))
-    none = ScaleTarget(0, 0, "app=web")
-    assert plan_scale(SPEC, none, [], {}, ScalingHistory(), NOW, readings, idle=True).replicas == 3
-    assert plan_scale(SPEC, none, [], {}, ScalingHistory(), NOW, readings).replicas is None
+    readings = await read_aggregated_metrics(SPEC, "default", "app=web", FakeMetricsAdapter(a="25"))
+    empty_target = ScaleTarget(0, 0, "app=web")
+    assert plan_scale(SPEC, empty_target, [], {}, ScalingHistory(), NOW, readings, idle=True).replicas == 3
+    assert plan_scale(SPEC, empty_target, [], {}, ScalingHistory(), NOW, readings).replicas is None
     raised = {**SPEC, "minReplicas": 5}
-    assert plan_scale(raised, none, [], {}, ScalingHistory(), NOW, readings, idle=True).replicas == 5
+    assert plan_scale(raised, empty_target, [], {}, ScalingHistory(), NOW, readings, idle=True).replicas == 5
 
 
 async def test_a_deployment_follows_its_queue_to_zero_and_back() -> None:
-    adapter = Adapter(a="0")
-    async with start_autoscaler([HALF], read_metrics=adapter) as (system, client, _):
-        metric = external({"type": "AverageValue", "averageValue": "5"})
+    adapter = FakeMetricsAdapter(a="0")
+    async with start_autoscaler([HALF_CPU_METRIC], read_metrics=adapter) as (system, client, _):
+        metric = external_metric({"type": "AverageValue", "averageValue": "5"})
         rules = {"scaleDown": {"stabilizationWindowSeconds": 0}}
         spec = {"minReplicas": 0, "metrics": [metric], "behavior": rules}
         await client.patch(HORIZONTALPODAUTOSCALERS, "web", "default", {"spec": spec})
         await system.clock.sleep(40.0)
-        assert await replicas(client) == 0
+        assert await get_replicas(client) == 0
         adapter.values["a"] = "12"
         await system.clock.sleep(40.0)
-        assert await replicas(client) == 3
+        assert await get_replicas(client) == 3
         status = (await client.get(HORIZONTALPODAUTOSCALERS, "web", "default"))["status"]
-        found = {one["type"]: one["status"] for one in status["conditions"]}
-        assert (found["ScaledToZero"], found["ScalingActive"]) == ("False", "True")
+        conditions = {condition["type"]: condition["status"] for condition in status["conditions"]}
+        assert (conditions["ScaledToZero"], conditions["ScalingActive"]) == ("False", "True")
         # A workload that a user has scaled to zero stays at zero.
         await client.patch(DEPLOYMENTS, "web", "default", {"spec": {"replicas": 0}})
         await system.clock.sleep(40.0)
-        assert await replicas(client) == 0
+        assert await get_replicas(client) == 0

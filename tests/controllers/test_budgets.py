@@ -5,8 +5,8 @@ from __future__ import annotations
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.timestamps import rfc3339
 from orchestrator.client.kinds import JOBS, PODDISRUPTIONBUDGETS, PODS, REPLICASETS, RESOURCEQUOTAS
-from orchestrator.controllers.accounts.resource_quota import ResourceQuotas
-from orchestrator.controllers.jobs.ttl_after_finished import FinishedJobs
+from orchestrator.controllers.accounts.resource_quota import ResourceQuotaController
+from orchestrator.controllers.jobs.ttl_after_finished import TtlAfterFinishedController
 from orchestrator.controllers.workloads.disruption import DisruptionController
 from orchestrator.controllers.workloads.replicaset import ReplicaSetController
 from tests.controllers.harness import ControllerHarness, bare_pod, replicaset
@@ -21,73 +21,73 @@ def budget(**spec: object) -> Object:
     }
 
 
-async def replicas(s: ControllerHarness, count: int) -> None:
-    await s.start_controller(ReplicaSetController)
-    await s.client.create(REPLICASETS, replicaset(replicas=count))
-    await s.settle()
-    await s.make_ready()
-    await s.settle()
+async def create_ready_replicas(harness: ControllerHarness, count: int) -> None:
+    await harness.start_controller(ReplicaSetController)
+    await harness.client.create(REPLICASETS, replicaset(replicas=count))
+    await harness.settle()
+    await harness.make_ready()
+    await harness.settle()
 
 
-async def status(s: ControllerHarness) -> Object:
-    found: Object = (await s.client.get(PODDISRUPTIONBUDGETS, "web", "default"))["status"]
-    return found
+async def get_budget_status(harness: ControllerHarness) -> Object:
+    status: Object = (await harness.client.get(PODDISRUPTIONBUDGETS, "web", "default"))["status"]
+    return status
 
 
 async def test_a_budget_allows_evictions_down_to_min_available() -> None:
-    async with ControllerHarness.start() as s:
-        await s.start_controller(DisruptionController)
-        await replicas(s, 3)
-        await s.client.create(PODDISRUPTIONBUDGETS, budget(minAvailable=2))
-        await s.settle()
-        found = await status(s)
-        assert (found["disruptionsAllowed"], found["currentHealthy"], found["desiredHealthy"]) == (1, 3, 2)
-        assert found["conditions"][0]["reason"] == "SufficientPods"
+    async with ControllerHarness.start() as harness:
+        await harness.start_controller(DisruptionController)
+        await create_ready_replicas(harness, 3)
+        await harness.client.create(PODDISRUPTIONBUDGETS, budget(minAvailable=2))
+        await harness.settle()
+        status = await get_budget_status(harness)
+        assert (status["disruptionsAllowed"], status["currentHealthy"], status["desiredHealthy"]) == (1, 3, 2)
+        assert status["conditions"][0]["reason"] == "SufficientPods"
 
 
 async def test_a_percentage_refers_to_the_size_of_the_workloads() -> None:
-    async with ControllerHarness.start() as s:
-        await s.start_controller(DisruptionController)
-        await replicas(s, 4)
-        await s.client.create(PODDISRUPTIONBUDGETS, budget(maxUnavailable="50%"))
-        await s.settle()
-        found = await status(s)
-        assert (found["expectedPods"], found["desiredHealthy"], found["disruptionsAllowed"]) == (4, 2, 2)
+    async with ControllerHarness.start() as harness:
+        await harness.start_controller(DisruptionController)
+        await create_ready_replicas(harness, 4)
+        await harness.client.create(PODDISRUPTIONBUDGETS, budget(maxUnavailable="50%"))
+        await harness.settle()
+        status = await get_budget_status(harness)
+        assert (status["expectedPods"], status["desiredHealthy"], status["disruptionsAllowed"]) == (4, 2, 2)
 
 
 async def test_a_percentage_of_pods_without_a_workload_fails() -> None:
-    async with ControllerHarness.start() as s:
-        await s.start_controller(DisruptionController)
-        await s.client.create(PODS, bare_pod("alone", {"app": "web"}))
-        await s.client.create(PODDISRUPTIONBUDGETS, budget(maxUnavailable=1))
-        await s.settle()
-        found = await status(s)
-        assert found["disruptionsAllowed"] == 0
-        assert found["conditions"][0]["reason"] == "SyncFailed"
+    async with ControllerHarness.start() as harness:
+        await harness.start_controller(DisruptionController)
+        await harness.client.create(PODS, bare_pod("alone", {"app": "web"}))
+        await harness.client.create(PODDISRUPTIONBUDGETS, budget(maxUnavailable=1))
+        await harness.settle()
+        status = await get_budget_status(harness)
+        assert status["disruptionsAllowed"] == 0
+        assert status["conditions"][0]["reason"] == "SyncFailed"
 
 
 async def test_an_evicted_pod_counts_as_unhealthy_for_two_minutes() -> None:
-    async with ControllerHarness.start() as s:
-        await s.start_controller(DisruptionController)
-        await replicas(s, 3)
-        await s.client.create(PODDISRUPTIONBUDGETS, budget(minAvailable=2))
-        await s.settle()
-        name = (await s.objects(PODS))[0]["metadata"]["name"]
-        obj = await s.client.get(PODDISRUPTIONBUDGETS, "web", "default")
-        obj["status"]["disruptedPods"] = {name: rfc3339(s.system.clock.time())}
-        await s.client.update_status(PODDISRUPTIONBUDGETS, obj)
-        await s.settle()
-        assert (await status(s))["disruptionsAllowed"] == 0
-        await s.settle(125.0)
-        assert (await status(s))["disruptionsAllowed"] == 1
+    async with ControllerHarness.start() as harness:
+        await harness.start_controller(DisruptionController)
+        await create_ready_replicas(harness, 3)
+        await harness.client.create(PODDISRUPTIONBUDGETS, budget(minAvailable=2))
+        await harness.settle()
+        name = (await harness.objects(PODS))[0]["metadata"]["name"]
+        obj = await harness.client.get(PODDISRUPTIONBUDGETS, "web", "default")
+        obj["status"]["disruptedPods"] = {name: rfc3339(harness.system.clock.time())}
+        await harness.client.update_status(PODDISRUPTIONBUDGETS, obj)
+        await harness.settle()
+        assert (await get_budget_status(harness))["disruptionsAllowed"] == 0
+        await harness.settle(125.0)
+        assert (await get_budget_status(harness))["disruptionsAllowed"] == 1
 
 
 async def test_a_quota_counts_created_and_deleted_objects() -> None:
-    async with ControllerHarness.start() as s:
-        await s.start_controller(ResourceQuotas)
+    async with ControllerHarness.start() as harness:
+        await harness.start_controller(ResourceQuotaController)
         limits = {"resources": {"requests": {"cpu": "500m", "memory": "64Mi"}}}
         for name in ("one", "two"):
-            await s.client.create(PODS, bare_pod(name, {}, containers=[{"name": "c", **limits}]))
+            await harness.client.create(PODS, bare_pod(name, {}, containers=[{"name": "c", **limits}]))
         hard = {"pods": "5", "requests.cpu": "2", "memory": "1Gi", "count/replicasets.apps": "3"}
         quota = {
             "apiVersion": "v1",
@@ -95,52 +95,52 @@ async def test_a_quota_counts_created_and_deleted_objects() -> None:
             "metadata": {"name": "q", "namespace": "default"},
             "spec": {"hard": hard},
         }
-        await s.client.create(REPLICASETS, replicaset(replicas=0))
-        await s.client.create(RESOURCEQUOTAS, quota)
-        await s.settle()
-        used = (await s.client.get(RESOURCEQUOTAS, "q", "default"))["status"]["used"]
+        await harness.client.create(REPLICASETS, replicaset(replicas=0))
+        await harness.client.create(RESOURCEQUOTAS, quota)
+        await harness.settle()
+        used = (await harness.client.get(RESOURCEQUOTAS, "q", "default"))["status"]["used"]
         assert used == {"pods": "2", "requests.cpu": "1", "memory": "128Mi", "count/replicasets.apps": "1"}
-        await s.client.delete(PODS, "one", "default")
-        await s.settle(12.0)
-        used = (await s.client.get(RESOURCEQUOTAS, "q", "default"))["status"]["used"]
+        await harness.client.delete(PODS, "one", "default")
+        await harness.settle(12.0)
+        used = (await harness.client.get(RESOURCEQUOTAS, "q", "default"))["status"]["used"]
         assert (used["pods"], used["requests.cpu"]) == ("1", "500m")
 
 
 async def test_usage_charged_by_admission_is_kept_until_the_object_can_exist() -> None:
-    async with ControllerHarness.start() as s:
-        await s.start_controller(ResourceQuotas)
+    async with ControllerHarness.start() as harness:
+        await harness.start_controller(ResourceQuotaController)
         quota = {
             "apiVersion": "v1",
             "kind": "ResourceQuota",
             "metadata": {"name": "q", "namespace": "default"},
             "spec": {"hard": {"pods": "5"}},
         }
-        made = await s.client.create(RESOURCEQUOTAS, quota)
-        await s.settle()
+        stored = await harness.client.create(RESOURCEQUOTAS, quota)
+        await harness.settle()
         for charged in ("1", "2"):
-            made = await s.client.get(RESOURCEQUOTAS, "q", "default")
+            stored = await harness.client.get(RESOURCEQUOTAS, "q", "default")
             status = {"hard": {"pods": "5"}, "used": {"pods": charged}}
-            await s.client.update_status(RESOURCEQUOTAS, {**made, "status": status})
-            await s.settle(0.7)  # admission has charged the quota, the pod is not stored yet
-            assert (await s.client.get(RESOURCEQUOTAS, "q", "default"))["status"]["used"] == {"pods": charged}
-        await s.client.create(PODS, bare_pod("one", {}))
-        await s.settle(12.0)
-        assert (await s.client.get(RESOURCEQUOTAS, "q", "default"))["status"]["used"] == {"pods": "1"}
+            await harness.client.update_status(RESOURCEQUOTAS, {**stored, "status": status})
+            await harness.settle(0.7)  # admission has charged the quota, the pod is not stored yet
+            assert (await harness.client.get(RESOURCEQUOTAS, "q", "default"))["status"]["used"] == {"pods": charged}
+        await harness.client.create(PODS, bare_pod("one", {}))
+        await harness.settle(12.0)
+        assert (await harness.client.get(RESOURCEQUOTAS, "q", "default"))["status"]["used"] == {"pods": "1"}
 
 
 async def test_a_finished_job_is_deleted_after_its_ttl() -> None:
-    async with ControllerHarness.start() as s:
-        await s.start_controller(FinishedJobs)
+    async with ControllerHarness.start() as harness:
+        await harness.start_controller(TtlAfterFinishedController)
         job = {
             "apiVersion": "batch/v1",
             "kind": "Job",
             "metadata": {"name": "j", "namespace": "default"},
             "spec": {"ttlSecondsAfterFinished": 30},
         }
-        made = await s.client.create(JOBS, job)
-        done = {"type": "Complete", "status": "True", "lastTransitionTime": rfc3339(s.system.clock.time())}
-        await s.client.update_status(JOBS, {**made, "status": {"conditions": [done]}})
-        await s.settle(20.0)
-        assert not (await s.client.get(JOBS, "j", "default"))["metadata"].get("deletionTimestamp")
-        await s.settle(20.0)
-        assert (await s.client.get(JOBS, "j", "default"))["metadata"]["finalizers"] == ["foregroundDeletion"]
+        created = await harness.client.create(JOBS, job)
+        complete = {"type": "Complete", "status": "True", "lastTransitionTime": rfc3339(harness.system.clock.time())}
+        await harness.client.update_status(JOBS, {**created, "status": {"conditions": [complete]}})
+        await harness.settle(20.0)
+        assert not (await harness.client.get(JOBS, "j", "default"))["metadata"].get("deletionTimestamp")
+        await harness.settle(20.0)
+        assert (await harness.client.get(JOBS, "j", "default"))["metadata"]["finalizers"] == ["foregroundDeletion"]

@@ -19,7 +19,7 @@ from orchestrator.client.kinds import CERTIFICATESIGNINGREQUESTS, Kind
 from orchestrator.client.protocol import Identity
 from orchestrator.client.requests import update
 from orchestrator.pki.certificates import CertKeyPair, make_ca, new_key
-from orchestrator.pki.signing import requested_kubelet_user, sign_spec
+from orchestrator.pki.signing import requested_kubelet_user, sign_request_spec
 from tests.controllers.control_plane import ControlPlaneHarness, start_control_plane
 
 CLIENT = "kubernetes.io/kube-apiserver-client"
@@ -33,11 +33,11 @@ CLUSTER_BINDINGS = Kind(
 )
 
 
-def authority() -> CertKeyPair:
+def make_authority() -> CertKeyPair:
     return make_ca(datetime.datetime.fromtimestamp(0, datetime.UTC) + datetime.timedelta(days=365 * 56))
 
 
-def request(user: str = "jane", group: str = "dev", *, host: str = "", **spec: Any) -> Object:
+def signing_request(user: str = "jane", group: str = "dev", *, host: str = "", **spec: Any) -> Object:
     subject = [x509.NameAttribute(NameOID.ORGANIZATION_NAME, group), x509.NameAttribute(NameOID.COMMON_NAME, user)]
     builder = x509.CertificateSigningRequestBuilder().subject_name(x509.Name(subject))
     if host:
@@ -52,134 +52,140 @@ def request(user: str = "jane", group: str = "dev", *, host: str = "", **spec: A
     }
 
 
-async def decide(client: Client, kind: str = "Approved") -> Object:
-    held = await client.get(CERTIFICATESIGNINGREQUESTS, "r")
+async def add_decision(client: Client, kind: str = "Approved") -> Object:
+    csr = await client.get(CERTIFICATESIGNINGREQUESTS, "r")
     conditions = [{"type": kind, "status": "True", "reason": "ByUser", "message": "fine"}]
-    held["status"] = {**held.get("status", {}), "conditions": conditions}
-    response = await client.request(update(CERTIFICATESIGNINGREQUESTS, held, subresource="approval"))
+    csr["status"] = {**csr.get("status", {}), "conditions": conditions}
+    response = await client.request(update(CERTIFICATESIGNINGREQUESTS, csr, subresource="approval"))
     assert response.object is not None
-    made: Object = response.object.decode()
-    return made
+    updated: Object = response.object.decode()
+    return updated
 
 
-async def status(s: ControlPlaneHarness) -> Object:
-    found: Object = (await s.client.get(CERTIFICATESIGNINGREQUESTS, "r")).get("status", {})
-    return found
+async def get_request_status(harness: ControlPlaneHarness) -> Object:
+    status: Object = (await harness.client.get(CERTIFICATESIGNINGREQUESTS, "r")).get("status", {})
+    return status
 
 
-def failure(state: Object) -> str:
-    return next((one["message"] for one in state["conditions"] if one["type"] == "Failed"), "")
+def get_failure_message(status: Object) -> str:
+    return next((condition["message"] for condition in status["conditions"] if condition["type"] == "Failed"), "")
 
 
 async def test_an_approved_request_of_a_user_is_signed() -> None:
-    ca = authority()
-    async with start_control_plane("certificate-signing", sign=partial(sign_spec, ca)) as s:
-        await s.client.create(CERTIFICATESIGNINGREQUESTS, request(expirationSeconds=3600))
-        await s.settle()
-        assert "certificate" not in await status(s), "nobody has approved it"
-        await decide(s.client)
-        await s.settle()
-        made = x509.load_pem_x509_certificate(base64.b64decode((await status(s))["certificate"]))
-        made.verify_directly_issued_by(x509.load_pem_x509_certificate(ca.certificate))
-        assert made.subject.rfc4514_string() == "CN=jane,O=dev"
-        assert made.not_valid_after_utc - made.not_valid_before_utc == datetime.timedelta(seconds=3900)
-        purposes = made.extensions.get_extension_for_class(x509.ExtendedKeyUsage).value
+    ca = make_authority()
+    async with start_control_plane("certificate-signing", sign=partial(sign_request_spec, ca)) as harness:
+        await harness.client.create(CERTIFICATESIGNINGREQUESTS, signing_request(expirationSeconds=3600))
+        await harness.settle()
+        assert "certificate" not in await get_request_status(harness), "nobody has approved it"
+        await add_decision(harness.client)
+        await harness.settle()
+        certificate = x509.load_pem_x509_certificate(
+            base64.b64decode((await get_request_status(harness))["certificate"])
+        )
+        certificate.verify_directly_issued_by(x509.load_pem_x509_certificate(ca.certificate))
+        assert certificate.subject.rfc4514_string() == "CN=jane,O=dev"
+        assert certificate.not_valid_after_utc - certificate.not_valid_before_utc == datetime.timedelta(seconds=3900)
+        purposes = certificate.extensions.get_extension_for_class(x509.ExtendedKeyUsage).value
         assert [purpose.dotted_string for purpose in purposes] == ["1.3.6.1.5.5.7.3.2"]
 
 
 @pytest.mark.parametrize(
     ("made", "why"),
     [
-        (request(usages=["client auth", "server auth"]), "invalid usage for client certificate: server auth"),
-        (request(usages=["key encipherment"]), "missing required usage for client certificate: client auth"),
-        (request(signerName=KUBELET, usages=KUBELET_USAGES), "subject organization is not system:nodes"),
+        (signing_request(usages=["client auth", "server auth"]), "invalid usage for client certificate: server auth"),
+        (signing_request(usages=["key encipherment"]), "missing required usage for client certificate: client auth"),
+        (signing_request(signerName=KUBELET, usages=KUBELET_USAGES), "subject organization is not system:nodes"),
         (
-            request("jane", "system:nodes", signerName=KUBELET, usages=KUBELET_USAGES),
+            signing_request("jane", "system:nodes", signerName=KUBELET, usages=KUBELET_USAGES),
             "subject common name does not begin with system:node:",
         ),
         (
-            request("system:node:a", "system:nodes", host="a", signerName=KUBELET, usages=KUBELET_USAGES),
+            signing_request("system:node:a", "system:nodes", host="a", signerName=KUBELET, usages=KUBELET_USAGES),
             "DNS subjectAltNames are not allowed",
         ),
         (
-            request("system:node:a", "system:nodes", signerName=SERVING, usages=SERVING_USAGES),
+            signing_request("system:node:a", "system:nodes", signerName=SERVING, usages=SERVING_USAGES),
             "DNS or IP subjectAltName is required",
         ),
-        (request("system:node:a", "system:nodes", signerName=KUBELET, usages=KUBELET_USAGES), ""),
-        (request("system:node:a", "system:nodes", host="a", signerName=SERVING, usages=SERVING_USAGES), ""),
+        (signing_request("system:node:a", "system:nodes", signerName=KUBELET, usages=KUBELET_USAGES), ""),
+        (signing_request("system:node:a", "system:nodes", host="a", signerName=SERVING, usages=SERVING_USAGES), ""),
     ],
 )
 async def test_each_signer_has_its_rules(made: Object, why: str) -> None:
-    async with start_control_plane("certificate-signing", sign=partial(sign_spec, authority())) as s:
-        await s.client.create(CERTIFICATESIGNINGREQUESTS, made)
-        await decide(s.client)
-        await s.settle()
-        state = await status(s)
-        assert ("certificate" in state, failure(state)) == (not why, why)
+    async with start_control_plane("certificate-signing", sign=partial(sign_request_spec, make_authority())) as harness:
+        await harness.client.create(CERTIFICATESIGNINGREQUESTS, made)
+        await add_decision(harness.client)
+        await harness.settle()
+        status = await get_request_status(harness)
+        assert ("certificate" in status, get_failure_message(status)) == (not why, why)
 
 
 @pytest.mark.parametrize(("kind", "signer"), [("Denied", CLIENT), ("Approved", "example.com/mine")])
 async def test_other_requests_are_left_alone(kind: str, signer: str) -> None:
-    async with start_control_plane("certificate-signing", sign=partial(sign_spec, authority())) as s:
-        await s.client.create(CERTIFICATESIGNINGREQUESTS, request(signerName=signer))
-        await decide(s.client, kind)
-        await s.settle()
-        state = await status(s)
-        assert [one["type"] for one in state["conditions"]] == [kind]
-        assert "certificate" not in state
+    async with start_control_plane("certificate-signing", sign=partial(sign_request_spec, make_authority())) as harness:
+        await harness.client.create(CERTIFICATESIGNINGREQUESTS, signing_request(signerName=signer))
+        await add_decision(harness.client, kind)
+        await harness.settle()
+        status = await get_request_status(harness)
+        assert [condition["type"] for condition in status["conditions"]] == [kind]
+        assert "certificate" not in status
 
 
 async def test_a_request_is_deleted_an_hour_after_it_was_signed() -> None:
-    async with start_control_plane("certificate-signing", sign=partial(sign_spec, authority())) as s:
-        await s.client.create(CERTIFICATESIGNINGREQUESTS, request())
-        await decide(s.client)
-        await s.settle(3500)
-        assert "certificate" in await status(s)
-        await s.settle(200)
-        assert not (await s.client.list(CERTIFICATESIGNINGREQUESTS)).items
+    async with start_control_plane("certificate-signing", sign=partial(sign_request_spec, make_authority())) as harness:
+        await harness.client.create(CERTIFICATESIGNINGREQUESTS, signing_request())
+        await add_decision(harness.client)
+        await harness.settle(3500)
+        assert "certificate" in await get_request_status(harness)
+        await harness.settle(200)
+        assert not (await harness.client.list(CERTIFICATESIGNINGREQUESTS)).items
 
 
 async def test_a_request_records_who_made_it() -> None:
-    async with start_control_plane() as s:
-        jane = s.client_of(Identity("jane", ("system:masters", "dev")))
-        spec = (await jane.create(CERTIFICATESIGNINGREQUESTS, request(username="root", groups=["other"])))["spec"]
+    async with start_control_plane() as harness:
+        jane = harness.client_of(Identity("jane", ("system:masters", "dev")))
+        spec = (await jane.create(CERTIFICATESIGNINGREQUESTS, signing_request(username="root", groups=["other"])))[
+            "spec"
+        ]
         assert (spec["username"], spec["groups"]) == ("jane", ["system:masters", "dev"])
 
 
 async def test_a_decision_changes_nothing_else_and_is_final() -> None:
-    async with start_control_plane() as s:
-        await s.client.create(CERTIFICATESIGNINGREQUESTS, request())
-        approved = await decide(s.client)
+    async with start_control_plane() as harness:
+        await harness.client.create(CERTIFICATESIGNINGREQUESTS, signing_request())
+        approved = await add_decision(harness.client)
         (condition,) = approved["status"]["conditions"]
         assert condition["lastUpdateTime"] == condition["lastTransitionTime"]
         with pytest.raises(StatusError, match='updates may not remove a condition of type "Approved"'):
-            await decide(s.client, "Denied")
+            await add_decision(harness.client, "Denied")
 
 
 async def test_a_decision_needs_the_permission_for_the_signer() -> None:
-    async with start_control_plane() as s:
-        await s.client.create(CERTIFICATESIGNINGREQUESTS, request())
+    async with start_control_plane() as harness:
+        await harness.client.create(CERTIFICATESIGNINGREQUESTS, signing_request())
         rules = [{"apiGroups": ["certificates.k8s.io"], "resources": ["*"], "verbs": ["get", "update"]}]
         role = {"apiGroup": "rbac.authorization.k8s.io", "kind": "ClusterRole", "name": "judge"}
         subjects = [{"apiGroup": "rbac.authorization.k8s.io", "kind": "User", "name": "judge"}]
-        await s.client.create(CLUSTER_ROLES, {"metadata": {"name": "judge"}, "rules": rules})
+        await harness.client.create(CLUSTER_ROLES, {"metadata": {"name": "judge"}, "rules": rules})
         binding = {"metadata": {"name": "judge"}, "roleRef": role, "subjects": subjects}
-        await s.client.create(CLUSTER_BINDINGS, binding)
-        judge = s.client_of(Identity("judge"))
+        await harness.client.create(CLUSTER_BINDINGS, binding)
+        judge = harness.client_of(Identity("judge"))
         with pytest.raises(StatusError, match=f'user not permitted to approve requests with signerName "{CLIENT}"'):
-            await decide(judge)
+            await add_decision(judge)
         names = {"resources": ["signers"], "resourceNames": ["kubernetes.io/*"], "verbs": ["approve"]}
-        more = [*rules, {"apiGroups": ["certificates.k8s.io"], **names}]
-        await s.client.patch(CLUSTER_ROLES, "judge", "", {"rules": more})
-        await decide(judge)
+        extended_rules = [*rules, {"apiGroups": ["certificates.k8s.io"], **names}]
+        await harness.client.patch(CLUSTER_ROLES, "judge", "", {"rules": extended_rules})
+        await add_decision(judge)
 
 
 async def test_a_request_is_read_before_it_is_stored() -> None:
-    async with start_control_plane() as s:
+    async with start_control_plane() as harness:
         with pytest.raises(StatusError, match="PEM block type must be CERTIFICATE REQUEST"):
-            await s.client.create(CERTIFICATESIGNINGREQUESTS, request(request=base64.b64encode(b"x").decode()))
+            await harness.client.create(
+                CERTIFICATESIGNINGREQUESTS, signing_request(request=base64.b64encode(b"x").decode())
+            )
         with pytest.raises(StatusError, match="signer with system:masters group is not allowed"):
-            await s.client.create(CERTIFICATESIGNINGREQUESTS, request(group="system:masters"))
+            await harness.client.create(CERTIFICATESIGNINGREQUESTS, signing_request(group="system:masters"))
 
 
 @pytest.mark.parametrize(
@@ -192,30 +198,32 @@ async def test_a_request_is_read_before_it_is_stored() -> None:
     ],
 )
 async def test_requests_of_kubelets_are_approved_by_permission(user: str, granted: str, approved: bool) -> None:
-    wanted = request("system:node:n", "system:nodes", signerName=KUBELET, usages=KUBELET_USAGES)
+    csr = signing_request("system:node:n", "system:nodes", signerName=KUBELET, usages=KUBELET_USAGES)
     async with start_control_plane(
-        "certificate-signing", sign=partial(sign_spec, authority()), kubelet_of=requested_kubelet_user
-    ) as s:
+        "certificate-signing", sign=partial(sign_request_spec, make_authority()), kubelet_of=requested_kubelet_user
+    ) as harness:
         group = "certificates.k8s.io"
         rules = [{"apiGroups": [group], "resources": ["certificatesigningrequests"], "verbs": ["create"]}]
         if granted:
             rules.append({**rules[0], "resources": [f"certificatesigningrequests/{granted}"]})
-        await s.client.create(CLUSTER_ROLES, {"metadata": {"name": "r"}, "rules": rules})
+        await harness.client.create(CLUSTER_ROLES, {"metadata": {"name": "r"}, "rules": rules})
         reference = {"apiGroup": "rbac.authorization.k8s.io", "kind": "ClusterRole", "name": "r"}
         subjects = [{"apiGroup": "rbac.authorization.k8s.io", "kind": "User", "name": user}]
-        bound = {"metadata": {"name": "r"}, "roleRef": reference, "subjects": subjects}
-        await s.client.create(CLUSTER_BINDINGS, bound)
-        await s.client_of(Identity(user)).create(CERTIFICATESIGNINGREQUESTS, wanted)
-        await s.settle()
-        state = await status(s)
-        assert ("certificate" in state) is approved
-        assert [one["reason"] for one in state.get("conditions", [])] == (["AutoApproved"] if approved else [])
+        binding = {"metadata": {"name": "r"}, "roleRef": reference, "subjects": subjects}
+        await harness.client.create(CLUSTER_BINDINGS, binding)
+        await harness.client_of(Identity(user)).create(CERTIFICATESIGNINGREQUESTS, csr)
+        await harness.settle()
+        status = await get_request_status(harness)
+        assert ("certificate" in status) is approved
+        assert [condition["reason"] for condition in status.get("conditions", [])] == (
+            ["AutoApproved"] if approved else []
+        )
 
 
 async def test_a_request_of_a_user_is_not_approved() -> None:
     async with start_control_plane(
-        "certificate-signing", sign=partial(sign_spec, authority()), kubelet_of=requested_kubelet_user
-    ) as s:
-        await s.client.create(CERTIFICATESIGNINGREQUESTS, request())
-        await s.settle()
-        assert await status(s) == {}
+        "certificate-signing", sign=partial(sign_request_spec, make_authority()), kubelet_of=requested_kubelet_user
+    ) as harness:
+        await harness.client.create(CERTIFICATESIGNINGREQUESTS, signing_request())
+        await harness.settle()
+        assert await get_request_status(harness) == {}

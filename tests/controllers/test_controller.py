@@ -24,8 +24,8 @@ class Certificates(Controller, kind="certificates.example.com/v1"):
     owns = ("secrets",)
 
     def plan(self, certificate: View, observed: Observed, now: datetime) -> Any:
-        held: Any = observed.secret
-        if held is None or datetime.fromisoformat(held.annotations["expires"]) < now + timedelta(hours=7):
+        current: Any = observed.secret
+        if current is None or datetime.fromisoformat(current.annotations["expires"]) < now + timedelta(hours=7):
             expires = (now + timedelta(hours=90)).isoformat()
             secret = {
                 "apiVersion": "v1",
@@ -33,71 +33,72 @@ class Certificates(Controller, kind="certificates.example.com/v1"):
                 "metadata": {"name": certificate.name, "annotations": {"expires": expires}},
             }
             return Apply(secret), RequeueAt(now + timedelta(hours=60))
-        return RequeueAt(datetime.fromisoformat(held.annotations["expires"]) - timedelta(hours=7))
+        return RequeueAt(datetime.fromisoformat(current.annotations["expires"]) - timedelta(hours=7))
 
 
 @pytest.mark.slow
 async def test_a_controller_with_only_a_plan_renews_secrets() -> None:
-    async with ControllerHarness.start() as s:
-        await s.start_controller(Certificates)
+    async with ControllerHarness.start() as harness:
+        await harness.start_controller(Certificates)
         obj = {"apiVersion": "example.com/v1", "kind": "Certificate", "metadata": {"name": "c", "namespace": "default"}}
-        await s.client.create(CERTIFICATES, obj)
-        await s.settle()
-        (secret,) = await s.objects(SECRETS)
+        await harness.client.create(CERTIFICATES, obj)
+        await harness.settle()
+        (secret,) = await harness.objects(SECRETS)
         assert secret["metadata"]["ownerReferences"][0]["kind"] == "Certificate"
         for _ in range(6):
-            await s.settle(24 * 3600.0)
-            (secret,) = await s.objects(SECRETS)
-            left = (
-                datetime.fromisoformat(secret["metadata"]["annotations"]["expires"]).timestamp() - s.system.clock.time()
+            await harness.settle(24 * 3600.0)
+            (secret,) = await harness.objects(SECRETS)
+            remaining_seconds = (
+                datetime.fromisoformat(secret["metadata"]["annotations"]["expires"]).timestamp()
+                - harness.system.clock.time()
             )
-            assert left > 6 * 3600
+            assert remaining_seconds > 6 * 3600
 
 
-class Counting(Controller, kind=CONFIGMAPS):
+class RecordingController(Controller, kind=CONFIGMAPS):
     seen: ClassVar[list[str]] = []
 
     async def reconcile(self, key: str) -> Outcome:
-        Counting.seen.append(key)
+        RecordingController.seen.append(key)
         if key.endswith("poison"):
             raise ValueError("no such zone")
         return DONE
 
 
-async def make(client: Client, name: str) -> None:
+async def create_config_map(client: Client, name: str) -> None:
     metadata = {"name": name, "namespace": "default"}
     await client.create(CONFIGMAPS, {"apiVersion": "v1", "kind": "ConfigMap", "metadata": metadata})
 
 
 async def test_a_failing_object_does_not_affect_others() -> None:
-    Counting.seen.clear()
-    async with ControllerHarness.start() as s:
-        await s.start_controller(Counting)
+    RecordingController.seen.clear()
+    async with ControllerHarness.start() as harness:
+        await harness.start_controller(RecordingController)
         for name in ("poison", "good"):
-            await make(s.client, name)
-        await s.settle(2.0)
-        statistics = s.actors[-1].statistics()
-        assert "default/good" in Counting.seen
+            await create_config_map(harness.client, name)
+        await harness.settle(2.0)
+        statistics = harness.actors[-1].statistics()
+        assert "default/good" in RecordingController.seen
         assert statistics.crashed >= 3
         assert "default/poison: ValueError: no such zone" in statistics.last_error
 
 
 async def test_with_a_pace_a_burst_of_changes_causes_two_reconciles() -> None:
-    class Paced(Counting, kind=CONFIGMAPS):
+    class PacedController(RecordingController, kind=CONFIGMAPS):
         pace_seconds = 1.0
 
-    Counting.seen.clear()
-    async with ControllerHarness.start() as s:
-        await s.start_controller(Paced)
-        await make(s.client, "busy")
-        await s.settle(0.1)
+    RecordingController.seen.clear()
+    async with ControllerHarness.start() as harness:
+        await harness.start_controller(PacedController)
+        await create_config_map(harness.client, "busy")
+        await harness.settle(0.1)
         for number in range(50):
-            await s.client.patch(CONFIGMAPS, "busy", "default", {"data": {"n": str(number)}})
-        await s.settle(5.0)
-        assert Counting.seen == ["default/busy"] * 2
+            await harness.client.patch(CONFIGMAPS, "busy", "default", {"data": {"n": str(number)}})
+        await harness.settle(5.0)
+        assert RecordingController.seen == ["default/busy"] * 2
 
 
-class Steps(Controller, kind=CONFIGMAPS):
+class SteppingController(Controller, kind=CONFIGMAPS):
     """Counts to three in the status, then deletes its Secret. Each step makes the next plan due at once."""
 
     owns = ("secrets",)
@@ -113,16 +114,16 @@ class Steps(Controller, kind=CONFIGMAPS):
 
 
 async def test_a_plan_sees_the_writes_of_the_previous_plan() -> None:
-    Steps.seen.clear()
-    async with ControllerHarness.start(lag_seconds=0.1) as s:
-        await make(s.client, "count")
-        owner = (await s.objects(CONFIGMAPS))[0]["metadata"]
+    SteppingController.seen.clear()
+    async with ControllerHarness.start(lag_seconds=0.1) as harness:
+        await create_config_map(harness.client, "count")
+        owner = (await harness.objects(CONFIGMAPS))[0]["metadata"]
         reference = {"apiVersion": "v1", "kind": "ConfigMap", "name": "count", "uid": owner["uid"], "controller": True}
         metadata = {"name": "held", "namespace": "default", "ownerReferences": [reference]}
-        await s.client.create(SECRETS, {"apiVersion": "v1", "kind": "Secret", "metadata": metadata})
-        await s.start_controller(Steps)
-        await s.settle(5.0)
-        assert Steps.seen[:5] == [(0, 1), (1, 1), (2, 1), (3, 1), (3, 0)]
+        await harness.client.create(SECRETS, {"apiVersion": "v1", "kind": "Secret", "metadata": metadata})
+        await harness.start_controller(SteppingController)
+        await harness.settle(5.0)
+        assert SteppingController.seen[:5] == [(0, 1), (1, 1), (2, 1), (3, 1), (3, 0)]
 
 
 @pytest.mark.parametrize(("expects", "secrets_seen"), [(True, [0, 1]), (False, [0, 0])])
@@ -146,7 +147,7 @@ async def test_expect_delays_the_next_reconcile_until_the_cache_has_the_write(ex
             return DONE
 
     async with ControllerHarness.start(lag_seconds=1.0) as harness:
-        await make(harness.client, "trigger")
+        await create_config_map(harness.client, "trigger")
         await harness.start_controller(Writer)
         await harness.settle(10.0)
     assert secret_counts == secrets_seen

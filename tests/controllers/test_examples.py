@@ -20,7 +20,7 @@ FOLDER = Path(__file__).parents[2] / "examples" / "controllers"
 pytestmark = [pytest.mark.slow, pytest.mark.real_loop]
 
 
-def example(name: str) -> ModuleType:
+def load_example(name: str) -> ModuleType:
     spec = importlib.util.spec_from_file_location(f"example_{name}", FOLDER / f"{name}.py")
     assert spec is not None
     assert spec.loader is not None
@@ -30,9 +30,9 @@ def example(name: str) -> ModuleType:
     return module
 
 
-async def define(cluster: Cluster, module: ModuleType) -> None:
-    [made] = await cluster.apply(module.DEFINITION)
-    await cluster.wait(f"crd/{made.metadata.name}", "Established")
+async def install_definition(cluster: Cluster, module: ModuleType) -> None:
+    [definition] = await cluster.apply(module.DEFINITION)
+    await cluster.wait(f"crd/{definition.metadata.name}", "Established")
 
 
 CERTIFICATE = """
@@ -44,9 +44,9 @@ spec: {host: www.example.com}
 
 
 async def test_a_certificate_is_issued_and_has_its_condition() -> None:
-    module = example("certificates")
+    module = load_example("certificates")
     async with Cluster(nodes=0, clock="virtual") as cluster:
-        await define(cluster, module)
+        await install_definition(cluster, module)
         await cluster.run(module.Certificates)
         await cluster.apply(CERTIFICATE)
         await cluster.wait("certificate/web", "Valid")
@@ -65,22 +65,22 @@ spec: {replicas: 3}
 
 
 async def test_a_database_is_backed_up_before_it_is_deleted() -> None:
-    module = example("databases")
+    module = load_example("databases")
     async with Cluster(nodes=3, clock="virtual") as cluster:
-        await define(cluster, module)
+        await install_definition(cluster, module)
         await cluster.run(module.Databases)
         await cluster.apply(DATABASE)
         await cluster.wait("database/main", lambda obj: (obj.get("status") or {}).get("ready") == 3)
         await cluster.delete("database/main")
         await cluster.wait("database/main", "deleted")
         await cluster.advance(seconds=1)
-        told = [event.reason for event in await cluster.list("events")]
-        assert {"Backup", "Completed"} <= set(told)
+        reasons = [event.reason for event in await cluster.list("events")]
+        assert {"Backup", "Completed"} <= set(reasons)
         await cluster.wait("statefulset/main", "deleted")
 
 
 async def test_workers_follow_the_queue() -> None:
-    module = example("queues")
+    module = load_example("queues")
     queue: dict[str, Any] = {"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "mail"}}
     async with Cluster(nodes=2, clock="virtual") as cluster:
         await cluster.run(module.Queues)
@@ -93,9 +93,9 @@ async def test_workers_follow_the_queue() -> None:
 
 
 async def test_the_same_controller_runs_with_a_kubeconfig_and_a_lease(tmp_path: Path) -> None:
-    module = example("certificates")
+    module = load_example("certificates")
     async with Cluster(nodes=0, serve=True) as cluster:
-        await define(cluster, module)
+        await install_definition(cluster, module)
         path = tmp_path / "kubeconfig"
         path.write_text(cluster.kubeconfig())
         running = asyncio.create_task(

@@ -6,7 +6,7 @@ from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.meta import rfc3339
 from orchestrator.client.kinds import PODCERTIFICATEREQUESTS, SECRETS
 from orchestrator.pki.certificates import new_key
-from tests.apiserver.registry.test_pod_certificates import pod_request, stub
+from tests.apiserver.registry.test_pod_certificates import make_stub_csr, pod_request
 from tests.controllers.control_plane import start_control_plane
 
 
@@ -16,23 +16,25 @@ def token(name: str, expiration: str) -> Object:
 
 
 async def test_expired_bootstrap_tokens_are_deleted() -> None:
-    async with start_control_plane("token-cleaner") as s:
-        soon = rfc3339(s.system.clock.time() + 60)
+    async with start_control_plane("token-cleaner") as harness:
+        soon = rfc3339(harness.system.clock.time() + 60)
         for name, end in (("soon", soon), ("odd", "tomorrow"), ("never", "")):
-            await s.client.create(SECRETS, token(name, end), "kube-system")
-        await s.client.create(SECRETS, token("soon", soon), "default")
-        await s.settle(50)
-        assert len((await s.client.list(SECRETS)).items) == 4
-        await s.settle(20)
-        metadata = [one.decode_metadata() for one in (await s.client.list(SECRETS)).items]
-        left = {(one["namespace"], one["name"]) for one in metadata}
-        assert left == {("kube-system", "odd"), ("kube-system", "never"), ("default", "soon")}
+            await harness.client.create(SECRETS, token(name, end), "kube-system")
+        await harness.client.create(SECRETS, token("soon", soon), "default")
+        await harness.settle(50)
+        assert len((await harness.client.list(SECRETS)).items) == 4
+        await harness.settle(20)
+        metadata = [secret.decode_metadata() for secret in (await harness.client.list(SECRETS)).items]
+        remaining = {(meta["namespace"], meta["name"]) for meta in metadata}
+        assert remaining == {("kube-system", "odd"), ("kube-system", "never"), ("default", "soon")}
 
 
 async def test_old_requests_of_pods_are_deleted() -> None:
-    async with start_control_plane("podcertificaterequest-cleaner") as s:
-        await s.client.create(PODCERTIFICATEREQUESTS, pod_request(stubPKCS10Request=stub(new_key())), "default")
-        await s.settle(890)
-        assert (await s.client.list(PODCERTIFICATEREQUESTS)).items
-        await s.settle(20)
-        assert not (await s.client.list(PODCERTIFICATEREQUESTS)).items
+    async with start_control_plane("podcertificaterequest-cleaner") as harness:
+        await harness.client.create(
+            PODCERTIFICATEREQUESTS, pod_request(stubPKCS10Request=make_stub_csr(new_key())), "default"
+        )
+        await harness.settle(890)
+        assert (await harness.client.list(PODCERTIFICATEREQUESTS)).items
+        await harness.settle(20)
+        assert not (await harness.client.list(PODCERTIFICATEREQUESTS)).items

@@ -5,9 +5,9 @@ from __future__ import annotations
 import pytest
 
 from orchestrator.client.kinds import CONFIGMAPS, EVENTS, NAMESPACES, PODS, SECRETS, SERVICEACCOUNTS
-from orchestrator.controllers.accounts.namespace import Namespaces, RemainingContent, build_terminating_status
-from orchestrator.controllers.accounts.root_ca import RootCertificates
-from orchestrator.controllers.accounts.serviceaccount import ServiceAccounts
+from orchestrator.controllers.accounts.namespace import NamespaceController, RemainingContent, build_terminating_status
+from orchestrator.controllers.accounts.root_ca import RootCaPublisher
+from orchestrator.controllers.accounts.serviceaccount import ServiceAccountController
 from tests.controllers.harness import ControllerHarness, bare_pod
 from tests.controllers.views import view
 
@@ -23,77 +23,81 @@ def namespace(name: str, **metadata: object) -> dict[str, object]:
 
 
 async def test_every_namespace_has_a_default_account_which_is_recreated() -> None:
-    async with ControllerHarness.start() as s:
-        await s.start_controller(ServiceAccounts)
-        await s.client.create(NAMESPACES, namespace("team"))
-        await s.settle()
-        assert [held["metadata"]["name"] for held in await s.objects(SERVICEACCOUNTS, "team")] == ["default"]
-        await s.client.delete(SERVICEACCOUNTS, "default", "team")
-        await s.settle()
-        assert len(await s.objects(SERVICEACCOUNTS, "team")) == 1
+    async with ControllerHarness.start() as harness:
+        await harness.start_controller(ServiceAccountController)
+        await harness.client.create(NAMESPACES, namespace("team"))
+        await harness.settle()
+        assert [account["metadata"]["name"] for account in await harness.objects(SERVICEACCOUNTS, "team")] == [
+            "default"
+        ]
+        await harness.client.delete(SERVICEACCOUNTS, "default", "team")
+        await harness.settle()
+        assert len(await harness.objects(SERVICEACCOUNTS, "team")) == 1
 
 
 async def test_the_root_certificate_is_published_and_corrected() -> None:
-    class Published(RootCertificates):
+    class FixedRootCertificates(RootCaPublisher):
         def __init__(self, *args: object, **options: object) -> None:
             super().__init__(*args, certificate="PEM", **options)
 
-    async with ControllerHarness.start() as s:
-        await s.start_controller(Published)
-        await s.client.create(NAMESPACES, namespace("team"))
-        await s.settle()
+    async with ControllerHarness.start() as harness:
+        await harness.start_controller(FixedRootCertificates)
+        await harness.client.create(NAMESPACES, namespace("team"))
+        await harness.settle()
         change = {"data": {"ca.crt": "wrong", "more": "x"}}
-        await s.client.patch(CONFIGMAPS, "kube-root-ca.crt", "team", change)
-        await s.settle()
-        assert (await s.client.get(CONFIGMAPS, "kube-root-ca.crt", "team"))["data"] == {"ca.crt": "PEM"}
+        await harness.client.patch(CONFIGMAPS, "kube-root-ca.crt", "team", change)
+        await harness.settle()
+        assert (await harness.client.get(CONFIGMAPS, "kube-root-ca.crt", "team"))["data"] == {"ca.crt": "PEM"}
 
 
-async def end(s: ControllerHarness, name: str) -> None:
+async def delete_namespace(harness: ControllerHarness, name: str) -> None:
     """Do what the API server does at a delete: set the deletion timestamp, since ``spec.finalizers`` is not empty."""
-    obj = await s.client.get(NAMESPACES, name)
+    obj = await harness.client.get(NAMESPACES, name)
     obj["metadata"]["finalizers"] = ["kubernetes"]
-    await s.client.update(NAMESPACES, obj)
-    await s.client.delete(NAMESPACES, name)
+    await harness.client.update(NAMESPACES, obj)
+    await harness.client.delete(NAMESPACES, name)
 
 
 @pytest.mark.slow
 async def test_a_deleted_namespace_is_emptied_pods_first() -> None:
-    async with ControllerHarness.start() as s:
-        await s.start_controller(Namespaces)
-        await s.client.create(NAMESPACES, namespace("team"))
+    async with ControllerHarness.start() as harness:
+        await harness.start_controller(NamespaceController)
+        await harness.client.create(NAMESPACES, namespace("team"))
         pod = {**bare_pod("held", {}), "metadata": {"name": "held", "finalizers": ["example.com/hold"]}}
-        await s.client.create(PODS, pod, "team")
-        await s.client.create(SECRETS, {"apiVersion": "v1", "kind": "Secret", "metadata": {"name": "kept"}}, "team")
-        await end(s, "team")
-        await s.settle()
-        assert len(await s.objects(SECRETS, "team")) == 1
-        conditions = (await s.client.get(NAMESPACES, "team"))["status"]["conditions"]
-        remaining = next(held for held in conditions if held["type"] == "NamespaceFinalizersRemaining")
+        await harness.client.create(PODS, pod, "team")
+        await harness.client.create(
+            SECRETS, {"apiVersion": "v1", "kind": "Secret", "metadata": {"name": "kept"}}, "team"
+        )
+        await delete_namespace(harness, "team")
+        await harness.settle()
+        assert len(await harness.objects(SECRETS, "team")) == 1
+        conditions = (await harness.client.get(NAMESPACES, "team"))["status"]["conditions"]
+        remaining = next(condition for condition in conditions if condition["type"] == "NamespaceFinalizersRemaining")
         assert remaining["status"] == "True"
         assert "example.com/hold in 1 resource instances" in remaining["message"]
-        await s.client.patch(PODS, "held", "team", {"metadata": {"finalizers": None}})
-        await s.settle(10.0)
-        assert await s.objects(SECRETS, "team") == []
-        assert (await s.client.get(NAMESPACES, "team"))["spec"]["finalizers"] == []
+        await harness.client.patch(PODS, "held", "team", {"metadata": {"finalizers": None}})
+        await harness.settle(10.0)
+        assert await harness.objects(SECRETS, "team") == []
+        assert (await harness.client.get(NAMESPACES, "team"))["spec"]["finalizers"] == []
 
 
 async def test_the_events_of_a_deleted_namespace_are_deleted() -> None:
     """Otherwise a new namespace of the same name begins with them."""
-    async with ControllerHarness.start() as s:
-        await s.start_controller(Namespaces)
-        await s.client.create(NAMESPACES, namespace("team"))
+    async with ControllerHarness.start() as harness:
+        await harness.start_controller(NamespaceController)
+        await harness.client.create(NAMESPACES, namespace("team"))
         regarding = {"kind": "Pod", "name": "web", "namespace": "team"}
         event = {"metadata": {"name": "web.1"}, "involvedObject": regarding, "reason": "Started", "type": "Normal"}
-        await s.client.create(EVENTS, {"apiVersion": "v1", "kind": "Event", **event}, "team")
-        await end(s, "team")
-        await s.settle()
-        assert await s.objects(EVENTS, "team") == []
+        await harness.client.create(EVENTS, {"apiVersion": "v1", "kind": "Event", **event}, "team")
+        await delete_namespace(harness, "team")
+        await harness.settle()
+        assert await harness.objects(EVENTS, "team") == []
 
 
 def test_the_conditions_report_remaining_content() -> None:
-    made = build_terminating_status(view(namespace("team")), RemainingContent({"pods": 2}, {}, []), 0.0)
-    by_type = {held["type"]: held for held in made["conditions"]}
+    status = build_terminating_status(view(namespace("team")), RemainingContent({"pods": 2}, {}, []), 0.0)
+    by_type = {condition["type"]: condition for condition in status["conditions"]}
     assert by_type["NamespaceContentRemaining"]["reason"] == "SomeResourcesRemain"
     assert "pods. has 2 resource instances" in by_type["NamespaceContentRemaining"]["message"]
     assert by_type["NamespaceDeletionContentFailure"]["status"] == "False"
-    assert made["phase"] == "Terminating"
+    assert status["phase"] == "Terminating"

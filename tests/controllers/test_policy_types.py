@@ -15,8 +15,8 @@ from tests.controllers.control_plane import start_control_plane
 RULE = {"apiGroups": ["apps"], "apiVersions": ["v1"], "resources": ["deployments"], "operations": ["CREATE"]}
 
 
-def policy(*validations: dict[str, str], **more: Any) -> dict[str, Any]:
-    return {"spec": {"matchConstraints": {"resourceRules": [RULE]}, "validations": list(validations), **more}}
+def policy(*validations: dict[str, str], **fields: Any) -> dict[str, Any]:
+    return {"spec": {"matchConstraints": {"resourceRules": [RULE]}, "validations": list(validations), **fields}}
 
 
 @pytest.mark.parametrize(
@@ -35,29 +35,29 @@ def policy(*validations: dict[str, str], **more: Any) -> dict[str, Any]:
         ("params.data.x > '1' && object.spec.template.metadata.labels.a__dash__b == 'c'", ""),
     ],
 )
-def test_warnings(expression: str, warning: str) -> None:
+def test_an_expression_with_a_type_error_gets_a_warning(expression: str, warning: str) -> None:
     variables = [{"name": "count", "expression": "object.spec.replicas"}]
     kind = {"apiVersion": "v1", "kind": "ConfigMap"}
-    found = collect_expression_warnings(
+    warnings = collect_expression_warnings(
         policy({"expression": expression}, variables=variables, paramKind=kind), ResourceCatalog(load_schema())
     )
-    assert [each["fieldRef"] for each in found] == (["spec.validations[0].expression"] if warning else [])
-    for each in found:
-        first, text, mark, end = each["warning"].split("\n")
+    assert [entry["fieldRef"] for entry in warnings] == (["spec.validations[0].expression"] if warning else [])
+    for entry in warnings:
+        first, text, caret, end = entry["warning"].split("\n")
         assert (first, text, end) == (f"apps/v1, Kind=Deployment: ERROR: <input>{warning}", f" | {expression}", "")
-        assert mark == f" | {'.' * (int(warning.split(':')[2]) - 1)}^"
+        assert caret == f" | {'.' * (int(warning.split(':')[2]) - 1)}^"
 
 
 async def test_the_status_has_the_result() -> None:
-    async with start_control_plane("validatingadmissionpolicy-status") as s:
+    async with start_control_plane("validatingadmissionpolicy-status") as harness:
         for name, text in (("right", "object.spec.replicas > 1"), ("wrong", "object.spec.replicas > '1'")):
-            made = policy({"expression": text, "messageExpression": "'got ' + object.spec.replicas"})
+            manifest = policy({"expression": text, "messageExpression": "'got ' + object.spec.replicas"})
             if name == "right":
-                del made["spec"]["validations"][0]["messageExpression"]
-            await s.client.create(VALIDATINGADMISSIONPOLICIES, {"metadata": {"name": name}, **made})
-        await s.settle()
-        right = await s.client.get(VALIDATINGADMISSIONPOLICIES, "right")
+                del manifest["spec"]["validations"][0]["messageExpression"]
+            await harness.client.create(VALIDATINGADMISSIONPOLICIES, {"metadata": {"name": name}, **manifest})
+        await harness.settle()
+        right = await harness.client.get(VALIDATINGADMISSIONPOLICIES, "right")
         assert right["status"] == {"observedGeneration": 1, "typeChecking": {}}
-        wrong = await s.client.get(VALIDATINGADMISSIONPOLICIES, "wrong")
+        wrong = await harness.client.get(VALIDATINGADMISSIONPOLICIES, "wrong")
         warnings = wrong["status"]["typeChecking"]["expressionWarnings"]
-        assert [each["fieldRef"].rpartition(".")[2] for each in warnings] == ["expression", "messageExpression"]
+        assert [warning["fieldRef"].rpartition(".")[2] for warning in warnings] == ["expression", "messageExpression"]

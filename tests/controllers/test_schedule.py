@@ -10,19 +10,19 @@ import pytest
 from orchestrator.controllers.jobs.schedule import CronSchedule, ScheduleError
 
 
-def at(text: str) -> float:
+def utc_timestamp(text: str) -> float:
     return datetime.fromisoformat(text).replace(tzinfo=UTC).timestamp()
 
 
-def coming(line: str, since: str, count: int, zone: str = "") -> list[str]:
+def list_next_times(line: str, since: str, count: int, zone: str = "") -> list[str]:
     """The next times, in UTC without seconds."""
-    schedule, moment, found = CronSchedule(line, zone), at(since), []
+    schedule, timestamp, times = CronSchedule(line, zone), utc_timestamp(since), []
     for _ in range(count):
-        following = schedule.find_next_time(moment)
+        following = schedule.find_next_time(timestamp)
         assert following is not None
-        moment = following
-        found.append(datetime.fromtimestamp(moment, UTC).isoformat()[:16])
-    return found
+        timestamp = following
+        times.append(datetime.fromtimestamp(timestamp, UTC).isoformat()[:16])
+    return times
 
 
 @pytest.mark.parametrize(
@@ -39,15 +39,19 @@ def coming(line: str, since: str, count: int, zone: str = "") -> list[str]:
     ],
 )
 def test_schedules_are_parsed_as_in_kubernetes(line: str, expected: list[str]) -> None:
-    assert coming(line, "2026-01-01T00:00", 3) == expected
+    assert list_next_times(line, "2026-01-01T00:00", 3) == expected
 
 
 def test_day_of_month_or_day_of_week_is_enough() -> None:
-    assert coming("0 0 3 * 5", "2026-01-01", 3) == ["2026-01-02T00:00", "2026-01-03T00:00", "2026-01-09T00:00"]
+    assert list_next_times("0 0 3 * 5", "2026-01-01", 3) == ["2026-01-02T00:00", "2026-01-03T00:00", "2026-01-09T00:00"]
 
 
 def test_a_day_with_a_step_counts_as_restricted() -> None:
-    assert coming("0 0 */10 * 5", "2026-01-01", 3) == ["2026-01-02T00:00", "2026-01-09T00:00", "2026-01-11T00:00"]
+    assert list_next_times("0 0 */10 * 5", "2026-01-01", 3) == [
+        "2026-01-02T00:00",
+        "2026-01-09T00:00",
+        "2026-01-11T00:00",
+    ]
 
 
 @pytest.mark.parametrize(
@@ -64,56 +68,56 @@ def test_an_unknown_time_zone_is_refused() -> None:
 
 
 def test_local_hours_follow_daylight_saving() -> None:
-    found = coming("0 12 * * *", "2026-03-27T13:00", 3, "Europe/Berlin")
-    assert found == ["2026-03-28T11:00", "2026-03-29T10:00", "2026-03-30T10:00"]
+    times = list_next_times("0 12 * * *", "2026-03-27T13:00", 3, "Europe/Berlin")
+    assert times == ["2026-03-28T11:00", "2026-03-29T10:00", "2026-03-30T10:00"]
 
 
 def test_a_skipped_local_time_does_not_fire() -> None:
-    found = coming("30 2 * * *", "2026-03-27T12:00", 2, "Europe/Berlin")
-    assert found == ["2026-03-28T01:30", "2026-03-30T00:30"]
+    times = list_next_times("30 2 * * *", "2026-03-27T12:00", 2, "Europe/Berlin")
+    assert times == ["2026-03-28T01:30", "2026-03-30T00:30"]
 
 
 def test_a_repeated_local_time_fires_twice() -> None:
-    found = coming("30 2 * * *", "2026-10-24T12:00", 3, "Europe/Berlin")
-    assert found == ["2026-10-25T00:30", "2026-10-25T01:30", "2026-10-26T01:30"]
+    times = list_next_times("30 2 * * *", "2026-10-24T12:00", 3, "Europe/Berlin")
+    assert times == ["2026-10-25T00:30", "2026-10-25T01:30", "2026-10-26T01:30"]
 
 
 def test_a_skipped_midnight_does_not_fire() -> None:
-    found = coming("0 0 * * *", "2026-04-23T00:00", 2, "Africa/Cairo")
-    assert found == ["2026-04-24T21:00", "2026-04-25T21:00"]
+    times = list_next_times("0 0 * * *", "2026-04-23T00:00", 2, "Africa/Cairo")
+    assert times == ["2026-04-24T21:00", "2026-04-25T21:00"]
 
 
 def test_the_hour_after_a_skipped_midnight_is_complete() -> None:
-    found = coming("0,30 * 24 4 *", "2026-04-23T00:00", 2, "Africa/Cairo")
-    assert found == ["2026-04-23T22:00", "2026-04-23T22:30"]
+    times = list_next_times("0,30 * 24 4 *", "2026-04-23T00:00", 2, "Africa/Cairo")
+    assert times == ["2026-04-23T22:00", "2026-04-23T22:30"]
 
 
 @pytest.mark.parametrize("zone", ["UTC", "Europe/Berlin", "America/New_York", "Asia/Kolkata"])
 def test_searching_backwards_finds_the_same_times(zone: str) -> None:
     schedule = CronSchedule("*/15 1-3 * * *", zone)
-    moment = at("2026-03-25")
+    timestamp = utc_timestamp("2026-03-25")
     for _ in range(100):
-        following = schedule.find_next_time(moment)
+        following = schedule.find_next_time(timestamp)
         assert following is not None
-        assert schedule.find_latest_time(moment, following)[0] == following
-        assert schedule.find_latest_time(moment, following - 1)[0] is None
-        assert schedule.find_latest_time(moment, following + 59)[0] == following
-        moment = following
+        assert schedule.find_latest_time(timestamp, following)[0] == following
+        assert schedule.find_latest_time(timestamp, following - 1)[0] is None
+        assert schedule.find_latest_time(timestamp, following + 59)[0] == following
+        timestamp = following
 
 
 @pytest.mark.parametrize("line", ["*/7 * * * *", "0 3 * * *", "30 1,2 * * *", "15 3 29 2 *", "0 0 1 1 *"])
 @pytest.mark.parametrize("zone", ["", "Europe/Berlin"])
 def test_cached_intervals_change_no_result(line: str, zone: str) -> None:
-    choice, remembering, start = random.Random(f"{line}{zone}"), CronSchedule(line, zone), at("2026-03-27")
+    rng, cached_schedule, start = random.Random(f"{line}{zone}"), CronSchedule(line, zone), utc_timestamp("2026-03-27")
     for _ in range(300):
-        start += choice.choice([0.0, 0.1, 59.9, 60.0, 600.0, 86_400.0 * choice.random()])
-        until = start + choice.choice([0.0, 1.0, 60.1, 420.0, 3600.0, 172_800.0])
-        assert remembering.find_next_time(start) == CronSchedule(line, zone).find_next_time(start)
-        assert remembering.find_latest_time(start, until) == CronSchedule(line, zone).find_latest_time(start, until)
+        start += rng.choice([0.0, 0.1, 59.9, 60.0, 600.0, 86_400.0 * rng.random()])
+        until = start + rng.choice([0.0, 1.0, 60.1, 420.0, 3600.0, 172_800.0])
+        assert cached_schedule.find_next_time(start) == CronSchedule(line, zone).find_next_time(start)
+        assert cached_schedule.find_latest_time(start, until) == CronSchedule(line, zone).find_latest_time(start, until)
 
 
 def test_missed_times_are_counted_up_to_a_maximum() -> None:
-    schedule, start = CronSchedule("0 * * * *"), at("2026-01-01")
+    schedule, start = CronSchedule("0 * * * *"), utc_timestamp("2026-01-01")
     assert schedule.find_latest_time(start, start + 5 * 3600) == (start + 5 * 3600, 5)
     assert schedule.find_latest_time(start, start + 500 * 3600) == (start + 500 * 3600, 101)
     assert schedule.find_latest_time(start, start + 3599) == (None, 0)
@@ -126,6 +130,6 @@ def test_an_every_schedule_counts_from_the_last_time() -> None:
 
 
 def test_a_time_is_formatted_in_the_schedules_zone() -> None:
-    moment = at("2026-07-01T10:00")
-    assert CronSchedule("* * * * *").format_time(moment) == "2026-07-01T10:00:00Z"
-    assert CronSchedule("* * * * *", "Europe/Berlin").format_time(moment) == "2026-07-01T12:00:00+02:00"
+    timestamp = utc_timestamp("2026-07-01T10:00")
+    assert CronSchedule("* * * * *").format_time(timestamp) == "2026-07-01T10:00:00Z"
+    assert CronSchedule("* * * * *", "Europe/Berlin").format_time(timestamp) == "2026-07-01T12:00:00+02:00"

@@ -27,86 +27,95 @@ def migration(name: str, resource: str = "mugs", group: str = "example.com") -> 
     return {"metadata": {"name": name}, "spec": {"resource": {"group": group, "resource": resource}}}
 
 
-async def state(s: ControlPlaneHarness, name: str) -> dict[str, tuple[str, str]]:
-    found = await s.client.get(STORAGEVERSIONMIGRATIONS, name)
-    return {each["type"]: (each["status"], each["reason"]) for each in found["status"].get("conditions") or ()}
+async def get_migration_conditions(harness: ControlPlaneHarness, name: str) -> dict[str, tuple[str, str]]:
+    stored = await harness.client.get(STORAGEVERSIONMIGRATIONS, name)
+    return {
+        condition["type"]: (condition["status"], condition["reason"])
+        for condition in stored["status"].get("conditions") or ()
+    }
 
 
-async def versions(s: ControlPlaneHarness) -> list[str]:
-    """In which version each mug is stored."""
-    values = (await s.store.ask(Range("example.com/mugs/"))).values
+async def list_stored_versions(harness: ControlPlaneHarness) -> list[str]:
+    """Return the version in which each mug is stored."""
+    values = (await harness.store.ask(Range("example.com/mugs/"))).values
     return ["v2" if b"example.com/v2" in value.parts[2] else "v1" for value in values]
 
 
 async def test_objects_are_stored_in_the_new_version() -> None:
-    async with start_control_plane(*CONTROLLERS) as s:
-        await s.client.create(CUSTOMRESOURCEDEFINITIONS, definition("v1"))
-        await s.settle()
+    async with start_control_plane(*CONTROLLERS) as harness:
+        await harness.client.create(CUSTOMRESOURCEDEFINITIONS, definition("v1"))
+        await harness.settle()
         for name in ("a", "b"):
-            await s.client.create(MUGS["v1"], {"metadata": {"name": name, "namespace": "default"}, "size": 1})
+            await harness.client.create(MUGS["v1"], {"metadata": {"name": name, "namespace": "default"}, "size": 1})
         change = {"spec": definition("v2")["spec"]}
-        changed = await s.client.patch(CUSTOMRESOURCEDEFINITIONS, "mugs.example.com", "", change)
+        changed = await harness.client.patch(CUSTOMRESOURCEDEFINITIONS, "mugs.example.com", "", change)
         assert changed["status"]["storedVersions"] == ["v1", "v2"]
-        assert await versions(s) == ["v1", "v1"]
+        assert await list_stored_versions(harness) == ["v1", "v1"]
         for name in ("first", "second"):
-            await s.client.create(STORAGEVERSIONMIGRATIONS, migration(name))
-        await s.settle()
-        assert await versions(s) == ["v2", "v2"]
-        done = {
+            await harness.client.create(STORAGEVERSIONMIGRATIONS, migration(name))
+        await harness.settle()
+        assert await list_stored_versions(harness) == ["v2", "v2"]
+        succeeded = {
             "Running": ("False", "MigrationCompleted"),
             "Succeeded": ("True", "StorageVersionMigrationSucceeded"),
         }
-        assert [await state(s, name) for name in ("first", "second")] == [done, done]
-        found = (await s.client.get(CUSTOMRESOURCEDEFINITIONS, "mugs.example.com"))["status"]
-        assert found["storedVersions"] == ["v2"]
-        (marked,) = [each for each in found["conditions"] if each["type"] == "StorageMigrating"]
-        assert (marked["status"], marked["reason"]) == ("False", "MigrationSucceeded")
+        assert [await get_migration_conditions(harness, name) for name in ("first", "second")] == [succeeded, succeeded]
+        status = (await harness.client.get(CUSTOMRESOURCEDEFINITIONS, "mugs.example.com"))["status"]
+        assert status["storedVersions"] == ["v2"]
+        (migrating,) = [condition for condition in status["conditions"] if condition["type"] == "StorageMigrating"]
+        assert (migrating["status"], migrating["reason"]) == ("False", "MigrationSucceeded")
 
 
 async def test_a_conversion_webhook_that_does_not_answer_is_waited_for() -> None:
-    async with start_control_plane(*CONTROLLERS) as s:
-        await s.client.create(CUSTOMRESOURCEDEFINITIONS, definition("v1"))
-        await s.settle()
-        await s.client.create(MUGS["v1"], {"metadata": {"name": "a", "namespace": "default"}})
+    async with start_control_plane(*CONTROLLERS) as harness:
+        await harness.client.create(CUSTOMRESOURCEDEFINITIONS, definition("v1"))
+        await harness.settle()
+        await harness.client.create(MUGS["v1"], {"metadata": {"name": "a", "namespace": "default"}})
         service = {"namespace": "default", "name": "nobody"}
         webhook = {"clientConfig": {"service": service}, "conversionReviewVersions": ["v1"]}
         changed = definition("v2")["spec"] | {"conversion": {"strategy": "Webhook", "webhook": webhook}}
-        await s.client.patch(CUSTOMRESOURCEDEFINITIONS, "mugs.example.com", "", {"spec": changed})
-        await s.client.create(STORAGEVERSIONMIGRATIONS, migration("m"))
-        await s.settle()
-        found = await s.client.get(STORAGEVERSIONMIGRATIONS, "m")
-        (running,) = found["status"]["conditions"]
+        await harness.client.patch(CUSTOMRESOURCEDEFINITIONS, "mugs.example.com", "", {"spec": changed})
+        await harness.client.create(STORAGEVERSIONMIGRATIONS, migration("m"))
+        await harness.settle()
+        stored = await harness.client.get(STORAGEVERSIONMIGRATIONS, "m")
+        (running,) = stored["status"]["conditions"]
         assert (
             'transient error: conversion webhook for example.com/v1, Kind=Mug failed: service "nobody" not found'
             in (running["message"])
         )
         changed["conversion"] = {"strategy": "None", "webhook": None}
-        await s.client.patch(CUSTOMRESOURCEDEFINITIONS, "mugs.example.com", "", {"spec": changed})
-        await s.settle(60)
-        assert (await state(s, "m"))["Succeeded"] == ("True", "StorageVersionMigrationSucceeded")
-        assert await versions(s) == ["v2"]
+        await harness.client.patch(CUSTOMRESOURCEDEFINITIONS, "mugs.example.com", "", {"spec": changed})
+        await harness.settle(60)
+        assert (await get_migration_conditions(harness, "m"))["Succeeded"] == (
+            "True",
+            "StorageVersionMigrationSucceeded",
+        )
+        assert await list_stored_versions(harness) == ["v2"]
 
 
 async def test_built_in_resources_have_nothing_to_migrate() -> None:
-    async with start_control_plane(*CONTROLLERS) as s:
-        await s.client.create(STORAGEVERSIONMIGRATIONS, migration("maps", "configmaps", ""))
-        await s.settle()
-        assert (await state(s, "maps"))["Succeeded"] == ("True", "StorageVersionMigrationSucceeded")
+    async with start_control_plane(*CONTROLLERS) as harness:
+        await harness.client.create(STORAGEVERSIONMIGRATIONS, migration("maps", "configmaps", ""))
+        await harness.settle()
+        assert (await get_migration_conditions(harness, "maps"))["Succeeded"] == (
+            "True",
+            "StorageVersionMigrationSucceeded",
+        )
 
 
 async def test_a_resource_that_nobody_serves_fails_after_a_minute() -> None:
-    async with start_control_plane(*CONTROLLERS) as s:
-        await s.client.create(STORAGEVERSIONMIGRATIONS, migration("none", "cups"))
-        await s.settle()
-        assert await state(s, "none") == {}
-        await s.settle(60)
-        assert await state(s, "none") == {"Failed": ("True", "StorageVersionMigrationFailed")}
+    async with start_control_plane(*CONTROLLERS) as harness:
+        await harness.client.create(STORAGEVERSIONMIGRATIONS, migration("none", "cups"))
+        await harness.settle()
+        assert await get_migration_conditions(harness, "none") == {}
+        await harness.settle(60)
+        assert await get_migration_conditions(harness, "none") == {"Failed": ("True", "StorageVersionMigrationFailed")}
 
 
 async def test_the_resource_is_named_and_stays() -> None:
-    async with start_control_plane() as s:
+    async with start_control_plane() as harness:
         with pytest.raises(StatusError, match="resource is required to be set"):
-            await s.client.create(STORAGEVERSIONMIGRATIONS, {"metadata": {"name": "x"}, "spec": {"resource": {}}})
-        await s.client.create(STORAGEVERSIONMIGRATIONS, migration("m"))
+            await harness.client.create(STORAGEVERSIONMIGRATIONS, {"metadata": {"name": "x"}, "spec": {"resource": {}}})
+        await harness.client.create(STORAGEVERSIONMIGRATIONS, migration("m"))
         with pytest.raises(StatusError, match="field is immutable"):
-            await s.client.patch(STORAGEVERSIONMIGRATIONS, "m", "", {"spec": {"resource": {"resource": "other"}}})
+            await harness.client.patch(STORAGEVERSIONMIGRATIONS, "m", "", {"spec": {"resource": {"resource": "other"}}})

@@ -16,7 +16,7 @@ from tests.controllers.views import view as view_of
 NOW = 1_700_000_000.5
 
 
-def some_pod(random: Random, number: int) -> View:
+def random_pod(random: Random, number: int) -> View:
     since = rfc3339(NOW - 2 ** random.uniform(-2, 9))
     metadata: dict[str, Any] = {
         "name": f"pod-{random.random()}",
@@ -36,42 +36,42 @@ def some_pod(random: Random, number: int) -> View:
     return view_of(body, number + 1)
 
 
-def bucket(moment: float) -> int:
-    return math.floor(math.log2(NOW - moment)) if NOW - moment >= 1 else 0
+def age_bucket(timestamp: float) -> int:
+    return math.floor(math.log2(NOW - timestamp)) if NOW - timestamp >= 1 else 0
 
 
-def cost(view: View) -> int:
+def deletion_cost(view: View) -> int:
     return {"5": 5, "-3": -3}.get(view.annotations.get(DELETION_COST_ANNOTATION, ""), 0)
 
 
-def by_one_key(views: list[View]) -> list[View]:
-    shared = Counter(get_pod_info(view).node for view in views)
+def sort_by_deletion_key(views: list[View]) -> list[View]:
+    pods_per_node = Counter(get_pod_info(view).node for view in views)
 
-    def key(view: View) -> tuple[Any, ...]:
-        held = get_pod_info(view)
+    def deletion_key(view: View) -> tuple[Any, ...]:
+        info = get_pod_info(view)
         return (
-            held.node != "",
-            ["Pending", "Unknown", "Running"].index(held.phase),
-            held.ready,
-            cost(view),
-            -shared[held.node],
-            bucket(held.ready_since) if held.ready else 0,
-            -held.restarts,
-            bucket(get_creation_time(view)),
+            info.node != "",
+            ["Pending", "Unknown", "Running"].index(info.phase),
+            info.ready,
+            deletion_cost(view),
+            -pods_per_node[info.node],
+            age_bucket(info.ready_since) if info.ready else 0,
+            -info.restarts,
+            age_bucket(get_creation_time(view)),
             view.name,
         )
 
-    return sorted(views, key=key)
+    return sorted(views, key=deletion_key)
 
 
 def test_the_order_of_deletion_equals_a_sort_by_one_key() -> None:
     for seed in range(200):
         random = Random(seed)
-        views = [some_pod(random, number) for number in range(random.randint(1, 40))]
+        views = [random_pod(random, number) for number in range(random.randint(1, 40))]
         count = random.randint(0, len(views))
-        found = choose_pods_to_delete(views, views, count, NOW)
-        expected = by_one_key(views)[:count]
+        chosen = choose_pods_to_delete(views, views, count, NOW)
+        expected = sort_by_deletion_key(views)[:count]
         if count == len(views):
-            assert {view.name for view in found} == {view.name for view in expected}, f"seed {seed}"
+            assert {view.name for view in chosen} == {view.name for view in expected}, f"seed {seed}"
         else:
-            assert [view.name for view in found] == [view.name for view in expected], f"seed {seed}"
+            assert [view.name for view in chosen] == [view.name for view in expected], f"seed {seed}"

@@ -21,9 +21,9 @@ from orchestrator.controllers.volumes.protection import (
     ATTRIBUTES_FINALIZER,
     CLAIM_FINALIZER,
     VOLUME_FINALIZER,
-    AttributesProtection,
-    ClaimProtection,
-    VolumeProtection,
+    AttributesClassProtectionController,
+    ClaimProtectionController,
+    VolumeProtectionController,
 )
 from orchestrator.controllers.volumes.provisioner import VolumeProvisioner, build_default_storage_class
 from tests.controllers.harness import ControllerHarness, bare_pod
@@ -61,39 +61,45 @@ def node(name: str) -> Object:
     return {"apiVersion": "v1", "kind": "Node", "metadata": {"name": name, "labels": labels}, "spec": {}}
 
 
-def user(name: str = "user", **spec: Any) -> Object:
+def pod_with_claim(name: str = "user", **spec: Any) -> Object:
     return bare_pod(name, {}, volumes=[{"name": "v", "persistentVolumeClaim": {"claimName": "data"}}], **spec)
 
 
-async def bound(s: ControllerHarness, name: str = "data") -> tuple[str, str]:
+async def get_claim_binding(harness: ControllerHarness, name: str = "data") -> tuple[str, str]:
     """The phase of the claim, and its volume."""
-    held = await s.client.get(PERSISTENTVOLUMECLAIMS, name, "default")
-    return held["status"]["phase"], held["spec"].get("volumeName", "")
+    stored_claim = await harness.client.get(PERSISTENTVOLUMECLAIMS, name, "default")
+    return stored_claim["status"]["phase"], stored_claim["spec"].get("volumeName", "")
 
 
-async def phase(s: ControllerHarness, name: str) -> str:
-    return str((await s.client.get(PERSISTENTVOLUMES, name))["status"]["phase"])
+async def get_volume_phase(harness: ControllerHarness, name: str) -> str:
+    return str((await harness.client.get(PERSISTENTVOLUMES, name))["status"]["phase"])
 
 
-async def start_provisioner(s: ControllerHarness, remove: Any = None) -> None:
-    def make() -> VolumeProvisioner:
-        return VolumeProvisioner(s.client, s.informers, s.recorder, base_path=BASE, remove_directory=remove)
+async def start_provisioner(harness: ControllerHarness, remove: Any = None) -> None:
+    def create_provisioner() -> VolumeProvisioner:
+        return VolumeProvisioner(
+            harness.client, harness.informers, harness.recorder, base_path=BASE, remove_directory=remove
+        )
 
-    await s.system.spawn(child(make), name="provisioner")
+    await harness.system.spawn(child(create_provisioner), name="provisioner")
 
 
 async def test_a_claim_gets_the_smallest_volume_that_is_large_enough() -> None:
-    async with ControllerHarness.start() as s:
-        await s.start_controller(VolumeBinder)
+    async with ControllerHarness.start() as harness:
+        await harness.start_controller(VolumeBinder)
         for name, size in (("small", "500Mi"), ("large", "5Gi"), ("middle", "2Gi")):
-            await s.client.create(PERSISTENTVOLUMES, volume(name, size))
-        await s.settle()
-        await s.client.create(PERSISTENTVOLUMECLAIMS, claim())
-        await s.settle()
-        assert await bound(s) == ("Bound", "middle")
-        held = await s.client.get(PERSISTENTVOLUMECLAIMS, "data", "default")
-        assert held["status"]["capacity"] == {"storage": "2Gi"}
-        assert [await phase(s, name) for name in ("small", "middle", "large")] == ["Available", "Bound", "Available"]
+            await harness.client.create(PERSISTENTVOLUMES, volume(name, size))
+        await harness.settle()
+        await harness.client.create(PERSISTENTVOLUMECLAIMS, claim())
+        await harness.settle()
+        assert await get_claim_binding(harness) == ("Bound", "middle")
+        stored_claim = await harness.client.get(PERSISTENTVOLUMECLAIMS, "data", "default")
+        assert stored_claim["status"]["capacity"] == {"storage": "2Gi"}
+        assert [await get_volume_phase(harness, name) for name in ("small", "middle", "large")] == [
+            "Available",
+            "Bound",
+            "Available",
+        ]
 
 
 @pytest.mark.parametrize(
@@ -107,83 +113,86 @@ async def test_a_claim_gets_the_smallest_volume_that_is_large_enough() -> None:
     ids=lambda spec: next(iter(spec)),
 )
 async def test_an_unsuitable_volume_is_not_bound(spec: Object) -> None:
-    async with ControllerHarness.start() as s:
-        await s.start_controller(VolumeBinder)
-        await s.client.create(PERSISTENTVOLUMES, volume("one", labels={"tier": "silver"}))
-        await s.client.create(PERSISTENTVOLUMECLAIMS, claim(**spec))
-        await s.settle()
-        assert await bound(s) == ("Pending", "")
+    async with ControllerHarness.start() as harness:
+        await harness.start_controller(VolumeBinder)
+        await harness.client.create(PERSISTENTVOLUMES, volume("one", labels={"tier": "silver"}))
+        await harness.client.create(PERSISTENTVOLUMECLAIMS, claim(**spec))
+        await harness.settle()
+        assert await get_claim_binding(harness) == ("Pending", "")
 
 
 async def test_a_claim_that_names_a_volume_waits_for_it() -> None:
-    async with ControllerHarness.start() as s:
-        await s.start_controller(VolumeBinder)
-        await s.client.create(PERSISTENTVOLUMES, volume("other"))
-        await s.client.create(PERSISTENTVOLUMECLAIMS, claim(volumeName="mine"))
-        await s.settle()
-        assert await bound(s) == ("Pending", "mine")
-        await s.client.create(PERSISTENTVOLUMES, volume("mine"))
-        await s.settle(5.0)
-        assert await bound(s) == ("Bound", "mine")
+    async with ControllerHarness.start() as harness:
+        await harness.start_controller(VolumeBinder)
+        await harness.client.create(PERSISTENTVOLUMES, volume("other"))
+        await harness.client.create(PERSISTENTVOLUMECLAIMS, claim(volumeName="mine"))
+        await harness.settle()
+        assert await get_claim_binding(harness) == ("Pending", "mine")
+        await harness.client.create(PERSISTENTVOLUMES, volume("mine"))
+        await harness.settle(5.0)
+        assert await get_claim_binding(harness) == ("Bound", "mine")
 
 
 async def test_of_two_claims_for_one_volume_one_is_bound() -> None:
-    async with ControllerHarness.start() as s:
-        await s.start_controller(VolumeBinder)
-        await s.client.create(PERSISTENTVOLUMECLAIMS, claim("one"))
-        await s.client.create(PERSISTENTVOLUMECLAIMS, claim("two"))
-        await s.client.create(PERSISTENTVOLUMES, volume("only"))
-        await s.settle(5.0)
-        assert sorted([await bound(s, "one"), await bound(s, "two")]) == [("Bound", "only"), ("Pending", "")]
+    async with ControllerHarness.start() as harness:
+        await harness.start_controller(VolumeBinder)
+        await harness.client.create(PERSISTENTVOLUMECLAIMS, claim("one"))
+        await harness.client.create(PERSISTENTVOLUMECLAIMS, claim("two"))
+        await harness.client.create(PERSISTENTVOLUMES, volume("only"))
+        await harness.settle(5.0)
+        assert sorted([await get_claim_binding(harness, "one"), await get_claim_binding(harness, "two")]) == [
+            ("Bound", "only"),
+            ("Pending", ""),
+        ]
 
 
 async def test_a_reserved_volume_is_for_its_claim_alone() -> None:
-    async with ControllerHarness.start() as s:
-        await s.start_controller(VolumeBinder)
+    async with ControllerHarness.start() as harness:
+        await harness.start_controller(VolumeBinder)
         reserved = volume("reserved", claimRef={"namespace": "default", "name": "data"})
-        await s.client.create(PERSISTENTVOLUMES, reserved)
-        await s.client.create(PERSISTENTVOLUMECLAIMS, claim("stranger"))
-        await s.settle()
-        assert await bound(s, "stranger") == ("Pending", "")
-        await s.client.create(PERSISTENTVOLUMECLAIMS, claim())
-        await s.settle()
-        assert await bound(s) == ("Bound", "reserved")
+        await harness.client.create(PERSISTENTVOLUMES, reserved)
+        await harness.client.create(PERSISTENTVOLUMECLAIMS, claim("stranger"))
+        await harness.settle()
+        assert await get_claim_binding(harness, "stranger") == ("Pending", "")
+        await harness.client.create(PERSISTENTVOLUMECLAIMS, claim())
+        await harness.settle()
+        assert await get_claim_binding(harness) == ("Bound", "reserved")
 
 
 async def test_a_retained_volume_is_released_and_not_bound_again() -> None:
-    async with ControllerHarness.start() as s:
-        await s.start_controller(VolumeBinder)
-        await s.client.create(PERSISTENTVOLUMES, volume("kept"))
-        await s.client.create(PERSISTENTVOLUMECLAIMS, claim())
-        await s.settle()
-        await s.client.delete(PERSISTENTVOLUMECLAIMS, "data", "default")
-        await s.settle()
-        assert await phase(s, "kept") == "Released"
-        await s.client.create(PERSISTENTVOLUMECLAIMS, claim())
-        await s.settle()
-        assert await bound(s) == ("Pending", "")
+    async with ControllerHarness.start() as harness:
+        await harness.start_controller(VolumeBinder)
+        await harness.client.create(PERSISTENTVOLUMES, volume("kept"))
+        await harness.client.create(PERSISTENTVOLUMECLAIMS, claim())
+        await harness.settle()
+        await harness.client.delete(PERSISTENTVOLUMECLAIMS, "data", "default")
+        await harness.settle()
+        assert await get_volume_phase(harness, "kept") == "Released"
+        await harness.client.create(PERSISTENTVOLUMECLAIMS, claim())
+        await harness.settle()
+        assert await get_claim_binding(harness) == ("Pending", "")
 
 
 async def test_a_claim_whose_volume_is_deleted_is_lost() -> None:
-    async with ControllerHarness.start() as s:
-        await s.start_controller(VolumeBinder)
-        await s.client.create(PERSISTENTVOLUMES, volume("doomed"))
-        await s.client.create(PERSISTENTVOLUMECLAIMS, claim())
-        await s.settle()
-        await s.client.delete(PERSISTENTVOLUMES, "doomed")
-        await s.settle()
-        assert await bound(s) == ("Lost", "doomed")
+    async with ControllerHarness.start() as harness:
+        await harness.start_controller(VolumeBinder)
+        await harness.client.create(PERSISTENTVOLUMES, volume("doomed"))
+        await harness.client.create(PERSISTENTVOLUMECLAIMS, claim())
+        await harness.settle()
+        await harness.client.delete(PERSISTENTVOLUMES, "doomed")
+        await harness.settle()
+        assert await get_claim_binding(harness) == ("Lost", "doomed")
 
 
 async def test_a_volume_without_a_deleter_fails() -> None:
-    async with ControllerHarness.start() as s:
-        await s.start_controller(VolumeBinder)
-        await s.client.create(PERSISTENTVOLUMES, volume("odd", persistentVolumeReclaimPolicy="Delete"))
-        await s.client.create(PERSISTENTVOLUMECLAIMS, claim())
-        await s.settle()
-        await s.client.delete(PERSISTENTVOLUMECLAIMS, "data", "default")
-        await s.settle()
-        assert await phase(s, "odd") == "Failed"
+    async with ControllerHarness.start() as harness:
+        await harness.start_controller(VolumeBinder)
+        await harness.client.create(PERSISTENTVOLUMES, volume("odd", persistentVolumeReclaimPolicy="Delete"))
+        await harness.client.create(PERSISTENTVOLUMECLAIMS, claim())
+        await harness.settle()
+        await harness.client.delete(PERSISTENTVOLUMECLAIMS, "data", "default")
+        await harness.settle()
+        assert await get_volume_phase(harness, "odd") == "Failed"
 
 
 async def test_a_local_claim_gets_a_directory_that_is_removed_with_it() -> None:
@@ -192,139 +201,141 @@ async def test_a_local_claim_gets_a_directory_that_is_removed_with_it() -> None:
     async def remove(path: str) -> None:
         removed.append(path)
 
-    async with ControllerHarness.start() as s:
-        await s.client.create(STORAGECLASSES, build_default_storage_class())
-        await s.start_controller(VolumeBinder)
-        await start_provisioner(s, remove)
-        made = await s.client.create(PERSISTENTVOLUMECLAIMS, claim(storageClassName="standard"))
-        await s.settle()
-        name = f"pvc-{made['metadata']['uid']}"
-        assert await bound(s) == ("Bound", name)
-        held = await s.client.get(PERSISTENTVOLUMES, name)
+    async with ControllerHarness.start() as harness:
+        await harness.client.create(STORAGECLASSES, build_default_storage_class())
+        await harness.start_controller(VolumeBinder)
+        await start_provisioner(harness, remove)
+        created_claim = await harness.client.create(PERSISTENTVOLUMECLAIMS, claim(storageClassName="standard"))
+        await harness.settle()
+        name = f"pvc-{created_claim['metadata']['uid']}"
+        assert await get_claim_binding(harness) == ("Bound", name)
+        provisioned = await harness.client.get(PERSISTENTVOLUMES, name)
         path = f"{BASE}/default-data-{name}"
-        assert held["spec"]["hostPath"] == {"path": path, "type": "DirectoryOrCreate"}
-        assert "nodeAffinity" not in held["spec"]
-        await s.client.delete(PERSISTENTVOLUMECLAIMS, "data", "default")
-        await s.settle()
-        assert (removed, await s.objects(PERSISTENTVOLUMES)) == ([path], [])
+        assert provisioned["spec"]["hostPath"] == {"path": path, "type": "DirectoryOrCreate"}
+        assert "nodeAffinity" not in provisioned["spec"]
+        await harness.client.delete(PERSISTENTVOLUMECLAIMS, "data", "default")
+        await harness.settle()
+        assert (removed, await harness.objects(PERSISTENTVOLUMES)) == ([path], [])
 
 
 async def test_a_directory_that_cannot_be_removed_keeps_its_volume() -> None:
     async def remove(path: str) -> None:
         raise OSError("busy")
 
-    async with ControllerHarness.start() as s:
-        await s.client.create(STORAGECLASSES, build_default_storage_class())
-        await s.start_controller(VolumeBinder)
-        await start_provisioner(s, remove)
-        await s.client.create(PERSISTENTVOLUMECLAIMS, claim(storageClassName="standard"))
-        await s.settle()
-        await s.client.delete(PERSISTENTVOLUMECLAIMS, "data", "default")
-        await s.settle()
-        assert [one["status"]["phase"] for one in await s.objects(PERSISTENTVOLUMES)] == ["Released"]
+    async with ControllerHarness.start() as harness:
+        await harness.client.create(STORAGECLASSES, build_default_storage_class())
+        await harness.start_controller(VolumeBinder)
+        await start_provisioner(harness, remove)
+        await harness.client.create(PERSISTENTVOLUMECLAIMS, claim(storageClassName="standard"))
+        await harness.settle()
+        await harness.client.delete(PERSISTENTVOLUMECLAIMS, "data", "default")
+        await harness.settle()
+        assert [item["status"]["phase"] for item in await harness.objects(PERSISTENTVOLUMES)] == ["Released"]
 
 
 async def test_wait_for_first_consumer_provisions_on_the_pods_node() -> None:
-    async with ControllerHarness.start() as s:
-        await s.client.create(
+    async with ControllerHarness.start() as harness:
+        await harness.client.create(
             STORAGECLASSES, {**build_default_storage_class(), "volumeBindingMode": "WaitForFirstConsumer"}
         )
         for name in ("n1", "n2"):
-            await s.client.create(NODES, node(name))
-        await s.start_controller(VolumeBinder)
-        await start_provisioner(s)
-        await s.client.create(PERSISTENTVOLUMECLAIMS, claim(storageClassName="standard"))
-        await s.settle()
-        assert await bound(s) == ("Pending", "")
-        await s.client.create(PODS, user(nodeName="n2"))
-        await s.settle()
-        assert (await bound(s))[0] == "Bound"
-        terms = (await s.objects(PERSISTENTVOLUMES))[0]["spec"]["nodeAffinity"]["required"]["nodeSelectorTerms"]
+            await harness.client.create(NODES, node(name))
+        await harness.start_controller(VolumeBinder)
+        await start_provisioner(harness)
+        await harness.client.create(PERSISTENTVOLUMECLAIMS, claim(storageClassName="standard"))
+        await harness.settle()
+        assert await get_claim_binding(harness) == ("Pending", "")
+        await harness.client.create(PODS, pod_with_claim(nodeName="n2"))
+        await harness.settle()
+        assert (await get_claim_binding(harness))[0] == "Bound"
+        terms = (await harness.objects(PERSISTENTVOLUMES))[0]["spec"]["nodeAffinity"]["required"]["nodeSelectorTerms"]
         assert terms[0]["matchExpressions"][0]["values"] == ["n2"]
 
 
 async def test_the_node_selected_by_the_scheduler_decides_the_volume() -> None:
-    async with ControllerHarness.start() as s:
-        await s.client.create(
+    async with ControllerHarness.start() as harness:
+        await harness.client.create(
             STORAGECLASSES, {**build_default_storage_class(), "volumeBindingMode": "WaitForFirstConsumer"}
         )
         for name in ("n1", "n2"):
-            await s.client.create(NODES, node(name))
+            await harness.client.create(NODES, node(name))
             term = {"matchExpressions": [{"key": "kubernetes.io/hostname", "operator": "In", "values": [name]}]}
             affinity = {"required": {"nodeSelectorTerms": [term]}}
             local = volume(f"on-{name}", nodeAffinity=affinity, storageClassName="standard")
-            await s.client.create(PERSISTENTVOLUMES, local)
-        await s.start_controller(VolumeBinder)
-        made = claim(storageClassName="standard")
-        made["metadata"]["annotations"] = {"volume.kubernetes.io/selected-node": "n2"}
-        await s.client.create(PERSISTENTVOLUMECLAIMS, made)
-        await s.settle()
-        assert await bound(s) == ("Bound", "on-n2")
+            await harness.client.create(PERSISTENTVOLUMES, local)
+        await harness.start_controller(VolumeBinder)
+        manifest = claim(storageClassName="standard")
+        manifest["metadata"]["annotations"] = {"volume.kubernetes.io/selected-node": "n2"}
+        await harness.client.create(PERSISTENTVOLUMECLAIMS, manifest)
+        await harness.settle()
+        assert await get_claim_binding(harness) == ("Bound", "on-n2")
 
 
 async def test_a_claim_in_use_is_kept_until_its_pod_is_deleted() -> None:
-    async with ControllerHarness.start() as s:
-        await s.start_controller(ClaimProtection)
+    async with ControllerHarness.start() as harness:
+        await harness.start_controller(ClaimProtectionController)
         protected = claim()
         protected["metadata"]["finalizers"] = [CLAIM_FINALIZER]
-        await s.client.create(PERSISTENTVOLUMECLAIMS, protected)
-        await s.client.create(PODS, user(nodeName="n1"))
-        await s.settle()
-        await s.client.delete(PERSISTENTVOLUMECLAIMS, "data", "default")
-        await s.settle()
-        assert len(await s.objects(PERSISTENTVOLUMECLAIMS)) == 1
-        await s.client.delete(PODS, "user", "default")
-        await s.settle()
-        assert await s.objects(PERSISTENTVOLUMECLAIMS) == []
+        await harness.client.create(PERSISTENTVOLUMECLAIMS, protected)
+        await harness.client.create(PODS, pod_with_claim(nodeName="n1"))
+        await harness.settle()
+        await harness.client.delete(PERSISTENTVOLUMECLAIMS, "data", "default")
+        await harness.settle()
+        assert len(await harness.objects(PERSISTENTVOLUMECLAIMS)) == 1
+        await harness.client.delete(PODS, "user", "default")
+        await harness.settle()
+        assert await harness.objects(PERSISTENTVOLUMECLAIMS) == []
 
 
 async def test_a_bound_volume_is_kept_until_its_claim_is_deleted() -> None:
-    async with ControllerHarness.start() as s:
-        await s.start_controller(VolumeBinder)
-        await s.start_controller(VolumeProtection)
+    async with ControllerHarness.start() as harness:
+        await harness.start_controller(VolumeBinder)
+        await harness.start_controller(VolumeProtectionController)
         protected = volume("v")
         protected["metadata"]["finalizers"] = [VOLUME_FINALIZER]
-        await s.client.create(PERSISTENTVOLUMES, protected)
-        await s.client.create(PERSISTENTVOLUMECLAIMS, claim())
-        await s.settle()
-        await s.client.delete(PERSISTENTVOLUMES, "v")
-        await s.settle()
-        assert len(await s.objects(PERSISTENTVOLUMES)) == 1
-        await s.client.delete(PERSISTENTVOLUMECLAIMS, "data", "default")
-        await s.settle()
-        assert await s.objects(PERSISTENTVOLUMES) == []
+        await harness.client.create(PERSISTENTVOLUMES, protected)
+        await harness.client.create(PERSISTENTVOLUMECLAIMS, claim())
+        await harness.settle()
+        await harness.client.delete(PERSISTENTVOLUMES, "v")
+        await harness.settle()
+        assert len(await harness.objects(PERSISTENTVOLUMES)) == 1
+        await harness.client.delete(PERSISTENTVOLUMECLAIMS, "data", "default")
+        await harness.settle()
+        assert await harness.objects(PERSISTENTVOLUMES) == []
 
 
 async def test_a_volume_attributes_class_is_kept_until_no_claim_or_volume_names_it() -> None:
-    async with ControllerHarness.start() as s:
-        await s.start_controller(AttributesProtection)
+    async with ControllerHarness.start() as harness:
+        await harness.start_controller(AttributesClassProtectionController)
         for name in ("free", "used"):
             metadata = {"name": name, "finalizers": [ATTRIBUTES_FINALIZER]}
-            await s.client.create(VOLUMEATTRIBUTESCLASSES, {"metadata": metadata, "driverName": "csi.example.com"})
-        await s.client.create(PERSISTENTVOLUMECLAIMS, claim(volumeAttributesClassName="used"))
-        await s.client.create(PERSISTENTVOLUMES, volume("v", volumeAttributesClassName="used"))
-        await s.settle()
+            await harness.client.create(
+                VOLUMEATTRIBUTESCLASSES, {"metadata": metadata, "driverName": "csi.example.com"}
+            )
+        await harness.client.create(PERSISTENTVOLUMECLAIMS, claim(volumeAttributesClassName="used"))
+        await harness.client.create(PERSISTENTVOLUMES, volume("v", volumeAttributesClassName="used"))
+        await harness.settle()
         for name in ("free", "used"):
-            await s.client.delete(VOLUMEATTRIBUTESCLASSES, name)
-        await s.settle()
-        assert [one["metadata"]["name"] for one in await s.objects(VOLUMEATTRIBUTESCLASSES)] == ["used"]
-        await s.client.delete(PERSISTENTVOLUMECLAIMS, "data", "default")
-        await s.settle()
-        assert len(await s.objects(VOLUMEATTRIBUTESCLASSES)) == 1
-        await s.client.delete(PERSISTENTVOLUMES, "v")
-        await s.settle()
-        assert await s.objects(VOLUMEATTRIBUTESCLASSES) == []
+            await harness.client.delete(VOLUMEATTRIBUTESCLASSES, name)
+        await harness.settle()
+        assert [item["metadata"]["name"] for item in await harness.objects(VOLUMEATTRIBUTESCLASSES)] == ["used"]
+        await harness.client.delete(PERSISTENTVOLUMECLAIMS, "data", "default")
+        await harness.settle()
+        assert len(await harness.objects(VOLUMEATTRIBUTESCLASSES)) == 1
+        await harness.client.delete(PERSISTENTVOLUMES, "v")
+        await harness.settle()
+        assert await harness.objects(VOLUMEATTRIBUTESCLASSES) == []
 
 
 async def test_a_provisioned_volume_grows_with_its_claim() -> None:
-    async with ControllerHarness.start() as s:
-        await s.start_controller(VolumeBinder)
-        await start_provisioner(s)
-        await s.client.create(STORAGECLASSES, build_default_storage_class() | {"allowVolumeExpansion": True})
-        await s.client.create(PERSISTENTVOLUMECLAIMS, claim(storageClassName="standard"))
-        await s.settle()
+    async with ControllerHarness.start() as harness:
+        await harness.start_controller(VolumeBinder)
+        await start_provisioner(harness)
+        await harness.client.create(STORAGECLASSES, build_default_storage_class() | {"allowVolumeExpansion": True})
+        await harness.client.create(PERSISTENTVOLUMECLAIMS, claim(storageClassName="standard"))
+        await harness.settle()
         change = {"spec": {"resources": {"requests": {"storage": "3Gi"}}}}
-        await s.client.patch(PERSISTENTVOLUMECLAIMS, "data", "default", change)
-        await s.settle()
-        held = await s.client.get(PERSISTENTVOLUMECLAIMS, "data", "default")
-        assert held["status"]["capacity"] == {"storage": "3Gi"}
+        await harness.client.patch(PERSISTENTVOLUMECLAIMS, "data", "default", change)
+        await harness.settle()
+        stored_claim = await harness.client.get(PERSISTENTVOLUMECLAIMS, "data", "default")
+        assert stored_claim["status"]["capacity"] == {"storage": "3Gi"}

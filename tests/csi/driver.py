@@ -30,18 +30,21 @@ from tests.csi import controller_pb2 as control
 
 NAME = "directories.csi.example.com"
 TOPOLOGY = f"topology.{NAME}/node"
-SERVICES = (1, 2)
+PLUGIN_SERVICES = (1, 2)
 """CONTROLLER_SERVICE and VOLUME_ACCESSIBILITY_CONSTRAINTS"""
-CONTROLLER = (1, 2, 4, 5, 7, 9, 14)
+CONTROLLER_CAPABILITIES = (1, 2, 4, 5, 7, 9, 14)
 """Create, publish, capacity, snapshots, clones, expansion, modification."""
-NODE = (1, 2, 3)
+NODE_CAPABILITIES = (1, 2, 3)
 """Staging, statistics, expansion."""
 GIBIBYTE = 2**30
 CAPACITY = 100 * GIBIBYTE
 
 
-class Driver:
-    """``folder`` has the volumes. ``asked`` has the calls that change something, for tests."""
+class DirectoryDriver:
+    """A CSI driver that keeps its volumes as directories in ``folder``.
+
+    ``asked`` records the calls that change something, for tests.
+    """
 
     def __init__(
         self, folder: Path, node: str, name: str = NAME, mount: Callable[[str, str, bool], None] | None = None
@@ -49,7 +52,7 @@ class Driver:
         self._folder = folder
         self._node = node
         self._name = name
-        self._mount = mount or bind
+        self._mount = mount or bind_mount
         self.asked: list[tuple[str, Any]] = []
         self.failing: set[str] = set()
         """Calls that are refused."""
@@ -58,227 +61,258 @@ class Driver:
 
     def __mapping__(self) -> Mapping[str, Handler]:
         calls = {
-            "pluginregistration.Registration/GetInfo": (self._info, api.Empty, api.PluginInfo),
-            "pluginregistration.Registration/NotifyRegistrationStatus": (self._done, api.RegistrationStatus, api.Empty),
-            "csi.v1.Identity/GetPluginInfo": (self._plugin, api.Empty, control.PluginName),
-            "csi.v1.Identity/GetPluginCapabilities": (self._services, api.Empty, control.PluginCapabilities),
-            "csi.v1.Identity/Probe": (self._probe, api.Empty, control.Ready),
-            "csi.v1.Controller/ControllerGetCapabilities": (self._controls, api.Empty, api.Capabilities),
-            "csi.v1.Controller/CreateVolume": (self._create, control.CreateVolume, control.CreatedVolume),
-            "csi.v1.Controller/DeleteVolume": (self._delete, control.VolumeId, api.Empty),
-            "csi.v1.Controller/ControllerPublishVolume": (self._attach, control.ControllerPublish, control.Published),
-            "csi.v1.Controller/ControllerUnpublishVolume": (self._detach, control.ControllerPublish, api.Empty),
-            "csi.v1.Controller/ValidateVolumeCapabilities": (self._validate, control.Validate, control.Validated),
-            "csi.v1.Controller/GetCapacity": (self._capacity, control.GetCapacity, control.Capacity),
+            "pluginregistration.Registration/GetInfo": (self._get_registration_info, api.Empty, api.PluginInfo),
+            "pluginregistration.Registration/NotifyRegistrationStatus": (
+                self._notify_registration_status,
+                api.RegistrationStatus,
+                api.Empty,
+            ),
+            "csi.v1.Identity/GetPluginInfo": (self._get_plugin_info, api.Empty, control.PluginName),
+            "csi.v1.Identity/GetPluginCapabilities": (
+                self._get_plugin_capabilities,
+                api.Empty,
+                control.PluginCapabilities,
+            ),
+            "csi.v1.Identity/Probe": (self._report_ready, api.Empty, control.Ready),
+            "csi.v1.Controller/ControllerGetCapabilities": (
+                self._get_controller_capabilities,
+                api.Empty,
+                api.Capabilities,
+            ),
+            "csi.v1.Controller/CreateVolume": (self._create_volume, control.CreateVolume, control.CreatedVolume),
+            "csi.v1.Controller/DeleteVolume": (self._delete_volume, control.VolumeId, api.Empty),
+            "csi.v1.Controller/ControllerPublishVolume": (
+                self._attach_volume,
+                control.ControllerPublish,
+                control.Published,
+            ),
+            "csi.v1.Controller/ControllerUnpublishVolume": (self._detach_volume, control.ControllerPublish, api.Empty),
+            "csi.v1.Controller/ValidateVolumeCapabilities": (
+                self._validate_volume_capabilities,
+                control.Validate,
+                control.Validated,
+            ),
+            "csi.v1.Controller/GetCapacity": (self._get_capacity, control.GetCapacity, control.Capacity),
             "csi.v1.Controller/ControllerExpandVolume": (
-                self._expand,
+                self._expand_volume,
                 control.ControllerExpand,
                 control.ControllerExpanded,
             ),
-            "csi.v1.Controller/ControllerModifyVolume": (self._modify, control.ControllerModify, api.Empty),
-            "csi.v1.Controller/CreateSnapshot": (self._snapshot, control.CreateSnapshot, control.CreatedSnapshot),
-            "csi.v1.Controller/DeleteSnapshot": (self._forget, control.SnapshotId, api.Empty),
-            "csi.v1.Controller/ListSnapshots": (self._snapshots, control.ListSnapshots, control.Snapshots),
-            "csi.v1.Node/NodeGetCapabilities": (self._abilities, api.Empty, api.Capabilities),
-            "csi.v1.Node/NodeGetInfo": (self._about, api.Empty, api.NodeInfo),
-            "csi.v1.Node/NodeStageVolume": (self._stage, api.StageRequest, api.Empty),
-            "csi.v1.Node/NodeUnstageVolume": (self._unstage, api.UnstageRequest, api.Empty),
-            "csi.v1.Node/NodePublishVolume": (self._publish, api.PublishRequest, api.Empty),
-            "csi.v1.Node/NodeUnpublishVolume": (self._unpublish, api.UnpublishRequest, api.Empty),
-            "csi.v1.Node/NodeExpandVolume": (self._grow, api.ExpandRequest, api.ExpandResponse),
-            "csi.v1.Node/NodeGetVolumeStats": (self._measure, api.StatsRequest, api.Stats),
+            "csi.v1.Controller/ControllerModifyVolume": (self._modify_volume, control.ControllerModify, api.Empty),
+            "csi.v1.Controller/CreateSnapshot": (
+                self._create_snapshot,
+                control.CreateSnapshot,
+                control.CreatedSnapshot,
+            ),
+            "csi.v1.Controller/DeleteSnapshot": (self._delete_snapshot, control.SnapshotId, api.Empty),
+            "csi.v1.Controller/ListSnapshots": (self._list_snapshots, control.ListSnapshots, control.Snapshots),
+            "csi.v1.Node/NodeGetCapabilities": (self._get_node_capabilities, api.Empty, api.Capabilities),
+            "csi.v1.Node/NodeGetInfo": (self._get_node_info, api.Empty, api.NodeInfo),
+            "csi.v1.Node/NodeStageVolume": (self._stage_volume, api.StageRequest, api.Empty),
+            "csi.v1.Node/NodeUnstageVolume": (self._unstage_volume, api.UnstageRequest, api.Empty),
+            "csi.v1.Node/NodePublishVolume": (self._publish_volume, api.PublishRequest, api.Empty),
+            "csi.v1.Node/NodeUnpublishVolume": (self._unpublish_volume, api.UnpublishRequest, api.Empty),
+            "csi.v1.Node/NodeExpandVolume": (self._expand_node_volume, api.ExpandRequest, api.ExpandResponse),
+            "csi.v1.Node/NodeGetVolumeStats": (self._get_volume_stats, api.StatsRequest, api.Stats),
         }
-        return {f"/{path}": self._handler(path.rpartition("/")[2], *call) for path, call in calls.items()}
+        return {f"/{path}": self._build_handler(path.rpartition("/")[2], *call) for path, call in calls.items()}
 
-    def _handler(self, method: str, answer: Callable[[Any], Any], request: Any, reply: Any) -> Handler:
+    def _build_handler(self, method: str, respond: Callable[[Any], Any], request_type: Any, reply_type: Any) -> Handler:
         async def serve(stream: Any) -> None:
-            asked = await stream.recv_message()
+            request = await stream.recv_message()
             if method in self.failing:
                 raise GRPCError(Status.INTERNAL, f"{method} fails")
-            if request is not api.Empty:
-                self.asked.append((method, asked))
-            await stream.send_message(answer(asked))
+            if request_type is not api.Empty:
+                self.asked.append((method, request))
+            await stream.send_message(respond(request))
 
-        return Handler(serve, Cardinality.UNARY_UNARY, request, reply)
+        return Handler(serve, Cardinality.UNARY_UNARY, request_type, reply_type)
 
     # Identity and registration
 
-    def _info(self, _: Any) -> Any:
+    def _get_registration_info(self, _: Any) -> Any:
         return api.PluginInfo(type="CSIPlugin", name=self._name, supported_versions=["1.0.0"])
 
-    def _done(self, status: Any) -> Any:
+    def _notify_registration_status(self, status: Any) -> Any:
         if not status.plugin_registered:
             print("not registered:", status.error, flush=True)
         return api.Empty()
 
-    def _plugin(self, _: Any) -> Any:
+    def _get_plugin_info(self, _: Any) -> Any:
         return control.PluginName(name=self._name, vendor_version="1")
 
-    def _services(self, _: Any) -> Any:
-        found = [control.PluginCapability(service=control.Service(type=one)) for one in SERVICES]
+    def _get_plugin_capabilities(self, _: Any) -> Any:
+        services = [
+            control.PluginCapability(service=control.Service(type=service_type)) for service_type in PLUGIN_SERVICES
+        ]
         online = control.PluginCapability(volume_expansion=control.Service(type=1))
-        return control.PluginCapabilities(capabilities=[*found, online])
+        return control.PluginCapabilities(capabilities=[*services, online])
 
-    def _probe(self, _: Any) -> Any:
+    def _report_ready(self, _: Any) -> Any:
         return control.Ready(ready=BoolValue(value=True))
 
     # Controller
 
-    def _controls(self, _: Any) -> Any:
-        return _capabilities(CONTROLLER)
+    def _get_controller_capabilities(self, _: Any) -> Any:
+        return _build_capabilities(CONTROLLER_CAPABILITIES)
 
-    def _create(self, asked: Any) -> Any:
-        name = hashlib.sha256(asked.name.encode()).hexdigest()[:16]
+    def _create_volume(self, request: Any) -> Any:
+        name = hashlib.sha256(request.name.encode()).hexdigest()[:16]
         folder = self._folder / "volumes" / name
-        size = asked.capacity_range.required_bytes or GIBIBYTE
+        size = request.capacity_range.required_bytes or GIBIBYTE
         if size > CAPACITY:
             raise GRPCError(Status.OUT_OF_RANGE, f"expected at most {CAPACITY} bytes, found {size}")
         if not folder.exists():
-            source = self._source(asked.volume_content_source)
+            source = self._find_content_source(request.volume_content_source)
             draft = folder.with_suffix(".draft")
             shutil.rmtree(draft, ignore_errors=True)
             shutil.copytree(source, draft) if source is not None else draft.mkdir()
             draft.chmod(0o777)
             draft.rename(folder)
-            self._write(name, {"size": size, **dict(asked.mutable_parameters)})
-        volume = control.Volume(capacity_bytes=self._read(name)["size"], volume_id=name)
-        if asked.HasField("volume_content_source"):
-            volume.content_source.CopyFrom(asked.volume_content_source)
+            self._write_volume_metadata(name, {"size": size, **dict(request.mutable_parameters)})
+        volume = control.Volume(capacity_bytes=self._read_volume_metadata(name)["size"], volume_id=name)
+        if request.HasField("volume_content_source"):
+            volume.content_source.CopyFrom(request.volume_content_source)
         volume.accessible_topology.add(segments={TOPOLOGY: self._node})
         return control.CreatedVolume(volume=volume)
 
-    def _source(self, source: Any) -> Path | None:
+    def _find_content_source(self, source: Any) -> Path | None:
         if source.HasField("snapshot"):
-            found = self._folder / "snapshots" / source.snapshot.snapshot_id / "files"
+            path = self._folder / "snapshots" / source.snapshot.snapshot_id / "files"
         elif source.HasField("volume"):
-            found = self._folder / "volumes" / source.volume.volume_id
+            path = self._folder / "volumes" / source.volume.volume_id
         else:
             return None
-        if not found.exists():
-            raise GRPCError(Status.NOT_FOUND, f"{found.name} does not exist")
-        return found
+        if not path.exists():
+            raise GRPCError(Status.NOT_FOUND, f"{path.name} does not exist")
+        return path
 
-    def _delete(self, asked: Any) -> Any:
-        shutil.rmtree(self._folder / "volumes" / asked.volume_id, ignore_errors=True)
-        (self._folder / f"{asked.volume_id}.json").unlink(missing_ok=True)
+    def _delete_volume(self, request: Any) -> Any:
+        shutil.rmtree(self._folder / "volumes" / request.volume_id, ignore_errors=True)
+        (self._folder / f"{request.volume_id}.json").unlink(missing_ok=True)
         return api.Empty()
 
-    def _attach(self, asked: Any) -> Any:
-        self._existing(asked.volume_id)
-        return control.Published(publish_context={"attached-to": asked.node_id})
+    def _attach_volume(self, request: Any) -> Any:
+        self._get_volume_folder(request.volume_id)
+        return control.Published(publish_context={"attached-to": request.node_id})
 
-    def _detach(self, asked: Any) -> Any:
+    def _detach_volume(self, request: Any) -> Any:
         return api.Empty()
 
-    def _validate(self, asked: Any) -> Any:
-        self._existing(asked.volume_id)
-        confirmed = control.Validated.Confirmed(volume_capabilities=asked.volume_capabilities)
+    def _validate_volume_capabilities(self, request: Any) -> Any:
+        self._get_volume_folder(request.volume_id)
+        confirmed = control.Validated.Confirmed(volume_capabilities=request.volume_capabilities)
         return control.Validated(confirmed=confirmed)
 
-    def _capacity(self, asked: Any) -> Any:
-        here = asked.accessible_topology.segments.get(TOPOLOGY, self._node) == self._node
-        return control.Capacity(available_capacity=CAPACITY if here else 0)
+    def _get_capacity(self, request: Any) -> Any:
+        is_local = request.accessible_topology.segments.get(TOPOLOGY, self._node) == self._node
+        return control.Capacity(available_capacity=CAPACITY if is_local else 0)
 
-    def _expand(self, asked: Any) -> Any:
-        size = asked.capacity_range.required_bytes
-        self._write(asked.volume_id, {**self._read(asked.volume_id), "size": size})
+    def _expand_volume(self, request: Any) -> Any:
+        size = request.capacity_range.required_bytes
+        self._write_volume_metadata(request.volume_id, {**self._read_volume_metadata(request.volume_id), "size": size})
         return control.ControllerExpanded(capacity_bytes=size, node_expansion_required=True)
 
-    def _modify(self, asked: Any) -> Any:
-        self._write(asked.volume_id, {**self._read(asked.volume_id), **dict(asked.mutable_parameters)})
+    def _modify_volume(self, request: Any) -> Any:
+        self._write_volume_metadata(
+            request.volume_id, {**self._read_volume_metadata(request.volume_id), **dict(request.mutable_parameters)}
+        )
         return api.Empty()
 
-    def _snapshot(self, asked: Any) -> Any:
-        name = hashlib.sha256(asked.name.encode()).hexdigest()[:16]
+    def _create_snapshot(self, request: Any) -> Any:
+        name = hashlib.sha256(request.name.encode()).hexdigest()[:16]
         folder = self._folder / "snapshots" / name
         if not folder.exists():
             draft = folder.with_suffix(".draft")
             shutil.rmtree(draft, ignore_errors=True)
-            shutil.copytree(self._existing(asked.source_volume_id), draft / "files")
-            about = {"source": asked.source_volume_id, "size": self._read(asked.source_volume_id)["size"]}
-            (draft / "about.json").write_text(json.dumps({**about, "time": int(time.time())}))
+            shutil.copytree(self._get_volume_folder(request.source_volume_id), draft / "files")
+            metadata = {
+                "source": request.source_volume_id,
+                "size": self._read_volume_metadata(request.source_volume_id)["size"],
+            }
+            (draft / "about.json").write_text(json.dumps({**metadata, "time": int(time.time())}))
             draft.rename(folder)
-        return control.CreatedSnapshot(snapshot=self._described(folder))
+        return control.CreatedSnapshot(snapshot=self._read_snapshot(folder))
 
-    def _described(self, folder: Path) -> Any:
-        about = json.loads((folder / "about.json").read_text())
+    def _read_snapshot(self, folder: Path) -> Any:
+        metadata = json.loads((folder / "about.json").read_text())
         return control.Snapshot(
-            size_bytes=about["size"],
+            size_bytes=metadata["size"],
             snapshot_id=folder.name,
-            source_volume_id=about["source"],
-            creation_time=Timestamp(seconds=about["time"]),
+            source_volume_id=metadata["source"],
+            creation_time=Timestamp(seconds=metadata["time"]),
             ready_to_use=True,
         )
 
-    def _forget(self, asked: Any) -> Any:
-        shutil.rmtree(self._folder / "snapshots" / asked.snapshot_id, ignore_errors=True)
+    def _delete_snapshot(self, request: Any) -> Any:
+        shutil.rmtree(self._folder / "snapshots" / request.snapshot_id, ignore_errors=True)
         return api.Empty()
 
-    def _snapshots(self, asked: Any) -> Any:
-        found = [self._described(one) for one in sorted((self._folder / "snapshots").iterdir())]
-        chosen = [one for one in found if asked.snapshot_id in ("", one.snapshot_id)]
-        return control.Snapshots(entries=[control.Snapshots.Entry(snapshot=one) for one in chosen])
+    def _list_snapshots(self, request: Any) -> Any:
+        snapshots = [self._read_snapshot(folder) for folder in sorted((self._folder / "snapshots").iterdir())]
+        chosen = [snapshot for snapshot in snapshots if request.snapshot_id in ("", snapshot.snapshot_id)]
+        return control.Snapshots(entries=[control.Snapshots.Entry(snapshot=snapshot) for snapshot in chosen])
 
-    def _existing(self, volume: str) -> Path:
+    def _get_volume_folder(self, volume: str) -> Path:
         folder = self._folder / "volumes" / volume
         if not folder.exists():
             raise GRPCError(Status.NOT_FOUND, f"volume {volume} does not exist")
         return folder
 
-    def _read(self, volume: str) -> Any:
+    def _read_volume_metadata(self, volume: str) -> Any:
         return json.loads((self._folder / f"{volume}.json").read_text())
 
-    def _write(self, volume: str, about: Any) -> None:
-        (self._folder / f"{volume}.json").write_text(json.dumps(about))
+    def _write_volume_metadata(self, volume: str, metadata: Any) -> None:
+        (self._folder / f"{volume}.json").write_text(json.dumps(metadata))
 
     # Node
 
-    def _abilities(self, _: Any) -> Any:
-        return _capabilities(NODE)
+    def _get_node_capabilities(self, _: Any) -> Any:
+        return _build_capabilities(NODE_CAPABILITIES)
 
-    def _about(self, _: Any) -> Any:
+    def _get_node_info(self, _: Any) -> Any:
         topology = api.Topology(segments={TOPOLOGY: self._node})
         return api.NodeInfo(node_id=self._node, max_volumes_per_node=10, accessible_topology=topology)
 
-    def _stage(self, asked: Any) -> Any:
-        self._mount(str(self._existing(asked.volume_id)), asked.staging_target_path, False)
+    def _stage_volume(self, request: Any) -> Any:
+        self._mount(str(self._get_volume_folder(request.volume_id)), request.staging_target_path, False)
         return api.Empty()
 
-    def _unstage(self, asked: Any) -> Any:
-        release(asked.staging_target_path)
+    def _unstage_volume(self, request: Any) -> Any:
+        unmount(request.staging_target_path)
         return api.Empty()
 
-    def _publish(self, asked: Any) -> Any:
-        source = asked.staging_target_path
+    def _publish_volume(self, request: Any) -> Any:
+        source = request.staging_target_path
         if not source:  # an ephemeral volume
-            folder = self._folder / "volumes" / asked.volume_id
+            folder = self._folder / "volumes" / request.volume_id
             folder.mkdir(exist_ok=True)
-            (folder / "about.json").write_text(json.dumps(dict(asked.volume_context)))
+            (folder / "about.json").write_text(json.dumps(dict(request.volume_context)))
             source = str(folder)
-        Path(asked.target_path).mkdir(exist_ok=True)
-        self._mount(source, asked.target_path, asked.readonly)
+        Path(request.target_path).mkdir(exist_ok=True)
+        self._mount(source, request.target_path, request.readonly)
         return api.Empty()
 
-    def _unpublish(self, asked: Any) -> Any:
-        release(asked.target_path)
-        if asked.volume_id.startswith("csi-"):
-            self._delete(asked)
+    def _unpublish_volume(self, request: Any) -> Any:
+        unmount(request.target_path)
+        if request.volume_id.startswith("csi-"):
+            self._delete_volume(request)
         return api.Empty()
 
-    def _grow(self, asked: Any) -> Any:
-        return api.ExpandResponse(capacity_bytes=asked.capacity_range.required_bytes)
+    def _expand_node_volume(self, request: Any) -> Any:
+        return api.ExpandResponse(capacity_bytes=request.capacity_range.required_bytes)
 
-    def _measure(self, asked: Any) -> Any:
-        size = self._read(asked.volume_id)["size"]
+    def _get_volume_stats(self, request: Any) -> Any:
+        size = self._read_volume_metadata(request.volume_id)["size"]
         space = api.Usage(available=size - 4096, total=size, used=4096, unit=1)
         return api.Stats(usage=[space, api.Usage(available=90, total=100, used=10, unit=2)])
 
 
-def _capabilities(numbers: tuple[int, ...]) -> Any:
-    return api.Capabilities(capabilities=[api.Capability(rpc=api.Rpc(type=one)) for one in numbers])
+def _build_capabilities(numbers: tuple[int, ...]) -> Any:
+    return api.Capabilities(capabilities=[api.Capability(rpc=api.Rpc(type=number)) for number in numbers])
 
 
-def bind(source: str, target: str, read_only: bool) -> None:
+def bind_mount(source: str, target: str, read_only: bool) -> None:
     if is_mounted(Path(target)):
         return
     subprocess.run(["mount", "--bind", source, target], check=True)
@@ -286,12 +320,12 @@ def bind(source: str, target: str, read_only: bool) -> None:
         subprocess.run(["mount", "-o", "remount,bind,ro", target], check=True)
 
 
-def link(source: str, target: str, read_only: bool) -> None:
+def fake_mount(source: str, target: str, read_only: bool) -> None:
     """Stands for a mount where the user may not mount."""
     (Path(target) / "source").write_text(source)
 
 
-def release(target: str) -> None:
+def unmount(target: str) -> None:
     if is_mounted(Path(target)):
         subprocess.run(["umount", target], check=True)
     (Path(target) / "source").unlink(missing_ok=True)
@@ -305,7 +339,7 @@ async def main() -> None:
     parser.add_argument("--node", required=True)
     parser.add_argument("--socket", nargs="+", type=Path, required=True, help="one for the sidecars, one to register")
     options = parser.parse_args()
-    driver, servers = Driver(options.folder, options.node), []
+    driver, servers = DirectoryDriver(options.folder, options.node), []
     for path in options.socket:
         path.unlink(missing_ok=True)
         servers.append(Server([driver]))

@@ -11,23 +11,25 @@ from tests.e2e.images import IMAGE
 
 ROOT = Path(__file__).parents[2]
 KUBELET = "/var/lib/kubelet"
-SYSTEM = ("/usr", "/lib", "/lib64")
+SYSTEM_DIRECTORIES = ("/usr", "/lib", "/lib64")
 """The directories of this machine that its Python needs."""
 
 Object = dict[str, Any]
 
 
-def driver_pod(folder: Path, *more: Object) -> Object:
-    """A template that runs the driver with the Python of the tests. ``folder`` has its volumes; ``more`` are its
-    sidecars."""
-    python = {str(path) for path in (ROOT, Path(sys.prefix), Path(sys.base_prefix)) if not _in_system(path)}
+def driver_pod(folder: Path, *sidecars: Object) -> Object:
+    """A template that runs the driver with the Python of the tests, beside the containers ``sidecars``. ``folder`` has
+    its volumes."""
+    python = {
+        str(path) for path in (ROOT, Path(sys.prefix), Path(sys.base_prefix)) if not _is_in_system_directory(path)
+    }
     mounts = [
-        *(_mount(path, readOnly=True) for path in (*SYSTEM, *sorted(python)) if Path(path).exists()),
-        _mount(str(folder)),
-        _mount(f"{KUBELET}/plugins/{NAME}", "/csi"),
-        _mount(f"{KUBELET}/plugins_registry", "/registration"),
-        _mount(f"{KUBELET}/pods", mountPropagation="Bidirectional"),
-        _mount(f"{KUBELET}/plugins", mountPropagation="Bidirectional"),
+        *(_build_mount(path, readOnly=True) for path in (*SYSTEM_DIRECTORIES, *sorted(python)) if Path(path).exists()),
+        _build_mount(str(folder)),
+        _build_mount(f"{KUBELET}/plugins/{NAME}", "/csi"),
+        _build_mount(f"{KUBELET}/plugins_registry", "/registration"),
+        _build_mount(f"{KUBELET}/pods", mountPropagation="Bidirectional"),
+        _build_mount(f"{KUBELET}/plugins", mountPropagation="Bidirectional"),
     ]
     sockets = ["/csi/csi.sock", f"/registration/{NAME}.sock"]
     driver = {
@@ -42,22 +44,24 @@ def driver_pod(folder: Path, *more: Object) -> Object:
             {"name": "PATH", "value": "/usr/sbin:/usr/bin:/bin"},
         ],
         "securityContext": {"privileged": True},
-        "volumeMounts": [{key: value for key, value in one.items() if key != "path"} for one in mounts],
+        "volumeMounts": [{key: value for key, value in mount.items() if key != "path"} for mount in mounts],
     }
-    volumes = [{"name": one["name"], "hostPath": {"path": one["path"], "type": "DirectoryOrCreate"}} for one in mounts]
+    volumes = [
+        {"name": mount["name"], "hostPath": {"path": mount["path"], "type": "DirectoryOrCreate"}} for mount in mounts
+    ]
     return {
         "metadata": {"labels": {"app": "driver"}},
-        "spec": {"containers": [driver, *more], "volumes": volumes, "terminationGracePeriodSeconds": 1},
+        "spec": {"containers": [driver, *sidecars], "volumes": volumes, "terminationGracePeriodSeconds": 1},
     }
 
 
-def _in_system(path: Path) -> bool:
-    return any(path.is_relative_to(one) for one in SYSTEM)
+def _is_in_system_directory(path: Path) -> bool:
+    return any(path.is_relative_to(directory) for directory in SYSTEM_DIRECTORIES)
 
 
-def _mount(path: str, at: str = "", **options: Any) -> Object:
+def _build_mount(path: str, mount_path: str = "", **options: Any) -> Object:
     name = path.strip("/").lower().replace("/", "-").replace(".", "-").replace("_", "-")[-60:].strip("-")
-    return {"name": name, "path": path, "mountPath": at or path, **options}
+    return {"name": name, "path": path, "mountPath": mount_path or path, **options}
 
 
 def csi_driver(**spec: Any) -> Object:

@@ -37,19 +37,21 @@ decode()
 """
 
 
-def python(program: str) -> subprocess.CompletedProcess[str]:
+def run_python(program: str) -> subprocess.CompletedProcess[str]:
     return subprocess.run([sys.executable, "-c", program], capture_output=True, text=True, timeout=60)
 
 
 def test_two_threads_decode_a_type_for_the_first_time() -> None:
-    done = python(FIRST_DECODING)
-    assert (done.returncode, done.stdout.split()) == (0, ["1", "1"])
+    result = run_python(FIRST_DECODING)
+    assert (result.returncode, result.stdout.split()) == (0, ["1", "1"])
 
 
 def test_a_crash_leaves_a_traceback() -> None:
-    done = python("import signal, orchestrator.daemon.process as p; p.tune_process(); signal.raise_signal(signal.SIGSEGV)")
-    assert done.returncode == -signal.SIGSEGV
-    assert "Fatal Python error: Segmentation fault" in done.stderr
+    result = run_python(
+        "import signal, orchestrator.daemon.process as p; p.tune_process(); signal.raise_signal(signal.SIGSEGV)"
+    )
+    assert result.returncode == -signal.SIGSEGV
+    assert "Fatal Python error: Segmentation fault" in result.stderr
 
 
 def test_down_says_that_the_daemon_died_before_it_had_stopped_its_pods(tmp_path, capsys) -> None:

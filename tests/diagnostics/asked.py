@@ -17,40 +17,40 @@ from orchestrator import Cluster
 from orchestrator.kubelet.runtime.behaviour import Behaviour, Rule
 from tests.diagnostics import further
 from tests.diagnostics.parts import (
-    CACHE,
-    FIVE,
-    HELD,
-    INTO_WEB,
-    LATE,
+    AVERAGE_OF_FIVE,
+    CACHE_AFFINITY_TERMS,
+    HOLD_FINALIZER,
+    LATE_BINDING,
+    MINUTELY_CRONJOB,
+    MISSING_OWNER,
     MOUNT,
-    OFTEN,
-    ORPHAN,
     REQUIRED,
     SETTINGS,
     SPREAD,
     USES_CLAIM,
+    WEB_INGRESS,
     WIDGET,
-    ZONES,
-    Asked,
-    all_of,
-    asked,
+    ZONE_SELECTOR,
+    RecordedSituation,
+    autoscaler_manifest,
     definition,
-    deletes,
+    delete_action,
+    join_manifests,
     object_,
     probe,
-    scaler,
+    recorded_situation,
     storage_class,
-    taints,
+    taint_action,
     volume,
 )
-from tests.diagnostics.situations import BUDGET, HUNGRY, QUOTA, claim, job, pod, service, workload
+from tests.diagnostics.situations import BUDGET, HUGE_CPU_REQUEST, QUOTA, claim, job, pod, service, workload
 
-RECORD = Path(__file__).with_name("first_lines.txt")
+FIRST_LINES_PATH = Path(__file__).with_name("first_lines.txt")
 BEGIN = "2026-01-01T00:00:00Z"
 STEP_SECONDS = 30
 """Between two manifests, and before the act."""
 LAST_SECONDS = 150
-GENERATED = (
+GENERATED_PATTERNS = (
     (re.compile(r"\d{4}-\d\d-\d\dT\d\d:\d\d:\d\dZ"), "TIME"),
     (re.compile(r"-([0-9a-f]{8,10}|\d{8})\b"), "-*"),
     (re.compile(r"\b(web|import|nightly)(-\*|-\d)?-[a-z0-9]{5}\b"), r"\1-*"),
@@ -61,7 +61,7 @@ RULES = (
     Rule(Behaviour(run_seconds=inf), image="hangs:*"),
     Rule(Behaviour(run_seconds=1, exit_code=4), image="fails:*"),
     Rule(Behaviour(run_seconds=58, exit_code=2), image="fails-later:*"),
-    Rule(Behaviour(commands=lambda words: (1, "no such table")), image="fussy:*"),
+    Rule(Behaviour(commands=lambda arguments: (1, "no such table")), image="fussy:*"),
     Rule(Behaviour(stop_seconds=900), image="slow:*"),
     Rule(Behaviour(http={"/up": (503, "no database")}), image="broken:*"),
     Rule(Behaviour(memory_bytes=200 * 1024 * 1024), image="greedy:*"),
@@ -71,10 +71,14 @@ RULES = (
 """The images of the situations, by what they do."""
 
 TOGETHER = [
-    asked("startup probe", "pod/web", pod(image="broken:1", container=probe("startupProbe"))),
-    asked("out of memory", "pod/web", pod(image="greedy:1", container="resources: {limits: {memory: 64Mi}}")),
-    asked("init container hangs", "pod/web", pod(spec='initContainers: [{name: prepare, image: "hangs:1"}]')),
-    asked(
+    recorded_situation("startup probe", "pod/web", pod(image="broken:1", container=probe("startupProbe"))),
+    recorded_situation(
+        "out of memory", "pod/web", pod(image="greedy:1", container="resources: {limits: {memory: 64Mi}}")
+    ),
+    recorded_situation(
+        "init container hangs", "pod/web", pod(spec='initContainers: [{name: prepare, image: "hangs:1"}]')
+    ),
+    recorded_situation(
         "sidecar has not started",
         "pod/web",
         pod(
@@ -82,13 +86,21 @@ TOGETHER = [
             f"{probe('startupProbe', 900)}}}]"
         ),
     ),
-    asked("node affinity", "pod/web", pod(spec=f"affinity: {{nodeAffinity: {{{REQUIRED}: {ZONES}}}}}")),
-    asked("pod affinity", "pod/web", pod(spec=f"affinity: {{podAffinity: {{{REQUIRED}: {CACHE}}}}}")),
-    asked("spread over zones", "deployment/web", workload(template=f"topologySpreadConstraints: [{SPREAD}]")),
-    asked("memory", "pod/web", pod(container="resources: {requests: {memory: 9000Gi}}")),
-    asked("cpu and memory", "pod/web", pod(container="resources: {requests: {memory: 9000Gi, cpu: 9000}}")),
-    asked("unknown node", "pod/web", pod(spec="nodeName: node-77")),
-    asked(
+    recorded_situation(
+        "node affinity", "pod/web", pod(spec=f"affinity: {{nodeAffinity: {{{REQUIRED}: {ZONE_SELECTOR}}}}}")
+    ),
+    recorded_situation(
+        "pod affinity", "pod/web", pod(spec=f"affinity: {{podAffinity: {{{REQUIRED}: {CACHE_AFFINITY_TERMS}}}}}")
+    ),
+    recorded_situation(
+        "spread over zones", "deployment/web", workload(template=f"topologySpreadConstraints: [{SPREAD}]")
+    ),
+    recorded_situation("memory", "pod/web", pod(container="resources: {requests: {memory: 9000Gi}}")),
+    recorded_situation(
+        "cpu and memory", "pod/web", pod(container="resources: {requests: {memory: 9000Gi, cpu: 9000}}")
+    ),
+    recorded_situation("unknown node", "pod/web", pod(spec="nodeName: node-77")),
+    recorded_situation(
         "missing key in a volume",
         "pod/web",
         SETTINGS,
@@ -97,30 +109,35 @@ TOGETHER = [
             spec="volumes: [{name: v, configMap: {name: settings, items: [{key: colour, path: c}]}}]",
         ),
     ),
-    asked(
-        "pod with a finalizer", "pod/web", pod().replace("{name: web,", f"{{name: web, {HELD},"), act=deletes("pod/web")
+    recorded_situation(
+        "pod with a finalizer",
+        "pod/web",
+        pod().replace("{name: web,", f"{{name: web, {HOLD_FINALIZER},"),
+        act=delete_action("pod/web"),
     ),
-    asked(
+    recorded_situation(
         "slow stop",
         "pod/web",
         pod(image="slow:1", spec="terminationGracePeriodSeconds: 900"),
-        act=deletes("pod/web"),
+        act=delete_action("pod/web"),
     ),
-    asked("deadline of a pod", "pod/web", pod(spec="activeDeadlineSeconds: 5")),
-    asked("failed for good", "pod/web", pod(image="fails:1", spec="restartPolicy: Never")),
-    asked("restarts now and then", "pod/web", pod(image="fails-later:1")),
-    asked("missing pull secret", "pod/web", pod(image="private:1", spec="imagePullSecrets: [{name: registry}]")),
-    asked("deleted by its user", "pod/web", pod(), act=deletes("pod/web")),
-    asked("rollout of a wrong image", "deployment/web", workload(), workload(image="missing:1")),
-    asked("rollout without room", "deployment/web", workload(), workload(container=HUNGRY)),
-    asked("ready for a while", "deployment/web", workload(more="minReadySeconds: 300")),
-    asked("unknown priority class", "deployment/web", workload(template="priorityClassName: urgentt")),
-    asked(
+    recorded_situation("deadline of a pod", "pod/web", pod(spec="activeDeadlineSeconds: 5")),
+    recorded_situation("failed for good", "pod/web", pod(image="fails:1", spec="restartPolicy: Never")),
+    recorded_situation("restarts now and then", "pod/web", pod(image="fails-later:1")),
+    recorded_situation(
+        "missing pull secret", "pod/web", pod(image="private:1", spec="imagePullSecrets: [{name: registry}]")
+    ),
+    recorded_situation("deleted by its user", "pod/web", pod(), act=delete_action("pod/web")),
+    recorded_situation("rollout of a wrong image", "deployment/web", workload(), workload(image="missing:1")),
+    recorded_situation("rollout without room", "deployment/web", workload(), workload(container=HUGE_CPU_REQUEST)),
+    recorded_situation("ready for a while", "deployment/web", workload(more="minReadySeconds: 300")),
+    recorded_situation("unknown priority class", "deployment/web", workload(template="priorityClassName: urgentt")),
+    recorded_situation(
         "quota wants limits",
         "deployment/web",
-        all_of(object_("ResourceQuota", "cpu", "spec: {hard: {limits.cpu: 2}}"), workload()),
+        join_manifests(object_("ResourceQuota", "cpu", "spec: {hard: {limits.cpu: 2}}"), workload()),
     ),
-    asked(
+    recorded_situation(
         "claims of a stateful set",
         "statefulset/web",
         workload(
@@ -130,14 +147,16 @@ TOGETHER = [
             container=MOUNT,
         ),
     ),
-    asked("stateful set without its service", "statefulset/web", workload("StatefulSet", more="serviceName: web")),
-    asked(
+    recorded_situation(
+        "stateful set without its service", "statefulset/web", workload("StatefulSet", more="serviceName: web")
+    ),
+    recorded_situation(
         "updated on deletion only",
         "statefulset/web",
         workload("StatefulSet", more="updateStrategy: {type: OnDelete}"),
         workload("StatefulSet", more="updateStrategy: {type: OnDelete}", image="app:2"),
     ),
-    asked(
+    recorded_situation(
         "partition",
         "statefulset/web",
         workload("StatefulSet", more="replicas: 2"),
@@ -147,121 +166,137 @@ TOGETHER = [
             image="app:2",
         ),
     ),
-    asked("daemon set without room", "daemonset/web", workload("DaemonSet", container=HUNGRY)),
-    asked("retries of a job", "job/import", job().replace("app:1", "fails:1")),
-    asked(
+    recorded_situation("daemon set without room", "daemonset/web", workload("DaemonSet", container=HUGE_CPU_REQUEST)),
+    recorded_situation("retries of a job", "job/import", job().replace("app:1", "fails:1")),
+    recorded_situation(
         "policy of a job",
         "job/import",
         job("podFailurePolicy: {rules: [{action: FailJob, onExitCodes: {operator: In, values: [4]}}]}, ").replace(
             "app:1", "fails:1"
         ),
     ),
-    asked(
+    recorded_situation(
         "indexed job",
         "job/import",
         job("completions: 2, completionMode: Indexed, backoffLimitPerIndex: 0, ").replace("app:1", "fails:1"),
     ),
-    asked("suspended job", "job/import", job("suspend: true, ")),
-    asked(
+    recorded_situation("suspended job", "job/import", job("suspend: true, ")),
+    recorded_situation(
         "earlier job still runs",
         "cronjob/nightly",
-        OFTEN.replace("  schedule", "  concurrencyPolicy: Forbid\n  schedule").replace("app:1", "hangs:1"),
+        MINUTELY_CRONJOB.replace("  schedule", "  concurrencyPolicy: Forbid\n  schedule").replace("app:1", "hangs:1"),
     ),
-    asked(
+    recorded_situation(
         "quota of jobs",
         "cronjob/nightly",
-        all_of(object_("ResourceQuota", "none", 'spec: {hard: {count/jobs.batch: "0"}}'), OFTEN),
+        join_manifests(object_("ResourceQuota", "none", 'spec: {hard: {count/jobs.batch: "0"}}'), MINUTELY_CRONJOB),
     ),
-    asked(
+    recorded_situation(
         "wrong port number",
         "service/web",
-        all_of(pod(container="ports: [{containerPort: 8080}]"), service(port="port: 80, targetPort: 8081")),
+        join_manifests(pod(container="ports: [{containerPort: 8080}]"), service(port="port: 80, targetPort: 8081")),
     ),
-    asked("service without a selector", "service/web", service().replace("selector: {app: web}, ", "")),
-    asked("service of no pods", "service/web", all_of(workload(more="replicas: 0"), service())),
-    asked("wrong port of an ingress", "ingress/web", all_of(pod(), service(), INTO_WEB.replace("80", "81"))),
-    asked(
+    recorded_situation("service without a selector", "service/web", service().replace("selector: {app: web}, ", "")),
+    recorded_situation("service of no pods", "service/web", join_manifests(workload(more="replicas: 0"), service())),
+    recorded_situation(
+        "wrong port of an ingress", "ingress/web", join_manifests(pod(), service(), WEB_INGRESS.replace("80", "81"))
+    ),
+    recorded_situation(
         "unknown ingress class",
         "ingress/web",
-        all_of(pod(), service(), INTO_WEB.replace("spec: {", "spec: {ingressClassName: nginx, ")),
+        join_manifests(pod(), service(), WEB_INGRESS.replace("spec: {", "spec: {ingressClassName: nginx, ")),
     ),
-    asked(
+    recorded_situation(
         "missing certificate",
         "ingress/web",
-        all_of(pod(), service(), INTO_WEB.replace("spec: {", "spec: {tls: [{secretName: cert}], ")),
+        join_manifests(pod(), service(), WEB_INGRESS.replace("spec: {", "spec: {tls: [{secretName: cert}], ")),
     ),
-    asked(
+    recorded_situation(
         "claim in use",
         "persistentvolumeclaim/data",
-        all_of(claim(""), USES_CLAIM),
-        act=deletes("persistentvolumeclaim/data"),
+        join_manifests(claim(""), USES_CLAIM),
+        act=delete_action("persistentvolumeclaim/data"),
     ),
-    asked(
+    recorded_situation(
         "claim that is too large",
         "pod/web",
-        all_of(volume("small", "500Mi"), claim("storageClassName: of-small, "), USES_CLAIM),
+        join_manifests(volume("small", "500Mi"), claim("storageClassName: of-small, "), USES_CLAIM),
     ),
-    asked(
+    recorded_situation(
         "wrong access mode",
         "persistentvolumeclaim/data",
-        all_of(volume("read", "5Gi", "ReadOnlyMany"), claim("storageClassName: of-read, ")),
+        join_manifests(volume("read", "5Gi", "ReadOnlyMany"), claim("storageClassName: of-read, ")),
     ),
-    asked(
+    recorded_situation(
         "released volume",
         "persistentvolume/old",
-        all_of(volume("old", "5Gi"), claim("storageClassName: of-old, ")),
-        act=deletes("persistentvolumeclaim/data"),
+        join_manifests(volume("old", "5Gi"), claim("storageClassName: of-old, ")),
+        act=delete_action("persistentvolumeclaim/data"),
     ),
-    asked(
+    recorded_situation(
         "missing provisioner",
         "pod/web",
-        all_of(
+        join_manifests(
             storage_class("ebs", "volumeBindingMode: WaitForFirstConsumer"),
             claim("storageClassName: ebs, "),
             USES_CLAIM,
         ),
     ),
-    asked(
+    recorded_situation(
         "claim without a pod",
         "persistentvolumeclaim/data",
-        all_of(storage_class("late", LATE), claim("storageClassName: late, ")),
+        join_manifests(storage_class("late", LATE_BINDING), claim("storageClassName: late, ")),
     ),
-    asked("autoscaler without requests", "hpa/web", all_of(workload(), scaler())),
-    asked("autoscaler of nothing", "hpa/web", all_of(workload(more="replicas: 0"), scaler())),
-    asked("autoscaler of broken pods", "hpa/web", all_of(workload(image="missing:1"), scaler())),
-    asked(
+    recorded_situation("autoscaler without requests", "hpa/web", join_manifests(workload(), autoscaler_manifest())),
+    recorded_situation(
+        "autoscaler of nothing", "hpa/web", join_manifests(workload(more="replicas: 0"), autoscaler_manifest())
+    ),
+    recorded_situation(
+        "autoscaler of broken pods", "hpa/web", join_manifests(workload(image="missing:1"), autoscaler_manifest())
+    ),
+    recorded_situation(
         "unknown metric",
         "hpa/web",
-        all_of(
+        join_manifests(
             workload(),
-            scaler(f"metrics: [{{type: Pods, pods: {{metric: {{name: requests}}, target: {FIVE}}}}}]"),
+            autoscaler_manifest(
+                f"metrics: [{{type: Pods, pods: {{metric: {{name: requests}}, target: {AVERAGE_OF_FIVE}}}}}]"
+            ),
         ),
     ),
-    asked("budget of nothing", "poddisruptionbudget/web", BUDGET),
-    asked(
+    recorded_situation("budget of nothing", "poddisruptionbudget/web", BUDGET),
+    recorded_situation(
         "budget of zero",
         "poddisruptionbudget/web",
-        all_of(workload(), BUDGET.replace("minAvailable: 2", "maxUnavailable: 0")),
+        join_manifests(workload(), BUDGET.replace("minAvailable: 2", "maxUnavailable: 0")),
     ),
-    asked("budget of broken pods", "poddisruptionbudget/web", all_of(workload(image="fails:1"), BUDGET)),
-    asked("full quota", "resourcequota/small", all_of(pod(), QUOTA)),
-    asked(
-        "owner gone", "configmap/child", object_("ConfigMap", "child").replace("name: child", f"name: child, {ORPHAN}")
+    recorded_situation(
+        "budget of broken pods", "poddisruptionbudget/web", join_manifests(workload(image="fails:1"), BUDGET)
     ),
-    asked(
+    recorded_situation("full quota", "resourcequota/small", join_manifests(pod(), QUOTA)),
+    recorded_situation(
+        "owner gone",
+        "configmap/child",
+        object_("ConfigMap", "child").replace("name: child", f"name: child, {MISSING_OWNER}"),
+    ),
+    recorded_situation(
         "deleted in the foreground",
         "deployment/web",
-        workload().replace("metadata: {labels", f"metadata: {{{HELD}, labels"),
-        act=deletes("deployment/web", propagation="Foreground"),
+        workload().replace("metadata: {labels", f"metadata: {{{HOLD_FINALIZER}, labels"),
+        act=delete_action("deployment/web", propagation="Foreground"),
     ),
-    asked("names of a custom kind", "crd/gadgets.example.com", definition("widgets"), definition("gadgets")),
+    recorded_situation(
+        "names of a custom kind", "crd/gadgets.example.com", definition("widgets"), definition("gadgets")
+    ),
     *further.TOGETHER,
 ]
 ALONE = [
-    asked("condition of a custom object", "widget/w", definition("widgets"), WIDGET),
-    asked("tainted node", "node/node-1", act=taints("gpu", "NoSchedule")),
-    asked("daemon set without a toleration", "daemonset/web", workload("DaemonSet"), act=taints("gpu", "NoExecute")),
-    asked(
+    recorded_situation("condition of a custom object", "widget/w", definition("widgets"), WIDGET),
+    recorded_situation("tainted node", "node/node-1", act=taint_action("gpu", "NoSchedule")),
+    recorded_situation(
+        "daemon set without a toleration", "daemonset/web", workload("DaemonSet"), act=taint_action("gpu", "NoExecute")
+    ),
+    recorded_situation(
         "only one node will do, and it is lost",
         "deployment/web",
         workload(template="nodeSelector: {kubernetes.io/hostname: node-1}, tolerations: []"),
@@ -271,40 +306,40 @@ ALONE = [
 ]
 
 
-async def lines() -> str:
+async def collect_first_lines() -> str:
     async with Cluster(nodes=4, clock="virtual", begin=BEGIN) as cluster:
-        found = [line async for line in _answers(cluster, TOGETHER)]
-    for one in ALONE:
+        lines = [line async for line in _diagnose_situations(cluster, TOGETHER)]
+    for situation in ALONE:
         async with Cluster(nodes=2, clock="virtual", begin=BEGIN) as cluster:
-            found += [line async for line in _answers(cluster, [one])]
-    return "\n".join(found) + "\n"
+            lines += [line async for line in _diagnose_situations(cluster, [situation])]
+    return "\n".join(lines) + "\n"
 
 
-async def _answers(cluster: Cluster, situations: list[Asked]) -> AsyncIterator[str]:
+async def _diagnose_situations(cluster: Cluster, situations: list[RecordedSituation]) -> AsyncIterator[str]:
     cluster.behave(*RULES)
-    names = {one.name: one.name.replace(" ", "-").replace(",", "") for one in situations}
-    for one in situations:
-        await cluster.apply(object_("Namespace", names[one.name]))
+    names = {situation.name: situation.name.replace(" ", "-").replace(",", "") for situation in situations}
+    for situation in situations:
+        await cluster.apply(object_("Namespace", names[situation.name]))
     await cluster.advance(seconds=1)
-    for step in range(max(len(one.manifests) for one in situations)):
-        for one in situations:
-            if step < len(one.manifests):
-                await cluster.apply(one.manifests[step], namespace=names[one.name])
+    for step in range(max(len(situation.manifests) for situation in situations)):
+        for situation in situations:
+            if step < len(situation.manifests):
+                await cluster.apply(situation.manifests[step], namespace=names[situation.name])
         await cluster.advance(seconds=STEP_SECONDS)
-    for one in situations:
-        if one.act is not None:
-            await one.act(cluster, names[one.name])
+    for situation in situations:
+        if situation.act is not None:
+            await situation.act(cluster, names[situation.name])
     await cluster.advance(seconds=LAST_SECONDS)
-    for one in situations:
-        found = await cluster.why(one.about, namespace=names[one.name])
-        for pattern, text in GENERATED:
-            found = pattern.sub(text, found)
-        yield f"{one.name}\n  $ podium why {one.about}\n  {found}"
+    for situation in situations:
+        diagnosis = await cluster.why(situation.about, namespace=names[situation.name])
+        for pattern, text in GENERATED_PATTERNS:
+            diagnosis = pattern.sub(text, diagnosis)
+        yield f"{situation.name}\n  $ podium why {situation.about}\n  {diagnosis}"
 
 
 if __name__ == "__main__":
-    answer = asyncio.run(lines())
+    first_lines = asyncio.run(collect_first_lines())
     if "--write" in sys.argv:
-        RECORD.write_text(answer)
+        FIRST_LINES_PATH.write_text(first_lines)
     else:
-        print(answer, end="")
+        print(first_lines, end="")

@@ -1,4 +1,5 @@
-"""Situations that involve several objects, or an order of events. ``asked`` records their first lines."""
+"""Situations that involve several objects, or an order of events. ``tests.diagnostics.asked`` records their first
+lines."""
 
 from __future__ import annotations
 
@@ -6,35 +7,39 @@ from orchestrator import Cluster
 from orchestrator.client.kinds import NAMESPACES, PODS
 from orchestrator.client.protocol import PatchType
 from tests.diagnostics.parts import (
-    HELD,
-    INTO_WEB,
+    HOLD_FINALIZER,
+    MINUTELY_CRONJOB,
     MOUNT,
-    OFTEN,
     REQUIRED,
     USES_CLAIM,
+    WEB_INGRESS,
     WIDGET,
-    all_of,
-    asked,
+    autoscaler_manifest,
     definition,
-    deletes,
+    delete_action,
+    join_manifests,
     object_,
     probe,
-    scaler,
+    recorded_situation,
     volume,
 )
 from tests.diagnostics.situations import BUDGET, QUOTA, claim, job, pod, service, workload
 
-APART = f"affinity: {{podAntiAffinity: {{{REQUIRED}: [{{topologyKey: kubernetes.io/hostname, labelSelector: {{}}}}]}}}}"
-ONLY_ONE = claim("").replace("ReadWriteOnce", "ReadWriteOncePod")
-CLAIMED = "volumes: [{name: v, persistentVolumeClaim: {claimName: data}}]"
-SCRATCH = "{accessModes: [ReadWriteOnce], storageClassName: fastt, resources: {requests: {storage: 1Gi}}}"
-CLOSED = object_("NetworkPolicy", "closed", "spec: {podSelector: {}}", "networking.k8s.io/v1")
-ELSEWHERE = "nodeAffinity: {required: {nodeSelectorTerms: [{matchExpressions: [{key: disk, operator: Exists}]}]}}"
+ANTI_AFFINITY = (
+    f"affinity: {{podAntiAffinity: {{{REQUIRED}: [{{topologyKey: kubernetes.io/hostname, labelSelector: {{}}}}]}}}}"
+)
+SINGLE_POD_CLAIM = claim("").replace("ReadWriteOnce", "ReadWriteOncePod")
+CLAIM_VOLUME = "volumes: [{name: v, persistentVolumeClaim: {claimName: data}}]"
+SCRATCH_CLAIM_SPEC = "{accessModes: [ReadWriteOnce], storageClassName: fastt, resources: {requests: {storage: 1Gi}}}"
+DENY_ALL_POLICY = object_("NetworkPolicy", "closed", "spec: {podSelector: {}}", "networking.k8s.io/v1")
+OTHER_NODE_AFFINITY = (
+    "nodeAffinity: {required: {nodeSelectorTerms: [{matchExpressions: [{key: disk, operator: Exists}]}]}}"
+)
 NO_SERVER = "spec: {group: x.example.com, version: v1, groupPriorityMinimum: 1, versionPriority: 1, "
 NO_SERVER += "insecureSkipTLSVerify: true, service: {name: web, namespace: server-of-an-api-is-missing}}"
 HOOK = "webhooks: [{name: a.example.com, admissionReviewVersions: [v1], sideEffects: None, rules: [], "
 HOOK += "clientConfig: {service: {name: web, namespace: webhook-without-a-server}}}]"
-IMPATIENT = "{key: node.kubernetes.io/unreachable, operator: Exists, effect: NoExecute, tolerationSeconds: 1}"
+SHORT_TOLERATION = "{key: node.kubernetes.io/unreachable, operator: Exists, effect: NoExecute, tolerationSeconds: 1}"
 DRA = "resource.k8s.io/v1"
 GPUS = object_("DeviceClass", "gpu", "spec: {}", DRA)
 POOL = "pool: {name: node-1, generation: 1, resourceSliceCount: 1}"
@@ -68,20 +73,20 @@ def device_claim(wanted: str = "gpu", selector: str = "true", name: str = "gpu")
 
 def binding(role: str, account: str) -> str:
     subjects = f"subjects: [{{kind: ServiceAccount, name: {account}}}]"
-    refers = f"roleRef: {{apiGroup: rbac.authorization.k8s.io, kind: ClusterRole, name: {role}}}"
-    return object_("RoleBinding", "reader", f"{refers}, {subjects}", "rbac.authorization.k8s.io/v1")
+    role_ref = f"roleRef: {{apiGroup: rbac.authorization.k8s.io, kind: ClusterRole, name: {role}}}"
+    return object_("RoleBinding", "reader", f"{role_ref}, {subjects}", "rbac.authorization.k8s.io/v1")
 
 
-async def evicts(cluster: Cluster, namespace: str) -> None:
+async def evict_pod(cluster: Cluster, namespace: str) -> None:
     body = {"apiVersion": "policy/v1", "kind": "Eviction", "metadata": {"name": "web"}}
     await cluster.client.create_sub(PODS, "web", namespace, "eviction", body)
 
 
-async def ends_namespace(cluster: Cluster, namespace: str) -> None:
+async def delete_namespace(cluster: Cluster, namespace: str) -> None:
     await cluster.client.delete(NAMESPACES, namespace)
 
 
-def resizes(cpu: str):
+def resize_action(cpu: str):
     async def act(cluster: Cluster, namespace: str) -> None:
         change = {"spec": {"containers": [{"name": "main", "resources": {"requests": {"cpu": cpu}}}]}}
         await cluster.client.patch(PODS, "web", namespace, change, subresource="resize", patch_type=PatchType.STRATEGIC)
@@ -90,242 +95,276 @@ def resizes(cpu: str):
 
 
 TOGETHER = [
-    asked("more replicas than nodes", "deployment/web", workload(more="replicas: 5", template=APART)),
-    asked("claim of one pod", "pod/web", ONLY_ONE, pod("first", container=MOUNT, spec=CLAIMED), USES_CLAIM),
-    asked(
+    recorded_situation(
+        "more replicas than nodes", "deployment/web", workload(more="replicas: 5", template=ANTI_AFFINITY)
+    ),
+    recorded_situation(
+        "claim of one pod", "pod/web", SINGLE_POD_CLAIM, pod("first", container=MOUNT, spec=CLAIM_VOLUME), USES_CLAIM
+    ),
+    recorded_situation(
         "volume of another node",
         "pod/web",
-        all_of(volume("far", "1Gi").replace("hostPath", f"{ELSEWHERE}, hostPath"), claim("storageClassName: of-far, ")),
+        join_manifests(
+            volume("far", "1Gi").replace("hostPath", f"{OTHER_NODE_AFFINITY}, hostPath"),
+            claim("storageClassName: of-far, "),
+        ),
         USES_CLAIM,
     ),
-    asked(
+    recorded_situation(
         "volume of another claim",
         "pvc/data",
-        all_of(volume("taken", "1Gi"), claim("storageClassName: of-taken, ").replace("name: data", "name: first")),
+        join_manifests(
+            volume("taken", "1Gi"), claim("storageClassName: of-taken, ").replace("name: data", "name: first")
+        ),
         claim("storageClassName: of-taken, volumeName: taken, "),
     ),
-    asked(
+    recorded_situation(
         "node name and no room", "pod/web", pod(container="resources: {requests: {cpu: 500}}", spec="nodeName: node-1")
     ),
-    asked("node name and wrong labels", "pod/web", pod(spec="nodeName: node-1, nodeSelector: {disk: ssd}")),
-    asked("request of the whole pod", "pod/web", pod(spec="resources: {requests: {cpu: 500}}")),
-    asked("root is forbidden", "pod/web", pod(container="securityContext: {runAsNonRoot: true, runAsUser: 0}")),
-    asked("invalid image name", "pod/web", pod(image="Shop/Web:1:2")),
-    asked(
+    recorded_situation(
+        "node name and wrong labels", "pod/web", pod(spec="nodeName: node-1, nodeSelector: {disk: ssd}")
+    ),
+    recorded_situation("request of the whole pod", "pod/web", pod(spec="resources: {requests: {cpu: 500}}")),
+    recorded_situation(
+        "root is forbidden", "pod/web", pod(container="securityContext: {runAsNonRoot: true, runAsUser: 0}")
+    ),
+    recorded_situation("invalid image name", "pod/web", pod(image="Shop/Web:1:2")),
+    recorded_situation(
         "probe of an unknown port",
         "pod/web",
         pod(container="ports: [{name: web, containerPort: 80}], readinessProbe: {httpGet: {port: http}}"),
     ),
-    asked(
+    recorded_situation(
         "probe begins late",
         "pod/web",
         pod(container="readinessProbe: {tcpSocket: {port: 80}, initialDelaySeconds: 900}"),
     ),
-    asked(
+    recorded_situation(
         "ephemeral volume of an unknown class",
         "pod/web",
-        pod(container=MOUNT, spec=f"volumes: [{{name: v, ephemeral: {{volumeClaimTemplate: {{spec: {SCRATCH}}}}}}}]"),
+        pod(
+            container=MOUNT,
+            spec=f"volumes: [{{name: v, ephemeral: {{volumeClaimTemplate: {{spec: {SCRATCH_CLAIM_SPEC}}}}}}}]",
+        ),
     ),
-    asked("failing hook", "pod/web", pod(image="fussy:1", container="lifecycle: {postStart: {exec: {command: [x]}}}")),
-    asked("evicted", "pod/web", pod(), act=evicts),
-    asked("missing secret in the environment", "pod/web", pod(container="envFrom: [{secretRef: {name: keys}}]")),
-    asked(
+    recorded_situation(
+        "failing hook", "pod/web", pod(image="fussy:1", container="lifecycle: {postStart: {exec: {command: [x]}}}")
+    ),
+    recorded_situation("evicted", "pod/web", pod(), act=evict_pod),
+    recorded_situation(
+        "missing secret in the environment", "pod/web", pod(container="envFrom: [{secretRef: {name: keys}}]")
+    ),
+    recorded_situation(
         "missing secret in a volume",
         "pod/web",
         pod(container=MOUNT, spec="volumes: [{name: v, secret: {secretName: keys}}]"),
     ),
-    asked("second container crashes", "pod/web", pod().replace("}]", '}, {name: proxy, image: "fails:1"}]')),
-    asked(
+    recorded_situation(
+        "second container crashes", "pod/web", pod().replace("}]", '}, {name: proxy, image: "fails:1"}]')
+    ),
+    recorded_situation(
         "sidecar crashes",
         "pod/web",
         pod(spec='initContainers: [{name: proxy, image: "fails:1", restartPolicy: Always}]'),
     ),
-    asked("probe of a deployment", "deployment/web", workload(image="broken:1", container=probe("readinessProbe"))),
-    asked(
+    recorded_situation(
+        "probe of a deployment", "deployment/web", workload(image="broken:1", container=probe("readinessProbe"))
+    ),
+    recorded_situation(
         "recreate waits for old pods",
         "deployment/web",
         workload(more="strategy: {type: Recreate}", image="slow:1", template="terminationGracePeriodSeconds: 900"),
         workload(more="strategy: {type: Recreate}"),
     ),
-    asked(
+    recorded_situation(
         "stateful set waits for an old pod",
         "statefulset/web",
         workload("StatefulSet", image="slow:1", template="terminationGracePeriodSeconds: 900"),
         workload("StatefulSet"),
     ),
-    asked(
+    recorded_situation(
         "stateful set keeps a broken pod",
         "statefulset/web",
         workload("StatefulSet", image="missing:1"),
         workload("StatefulSet"),
     ),
-    asked("rollout within a full quota", "deployment/web", QUOTA, workload(), workload(image="app:2")),
-    asked(
+    recorded_situation("rollout within a full quota", "deployment/web", QUOTA, workload(), workload(image="app:2")),
+    recorded_situation(
         "quota of claims",
         "statefulset/web",
         QUOTA.replace('pods: "1"', 'persistentvolumeclaims: "0"'),
-        workload("StatefulSet", more=f"volumeClaimTemplates: [{{metadata: {{name: v}}, spec: {SCRATCH}}}]"),
+        workload("StatefulSet", more=f"volumeClaimTemplates: [{{metadata: {{name: v}}, spec: {SCRATCH_CLAIM_SPEC}}}]"),
     ),
-    asked("job without parallelism", "job/import", job("parallelism: 0, ")),
-    asked("job of another controller", "job/import", job("managedBy: example.com/queue, ")),
-    asked(
+    recorded_situation("job without parallelism", "job/import", job("parallelism: 0, ")),
+    recorded_situation("job of another controller", "job/import", job("managedBy: example.com/queue, ")),
+    recorded_situation(
         "job within a full quota",
         "job/import",
         QUOTA,
         job("parallelism: 2, completions: 2, ").replace("app:1", "hangs:1"),
     ),
-    asked(
+    recorded_situation(
         "container keeps a job running",
         "job/import",
         job().replace("}]", '}, {name: proxy, image: "hangs:1"}]'),
     ),
-    asked("schedule that never comes", "cronjob/nightly", OFTEN.replace("* * * * *", "0 0 31 2 *")),
-    asked("cron job with a wrong image", "cronjob/nightly", OFTEN.replace("app:1", "missing:1")),
-    asked(
+    recorded_situation(
+        "schedule that never comes", "cronjob/nightly", MINUTELY_CRONJOB.replace("* * * * *", "0 0 31 2 *")
+    ),
+    recorded_situation(
+        "cron job with a wrong image", "cronjob/nightly", MINUTELY_CRONJOB.replace("app:1", "missing:1")
+    ),
+    recorded_situation(
         "service of the wrong protocol",
         "service/web",
         pod(container="ports: [{containerPort: 80, protocol: UDP}]"),
         service(),
     ),
-    asked("service behind a policy", "service/web", pod(), service(), CLOSED),
-    asked(
+    recorded_situation("service behind a policy", "service/web", pod(), service(), DENY_ALL_POLICY),
+    recorded_situation(
         "service of two applications",
         "service/web",
-        all_of(
+        join_manifests(
             pod(container="ports: [{name: http, containerPort: 80}]"), pod("other").replace("app: other", "app: web")
         ),
         service(port="port: 80, targetPort: http"),
     ),
-    asked("service of finished pods", "service/web", pod(image="fails:1", spec="restartPolicy: Never"), service()),
-    asked("endpoints of a service", "endpoints/web", pod(image="missing:1"), service()),
-    asked("ingress of broken pods", "ingress/web", pod(image="fails:1"), service(), INTO_WEB),
-    asked(
+    recorded_situation(
+        "service of finished pods", "service/web", pod(image="fails:1", spec="restartPolicy: Never"), service()
+    ),
+    recorded_situation("endpoints of a service", "endpoints/web", pod(image="missing:1"), service()),
+    recorded_situation("ingress of broken pods", "ingress/web", pod(image="fails:1"), service(), WEB_INGRESS),
+    recorded_situation(
         "policy of no pods",
         "networkpolicy/closed",
         pod(),
-        CLOSED.replace("podSelector: {}", "podSelector: {matchLabels: {app: wbe}}"),
+        DENY_ALL_POLICY.replace("podSelector: {}", "podSelector: {matchLabels: {app: wbe}}"),
     ),
-    asked("binding of a missing role", "rolebinding/reader", binding("veiw", "default")),
-    asked("binding of a missing account", "rolebinding/reader", binding("view", "robot")),
-    asked(
+    recorded_situation("binding of a missing role", "rolebinding/reader", binding("veiw", "default")),
+    recorded_situation("binding of a missing account", "rolebinding/reader", binding("view", "robot")),
+    recorded_situation(
         "two autoscalers",
         "hpa/web",
         workload(container="resources: {requests: {cpu: 1m}}"),
-        scaler(),
-        scaler().replace("{name: web}", "{name: other}"),
+        autoscaler_manifest(),
+        autoscaler_manifest().replace("{name: web}", "{name: other}"),
     ),
-    asked(
+    recorded_situation(
         "autoscaler at its minimum",
         "hpa/web",
         workload(container="resources: {requests: {cpu: 1}}"),
-        scaler("minReplicas: 2"),
+        autoscaler_manifest("minReplicas: 2"),
     ),
-    asked(
+    recorded_situation(
         "two budgets", "pdb/web", workload(more="replicas: 3"), BUDGET, BUDGET.replace("{name: web}", "{name: other}")
     ),
-    asked("budget of bare pods", "pdb/web", pod(), BUDGET.replace("minAvailable: 2", "maxUnavailable: 1")),
-    asked(
+    recorded_situation("budget of bare pods", "pdb/web", pod(), BUDGET.replace("minAvailable: 2", "maxUnavailable: 1")),
+    recorded_situation(
         "namespace with a slow pod",
         "namespace/namespace-with-a-slow-pod",
         pod(image="slow:1", spec="terminationGracePeriodSeconds: 900"),
-        act=ends_namespace,
+        act=delete_namespace,
     ),
-    asked(
+    recorded_situation(
         "namespace of a broken application", "namespace/namespace-of-a-broken-application", workload(image="missing:1")
     ),
-    asked(
+    recorded_situation(
         "webhook without a server",
         "validatingwebhookconfiguration/check",
         object_("ValidatingWebhookConfiguration", "check", HOOK, "admissionregistration.k8s.io/v1"),
     ),
-    asked(
+    recorded_situation(
         "replaced by a rollout",
         "pod/web-0",
         workload("StatefulSet", more="replicas: 2"),
         workload("StatefulSet", more="replicas: 0"),
     ),
-    asked("deleted with its deployment", "deployment/web", workload(), act=deletes("deployment/web")),
-    asked("template of a claim is missing", "pod/web", pod(spec=FROM_TEMPLATE)),
-    asked("resource claim is missing", "pod/web", pod(spec=USES_DEVICE)),
-    asked("device class is missing", "pod/web", device_claim("tpu"), pod(spec=USES_DEVICE)),
-    asked("claim of a missing device class", "resourceclaim/gpu", device_claim("tpu")),
-    asked(
+    recorded_situation(
+        "deleted with its deployment", "deployment/web", workload(), act=delete_action("deployment/web")
+    ),
+    recorded_situation("template of a claim is missing", "pod/web", pod(spec=FROM_TEMPLATE)),
+    recorded_situation("resource claim is missing", "pod/web", pod(spec=USES_DEVICE)),
+    recorded_situation("device class is missing", "pod/web", device_claim("tpu"), pod(spec=USES_DEVICE)),
+    recorded_situation("claim of a missing device class", "resourceclaim/gpu", device_claim("tpu")),
+    recorded_situation(
         "name of an ephemeral claim is taken",
         "pod/web",
         claim("").replace("name: data", "name: web-v"),
-        pod(spec=f"volumes: [{{name: v, ephemeral: {{volumeClaimTemplate: {{spec: {SCRATCH}}}}}}}]"),
+        pod(spec=f"volumes: [{{name: v, ephemeral: {{volumeClaimTemplate: {{spec: {SCRATCH_CLAIM_SPEC}}}}}}}]"),
     ),
 ]
 ALONE = [
-    asked("no device is offered", "pod/web", all_of(GPUS, device_claim()), pod(spec=USES_DEVICE)),
-    asked("resource claim without a pod", "resourceclaim/gpu", all_of(GPUS, ONE_GPU, device_claim())),
-    asked(
+    recorded_situation("no device is offered", "pod/web", join_manifests(GPUS, device_claim()), pod(spec=USES_DEVICE)),
+    recorded_situation(
+        "resource claim without a pod", "resourceclaim/gpu", join_manifests(GPUS, ONE_GPU, device_claim())
+    ),
+    recorded_situation(
         "no device matches",
         "pod/web",
-        all_of(GPUS, ONE_GPU, device_claim(selector="device.driver == 'other'")),
+        join_manifests(GPUS, ONE_GPU, device_claim(selector="device.driver == 'other'")),
         pod(spec=USES_DEVICE),
     ),
-    asked(
+    recorded_situation(
         "selector of a device fails",
         "pod/web",
-        all_of(GPUS, ONE_GPU, device_claim(selector="device.attributes['gpu.example.com'].size == 1")),
+        join_manifests(GPUS, ONE_GPU, device_claim(selector="device.attributes['gpu.example.com'].size == 1")),
         pod(spec=USES_DEVICE),
     ),
-    asked(
+    recorded_situation(
         "device is taken",
         "resourceclaim/gpu",
-        all_of(GPUS, ONE_GPU, device_claim(), device_claim(name="first")),
+        join_manifests(GPUS, ONE_GPU, device_claim(), device_claim(name="first")),
         pod("first", spec=USES_DEVICE.replace("ClaimName: gpu", "ClaimName: first")),
         pod(spec=USES_DEVICE),
     ),
-    asked(
+    recorded_situation(
         "no room for a resize",
         "pod/web",
-        all_of(
+        join_manifests(
             *(
                 pod(name, container="resources: {requests: {cpu: 15}}", spec="nodeName: node-1")
                 for name in ("web", "db")
             )
         ),
-        act=resizes("20"),
+        act=resize_action("20"),
     ),
-    asked("refusing policy", "deployment/web", POLICY, workload(image="app:latest")),
-    asked(
+    recorded_situation("refusing policy", "deployment/web", POLICY, workload(image="app:latest")),
+    recorded_situation(
         "server of an api is missing",
         "apiservice/v1.x.example.com",
         object_("APIService", "v1.x.example.com", NO_SERVER, "apiregistration.k8s.io/v1"),
     ),
-    asked(
+    recorded_situation(
         "namespace with a custom object",
         "namespace/namespace-with-a-custom-object",
         definition("widgets"),
-        WIDGET.replace("{name: w}", f"{{name: w, {HELD}}}"),
-        act=ends_namespace,
+        WIDGET.replace("{name: w}", f"{{name: w, {HOLD_FINALIZER}}}"),
+        act=delete_namespace,
     ),
-    asked(
+    recorded_situation(
         "definition with objects",
         "crd/widgets.example.com",
         definition("widgets"),
-        WIDGET.replace("{name: w}", f"{{name: w, {HELD}}}"),
-        act=deletes("crd/widgets.example.com"),
+        WIDGET.replace("{name: w}", f"{{name: w, {HOLD_FINALIZER}}}"),
+        act=delete_action("crd/widgets.example.com"),
     ),
-    asked(
+    recorded_situation(
         "drain that a budget blocks",
         "node/node-1",
         workload(more="replicas: 2", template="nodeSelector: {kubernetes.io/hostname: node-1}"),
         BUDGET,
         object_("Node", "node-1", "spec: {unschedulable: true}"),
     ),
-    asked(
+    recorded_situation(
         "stateful set on a lost node",
         "statefulset/web",
         workload(
             "StatefulSet",
-            template=f"nodeSelector: {{kubernetes.io/hostname: node-1}}, tolerations: [{IMPATIENT}]",
+            template=f"nodeSelector: {{kubernetes.io/hostname: node-1}}, tolerations: [{SHORT_TOLERATION}]",
         ),
         act=lambda cluster, namespace: cluster.faults.power_off("node-1"),
     ),
-    asked(
+    recorded_situation(
         "daemon set on a lost node",
         "daemonset/web",
         workload("DaemonSet"),

@@ -1,4 +1,4 @@
-"""What situations are made of: manifests, and what a user does at last."""
+"""The building blocks of situations: manifests, and the user's final action."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ from tests.diagnostics.situations import CRONJOB, INGRESS, pod
 Act = Callable[[Cluster, str], Awaitable[object]]
 
 
-class Asked(NamedTuple):
+class RecordedSituation(NamedTuple):
     name: str
     about: str
     """The object, such as ``pod/web``."""
@@ -20,15 +20,15 @@ class Asked(NamedTuple):
     """Done at last, with the situation's namespace."""
 
 
-def asked(name: str, about: str, *manifests: str, act: Act | None = None) -> Asked:
-    return Asked(name, about, manifests, act)
+def recorded_situation(name: str, about: str, *manifests: str, act: Act | None = None) -> RecordedSituation:
+    return RecordedSituation(name, about, manifests, act)
 
 
-def deletes(what: str, **options: str) -> Act:
-    return lambda cluster, namespace: cluster.delete(what, namespace=namespace, **options)  # type: ignore[arg-type]
+def delete_action(reference: str, **options: str) -> Act:
+    return lambda cluster, namespace: cluster.delete(reference, namespace=namespace, **options)  # type: ignore[arg-type]
 
 
-def taints(key: str, effect: str) -> Act:
+def taint_action(key: str, effect: str) -> Act:
     async def act(cluster: Cluster, namespace: str) -> None:
         for node in await cluster.list("nodes"):
             spec = {"taints": [{"key": key, "effect": effect}]}
@@ -43,7 +43,7 @@ def object_(kind: str, name: str, more: str = "", version: str = "v1") -> str:
     return f"{{apiVersion: {version}, kind: {kind}, metadata: {{name: {name}}}{more and ', ' + more}}}\n"
 
 
-def all_of(*manifests: str) -> str:
+def join_manifests(*manifests: str) -> str:
     return "\n---\n".join(manifests)
 
 
@@ -60,7 +60,7 @@ def storage_class(name: str, more: str = "") -> str:
     return object_("StorageClass", name, f"provisioner: ebs.csi.aws.com{more and ', ' + more}", "storage.k8s.io/v1")
 
 
-def scaler(more: str = "") -> str:
+def autoscaler_manifest(more: str = "") -> str:
     target = "{apiVersion: apps/v1, kind: Deployment, name: web}"
     spec = f"spec: {{maxReplicas: 3, scaleTargetRef: {target}{more and ', ' + more}}}"
     return object_("HorizontalPodAutoscaler", "web", spec, "autoscaling/v2")
@@ -77,14 +77,16 @@ def definition(plural: str) -> str:
 MOUNT = "volumeMounts: [{name: v, mountPath: /v}]"
 USES_CLAIM = pod(container=MOUNT, spec="volumes: [{name: v, persistentVolumeClaim: {claimName: data}}]")
 SETTINGS = object_("ConfigMap", "settings", "data: {size: large}")
-OFTEN = CRONJOB.replace("  suspend: true\n", "").replace("0 3 * * *", "* * * * *")
-INTO_WEB = INGRESS.replace("wbe", "web")
-HELD = "finalizers: [example.com/hold]"
-ORPHAN = "ownerReferences: [{apiVersion: v1, kind: ConfigMap, name: parent, uid: 0e5d3b9c-0000-4000-8000-000000000000}]"
-ZONES = "{nodeSelectorTerms: [{matchExpressions: [{key: zone, operator: In, values: [a, b]}]}]}"
-CACHE = "[{topologyKey: kubernetes.io/hostname, labelSelector: {matchLabels: {app: cache}}}]"
-FIVE = "{type: AverageValue, averageValue: 5}"
-LATE = "volumeBindingMode: WaitForFirstConsumer"
+MINUTELY_CRONJOB = CRONJOB.replace("  suspend: true\n", "").replace("0 3 * * *", "* * * * *")
+WEB_INGRESS = INGRESS.replace("wbe", "web")
+HOLD_FINALIZER = "finalizers: [example.com/hold]"
+MISSING_OWNER = (
+    "ownerReferences: [{apiVersion: v1, kind: ConfigMap, name: parent, uid: 0e5d3b9c-0000-4000-8000-000000000000}]"
+)
+ZONE_SELECTOR = "{nodeSelectorTerms: [{matchExpressions: [{key: zone, operator: In, values: [a, b]}]}]}"
+CACHE_AFFINITY_TERMS = "[{topologyKey: kubernetes.io/hostname, labelSelector: {matchLabels: {app: cache}}}]"
+AVERAGE_OF_FIVE = "{type: AverageValue, averageValue: 5}"
+LATE_BINDING = "volumeBindingMode: WaitForFirstConsumer"
 SPREAD = "{maxSkew: 1, topologyKey: zone, whenUnsatisfiable: DoNotSchedule, labelSelector: {matchLabels: {app: web}}}"
 REQUIRED = "requiredDuringSchedulingIgnoredDuringExecution"
 WIDGET = object_(

@@ -95,7 +95,7 @@ kind: PodDisruptionBudget
 metadata: {name: web}
 spec: {minAvailable: 2, selector: {matchLabels: {app: web}}}
 """
-HELD = """
+FINALIZED_CONFIGMAP = """
 apiVersion: v1
 kind: ConfigMap
 metadata: {name: held, finalizers: [example.com/hold]}
@@ -117,7 +117,7 @@ spec:
 """
 PROBE = "readinessProbe: {httpGet: {path: /healthz, port: 80}, periodSeconds: 1}"
 LIVENESS = "livenessProbe: {httpGet: {path: /healthz, port: 80}, periodSeconds: 1, failureThreshold: 1}"
-HUNGRY = "resources: {requests: {cpu: 500}}"
+HUGE_CPU_REQUEST = "resources: {requests: {cpu: 500}}"
 CLASSES = """
 apiVersion: scheduling.k8s.io/v1
 kind: PriorityClass
@@ -126,7 +126,7 @@ value: 1000
 """
 
 
-def everywhere(**spec: Any) -> Act:
+def patch_nodes_action(**spec: Any) -> Act:
     """Change the spec of every node."""
 
     async def act(cluster: Cluster) -> None:
@@ -138,15 +138,15 @@ def everywhere(**spec: Any) -> Act:
     return act
 
 
-def deletes(what: str) -> Act:
-    return lambda cluster: cluster.delete(what)
+def delete_action(reference: str) -> Act:
+    return lambda cluster: cluster.delete(reference)
 
 
-def applies(manifest: str) -> Act:
+def apply_action(manifest: str) -> Act:
     return lambda cluster: cluster.apply(manifest)
 
 
-async def lose_the_node(cluster: Cluster) -> None:
+async def power_off_pod_node(cluster: Cluster) -> None:
     await cluster.faults.power_off((await cluster.get("pod/web")).spec.nodeName)
 
 
@@ -155,8 +155,8 @@ LIMITS = (
     "{apiVersion: v1, kind: LimitRange, metadata: {name: small}, "
     "spec: {limits: [{type: Container, max: {cpu: 100m}}]}}\n"
 )
-FULL = "---".join(pod(name, container="resources: {requests: {cpu: 20}}") for name in ("web", "other"))
-URGENT = "---".join(
+NODE_FILLING_PODS = "---".join(pod(name, container="resources: {requests: {cpu: 20}}") for name in ("web", "other"))
+URGENT_PODS = "---".join(
     pod(name, container="resources: {requests: {cpu: 30}}", spec="priorityClassName: urgent") for name in ("one", "two")
 )
 WEBHOOK = """
@@ -191,7 +191,7 @@ SITUATIONS = [
         "no room",
         "pod/web",
         "pod/web asks for 500 cpu (resources.requests), and the largest node",
-        pod(container=HUNGRY),
+        pod(container=HUGE_CPU_REQUEST),
     ),
     Situation(
         "unknown device",
@@ -205,10 +205,15 @@ SITUATIONS = [
         "does not tolerate the taints of the nodes: gpu=yes:NoSchedule",
         "",
         (),
-        everywhere(taints=[{"key": "gpu", "value": "yes", "effect": "NoSchedule"}]),
+        patch_nodes_action(taints=[{"key": "gpu", "value": "yes", "effect": "NoSchedule"}]),
     ),
     Situation(
-        "cordoned nodes", "pod/web", "accept no pods (spec.unschedulable)", "", (), everywhere(unschedulable=True)
+        "cordoned nodes",
+        "pod/web",
+        "accept no pods (spec.unschedulable)",
+        "",
+        (),
+        patch_nodes_action(unschedulable=True),
     ),
     Situation(
         "wrong node selector",
@@ -302,7 +307,7 @@ SITUATIONS = [
         "its readiness gate example.com/ok is not True",
         pod(spec="readinessGates: [{conditionType: example.com/ok}]"),
     ),
-    Situation("lost node", "pod/web", "has not been heard from since", pod(), (), lose_the_node, 60),
+    Situation("lost node", "pod/web", "has not been heard from since", pod(), (), power_off_pod_node, 60),
     Situation("quota", "deployment/web", "exceeded quota: small", QUOTA + "---" + workload(more="replicas: 3")),
     Situation(
         "missing service account",
@@ -316,7 +321,7 @@ SITUATIONS = [
         "is paused (spec.paused)",
         workload(),
         (),
-        applies(workload(more="paused: true", image="app:2")),
+        apply_action(workload(more="paused: true", image="app:2")),
     ),
     Situation("scaled to zero", "deployment/web", "spec.replicas is 0", workload(more="replicas: 0")),
     Situation(
@@ -384,9 +389,9 @@ SITUATIONS = [
         "stuck finalizer",
         "configmap/held",
         "metadata.finalizers still has example.com/hold",
-        HELD,
+        FINALIZED_CONFIGMAP,
         (),
-        deletes("configmap/held"),
+        delete_action("configmap/held"),
     ),
     Situation(
         "budget",
@@ -400,12 +405,17 @@ SITUATIONS = [
         "no longer exists in default: system:admin deleted it at",
         pod(),
         (),
-        deletes("pod/web"),
+        delete_action("pod/web"),
         60,
     ),
     Situation("never there", "pod/nobody", "does not exist in default, and no event"),
     Situation(
-        "cordoned node", "node/node-1", "it is cordoned (spec.unschedulable)", "", (), everywhere(unschedulable=True)
+        "cordoned node",
+        "node/node-1",
+        "it is cordoned (spec.unschedulable)",
+        "",
+        (),
+        patch_nodes_action(unschedulable=True),
     ),
     Situation(
         "missing key of a ConfigMap",
@@ -415,7 +425,14 @@ SITUATIONS = [
         + "---"
         + pod(container="env: [{name: C, valueFrom: {configMapKeyRef: {name: settings, key: colour}}}]"),
     ),
-    Situation("preempted pod", "pod/web", "no longer exists", CLASSES + "---" + FULL, (), applies(URGENT)),
+    Situation(
+        "preempted pod",
+        "pod/web",
+        "no longer exists",
+        CLASSES + "---" + NODE_FILLING_PODS,
+        (),
+        apply_action(URGENT_PODS),
+    ),
     Situation(
         "limit range",
         "deployment/web",
@@ -450,7 +467,7 @@ SITUATIONS = [
         "{apiVersion: v1, kind: Namespace, metadata: {name: old}}\n---\n"
         "{apiVersion: v1, kind: ConfigMap, metadata: {name: held, namespace: old, finalizers: [example.com/hold]}}",
         (),
-        deletes("namespace/old"),
+        delete_action("namespace/old"),
     ),
     Situation(
         "autoscaler without a target",
@@ -493,6 +510,6 @@ SITUATIONS = [
         "no longer exists",
         pod(),
         (),
-        everywhere(taints=[{"key": "broken", "effect": "NoExecute"}]),
+        patch_nodes_action(taints=[{"key": "broken", "effect": "NoExecute"}]),
     ),
 ]

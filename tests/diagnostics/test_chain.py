@@ -32,16 +32,16 @@ subjects: [{kind: User, name: jane, apiGroup: rbac.authorization.k8s.io}]
 """
 
 
-def plain(text: str) -> list[str]:
+def normalize_chain(text: str) -> list[str]:
     """The lines after the heading, without revisions, times and generated names."""
-    text = re.sub(r"web-[0-9a-f]{8,10}(-\w{5})?", lambda found: "web-R-P" if found[1] else "web-R", text)
-    told = text.partition("who did what):\n")[2]
-    return [re.sub(r"^ *(\d+ +(\w+ ago)?)? *|, because of \d+", "", line) for line in told.splitlines()]
+    text = re.sub(r"web-[0-9a-f]{8,10}(-\w{5})?", lambda match: "web-R-P" if match[1] else "web-R", text)
+    chain = text.partition("who did what):\n")[2]
+    return [re.sub(r"^ *(\d+ +(\w+ ago)?)? *|, because of \d+", "", line) for line in chain.splitlines()]
 
 
-async def only_pod(cluster: Cluster) -> str:
-    (found,) = await cluster.list("pods")
-    return found.metadata.name
+async def get_only_pod_name(cluster: Cluster) -> str:
+    (only,) = await cluster.list("pods")
+    return only.metadata.name
 
 
 @pytest.mark.cluster(nodes=1)
@@ -51,28 +51,28 @@ async def test_a_crash_is_traced_to_the_change_of_the_image(cluster: Cluster) ->
     await cluster.advance(seconds=10)
     await cluster.apply(workload(image="bad:1"))
     await cluster.advance(seconds=5)
-    told = await cluster.why("deployment/web", chain=True)
-    assert "ended with exit code 3" in told.splitlines()[0]
-    assert plain(told)[:5] == [
+    explanation = await cluster.why("deployment/web", chain=True)
+    assert "ended with exit code 3" in explanation.splitlines()[0]
+    assert normalize_chain(explanation)[:5] == [
         "system:admin changed deployment/web",
         "spec.template.spec.containers.main.image: app:1 -> bad:1",
         "the deployment controller created replicaset/web-R",
         "the replicaset controller created pod/web-R-P",
         "the scheduler bound pod/web-R-P to node-1",
     ]
-    assert "-> CrashLoopBackOff, restart 1" in told
-    assert told.endswith("Why node-1: the only node")
+    assert "-> CrashLoopBackOff, restart 1" in explanation
+    assert explanation.endswith("Why node-1: the only node")
 
 
 @pytest.mark.cluster(nodes=1)
 async def test_a_removed_pod_is_traced_to_the_user_who_scaled_down(cluster: Cluster) -> None:
     await cluster.apply(workload())
     await cluster.advance(seconds=5)
-    name = await only_pod(cluster)
+    name = await get_only_pod_name(cluster)
     await cluster.apply(workload(more="replicas: 0"))
     await cluster.advance(seconds=5)
-    told = plain(await cluster.why("pod", name, chain=True))
-    assert told[told.index("system:admin changed deployment/web") :][:6] == [
+    explanation = normalize_chain(await cluster.why("pod", name, chain=True))
+    assert explanation[explanation.index("system:admin changed deployment/web") :][:6] == [
         "system:admin changed deployment/web",
         "spec.replicas: 1 -> 0",
         "the deployment controller changed replicaset/web-R",
@@ -80,38 +80,40 @@ async def test_a_removed_pod_is_traced_to_the_user_who_scaled_down(cluster: Clus
         "the replicaset controller began to delete pod/web-R-P",
         "the kubelet of node-1 changed pod/web-R-P",
     ]
-    assert "the kubelet of node-1 removed pod/web-R-P" in told
+    assert "the kubelet of node-1 removed pod/web-R-P" in explanation
 
 
 @pytest.mark.cluster(nodes=4, cpu="4")
-async def test_filters_and_scores_are_those_of_the_moment_of_the_binding(cluster: Cluster) -> None:
+async def test_filters_and_scores_are_those_at_the_time_of_the_binding(cluster: Cluster) -> None:
     await cluster.apply("{apiVersion: v1, kind: Node, metadata: {name: node-4}, spec: {unschedulable: true}}")
     for number, cpu in ((1, 3), (2, 1)):
-        await cluster.apply(pod(f"other-{number}", container=asks(cpu), spec=f"nodeName: node-{number}"))
+        await cluster.apply(pod(f"other-{number}", container=cpu_request(cpu), spec=f"nodeName: node-{number}"))
     await cluster.advance(seconds=1)
-    await cluster.apply(pod(container=asks(2)))
+    await cluster.apply(pod(container=cpu_request(2)))
     await cluster.wait("pod/web", "Ready")
     await cluster.delete("pod/other-1")
     await cluster.advance(seconds=5)
-    verdict, first, second, best, other = plain(await cluster.why("pod/web", chain=True))[-5:]
+    verdict, first, second, best, other = normalize_chain(await cluster.why("pod/web", chain=True))[-5:]
     assert verdict == "Why node-3: 2 of 4 nodes fit, and it had the highest score"
     assert {first, second} == {"refused: 1 node(s) were unschedulable", "refused: 1 Insufficient cpu"}
     assert re.match(r"node-3  \d+ \(NodeResourcesFit 74", best)
     assert re.match(r"node-2  \d+ \(NodeResourcesFit 62", other)
 
 
-def asks(cpu: int) -> str:
+def cpu_request(cpu: int) -> str:
     return f"resources: {{requests: {{cpu: {cpu}}}}}"
 
 
 @pytest.mark.slow
 @pytest.mark.cluster(nodes=5, cpu="8")
 async def test_the_replay_agrees_with_the_scheduler_about_each_pod_of_a_burst(cluster: Cluster) -> None:
-    await cluster.apply(workload(more="replicas: 17", container=asks(1)))
+    await cluster.apply(workload(more="replicas: 17", container=cpu_request(1)))
     await cluster.wait("deployment/web", "Available")
-    for one in await cluster.list("pods"):
-        told = await cluster.why("pod", one.metadata.name, chain=True)
-        assert re.search(rf"Why {one.spec.nodeName}: 5 of 5 nodes fit, and it .* the highest score", told), told
+    for item in await cluster.list("pods"):
+        explanation = await cluster.why("pod", item.metadata.name, chain=True)
+        assert re.search(rf"Why {item.spec.nodeName}: 5 of 5 nodes fit, and it .* the highest score", explanation), (
+            explanation
+        )
 
 
 @pytest.mark.cluster(nodes=1)
@@ -120,18 +122,18 @@ async def test_a_user_learns_nothing_of_what_they_may_not_read(cluster: Cluster)
     await cluster.apply(READS_PODS)
     await cluster.apply("{apiVersion: v1, kind: Secret, metadata: {name: login}}")
     await cluster.apply(workload(template="imagePullSecrets: [{name: login}]"))
-    await cluster.apply(pod("large", container=asks(500)))
+    await cluster.apply(pod("large", container=cpu_request(500)))
     await cluster.advance(seconds=5)
-    (name,) = [one.metadata.name for one in await cluster.list("pods", app="web")]
+    (name,) = [item.metadata.name for item in await cluster.list("pods", app="web")]
     web, large = Subject(PODS, "default", name), Subject(PODS, "default", "large")
     with cluster._let_time_pass():
-        told = await build_chain_response(cluster.api, JANE, web, cluster.components.explain_placement)
+        response = await build_chain_response(cluster.api, JANE, web, cluster.components.explain_placement)
         cause, waiting = (
             await build_why_response(cluster.api, JANE, web),
             await build_why_response(cluster.api, JANE, large),
         )
-    assert {step["object"] for step in told["steps"]} == {web.title}
-    assert told["placement"]["sentence"] == "cannot be told: you may not list all nodes"
+    assert {step["object"] for step in response["steps"]} == {web.title}
+    assert response["placement"]["sentence"] == "cannot be told: you may not list all nodes"
     assert cause["sentence"].endswith(": denied"), "neither its node nor its Secret is said to be missing"
     assert waiting["sentence"] == "pod/large fits no node: 1 Insufficient cpu"
 
@@ -142,15 +144,15 @@ async def test_the_chain_outlives_the_history_of_the_store(tmp_path: Path) -> No
     async with Cluster(2, data_dir=tmp_path, history=True) as cluster:
         await cluster.apply(workload())
         await cluster.wait("deployment/web", "Available")
-        name = await only_pod(cluster)
-        before = plain(await cluster.why("pod", name, chain=True))
+        name = await get_only_pod_name(cluster)
+        before = normalize_chain(await cluster.why("pod", name, chain=True))
         await cluster.store.ask(Compact((await cluster.store.ask(Get([]))).revision))
-        assert plain(await cluster.why("pod", name, chain=True)) == before
+        assert normalize_chain(await cluster.why("pod", name, chain=True)) == before
     assert before[0] == "system:admin created deployment/web"
     assert "2 of 2 nodes fit, and it was drawn from the 2 with the highest score" in before[-3]
 
 
-def test_the_values_of_a_secret_are_not_shown() -> None:
+def test_the_values_of_a_secret_are_hidden() -> None:
     def secret(value: str) -> dict:
         annotations = {"kubectl.kubernetes.io/last-applied-configuration": value}
         return {"kind": "Secret", "metadata": {"annotations": annotations}, "data": {"code": value}}

@@ -10,7 +10,7 @@ from tests.diagnostics.situations import SITUATIONS, Situation, pod
 
 
 @pytest.mark.cluster(nodes=2)
-@pytest.mark.parametrize("situation", SITUATIONS, ids=lambda one: one.name.replace(" ", "-"))
+@pytest.mark.parametrize("situation", SITUATIONS, ids=lambda situation: situation.name.replace(" ", "-"))
 async def test_the_root_cause_is_named(cluster: Cluster, situation: Situation) -> None:
     cluster.behave(*situation.rules)
     if situation.manifest:
@@ -21,9 +21,9 @@ async def test_the_root_cause_is_named(cluster: Cluster, situation: Situation) -
         if not situation.manifest:
             await cluster.apply(pod())
         await cluster.advance(seconds=situation.seconds)
-    found = await cluster.why(situation.about)
-    assert situation.says in found
-    assert "\n" not in found
+    diagnosis = await cluster.why(situation.about)
+    assert situation.says in diagnosis
+    assert "\n" not in diagnosis
 
 
 @pytest.mark.parametrize("about", ["pod/web", "node/node-1", "service/kubernetes"])
@@ -39,7 +39,7 @@ async def test_a_load_balancer_without_an_address_says_why() -> None:
     async with Cluster(clock="virtual", load_balancer_addresses="192.0.2.7") as cluster:
         await cluster.apply(pod())
         await cluster.apply(kind % ("first", port))
-        await cluster.wait("service/first", lambda found: found.status.loadBalancer.ingress[0].ip == "192.0.2.7")
+        await cluster.wait("service/first", lambda balancer: balancer.status.loadBalancer.ingress[0].ip == "192.0.2.7")
         await cluster.apply(kind % ("second", port))
         await cluster.apply(kind % ("asking", f"{port}, loadBalancerIP: 192.0.2.8"))
         await cluster.apply(kind % ("foreign", f"{port}, loadBalancerClass: example.com/lb"))

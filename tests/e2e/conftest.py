@@ -6,11 +6,11 @@ from pathlib import Path
 
 import pytest
 
-from tests.e2e.binaries import binary
+from tests.e2e.binaries import require_binary
 from tests.e2e.containerd import run_containerd
 from tests.e2e.daemon import Daemon
 from tests.e2e.images import require_docker
-from tests.e2e.space import Space
+from tests.e2e.space import NamespaceClient
 
 RUNTIMES = tuple(os.environ.get("E2E_RUNTIMES", "process,docker").split(","))
 KUBECTLS = tuple(os.environ.get("E2E_KUBECTLS", "kubectl-1.32,kubectl-1.37").split(","))
@@ -18,12 +18,12 @@ KUBECTLS = tuple(os.environ.get("E2E_KUBECTLS", "kubectl-1.32,kubectl-1.37").spl
 
 @pytest.fixture(scope="session", params=KUBECTLS)
 def kubectl(request: pytest.FixtureRequest) -> Path:
-    return binary(request.param)
+    return require_binary(request.param)
 
 
 @pytest.fixture(scope="session")
 def newest_kubectl() -> Path:
-    return binary("kubectl-1.37")
+    return require_binary("kubectl-1.37")
 
 
 @pytest.fixture(scope="session")
@@ -47,17 +47,17 @@ def runtime(request: pytest.FixtureRequest) -> str:
 @pytest.fixture(scope="module")
 def daemon(runtime: str, newest_kubectl: Path, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Daemon]:
     """One daemon for a module and runtime."""
-    one = Daemon(tmp_path_factory.mktemp("podium"), runtime, newest_kubectl)
-    one.up()
+    instance = Daemon(tmp_path_factory.mktemp("podium"), runtime, newest_kubectl)
+    instance.up()
     try:
-        yield one
+        yield instance
     finally:
-        one.down()
+        instance.down()
 
 
 @pytest.fixture
-def space(daemon: Daemon, request: pytest.FixtureRequest) -> Iterator[Space]:
+def space(daemon: Daemon, request: pytest.FixtureRequest) -> Iterator[NamespaceClient]:
     """A namespace of the test's own."""
-    one = Space(daemon, f"t{abs(hash(request.node.name)) % 10**9}")
-    yield one
-    one.remove()
+    namespace = NamespaceClient(daemon, f"t{abs(hash(request.node.name)) % 10**9}")
+    yield namespace
+    namespace.remove()

@@ -14,8 +14,8 @@ from pathlib import Path
 
 from orchestrator.kubelet.runtime.cri.address import INSTALL_COMMAND, is_installed
 from orchestrator.kubelet.runtime.process.firewall import remove_egress
-from tests.e2e.binaries import unavailable
-from tests.e2e.images import IMAGE, USERS, busybox
+from tests.e2e.binaries import skip_unavailable
+from tests.e2e.images import IMAGE, USERS, build_busybox_archive
 
 PLUGINS = Path("/usr/lib/cni")
 CONFIG = """
@@ -31,7 +31,7 @@ version = 2
 
 
 class Containerd:
-    """``folder`` holds everything that it stores."""
+    """A containerd process of the tests. ``folder`` holds everything that it stores."""
 
     def __init__(self, folder: Path) -> None:
         self.folder = folder
@@ -52,7 +52,7 @@ class Containerd:
             time.sleep(0.05)
 
     def kill(self) -> None:
-        """``kill -9``. The containers go on."""
+        """Kill it with SIGKILL. The containers keep running."""
         assert self._server is not None
         self._server.kill()
         self._server.wait(30)
@@ -70,35 +70,37 @@ class Containerd:
 @contextlib.contextmanager
 def run_containerd(folder: Path) -> Iterator[Path]:
     """Yield the socket of a containerd that has no CNI configuration and only the images ``IMAGE`` and ``USERS``."""
-    with running(folder) as found:
-        yield found.socket
+    with start_containerd(folder) as containerd:
+        yield containerd.socket
 
 
 @contextlib.contextmanager
-def running(folder: Path) -> Iterator[Containerd]:
-    """The same, for tests that kill it."""
+def start_containerd(folder: Path) -> Iterator[Containerd]:
+    """Like ``run_containerd``, but yields the ``Containerd`` itself, for tests that kill it."""
     if os.geteuid() or shutil.which("containerd") is None or not (PLUGINS / "bridge").exists():
-        unavailable("no containerd with CNI plugins (Debian: containerd, containernetworking-plugins), or not root")
+        skip_unavailable(
+            "no containerd with CNI plugins (Debian: containerd, containernetworking-plugins), or not root"
+        )
     if not is_installed():
-        unavailable(f"the packages of the extra cri are missing: {INSTALL_COMMAND}")
+        skip_unavailable(f"the packages of the extra cri are missing: {INSTALL_COMMAND}")
     (folder / "cni").mkdir()
     (folder / "config.toml").write_text(CONFIG.format(plugins=PLUGINS, folder=folder))
-    found = Containerd(folder)
+    containerd = Containerd(folder)
     try:
-        found.start()
+        containerd.start()
         for image in (IMAGE, USERS):
-            asyncio.run(add_image(found.socket, f"docker.io/library/{image}"))
-        yield found
+            asyncio.run(add_image(containerd.socket, f"docker.io/library/{image}"))
+        yield containerd
     finally:
-        found.stop()
-        bridge = _name_of_bridge(folder)
+        containerd.stop()
+        bridge = _get_bridge_name(folder)
         if Path("/sys/class/net", bridge).exists():
             subprocess.run(["ip", "link", "delete", bridge], check=True)
         remove_egress(bridge, "10.0.0.0/8")
         shutil.rmtree(f"/var/lib/cni/networks/podium-{bridge}", ignore_errors=True)
 
 
-def _name_of_bridge(folder: Path) -> str:
+def _get_bridge_name(folder: Path) -> str:
     from orchestrator.kubelet.runtime.cri.network import bridge_name
 
     return bridge_name(str(folder / "cni"))
@@ -113,7 +115,7 @@ async def add_image(socket: Path, name: str, **settings: object) -> None:
     client = CriClient(socket)
     common = {"Env": ["PATH=/bin"], "Cmd": ["sh"]}
     await import_image(
-        client, name, single_layer_image(busybox(), ARCHITECTURES[platform.machine()], common | settings)
+        client, name, single_layer_image(build_busybox_archive(), ARCHITECTURES[platform.machine()], common | settings)
     )
     client.close()
 

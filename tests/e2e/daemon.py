@@ -11,7 +11,7 @@ import time
 from pathlib import Path
 from typing import Any
 
-from orchestrator.cluster.host.ports import free_port
+from orchestrator.cluster.host.ports import find_free_port
 from orchestrator.daemon.datadir import DaemonRecord, read_record
 from tests.polling import block_until
 
@@ -20,30 +20,30 @@ WAIT_SECONDS = 60.0
 
 
 class Daemon:
-    """``podium up --detach`` in ``data_dir``; ``kubectl`` runs a kubectl against it."""
+    """A daemon that ``podium up --detach`` starts in ``data_dir``. The method ``kubectl`` runs a kubectl against it."""
 
     def __init__(self, data_dir: Path, runtime: str, kubectl: Path, *, nodes: int = 1) -> None:
         self.data_dir = data_dir
         self.runtime = runtime
         self.binary = kubectl
         self.nodes = nodes
-        self.port = free_port()
+        self.port = find_free_port()
         self.kubeconfig = data_dir / "kubeconfig"
         self.before: list[str] = []
         """A program that runs ``podium``, with its arguments."""
 
-    def up(self, *more: str) -> str:
+    def up(self, *options: str) -> str:
         """Start it, or start it again on the same data; what the command printed."""
         return self.podium(
             "up", "--detach", "--data-dir", str(self.data_dir), "--runtime", self.runtime,
-            "--nodes", str(self.nodes), "--listen", f"127.0.0.1:{self.port}", *more,
+            "--nodes", str(self.nodes), "--listen", f"127.0.0.1:{self.port}", *options,
         )  # fmt: skip
 
-    def down(self, *more: str) -> str:
-        return self.podium("down", "--data-dir", str(self.data_dir), *more)
+    def down(self, *options: str) -> str:
+        return self.podium("down", "--data-dir", str(self.data_dir), *options)
 
     def kill(self) -> None:
-        """``kill -9``, and wait until it is gone."""
+        """Kill it with SIGKILL, and wait until it is gone."""
         record = self.record()
         os.kill(record.pid, signal.SIGKILL)
         while record.is_alive():
@@ -58,14 +58,14 @@ class Daemon:
         path = self.data_dir / "daemon.log"
         return path.read_text()[-8000:] if path.exists() else "no log"
 
-    def podium(self, *words: str, timeout: float = 120) -> str:
-        return run([*self.before, *COMMAND, *words], self.environment(), timeout)
+    def podium(self, *arguments: str, timeout: float = 120) -> str:
+        return run_command([*self.before, *COMMAND, *arguments], self.environment(), timeout)
 
-    def kubectl(self, *words: str, stdin: str | None = None, timeout: float = 120) -> str:
-        return run([str(self.binary), *words], self.environment(), timeout, stdin)
+    def kubectl(self, *arguments: str, stdin: str | None = None, timeout: float = 120) -> str:
+        return run_command([str(self.binary), *arguments], self.environment(), timeout, stdin)
 
-    def json(self, *words: str) -> Any:
-        return json.loads(self.kubectl(*words, "-o", "json"))
+    def json(self, *arguments: str) -> Any:
+        return json.loads(self.kubectl(*arguments, "-o", "json"))
 
     def apply(self, manifest: str) -> str:
         return self.kubectl("apply", "-f", "-", stdin=manifest)
@@ -73,11 +73,11 @@ class Daemon:
     def environment(self) -> dict[str, str]:
         return {**os.environ, "KUBECONFIG": str(self.kubeconfig), "HOME": str(self.data_dir)}
 
-    def wait(self, what: str, check: Any, seconds: float = WAIT_SECONDS) -> Any:
+    def wait(self, description: str, check: Any, seconds: float = WAIT_SECONDS) -> Any:
         """Poll ``check`` until it gives something true. Real processes are waited for, not simulated."""
         transient_errors = (CommandFailed, OSError, KeyError, IndexError)
         try:
-            return block_until(check, timeout_seconds=seconds, description=what, retry_on=transient_errors)
+            return block_until(check, timeout_seconds=seconds, description=description, retry_on=transient_errors)
         except AssertionError as error:
             error.add_note(self.log())
             raise
@@ -92,9 +92,9 @@ class CommandFailed(AssertionError):
         self.output = output
 
 
-def run(command: list[str], environment: dict[str, str], timeout: float, stdin: str | None = None) -> str:
-    """Its standard output. Raises CommandFailed."""
-    done = subprocess.run(command, env=environment, input=stdin, capture_output=True, text=True, timeout=timeout)
-    if done.returncode:
-        raise CommandFailed(command, done.returncode, done.stdout + done.stderr)
-    return done.stdout
+def run_command(command: list[str], environment: dict[str, str], timeout: float, stdin: str | None = None) -> str:
+    """Run a command and return its standard output. Raises CommandFailed."""
+    result = subprocess.run(command, env=environment, input=stdin, capture_output=True, text=True, timeout=timeout)
+    if result.returncode:
+        raise CommandFailed(command, result.returncode, result.stdout + result.stderr)
+    return result.stdout

@@ -12,14 +12,15 @@ from collections.abc import Iterator
 from pathlib import Path
 
 from tests.e2e import containerd
-from tests.e2e.binaries import unavailable
+from tests.e2e.binaries import skip_unavailable
 
 BRIDGE = "podium-faults"
 GATEWAY = "10.199.0.1/24"
 
 
 class Dockerd:
-    """``folder`` holds everything that it stores. With ``live_restore``, containers outlive it."""
+    """A dockerd process of the tests. ``folder`` holds everything that it stores. With ``live_restore``, containers
+    outlive it."""
 
     def __init__(self, folder: Path, below: containerd.Containerd, *, live_restore: bool) -> None:
         self.url = f"unix://{folder}/docker.sock"
@@ -38,9 +39,9 @@ class Dockerd:
         }
         (folder / "daemon.json").write_text(json.dumps(settings))
 
-    def __call__(self, *words: str) -> str:
+    def __call__(self, *arguments: str) -> str:
         """The output of the command ``docker``."""
-        command = ["docker", "--host", self.url, *words]
+        command = ["docker", "--host", self.url, *arguments]
         return subprocess.run(command, check=True, capture_output=True, text=True, timeout=60).stdout
 
     def start(self) -> None:
@@ -56,7 +57,7 @@ class Dockerd:
             time.sleep(0.1)
 
     def kill(self) -> None:
-        """``kill -9``. The containers go on, without ``live_restore`` until it starts again."""
+        """Kill it with SIGKILL. The containers keep running; without ``live_restore``, only until it starts again."""
         assert self._server is not None
         self._server.kill()
         self._server.wait(30)
@@ -73,25 +74,25 @@ class Dockerd:
 
 
 @contextlib.contextmanager
-def running(folder: Path, *, live_restore: bool) -> Iterator[Dockerd]:
+def start_dockerd(folder: Path, *, live_restore: bool) -> Iterator[Dockerd]:
     """Yield an engine without images. The path of ``folder`` must be short, because it holds sockets."""
     if os.geteuid() or shutil.which("dockerd") is None:
-        unavailable("no dockerd (Debian: docker.io), or not root")
+        skip_unavailable("no dockerd (Debian: docker.io), or not root")
     subprocess.run(["ip", "link", "delete", BRIDGE], capture_output=True)
     with contextlib.ExitStack() as stack:
         subprocess.run(["ip", "link", "add", BRIDGE, "type", "bridge"], check=True)
         stack.callback(subprocess.run, ["ip", "link", "delete", BRIDGE], check=True)
         subprocess.run(["ip", "address", "add", GATEWAY, "dev", BRIDGE], check=True)
-        stack.callback(_unmount, folder)
-        found = Dockerd(folder, stack.enter_context(containerd.running(folder)), live_restore=live_restore)
-        stack.callback(found.stop)
-        found.start()
-        yield found
+        stack.callback(_unmount_below, folder)
+        engine = Dockerd(folder, stack.enter_context(containerd.start_containerd(folder)), live_restore=live_restore)
+        stack.callback(engine.stop)
+        engine.start()
+        yield engine
 
 
-def _unmount(folder: Path) -> None:
+def _unmount_below(folder: Path) -> None:
     """Unmount what a killed engine has left in ``folder``."""
-    places = [line.split()[1] for line in Path("/proc/self/mounts").read_text().splitlines()]
-    for place in reversed(places):
-        if Path(place).is_relative_to(folder):
-            subprocess.run(["umount", "--lazy", place], capture_output=True)
+    mount_points = [line.split()[1] for line in Path("/proc/self/mounts").read_text().splitlines()]
+    for mount_point in reversed(mount_points):
+        if Path(mount_point).is_relative_to(folder):
+            subprocess.run(["umount", "--lazy", mount_point], capture_output=True)

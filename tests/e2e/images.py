@@ -7,7 +7,7 @@ import subprocess
 import tarfile
 from pathlib import Path
 
-from tests.e2e.binaries import unavailable
+from tests.e2e.binaries import skip_unavailable
 
 BUSYBOX = Path("/bin/busybox")
 IMAGE = "busybox:e2e"
@@ -42,7 +42,7 @@ APPLETS = (
 )
 
 
-def busybox() -> bytes:
+def build_busybox_archive() -> bytes:
     """The archive of a root file system with Debian's busybox-static, and a user who is in a second group."""
     buffer = io.BytesIO()
     with tarfile.open(fileobj=buffer, mode="w") as tar:
@@ -65,14 +65,14 @@ def busybox() -> bytes:
 def require_docker() -> None:
     """The engine answers and has the images that the tests use."""
     if subprocess.run(["docker", "info"], capture_output=True, timeout=60).returncode:
-        unavailable("no Docker engine answers")
+        skip_unavailable("no Docker engine answers")
     for image in (IMAGE, USERS):
         if subprocess.run(["docker", "image", "inspect", image], capture_output=True).returncode:
-            _import(image)
+            _import_image(image)
 
 
-def _import(image: str) -> None:
+def _import_image(image: str) -> None:
     if not BUSYBOX.exists():
-        unavailable("no static busybox (Debian: busybox-static)")
+        skip_unavailable("no static busybox (Debian: busybox-static)")
     command = ["docker", "import", "--change", 'CMD ["sh"]', "--change", "ENV PATH=/bin", "-", image]
-    subprocess.run(command, input=busybox(), check=True, capture_output=True)
+    subprocess.run(command, input=build_busybox_archive(), check=True, capture_output=True)

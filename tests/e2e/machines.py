@@ -11,7 +11,7 @@ from dataclasses import dataclass
 
 import pytest
 
-from tests.e2e.daemon import COMMAND, run
+from tests.e2e.daemon import COMMAND, run_command
 
 NEAR, FAR = "10.77.0", "10.79.0"
 """Two networks. The router has the first address of each."""
@@ -25,19 +25,19 @@ class Machine:
 
     def run(self, *command: str, timeout: float = 120, environment: dict[str, str] | None = None) -> str:
         """Run a program on this machine. Raises ``CommandFailed``."""
-        return run(["ip", "netns", "exec", self.name, *command], {**os.environ, **(environment or {})}, timeout)
+        return run_command(["ip", "netns", "exec", self.name, *command], {**os.environ, **(environment or {})}, timeout)
 
-    def podium(self, *words: str, kubeconfig: str = "", timeout: float = 120) -> str:
-        return self.run(*COMMAND, *words, timeout=timeout, environment={"KUBECONFIG": kubeconfig})
+    def podium(self, *arguments: str, kubeconfig: str = "", timeout: float = 120) -> str:
+        return self.run(*COMMAND, *arguments, timeout=timeout, environment={"KUBECONFIG": kubeconfig})
 
     def unplug(self) -> None:
-        _ip("-n", self.router, "link", "set", self._port, "down")
+        _run_ip("-n", self.router, "link", "set", self._router_port, "down")
 
     def plug_in(self) -> None:
-        _ip("-n", self.router, "link", "set", self._port, "up")
+        _run_ip("-n", self.router, "link", "set", self._router_port, "up")
 
     @property
-    def _port(self) -> str:
+    def _router_port(self) -> str:
         return f"port{self.address.replace('.', '')}"[:15]
 
 
@@ -47,37 +47,39 @@ def require_namespaces() -> None:
 
 
 @contextmanager
-def machines(near: int, far: int = 0) -> Iterator[Sequence[Machine]]:
+def create_machines(near: int, far: int = 0) -> Iterator[Sequence[Machine]]:
     """The ``near`` ones share a network, the ``far`` ones have another. They reach each other and nothing else."""
     require_namespaces()
     prefix = f"pdt{os.getpid()}"
     router = f"{prefix}-router"
-    places = [*((NEAR, number) for number in range(near)), *((FAR, number) for number in range(far))]
-    made = [Machine(f"{prefix}-{n}", f"{place}.{number + 2}", router) for n, (place, number) in enumerate(places)]
+    positions = [*((NEAR, number) for number in range(near)), *((FAR, number) for number in range(far))]
+    machines = [
+        Machine(f"{prefix}-{n}", f"{subnet}.{number + 2}", router) for n, (subnet, number) in enumerate(positions)
+    ]
     try:
-        _ip("netns", "add", router)
-        _ip("netns", "exec", router, "sysctl", "-qw", "net.ipv4.ip_forward=1")
+        _run_ip("netns", "add", router)
+        _run_ip("netns", "exec", router, "sysctl", "-qw", "net.ipv4.ip_forward=1")
         for network, name in ((NEAR, "near"), (FAR, "far")):
-            _ip("-n", router, "link", "add", name, "up", "type", "bridge")
-            _ip("-n", router, "addr", "add", f"{network}.1/24", "dev", name)
-        for machine, (network, _) in zip(made, places, strict=True):
-            _add(machine, network, "near" if network == NEAR else "far")
-        yield made
+            _run_ip("-n", router, "link", "add", name, "up", "type", "bridge")
+            _run_ip("-n", router, "addr", "add", f"{network}.1/24", "dev", name)
+        for machine, (network, _) in zip(machines, positions, strict=True):
+            _add_machine(machine, network, "near" if network == NEAR else "far")
+        yield machines
     finally:
-        for name in (*(machine.name for machine in made), router):
+        for name in (*(machine.name for machine in machines), router):
             subprocess.run(["ip", "netns", "del", name], capture_output=True, timeout=10)
 
 
-def _add(machine: Machine, network: str, switch: str) -> None:
-    inside, port = ("-n", machine.name), machine._port
-    _ip("netns", "add", machine.name)
-    _ip("link", "add", "eth0", "netns", machine.name, "type", "veth", "peer", "name", port, "netns", machine.router)
-    _ip("-n", machine.router, "link", "set", port, "master", switch, "up")
-    _ip(*inside, "link", "set", "lo", "up")
-    _ip(*inside, "link", "set", "eth0", "up")
-    _ip(*inside, "addr", "add", f"{machine.address}/24", "dev", "eth0")
-    _ip(*inside, "route", "add", "default", "via", f"{network}.1")
+def _add_machine(machine: Machine, network: str, switch: str) -> None:
+    inside, port = ("-n", machine.name), machine._router_port
+    _run_ip("netns", "add", machine.name)
+    _run_ip("link", "add", "eth0", "netns", machine.name, "type", "veth", "peer", "name", port, "netns", machine.router)
+    _run_ip("-n", machine.router, "link", "set", port, "master", switch, "up")
+    _run_ip(*inside, "link", "set", "lo", "up")
+    _run_ip(*inside, "link", "set", "eth0", "up")
+    _run_ip(*inside, "addr", "add", f"{machine.address}/24", "dev", "eth0")
+    _run_ip(*inside, "route", "add", "default", "via", f"{network}.1")
 
 
-def _ip(*words: str) -> None:
-    subprocess.run(["ip", *words], check=True, capture_output=True, timeout=10)
+def _run_ip(*arguments: str) -> None:
+    subprocess.run(["ip", *arguments], check=True, capture_output=True, timeout=10)

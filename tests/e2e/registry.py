@@ -23,7 +23,7 @@ def digest(data: bytes) -> str:
     return f"sha256:{hashlib.sha256(data).hexdigest()}"
 
 
-def image(author: str) -> tuple[bytes, dict[str, bytes]]:
+def build_image(author: str) -> tuple[bytes, dict[str, bytes]]:
     """The manifest and the blobs by digest."""
     buffer = io.BytesIO()
     with tarfile.open(fileobj=buffer, mode="w") as tar:
@@ -51,9 +51,9 @@ def image(author: str) -> tuple[bytes, dict[str, bytes]]:
 
 
 @contextmanager
-def registry(author: str = "") -> Iterator[str]:
+def serve_registry(author: str = "") -> Iterator[str]:
     """Serve the image under every name. Yields the host and port. Another ``author`` gives it another id."""
-    manifest, blobs = image(author)
+    manifest, blobs = build_image(author)
     allowed = f"Basic {base64.b64encode(f'{USER}:{PASSWORD}'.encode()).decode()}"
 
     class Handler(BaseHTTPRequestHandler):

@@ -18,7 +18,7 @@ from tests.e2e.daemon import Daemon
 SECONDS = 60.0
 
 
-class Space:
+class NamespaceClient:
     """Runs kubectl in one namespace, and reads the state of its objects."""
 
     def __init__(self, daemon: Daemon, namespace: str) -> None:
@@ -28,20 +28,20 @@ class Space:
         daemon.kubectl("create", "namespace", namespace)
         self.wait("the default account", lambda: self("get", "serviceaccount", "default"))
 
-    def __call__(self, *words: str, stdin: str | None = None, timeout: float = 90) -> str:
-        return self.daemon.kubectl("-n", self.namespace, *words, stdin=stdin, timeout=timeout)
+    def __call__(self, *arguments: str, stdin: str | None = None, timeout: float = 90) -> str:
+        return self.daemon.kubectl("-n", self.namespace, *arguments, stdin=stdin, timeout=timeout)
 
     def remove(self) -> None:
         self.daemon.kubectl("delete", "namespace", self.namespace, "--wait=false")
 
-    def json(self, *words: str) -> Any:
-        return json.loads(self(*words, "-o", "json"))
+    def json(self, *arguments: str) -> Any:
+        return json.loads(self(*arguments, "-o", "json"))
 
     def apply(self, *manifests: dict[str, Any]) -> str:
         return self("apply", "-f", "-", stdin=yaml.safe_dump_all(manifests))
 
-    def wait(self, what: str, check: Any, seconds: float = SECONDS) -> Any:
-        return self.daemon.wait(what, check, seconds)
+    def wait(self, description: str, check: Any, seconds: float = SECONDS) -> Any:
+        return self.daemon.wait(description, check, seconds)
 
     def ready(self, pod: str) -> None:
         self("wait", "--for=condition=Ready", f"pod/{pod}", "--timeout=60s")
@@ -50,8 +50,8 @@ class Space:
         self("rollout", "status", f"{kind}/{name}", "--timeout=90s")
 
     def pods(self, app: str) -> list[Any]:
-        found: list[Any] = self.json("get", "pods", "-l", f"app={app}")["items"]
-        return found
+        pods: list[Any] = self.json("get", "pods", "-l", f"app={app}")["items"]
+        return pods
 
     def restarts(self, pod: str) -> int:
         count: int = self.json("get", "pod", pod)["status"]["containerStatuses"][0]["restartCount"]
@@ -64,17 +64,17 @@ class Space:
     def endpoints(self, service: str) -> set[str]:
         """The pods that are ready behind a Service."""
         slices = self.json("get", "endpointslices", "-l", f"kubernetes.io/service-name={service}")["items"]
-        listed = [one for piece in slices for one in piece.get("endpoints") or []]
-        return {one["targetRef"]["name"] for one in listed if one["conditions"].get("ready")}
+        endpoints = [endpoint for endpoint_slice in slices for endpoint in endpoint_slice.get("endpoints") or []]
+        return {endpoint["targetRef"]["name"] for endpoint in endpoints if endpoint["conditions"].get("ready")}
 
     def events(self, reason: str) -> list[str]:
         """The messages of the events with this reason."""
-        listed = self.json("get", "events", f"--field-selector=reason={reason}")["items"]
-        return [one["message"] for one in listed]
+        events = self.json("get", "events", f"--field-selector=reason={reason}")["items"]
+        return [event["message"] for event in events]
 
     def told(self, reason: str, part: str = "") -> None:
-        """Wait for an event of ``reason`` whose message holds ``part``: events are written a moment after what they
-        tell of."""
+        """Wait for an event of ``reason`` whose message holds ``part``: events are written shortly after what they
+        report."""
         self.wait(f"an event {reason}", lambda: any(part in message for message in self.events(reason)), 10)
 
     def kill_container(self, pod: str) -> None:
@@ -84,7 +84,7 @@ class Space:
         if self.runtime == "docker":
             subprocess.run(["docker", "kill", identifier.removeprefix("docker://")], check=True, capture_output=True)
         elif self.runtime == "cri":
-            os.kill(_first_process(identifier.removeprefix("containerd://")), signal.SIGKILL)
+            os.kill(_find_first_pid(identifier.removeprefix("containerd://")), signal.SIGKILL)
         else:
             os.kill(int(self.exec(pod, "cat pid")), signal.SIGKILL)
 
@@ -93,18 +93,18 @@ class Space:
         return number
 
 
-def _first_process(container_id: str) -> int:
+def _find_first_pid(container_id: str) -> int:
     """The process of this machine with which a container began."""
-    found = []
+    processes = []
     for folder in Path("/proc").glob("[0-9]*"):
         with contextlib.suppress(OSError):
             if container_id in (folder / "cgroup").read_text():
-                found.append((int((folder / "stat").read_text().rsplit(")", 1)[1].split()[19]), int(folder.name)))
-    return min(found)[1]
+                processes.append((int((folder / "stat").read_text().rsplit(")", 1)[1].split()[19]), int(folder.name)))
+    return min(processes)[1]
 
 
 def fetch(url: str, seconds: float = 5) -> str:
     """The body of one GET on a connection of its own."""
-    with urllib.request.urlopen(url, timeout=seconds) as answer:
-        content: bytes = answer.read()
+    with urllib.request.urlopen(url, timeout=seconds) as response:
+        content: bytes = response.read()
     return content.decode()

@@ -10,12 +10,15 @@ import yaml
 from orchestrator import Behaviour
 from tests.e2e.images import IMAGE, USERS
 
-SERVES = "trap 'exit 0' TERM; while true; do sleep 1; done"
-RUNS = Behaviour(run_seconds=inf)
+SERVE_SCRIPT = "trap 'exit 0' TERM; while true; do sleep 1; done"
+RUNS_FOREVER = Behaviour(run_seconds=inf)
 
 
 class Story(NamedTuple):
-    """``until``: part of the last state that is compared. ``other`` is the behaviour of the image ``USERS``."""
+    """A pod with the behaviours that simulate its programs, and the state that it must reach.
+
+    ``until`` is part of the last state that is compared. ``other`` is the behaviour of the image ``USERS``.
+    """
 
     name: str
     until: str
@@ -33,8 +36,8 @@ def container(name: str, image: str, script: str, more: str) -> dict[str, Any]:
 def story(
     name: str,
     until: str,
-    script: str = SERVES,
-    main: Behaviour = RUNS,
+    script: str = SERVE_SCRIPT,
+    main: Behaviour = RUNS_FOREVER,
     *,
     more: str = "",
     spec: str = "",
@@ -42,16 +45,16 @@ def story(
     second: tuple[str, Behaviour, str] | None = None,
     then: str = "",
 ) -> Story:
-    made = {"containers": [container("main", IMAGE, script, more)], **yaml.safe_load(f"{{{spec}}}")}
+    pod_spec = {"containers": [container("main", IMAGE, script, more)], **yaml.safe_load(f"{{{spec}}}")}
     if init:
-        made["initContainers"] = [container("other", USERS, init[0], init[2])]
+        pod_spec["initContainers"] = [container("other", USERS, init[0], init[2])]
     if second:
-        made["containers"].append(container("other", USERS, second[0], second[2]))
-    return Story(name, until, made, main, (init or second or ("", RUNS))[1], then)
+        pod_spec["containers"].append(container("other", USERS, second[0], second[2]))
+    return Story(name, until, pod_spec, main, (init or second or ("", RUNS_FOREVER))[1], then)
 
 
-def ends(code: int, seconds: float = 0, **more: Any) -> tuple[str, Behaviour]:
-    return f"sleep {seconds}; exit {code}", Behaviour(run_seconds=seconds, exit_code=code, **more)
+def exits_with(code: int, seconds: float = 0, **options: Any) -> tuple[str, Behaviour]:
+    return f"sleep {seconds}; exit {code}", Behaviour(run_seconds=seconds, exit_code=code, **options)
 
 
 def probe(kind: str, command: str, more: str = "") -> str:
@@ -67,36 +70,43 @@ LOOPING = "waiting CrashLoopBackOff, restarts 1"
 NO_CONFIG = "waiting CreateContainerConfigError"
 UNREADY = "main: running, restarts 0, started, unready"
 RULE = "restartPolicy: Never, restartPolicyRules: [{action: Restart, exitCodes: {operator: In, values: [42]}}]"
-HUNGRY = "x=0123456789; while true; do x=$x$x; done"
+MEMORY_HOG_SCRIPT = "x=0123456789; while true; do x=$x$x; done"
 
 STORIES = [
     story("runs", READY),
-    story("succeeds", SUCCEEDED, *ends(0), spec=NEVER),
-    story("succeeds-later", SUCCEEDED, *ends(0, 3), spec=ON_FAILURE),
-    story("fails", FAILED, *ends(3), spec=NEVER),
-    story("fails-later", FAILED, *ends(3, 3), spec=NEVER),
-    story("crashes", LOOPING, *ends(3)),
-    story("crashes-on-failure", LOOPING, *ends(3), spec=ON_FAILURE),
-    story("ends-and-is-restarted", LOOPING, *ends(0)),
-    story("restart-rule-applies", LOOPING, *ends(42), more=RULE, spec=NEVER),
-    story("restart-rule-does-not-apply", FAILED, *ends(7), more=RULE, spec=NEVER),
+    story("succeeds", SUCCEEDED, *exits_with(0), spec=NEVER),
+    story("succeeds-later", SUCCEEDED, *exits_with(0, 3), spec=ON_FAILURE),
+    story("fails", FAILED, *exits_with(3), spec=NEVER),
+    story("fails-later", FAILED, *exits_with(3, 3), spec=NEVER),
+    story("crashes", LOOPING, *exits_with(3)),
+    story("crashes-on-failure", LOOPING, *exits_with(3), spec=ON_FAILURE),
+    story("ends-and-is-restarted", LOOPING, *exits_with(0)),
+    story("restart-rule-applies", LOOPING, *exits_with(42), more=RULE, spec=NEVER),
+    story("restart-rule-does-not-apply", FAILED, *exits_with(7), more=RULE, spec=NEVER),
     story(
         "message",
         FAILED,
         "echo -n no disk > /dev/termination-log; exit 2",
-        ends(2, termination_message="no disk")[1],
+        exits_with(2, termination_message="no disk")[1],
         spec=NEVER,
     ),
     story(
         "message-from-the-log",
         FAILED,
         "echo no disk >&2; exit 2",
-        ends(2, error_lines=("no disk",))[1],
+        exits_with(2, error_lines=("no disk",))[1],
         more=FROM_LOGS,
         spec=NEVER,
     ),
-    story("no-message-on-success", SUCCEEDED, "echo fine", ends(0, log_lines=("fine",))[1], more=FROM_LOGS, spec=NEVER),
-    story("no-message-by-default", FAILED, "echo oh; exit 2", ends(2, log_lines=("oh",))[1], spec=NEVER),
+    story(
+        "no-message-on-success",
+        SUCCEEDED,
+        "echo fine",
+        exits_with(0, log_lines=("fine",))[1],
+        more=FROM_LOGS,
+        spec=NEVER,
+    ),
+    story("no-message-by-default", FAILED, "echo oh; exit 2", exits_with(2, log_lines=("oh",))[1], spec=NEVER),
     story("deadline", "Failed, DeadlineExceeded, unready; main: terminated", then="expire"),
     story("missing-config-map", NO_CONFIG, more="envFrom: [{configMapRef: {name: none}}]"),
     story("missing-secret", NO_CONFIG, more="env: [{name: A, valueFrom: {secretKeyRef: {name: none, key: a}}}]"),
@@ -111,13 +121,15 @@ STORIES = [
         main=Behaviour(pull_error="x"),
         more="image: 'no:1', imagePullPolicy: Never",
     ),
-    story("init", READY, init=(*ends(0), "")),
-    story("init-runs", "other: running", init=(SERVES, RUNS, "")),
-    story("init-fails", FAILED, init=(*ends(5), ""), spec=NEVER),
-    story("init-crashes", LOOPING, init=(*ends(5), "")),
-    story("sidecar", READY, init=(SERVES, RUNS, SIDECAR)),
-    story("sidecar-ends-with-main", SUCCEEDED, *ends(0, 2), init=(SERVES, RUNS, SIDECAR), spec=NEVER),
-    story("second-fails", FAILED, *ends(0), second=(*ends(1, 2), ""), spec=NEVER),
+    story("init", READY, init=(*exits_with(0), "")),
+    story("init-runs", "other: running", init=(SERVE_SCRIPT, RUNS_FOREVER, "")),
+    story("init-fails", FAILED, init=(*exits_with(5), ""), spec=NEVER),
+    story("init-crashes", LOOPING, init=(*exits_with(5), "")),
+    story("sidecar", READY, init=(SERVE_SCRIPT, RUNS_FOREVER, SIDECAR)),
+    story(
+        "sidecar-ends-with-main", SUCCEEDED, *exits_with(0, 2), init=(SERVE_SCRIPT, RUNS_FOREVER, SIDECAR), spec=NEVER
+    ),
+    story("second-fails", FAILED, *exits_with(0), second=(*exits_with(1, 2), ""), spec=NEVER),
     story("ready-by-probe", READY, more=probe("readinessProbe", "true")),
     story("never-ready", UNREADY, main=Behaviour(ready=False), more=probe("readinessProbe", "false")),
     story("ready-later", UNREADY, more=probe("readinessProbe", "true", "initialDelaySeconds: 900")),
@@ -160,7 +172,7 @@ STORIES = [
     story(
         "out-of-memory",
         FAILED,
-        HUNGRY,
+        MEMORY_HOG_SCRIPT,
         Behaviour(memory_bytes=1 << 30),
         more="resources: {limits: {memory: 32Mi}}",
         spec=NEVER,

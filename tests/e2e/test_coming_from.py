@@ -11,7 +11,7 @@ from pathlib import Path
 
 import pytest
 
-from tests.e2e.binaries import binary
+from tests.e2e.binaries import require_binary
 
 pytestmark = pytest.mark.e2e
 ROOT = Path(__file__).parents[2]
@@ -20,7 +20,7 @@ BUILD_SECONDS = 1200
 """Go keeps compiled libraries in its cache. Only the first run on a machine takes minutes."""
 
 
-def run(part: str, folder: Path, programs: Path, seconds: float, block: int = 0) -> str:
+def run_documented_commands(part: str, folder: Path, programs: Path, seconds: float, block: int = 0) -> str:
     """Run a block of commands of a part of the manual in ``folder``. Returns their output."""
     text = (ROOT / "docs/testing.md").read_text().partition(f"## Coming from {part}\n")[2]
     script = re.findall(r"```sh\n(.*?)```", text, re.DOTALL)[block]
@@ -32,32 +32,32 @@ def run_script(script: str, folder: Path, programs: Path, seconds: float) -> str
     podium.write_text(f'#!/bin/sh\nexec {sys.executable} -m orchestrator.cli.main "$@"\n')
     podium.chmod(0o755)
     environment = {**os.environ, "PATH": f"{programs}:{os.environ['PATH']}", "PYTHONPATH": str(ROOT)}
-    done = subprocess.run(
+    result = subprocess.run(
         ["sh", "-c", script], cwd=folder, env=environment, capture_output=True, text=True, timeout=seconds
     )
-    assert done.returncode == 0, done.stdout + done.stderr
-    return done.stdout
+    assert result.returncode == 0, result.stdout + result.stderr
+    return result.stdout
 
 
-def test_kind(tmp_path: Path) -> None:
-    (tmp_path / "kubectl").symlink_to(binary("kubectl-1.37"))
-    output = run("kind", ROOT, tmp_path, SECONDS)
+def test_the_commands_for_users_of_kind_work(tmp_path: Path) -> None:
+    (tmp_path / "kubectl").symlink_to(require_binary("kubectl-1.37"))
+    output = run_documented_commands("kind", ROOT, tmp_path, SECONDS)
     assert "deployment.apps/web condition met" in output
     assert re.search(r"^web-\S+ +1/1 +Running", output, re.MULTILINE)
 
 
 def test_helm_test_with_behaviours(tmp_path: Path) -> None:
-    (tmp_path / "helm").symlink_to(binary("helm"))
-    assert re.search(r"Phase: +Succeeded", run("kind", tmp_path, tmp_path, SECONDS, block=1))
+    (tmp_path / "helm").symlink_to(require_binary("helm"))
+    assert re.search(r"Phase: +Succeeded", run_documented_commands("kind", tmp_path, tmp_path, SECONDS, block=1))
 
 
 def test_kubectl_fails_in_an_outage(tmp_path: Path) -> None:
-    (tmp_path / "kubectl").symlink_to(binary("kubectl-1.37"))
+    (tmp_path / "kubectl").symlink_to(require_binary("kubectl-1.37"))
     script = "podium fault outage 30; ! kubectl get ns default && podium advance 30s && kubectl get ns default"
     assert "Active" in run_script(f"podium test --virtual -- sh -c '{script}'", tmp_path, tmp_path, SECONDS)
 
 
 @pytest.mark.skipif(not shutil.which("go"), reason="no Go toolchain")
-def test_envtest(tmp_path: Path) -> None:
-    output = run("envtest", ROOT / "tests/clients/go", tmp_path, BUILD_SECONDS)
+def test_the_commands_for_users_of_envtest_work(tmp_path: Path) -> None:
+    output = run_documented_commands("envtest", ROOT / "tests/clients/go", tmp_path, BUILD_SECONDS)
     assert re.match(r"ok\s+example.com/client-test\s+[\d.]+s", output)

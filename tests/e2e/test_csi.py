@@ -1,4 +1,4 @@
-"""A CSI driver that runs as a pod on Docker: its volumes in other pods, restarts, and what remains."""
+"""A CSI driver that runs as a pod on Docker: its volumes in other pods, restarts, and cleanup."""
 
 from __future__ import annotations
 
@@ -24,16 +24,16 @@ pytestmark = pytest.mark.e2e
 @pytest.fixture
 def cluster(newest_kubectl: Path, tmp_path: Path) -> Iterator[Daemon]:
     require_docker()
-    one = Daemon(tmp_path / "podium", "docker", newest_kubectl)
-    one.up()
+    daemon = Daemon(tmp_path / "podium", "docker", newest_kubectl)
+    daemon.up()
     try:
-        yield one
+        yield daemon
     finally:
         with contextlib.suppress(CommandFailed):
-            one.down()
+            daemon.down()
 
 
-def mounts(folder: Path) -> list[str]:
+def list_mounts_below(folder: Path) -> list[str]:
     return [line for line in Path("/proc/self/mountinfo").read_text().splitlines() if str(folder) in line]
 
 
@@ -41,14 +41,14 @@ def bound_claim(handle: str) -> list[dict[str, Any]]:
     """A volume that an administrator made, and its claim."""
     shared = {"accessModes": ["ReadWriteOnce"], "storageClassName": ""}
     spec = {**shared, "capacity": {"storage": "1Gi"}, "csi": {"driver": NAME, "volumeHandle": handle}}
-    asked = {**shared, "volumeName": handle, "resources": {"requests": {"storage": "1Gi"}}}
+    claim_spec = {**shared, "volumeName": handle, "resources": {"requests": {"storage": "1Gi"}}}
     return [
         {"apiVersion": "v1", "kind": "PersistentVolume", "metadata": {"name": handle}, "spec": spec},
-        {"apiVersion": "v1", "kind": "PersistentVolumeClaim", "metadata": {"name": "data"}, "spec": asked},
+        {"apiVersion": "v1", "kind": "PersistentVolumeClaim", "metadata": {"name": "data"}, "spec": claim_spec},
     ]
 
 
-def user(name: str, script: str) -> dict[str, Any]:
+def pod_with_volumes(name: str, script: str) -> dict[str, Any]:
     """A pod with the claim and an ephemeral volume, which runs as a user without rights of its own."""
     volumes = [
         {"name": "data", "persistentVolumeClaim": {"claimName": "data"}},
@@ -58,7 +58,7 @@ def user(name: str, script: str) -> dict[str, Any]:
         "name": "main",
         "image": IMAGE,
         "command": ["sh", "-c", f"{script}; sleep 1000"],
-        "volumeMounts": [{"name": one["name"], "mountPath": f"/{one['name']}"} for one in volumes],
+        "volumeMounts": [{"name": volume["name"], "mountPath": f"/{volume['name']}"} for volume in volumes],
     }
     security = {"runAsUser": 1001, "fsGroup": 1001}
     spec = {
@@ -74,12 +74,12 @@ def test_a_driver_in_a_pod_serves_others_across_restarts(cluster: Daemon, tmp_pa
     files = tmp_path / "driver"
     (files / "volumes/one").mkdir(parents=True)
     (files / "one.json").write_text(json.dumps({"size": 2**30}))
-    pod = user("a", "echo kept > /data/file && cat /scratch/about.json; echo")
+    pod = pod_with_volumes("a", "echo kept > /data/file && cat /scratch/about.json; echo")
     driver = [csi_driver(attachRequired=False), daemon_set(driver_pod(files))]
     cluster.apply(yaml.safe_dump_all([*driver, *bound_claim("one"), pod]))
     cluster.kubectl("wait", "--for=condition=Ready", "pod/a", "--timeout=150s", timeout=160)
-    about = json.loads(cluster.wait("its output", lambda: cluster.kubectl("logs", "a")))
-    assert about["csi.storage.k8s.io/pod.name"] == "a"
+    volume_context = json.loads(cluster.wait("its output", lambda: cluster.kubectl("logs", "a")))
+    assert volume_context["csi.storage.k8s.io/pod.name"] == "a"
     assert (files / "volumes/one/file").read_text() == "kept\n"
 
     cluster.kill()
@@ -87,7 +87,9 @@ def test_a_driver_in_a_pod_serves_others_across_restarts(cluster: Daemon, tmp_pa
     read = ("exec", "a", "--", "cat", "/data/file")
     assert cluster.wait("the adopted container", lambda: cluster.kubectl(*read)) == "kept\n"
     cluster.kubectl("delete", "pod", "a")
-    cluster.wait("unmounted volumes", lambda: not [one for one in mounts(cluster.data_dir) if "/mount " in one])
+    cluster.wait(
+        "unmounted volumes", lambda: not [mount for mount in list_mounts_below(cluster.data_dir) if "/mount " in mount]
+    )
     cluster.down()
-    assert mounts(cluster.data_dir) == []
+    assert list_mounts_below(cluster.data_dir) == []
     assert (files / "volumes/one/file").read_text() == "kept\n"

@@ -19,9 +19,9 @@ from tests.e2e import dockerd, workloads
 from tests.e2e.daemon import Daemon
 from tests.e2e.dockerd import Dockerd
 from tests.e2e.images import IMAGE, require_docker
-from tests.e2e.space import Space, fetch
-from tests.e2e.test_faults import ready
-from tests.e2e.test_load import Load
+from tests.e2e.space import NamespaceClient, fetch
+from tests.e2e.test_faults import get_ready_condition
+from tests.e2e.test_load import LoadGenerator
 
 pytestmark = pytest.mark.prove
 
@@ -31,85 +31,88 @@ without_live_restore = pytest.mark.parametrize("engine", [False], indirect=True,
 @pytest.fixture
 def engine(request: pytest.FixtureRequest, monkeypatch: pytest.MonkeyPatch) -> Iterator[Dockerd]:
     live_restore = getattr(request, "param", True)
-    with tempfile.TemporaryDirectory() as folder, dockerd.running(Path(folder), live_restore=live_restore) as engine:
+    with (
+        tempfile.TemporaryDirectory() as folder,
+        dockerd.start_dockerd(Path(folder), live_restore=live_restore) as engine,
+    ):
         monkeypatch.setenv("DOCKER_HOST", engine.url)
         require_docker()
         yield engine
 
 
 @pytest.fixture
-def space(engine: Dockerd, newest_kubectl: Path, tmp_path: Path) -> Iterator[Space]:
+def space(engine: Dockerd, newest_kubectl: Path, tmp_path: Path) -> Iterator[NamespaceClient]:
     """A namespace with the Service ``web`` of two pods."""
     daemon = Daemon(tmp_path / "podium", "docker", newest_kubectl)
     daemon.up()
     try:
-        space = Space(daemon, "faults")
+        space = NamespaceClient(daemon, "faults")
         space.apply(workloads.web("docker", "web", 2), workloads.service("web", type="NodePort"))
         space.rolled_out("web")
-        space.wait("the Service", lambda: fetch(url(space)))
+        space.wait("the Service", lambda: fetch(get_service_url(space)))
         yield space
     finally:
         daemon.down("--grace-period", "1")
 
 
-def url(space: Space) -> str:
+def get_service_url(space: NamespaceClient) -> str:
     return f"http://127.0.0.1:{space.node_port('web')}/"
 
 
 @contextlib.contextmanager
-def unnoticed(space: Space) -> Iterator[None]:
+def assert_no_disruption(space: NamespaceClient) -> Iterator[None]:
     """Assert that meanwhile no request to ``web`` fails, and none of its containers restarts."""
-    load = Load(url(space), rate=20)
+    load = LoadGenerator(get_service_url(space), rate=20)
     load.start()
     try:
         yield
     finally:
         load.stop()
     assert (load.failures, len(load.answers)) == ([], 2)
-    assert restarts(space) == [0, 0]
+    assert list_restart_counts(space) == [0, 0]
 
 
-def restarts(space: Space) -> list[int]:
+def list_restart_counts(space: NamespaceClient) -> list[int]:
     return [pod["status"]["containerStatuses"][0]["restartCount"] for pod in space.pods("web")]
 
 
-def start(space: Space, name: str, script: str = "exec sleep 1000", **more: object) -> None:
-    space.apply(workloads.pod(name, workloads.shell("docker", script, **more)))
+def start_pod(space: NamespaceClient, name: str, script: str = "exec sleep 1000", **fields: object) -> None:
+    space.apply(workloads.pod(name, workloads.shell("docker", script, **fields)))
     space.ready(name)
 
 
-def container(space: Space, pod: str) -> dict:
+def get_container_status(space: NamespaceClient, pod: str) -> dict:
     return space.json("get", "pod", pod)["status"]["containerStatuses"][0]
 
 
-def container_id(space: Space, pod: str) -> str:
-    return container(space, pod).get("containerID", "").removeprefix("docker://")
+def get_container_id(space: NamespaceClient, pod: str) -> str:
+    return get_container_status(space, pod).get("containerID", "").removeprefix("docker://")
 
 
-def runs_again(space: Space, pod: str, before: str) -> None:
-    space.wait(f"{pod} runs again", lambda: container_id(space, pod) not in ("", before))
+def wait_for_new_container(space: NamespaceClient, pod: str, before: str) -> None:
+    space.wait(f"{pod} runs again", lambda: get_container_id(space, pod) not in ("", before))
     space.ready(pod)
     assert space.exec(pod, "echo here") == "here\n"
 
 
-def pid(engine: Dockerd, identifier: str) -> int:
+def get_container_pid(engine: Dockerd, identifier: str) -> int:
     return int(engine("inspect", "--format", "{{.State.Pid}}", identifier))
 
 
-def test_pods_go_on_while_the_engine_is_down(space: Space, engine: Dockerd) -> None:
-    start(space, "victim")
-    start(space, "deleted")
-    victim = container_id(space, "victim")
-    process = pid(engine, victim)
-    with unnoticed(space):
+def test_pods_go_on_while_the_engine_is_down(space: NamespaceClient, engine: Dockerd) -> None:
+    start_pod(space, "victim")
+    start_pod(space, "deleted")
+    victim = get_container_id(space, "victim")
+    process = get_container_pid(engine, victim)
+    with assert_no_disruption(space):
         engine.kill()
         os.kill(process, signal.SIGKILL)
         space("delete", "pod", "deleted", "--wait=false")
-        space.wait("the node tells", lambda: "does not answer" in ready(space)["message"])
+        space.wait("the node tells", lambda: "does not answer" in get_ready_condition(space)["message"])
         space.apply(workloads.pod("late", workloads.shell("docker", "exec sleep 1000")))
         engine.start()
-        space.wait("the node is ready", lambda: ready(space)["status"] == "True")
-        runs_again(space, "victim", victim)
+        space.wait("the node is ready", lambda: get_ready_condition(space)["status"] == "True")
+        wait_for_new_container(space, "victim", victim)
         space.ready("late")
         space.wait("the deleted pod is gone", lambda: not space.pods("deleted"))
     assert "deleted" not in engine("ps", "--all", "--format", "{{.Labels}}")
@@ -117,25 +120,25 @@ def test_pods_go_on_while_the_engine_is_down(space: Space, engine: Dockerd) -> N
 
 @pytest.mark.e2e
 @without_live_restore
-def test_pods_run_again_after_a_restart_of_the_engine_has_ended_them(space: Space, engine: Dockerd) -> None:
+def test_pods_run_again_after_a_restart_of_the_engine_has_ended_them(space: NamespaceClient, engine: Dockerd) -> None:
     engine.kill()
     engine.start()
-    space.wait("new containers", lambda: restarts(space) == [1, 1])
+    space.wait("new containers", lambda: list_restart_counts(space) == [1, 1])
     space.rolled_out("web")
     names = {pod["metadata"]["name"] for pod in space.pods("web")}
-    space.wait("both answer", lambda: {fetch(url(space)).strip() for _ in range(20)} == names)
+    space.wait("both answer", lambda: {fetch(get_service_url(space)).strip() for _ in range(20)} == names)
     assert len(engine("ps", "--quiet").split()) == 4
 
 
 @without_live_restore
-def test_pods_run_again_with_their_volumes_after_a_power_cut(space: Space, engine: Dockerd) -> None:
-    kept = workloads.shell("docker", "echo start >> /kept/starts; exec sleep 1000")
-    kept["volumeMounts"] = [{"name": "kept", "mountPath": "/kept"}]
-    space.apply(workloads.pod("keeper", kept, volumes=[{"name": "kept", "emptyDir": {}}]))
+def test_pods_run_again_with_their_volumes_after_a_power_cut(space: NamespaceClient, engine: Dockerd) -> None:
+    shell = workloads.shell("docker", "echo start >> /kept/starts; exec sleep 1000")
+    shell["volumeMounts"] = [{"name": "kept", "mountPath": "/kept"}]
+    space.apply(workloads.pod("keeper", shell, volumes=[{"name": "kept", "emptyDir": {}}]))
     space.ready("keeper")
-    keeper = container_id(space, "keeper")
-    processes = [pid(engine, one) for one in engine("ps", "--quiet").split()]
-    shims = [int(Path(f"/proc/{one}/stat").read_text().rsplit(")", 1)[1].split()[1]) for one in processes]
+    old_container_id = get_container_id(space, "keeper")
+    processes = [get_container_pid(engine, identifier) for identifier in engine("ps", "--quiet").split()]
+    shims = [int(Path(f"/proc/{process_id}/stat").read_text().rsplit(")", 1)[1].split()[1]) for process_id in processes]
     space.daemon.kill()
     engine.kill()
     engine.containerd.kill()
@@ -145,57 +148,57 @@ def test_pods_run_again_with_their_volumes_after_a_power_cut(space: Space, engin
     engine.containerd.start()
     engine.start()
     space.daemon.up()
-    runs_again(space, "keeper", keeper)
+    wait_for_new_container(space, "keeper", old_container_id)
     assert space.exec("keeper", "cat /kept/starts") == "start\nstart\n"
-    space.wait("new containers", lambda: restarts(space) == [1, 1])
-    space.wait("both answer", lambda: len({fetch(url(space)) for _ in range(20)}) == 2)
+    space.wait("new containers", lambda: list_restart_counts(space) == [1, 1])
+    space.wait("both answer", lambda: len({fetch(get_service_url(space)) for _ in range(20)}) == 2)
 
 
-def test_what_is_removed_by_hand_is_replaced(space: Space, engine: Dockerd) -> None:
-    engine("import", "--change", "ENV PATH=/bin", _archive(engine, space), "other:1")
-    start(space, "victim")
-    start(space, "other", image="other:1")
-    with unnoticed(space):
-        first = container_id(space, "victim")
+def test_what_is_removed_by_hand_is_replaced(space: NamespaceClient, engine: Dockerd) -> None:
+    engine("import", "--change", "ENV PATH=/bin", _export_image_files(engine, space), "other:1")
+    start_pod(space, "victim")
+    start_pod(space, "other", image="other:1")
+    with assert_no_disruption(space):
+        first = get_container_id(space, "victim")
         engine("rm", "--force", first)
-        runs_again(space, "victim", first)
-        second = container_id(space, "victim")
+        wait_for_new_container(space, "victim", first)
+        second = get_container_id(space, "victim")
         sandbox = engine("inspect", "--format", "{{.HostConfig.NetworkMode}}", second).strip().partition(":")[2]
         engine("rm", "--force", sandbox)
-        runs_again(space, "victim", second)
+        wait_for_new_container(space, "victim", second)
         engine("rmi", "--force", "other:1")
         assert space.exec("other", "echo here") == "here\n"
 
 
-def _archive(engine: Dockerd, space: Space) -> str:
+def _export_image_files(engine: Dockerd, space: NamespaceClient) -> str:
     path = str(space.daemon.data_dir.parent / "files.tar")
-    made = engine("create", IMAGE).strip()
-    engine("export", "--output", path, made)
-    engine("rm", made)
+    identifier = engine("create", IMAGE).strip()
+    engine("export", "--output", path, identifier)
+    engine("rm", identifier)
     return path
 
 
-def test_a_container_that_exceeds_its_memory_is_reported_and_started_again(space: Space) -> None:
+def test_a_container_that_exceeds_its_memory_is_reported_and_started_again(space: NamespaceClient) -> None:
     script = "until test -e /tmp/go; do sleep 0.1; done; exec busybox tail /dev/zero"
-    start(space, "greedy", script, resources={"limits": {"memory": "32Mi"}})
-    first = container_id(space, "greedy")
-    with unnoticed(space):
+    start_pod(space, "greedy", script, resources={"limits": {"memory": "32Mi"}})
+    first = get_container_id(space, "greedy")
+    with assert_no_disruption(space):
         space.exec("greedy", "(sleep 1; touch /tmp/go) >/dev/null 2>&1 &")
-        runs_again(space, "greedy", first)
-    ended = container(space, "greedy")["lastState"]["terminated"]
+        wait_for_new_container(space, "greedy", first)
+    ended = get_container_status(space, "greedy")["lastState"]["terminated"]
     assert (ended["reason"], ended["exitCode"]) == ("OOMKilled", 137)
 
 
-def test_a_probe_and_a_command_that_never_end_hold_up_nothing(space: Space) -> None:
+def test_a_probe_and_a_command_that_never_end_hold_up_nothing(space: NamespaceClient) -> None:
     probe = {"exec": {"command": ["sh", "-c", "test ! -e /tmp/hang || sleep 1000"]}, "periodSeconds": 1}
-    start(space, "stuck", readinessProbe=probe)
+    start_pod(space, "stuck", readinessProbe=probe)
     command = [str(space.daemon.binary), "-n", space.namespace, "exec", "stuck", "--"]
     command += ["sh", "-c", "touch /tmp/hang; sleep 1000"]
-    with unnoticed(space), subprocess.Popen(command, env=space.daemon.environment()) as endless:
+    with assert_no_disruption(space), subprocess.Popen(command, env=space.daemon.environment()) as endless:
         try:
-            space.wait("the probe fails", lambda: not container(space, "stuck")["ready"])
+            space.wait("the probe fails", lambda: not get_container_status(space, "stuck")["ready"])
             space.told("Unhealthy", "timed out")
-            start(space, "next")
+            start_pod(space, "next")
             space("delete", "pod", "stuck", timeout=30)
             assert endless.wait(30) == 137
         finally:

@@ -31,45 +31,45 @@ HOOK = "sleep 1; echo hook >> {0}/log"
 @pytest.fixture
 def own(runtime: str, newest_kubectl: Path, tmp_path: Path) -> Iterator[Daemon]:
     """A daemon of the test's own, because it does not survive."""
-    one = Daemon(tmp_path, runtime, newest_kubectl)
-    one.up()
-    one.wait("the default account", lambda: one.kubectl("get", "serviceaccount", "default"))
+    daemon = Daemon(tmp_path, runtime, newest_kubectl)
+    daemon.up()
+    daemon.wait("the default account", lambda: daemon.kubectl("get", "serviceaccount", "default"))
     try:
-        yield one
+        yield daemon
     finally:
         with contextlib.suppress(CommandFailed):
-            one.down("--grace-period", "0")
+            daemon.down("--grace-period", "0")
 
 
-def database(daemon: Daemon) -> None:
+def start_database(daemon: Daemon) -> None:
     """Run a program that needs four seconds to end after its hook, on a claim."""
-    place = "data" if daemon.runtime == "process" else "/data"
-    hook = {"preStop": {"exec": {"command": ["sh", "-c", HOOK.format(place)]}}}
+    mount_path = "data" if daemon.runtime == "process" else "/data"
+    hook = {"preStop": {"exec": {"command": ["sh", "-c", HOOK.format(mount_path)]}}}
     mounts = [{"name": "data", "mountPath": "/data"}]
-    container = workloads.shell(daemon.runtime, DATABASE.format(place), lifecycle=hook, volumeMounts=mounts)
+    container = workloads.shell(daemon.runtime, DATABASE.format(mount_path), lifecycle=hook, volumeMounts=mounts)
     volumes = [{"name": "data", "persistentVolumeClaim": {"claimName": "data"}}]
     pod = workloads.pod("database", container, volumes=volumes, terminationGracePeriodSeconds=30)
     daemon.apply(json.dumps({"apiVersion": "v1", "kind": "List", "items": [CLAIM, pod]}))
-    daemon.wait("the program", lambda: log(daemon) == ["began"])
+    daemon.wait("the program", lambda: read_database_log(daemon) == ["began"])
 
 
-def log(daemon: Daemon) -> list[str]:
+def read_database_log(daemon: Daemon) -> list[str]:
     return "".join(path.read_text() for path in daemon.data_dir.glob("claims/*/log")).split()
 
 
 def test_pods_end_with_their_hook_and_grace_period_and_run_again(own: Daemon) -> None:
-    database(own)
-    said = own.down()
-    assert "pods still run, such as default/database" in said
-    assert log(own) == ["began", "hook", "flushed"]
+    start_database(own)
+    output = own.down()
+    assert "pods still run, such as default/database" in output
+    assert read_database_log(own) == ["began", "hook", "flushed"]
     own.up()
-    own.wait("the next start", lambda: log(own) == ["began", "hook", "flushed", "began"])
+    own.wait("the next start", lambda: read_database_log(own) == ["began", "hook", "flushed", "began"])
 
 
 def test_the_grace_period_can_be_cut(own: Daemon) -> None:
-    database(own)
+    start_database(own)
     own.down("--grace-period", "0")
-    assert "flushed" not in log(own)
+    assert "flushed" not in read_database_log(own)
 
 
 def test_members_stop_together_after_the_pods_of_all(runtime: str, newest_kubectl: Path, tmp_path: Path) -> None:
@@ -85,17 +85,17 @@ def test_members_stop_together_after_the_pods_of_all(runtime: str, newest_kubect
         own.wait("the pod", lambda: own.json("get", "pod", "stubborn")["status"]["phase"] == "Running")
     finally:
         began = time.monotonic()
-        said = own.down()
-    assert said.count("Podium is down") == 3
+        output = own.down()
+    assert output.count("Podium is down") == 3
     assert time.monotonic() - began < 40
 
 
 def test_reset_removes_what_a_killed_daemon_left(own: Daemon) -> None:
-    database(own)
+    start_database(own)
     own.kill()
     assert "pods of a killed daemon go on" in own.down()
     own.podium("reset", "--yes", "--data-dir", str(own.data_dir))
-    assert containers(own) == []
+    assert list_containers(own) == []
     assert not list(own.data_dir.glob("[!.]*"))
 
 
@@ -115,23 +115,23 @@ def test_a_start_without_options_has_the_same_nodes_and_down_ends_those_of_earli
     own.kill()
     own.nodes = 1
     own.up()
-    assert containers(own)
+    assert list_containers(own)
     own.down()
-    assert containers(own) == []
+    assert list_containers(own) == []
 
 
-def containers(daemon: Daemon) -> list[str]:
+def list_containers(daemon: Daemon) -> list[str]:
     """The engine's containers of this data directory, and processes that run in it."""
     owner = hashlib.sha256(str(daemon.data_dir).encode()).hexdigest()[:12]
     command = ["docker", "ps", "--all", "--format", "{{.Names}} {{.Labels}}"]
-    listed = subprocess.run(command, capture_output=True, text=True).stdout.splitlines()
-    return [line for line in listed if owner in line] + processes(daemon.data_dir)
+    lines = subprocess.run(command, capture_output=True, text=True).stdout.splitlines()
+    return [line for line in lines if owner in line] + list_processes_in(daemon.data_dir)
 
 
-def processes(folder: Path) -> list[str]:
-    found = []
+def list_processes_in(folder: Path) -> list[str]:
+    pids = []
     for process in Path("/proc").glob("[0-9]*"):
         with contextlib.suppress(OSError):
             if os.readlink(process / "cwd").startswith(f"{folder}/"):
-                found.append(process.name)
-    return found
+                pids.append(process.name)
+    return pids

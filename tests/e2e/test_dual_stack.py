@@ -10,7 +10,7 @@ import pytest
 
 from orchestrator.cluster.network.dual_stack import DISABLE_IPV6_FILE
 from tests.e2e.daemon import Daemon
-from tests.e2e.test_ingress import ask, ports
+from tests.e2e.test_ingress import get_ingress_ports, http_get
 
 pytestmark = [
     pytest.mark.e2e,
@@ -47,7 +47,7 @@ kind: Ingress
 metadata: {name: shop}
 spec: {defaultBackend: {service: {name: web, port: {number: 80}}}}
 """
-ASK = """
+CLIENT_PROGRAM = """
 import socket, sys
 for host in sys.argv[1:]:
     for family, *_, address in sorted(set(socket.getaddrinfo(host, 80, type=socket.SOCK_STREAM))):
@@ -62,28 +62,28 @@ def daemon(newest_kubectl: Path, tmp_path_factory: pytest.TempPathFactory) -> It
     folder = tmp_path_factory.mktemp("both")
     config = folder / "podium.yaml"
     config.write_text(CONFIG)
-    one = Daemon(folder / "data", "process", newest_kubectl)
+    instance = Daemon(folder / "data", "process", newest_kubectl)
     try:
-        one.up("--config", str(config))
-        one.apply(WEB)
-        one.kubectl("wait", "--for=condition=Ready", "pod/web", "pod/client", "--timeout=30s")
-        yield one
+        instance.up("--config", str(config))
+        instance.apply(WEB)
+        instance.kubectl("wait", "--for=condition=Ready", "pod/web", "pod/client", "--timeout=30s")
+        yield instance
     finally:
-        one.down("--grace-period", "1")
+        instance.down("--grace-period", "1")
 
 
 def test_a_pod_reaches_a_service_by_both_addresses_and_by_name(daemon: Daemon) -> None:
-    four, six = daemon.json("get", "service", "web")["spec"]["clusterIPs"]
-    said = daemon.kubectl("exec", "client", "--", "python3", "-c", ASK, four, six, "web")
-    lines = [f"{four} {four} 200", f"{six} {six} 200", f"web {four} 200", f"web {six} 200"]
-    assert said.splitlines() == lines
+    ipv4, ipv6 = daemon.json("get", "service", "web")["spec"]["clusterIPs"]
+    output = daemon.kubectl("exec", "client", "--", "python3", "-c", CLIENT_PROGRAM, ipv4, ipv6, "web")
+    lines = [f"{ipv4} {ipv4} 200", f"{ipv6} {ipv6} 200", f"web {ipv4} 200", f"web {ipv6} 200"]
+    assert output.splitlines() == lines
     assert len(daemon.json("get", "pod", "web")["status"]["podIPs"]) == 2
 
 
 def test_an_ingress_and_a_host_port_answer_by_ipv6(daemon: Daemon) -> None:
-    daemon.wait("the address of the Ingress", lambda: ports(daemon))
-    found = daemon.json("get", "ingress", "shop")["status"]["loadBalancer"]["ingress"]
-    assert [one["ip"] for one in found] == ["127.0.0.1", "::1"]
-    assert ask("::1", ports(daemon)[1])[0] == 200
+    daemon.wait("the address of the Ingress", lambda: get_ingress_ports(daemon))
+    entries = daemon.json("get", "ingress", "shop")["status"]["loadBalancer"]["ingress"]
+    assert [entry["ip"] for entry in entries] == ["127.0.0.1", "::1"]
+    assert http_get("::1", get_ingress_ports(daemon)[1])[0] == 200
     [node] = daemon.json("get", "nodes")["items"]
-    assert ask(node["status"]["addresses"][1]["address"], 8098)[0] == 200
+    assert http_get(node["status"]["addresses"][1]["address"], 8098)[0] == 200

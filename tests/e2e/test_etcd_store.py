@@ -19,18 +19,18 @@ REPLICAS = 4
 
 @pytest.fixture
 def url(tmp_path: Path) -> Iterator[str]:
-    with etcd.running(tmp_path / "etcd") as url:
+    with etcd.run_etcd(tmp_path / "etcd") as url:
         yield url
 
 
 @pytest.fixture
 def daemon(tmp_path: Path) -> Iterator[Daemon]:
-    one = Daemon(tmp_path / "data", "simulated", Path("none"), nodes=2)
-    yield one
+    instance = Daemon(tmp_path / "data", "simulated", Path("none"), nodes=2)
+    yield instance
     try:
-        one.down()
+        instance.down()
     except CommandFailed:
-        one.kill()
+        instance.kill()
 
 
 def manifest(image: str) -> str:
@@ -40,20 +40,20 @@ def manifest(image: str) -> str:
     return json.dumps({"apiVersion": "apps/v1", "kind": "Deployment", "metadata": {"name": "web"}, "spec": spec})
 
 
-def images(daemon: Daemon) -> list[str]:
+def list_ready_images(daemon: Daemon) -> list[str]:
     """The images of the ready pods."""
-    found: dict[str, Any] = json.loads(daemon.podium("get", "pods", "-o", "json"))
+    listing: dict[str, Any] = json.loads(daemon.podium("get", "pods", "-o", "json"))
     ready = [
         pod["spec"]["containers"][0]["image"]
-        for pod in found["items"]
-        if {"type": "Ready", "status": "True"}.items() <= _condition(pod).items()
+        for pod in listing["items"]
+        if {"type": "Ready", "status": "True"}.items() <= _get_ready_condition(pod).items()
     ]
     return sorted(ready)
 
 
-def _condition(pod: dict[str, Any]) -> dict[str, Any]:
+def _get_ready_condition(pod: dict[str, Any]) -> dict[str, Any]:
     conditions = pod.get("status", {}).get("conditions", [])
-    return next((one for one in conditions if one["type"] == "Ready"), {})
+    return next((condition for condition in conditions if condition["type"] == "Ready"), {})
 
 
 def roll_out(daemon: Daemon, folder: Path, image: str) -> None:
@@ -66,15 +66,15 @@ def test_a_rollout_over_etcd_ends_though_the_daemon_is_killed_in_it(url: str, da
     store = url.replace("http://", "etcd://")
     daemon.up("--store", store)
     roll_out(daemon, tmp_path, "web:1")
-    daemon.wait("four pods", lambda: images(daemon) == ["web:1"] * REPLICAS)
+    daemon.wait("four pods", lambda: list_ready_images(daemon) == ["web:1"] * REPLICAS)
     roll_out(daemon, tmp_path, "web:2")
     daemon.kill()
     daemon.up("--store", store)
-    daemon.wait("four new pods", lambda: images(daemon) == ["web:2"] * REPLICAS)
+    daemon.wait("four new pods", lambda: list_ready_images(daemon) == ["web:2"] * REPLICAS)
     assert not (daemon.data_dir / "store" / "log.sqlite").exists()
     body = json.dumps({"key": "cG9kaXVtL2FwcHMvZGVwbG95bWVudHMvZGVmYXVsdC93ZWI="}).encode()
-    with urllib.request.urlopen(f"{url}/v3/kv/range", data=body) as answer:
-        assert json.loads(answer.read())["count"] == "1", "podium/apps/deployments/default/web is in etcd"
+    with urllib.request.urlopen(f"{url}/v3/kv/range", data=body) as response:
+        assert json.loads(response.read())["count"] == "1", "podium/apps/deployments/default/web is in etcd"
 
 
 def test_an_etcd_that_is_not_there_is_named(daemon: Daemon) -> None:
@@ -86,21 +86,21 @@ def test_an_etcd_that_is_not_there_is_named(daemon: Daemon) -> None:
     assert "expected etcd://HOST:PORT" in caught.value.output
 
 
-def test_a_daemon_is_asked_by_its_socket_and_saved_while_it_serves(daemon: Daemon, tmp_path: Path) -> None:
+def test_a_daemon_is_reached_by_its_socket_and_saved_while_it_serves(daemon: Daemon, tmp_path: Path) -> None:
     keys = tmp_path / "keys"
     config = tmp_path / "podium.yaml"
     config.write_text(f"encryptionKeys: {keys}\n")
     daemon.up("--config", str(config))
-    where = ("--data-dir", str(daemon.data_dir))
+    data_dir_option = ("--data-dir", str(daemon.data_dir))
     daemon.podium("create", "secret", "generic", "token", "--from-literal=word=hunter2")
-    assert "revision" in daemon.podium("store", "status", *where)
-    assert "local" in daemon.podium("store", "member", "list", *where)
+    assert "revision" in daemon.podium("store", "status", *data_dir_option)
+    assert "local" in daemon.podium("store", "member", "list", *data_dir_option)
     saved = str(tmp_path / "snapshot")
-    assert "whole" in daemon.podium("store", "snapshot", "save", saved, *where)
+    assert "whole" in daemon.podium("store", "snapshot", "save", saved, *data_dir_option)
     daemon.down()
     files = (daemon.data_dir / "store").glob("log.sqlite*")
     assert b"aHVudGVyMg==" not in b"".join(path.read_bytes() for path in files)
-    assert "is sound" in daemon.podium("store", "check", "--encryption-keys", str(keys), *where)
+    assert "is sound" in daemon.podium("store", "check", "--encryption-keys", str(keys), *data_dir_option)
     daemon.up("--config", str(config))
-    found = json.loads(daemon.podium("get", "secret", "token", "-o", "json"))
-    assert found["data"]["word"] == "aHVudGVyMg=="
+    secret = json.loads(daemon.podium("get", "secret", "token", "-o", "json"))
+    assert secret["data"]["word"] == "aHVudGVyMg=="

@@ -13,10 +13,10 @@ from typing import Any
 import pytest
 
 from tests.e2e import workloads
-from tests.e2e.containerd import Containerd, running
+from tests.e2e.containerd import Containerd, start_containerd
 from tests.e2e.daemon import Daemon
-from tests.e2e.space import Space
-from tests.e2e.test_load import Load
+from tests.e2e.space import NamespaceClient
+from tests.e2e.test_load import LoadGenerator
 
 pytestmark = [pytest.mark.prove, pytest.mark.skipif(os.geteuid() != 0, reason="containerd needs root")]
 
@@ -24,25 +24,27 @@ pytestmark = [pytest.mark.prove, pytest.mark.skipif(os.geteuid() != 0, reason="c
 @pytest.fixture
 def engine(tmp_path: Path) -> Iterator[Containerd]:
     (tmp_path / "containerd").mkdir()
-    with running(tmp_path / "containerd") as engine:
+    with start_containerd(tmp_path / "containerd") as engine:
         yield engine
 
 
 @pytest.fixture
-def space(engine: Containerd, newest_kubectl: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Space]:
+def space(
+    engine: Containerd, newest_kubectl: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> Iterator[NamespaceClient]:
     monkeypatch.setenv("CONTAINER_RUNTIME_ENDPOINT", f"unix://{engine.socket}")
     daemon = Daemon(tmp_path / "podium", "cri", newest_kubectl)
     daemon.up()
-    yield Space(daemon, "faults")
+    yield NamespaceClient(daemon, "faults")
     daemon.down("--grace-period", "1")
 
 
-def ready(space: Space) -> dict[str, Any]:
+def get_ready_condition(space: NamespaceClient) -> dict[str, Any]:
     conditions = space.json("get", "node", "node-1")["status"]["conditions"]
-    return next(one for one in conditions if one["type"] == "Ready")
+    return next(condition for condition in conditions if condition["type"] == "Ready")
 
 
-def test_pods_go_on_while_the_container_runtime_is_down(space: Space, engine: Containerd) -> None:
+def test_pods_go_on_while_the_container_runtime_is_down(space: NamespaceClient, engine: Containerd) -> None:
     space.apply(
         workloads.web("cri", "web", 2),
         workloads.service("web", type="NodePort"),
@@ -50,16 +52,16 @@ def test_pods_go_on_while_the_container_runtime_is_down(space: Space, engine: Co
     )
     space.rolled_out("web")
     space.ready("victim")
-    load = Load(f"http://127.0.0.1:{space.node_port('web')}/", rate=20)
+    load = LoadGenerator(f"http://127.0.0.1:{space.node_port('web')}/", rate=20)
     load.start()
     try:
         engine.kill()
         space.kill_container("victim")
-        space.wait("the node tells", lambda: "container runtime is down" in ready(space)["message"])
+        space.wait("the node tells", lambda: "container runtime is down" in get_ready_condition(space)["message"])
         space.apply(workloads.pod("late", workloads.shell("cri", "sleep 1000")))
         assert len(space.endpoints("web")) == 2
         engine.start()
-        space.wait("the node is ready", lambda: ready(space)["status"] == "True")
+        space.wait("the node is ready", lambda: get_ready_condition(space)["status"] == "True")
         space.wait("the ended container is started again", lambda: space.restarts("victim") == 1)
         space.ready("late")
     finally:

@@ -10,12 +10,12 @@ from pathlib import Path
 
 import pytest
 
-from tests.e2e.binaries import unavailable
+from tests.e2e.binaries import skip_unavailable
 from tests.e2e.daemon import CommandFailed, Daemon
 
 pytestmark = pytest.mark.e2e
 LARGE = "x" * 900_000
-MOST = 40
+MAX_OBJECTS = 40
 """Objects of this size that fit into the room that the store has reserved, and a few more."""
 
 
@@ -24,16 +24,16 @@ def disk(tmp_path: Path) -> Iterator[Path]:
     """A small disk of its own."""
     folder = tmp_path / "disk"
     folder.mkdir()
-    made = subprocess.run(["mount", "-t", "tmpfs", "-o", "size=96m", "tmpfs", str(folder)], capture_output=True)
-    if os.geteuid() or made.returncode:
-        unavailable(f"no file system can be mounted: {made.stderr.decode().strip()}")
+    mounted = subprocess.run(["mount", "-t", "tmpfs", "-o", "size=96m", "tmpfs", str(folder)], capture_output=True)
+    if os.geteuid() or mounted.returncode:
+        skip_unavailable(f"no file system can be mounted: {mounted.stderr.decode().strip()}")
     yield folder
     subprocess.run(["umount", "--lazy", str(folder)], check=True)
 
 
-def fill(file: Path) -> None:
-    with contextlib.suppress(OSError), file.open("wb", buffering=0) as written:
-        while written.write(bytes(65_536)):
+def fill_disk(file: Path) -> None:
+    with contextlib.suppress(OSError), file.open("wb", buffering=0) as output:
+        while output.write(bytes(65_536)):
             pass
 
 
@@ -48,10 +48,10 @@ def test_writes_are_refused_while_the_disk_is_full_and_accepted_once_there_is_ro
         create = "--request-timeout=5s", f"--from-file={content}", "create", "configmap"
 
         def write_all() -> None:
-            for number in range(MOST):
+            for number in range(MAX_OBJECTS):
                 daemon.kubectl(*create, f"large-{number}")
 
-        fill(disk / "rest")
+        fill_disk(disk / "rest")
         with pytest.raises(CommandFailed, match="disk is full"):
             write_all()
         (disk / "rest").unlink()

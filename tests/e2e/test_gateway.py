@@ -10,7 +10,7 @@ from typing import Any
 import pytest
 
 from tests.e2e.daemon import Daemon
-from tests.e2e.test_ingress import ask
+from tests.e2e.test_ingress import http_get
 
 pytestmark = pytest.mark.e2e
 ROOT = Path(__file__).parents[2]
@@ -61,17 +61,17 @@ ROUTE = {
 def daemon(newest_kubectl: Path, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Daemon]:
     folder = tmp_path_factory.mktemp("gateway")
     (folder / "settings.yaml").write_text(f"loadBalancerAddresses: {BALANCER}")
-    one = Daemon(folder, "process", newest_kubectl)
-    one.up("--config", str(folder / "settings.yaml"))
+    instance = Daemon(folder, "process", newest_kubectl)
+    instance.up("--config", str(folder / "settings.yaml"))
     try:
-        one.kubectl("apply", "-f", str(ROOT / "examples" / "web.yaml"))
-        one.kubectl("rollout", "status", "deployment/web", "--timeout=60s")
-        yield one
+        instance.kubectl("apply", "-f", str(ROOT / "examples" / "web.yaml"))
+        instance.kubectl("rollout", "status", "deployment/web", "--timeout=60s")
+        yield instance
     finally:
-        one.down()
+        instance.down()
 
 
-def address(daemon: Daemon) -> str:
+def get_gateway_address(daemon: Daemon) -> str:
     return str(daemon.json("get", f"gateways.{GROUP}", "front")["status"]["addresses"][0]["value"])
 
 
@@ -80,12 +80,12 @@ def test_a_route_leads_its_host_to_the_service_at_the_address_of_its_gateway(dae
         daemon.apply(json.dumps(definition(kind, scope)))
     daemon.wait("the class", lambda: daemon.kubectl("get", f"gatewayclasses.{GROUP}", "podium"))
     daemon.apply(json.dumps({"apiVersion": "v1", "kind": "List", "items": [gateway(80), ROUTE]}))
-    daemon.wait("the address of a load balancer", lambda: address(daemon) == BALANCER)
-    place = BALANCER
-    assert daemon.wait("an answer", lambda: ask(place, 80)[0] == 200)
-    assert ask(place, 80)[1].startswith("Hello from web-")
-    assert ask(place, 80, "other.test")[0] == 404
+    daemon.wait("the address of a load balancer", lambda: get_gateway_address(daemon) == BALANCER)
+    host = BALANCER
+    assert daemon.wait("an answer", lambda: http_get(host, 80)[0] == 200)
+    assert http_get(host, 80)[1].startswith("Hello from web-")
+    assert http_get(host, 80, "other.test")[0] == 404
     daemon.apply(json.dumps(gateway(8000)))
-    assert daemon.wait("an answer at the new port", lambda: ask(place, 8000)[0] == 200)
+    assert daemon.wait("an answer at the new port", lambda: http_get(host, 8000)[0] == 200)
     daemon.kubectl("delete", f"gateways.{GROUP}", "front")
     daemon.wait("no Service", lambda: "front-podium" not in daemon.kubectl("get", "services"))

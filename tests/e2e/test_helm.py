@@ -10,9 +10,9 @@ from pathlib import Path
 import pytest
 
 from tests.e2e import workloads
-from tests.e2e.binaries import binary
-from tests.e2e.daemon import CommandFailed, run
-from tests.e2e.space import Space
+from tests.e2e.binaries import require_binary
+from tests.e2e.daemon import CommandFailed, run_command
+from tests.e2e.space import NamespaceClient
 
 pytestmark = pytest.mark.e2e
 
@@ -22,17 +22,17 @@ Helm = Callable[..., str]
 
 
 @pytest.fixture(params=HELMS)
-def helm(space: Space, request: pytest.FixtureRequest) -> Helm:
-    program = binary(request.param)
+def helm(space: NamespaceClient, request: pytest.FixtureRequest) -> Helm:
+    program = require_binary(request.param)
 
-    def call(*words: str) -> str:
-        return run([str(program), "--namespace", space.namespace, *words], space.daemon.environment(), 120)
+    def run_helm(*arguments: str) -> str:
+        return run_command([str(program), "--namespace", space.namespace, *arguments], space.daemon.environment(), 120)
 
-    return call
+    return run_helm
 
 
 @pytest.fixture
-def values(space: Space, tmp_path: Path) -> str:
+def values(space: NamespaceClient, tmp_path: Path) -> str:
     """A file of values that runs the chart's program on this runtime."""
     image, command = workloads.SERVE[space.runtime]
     path = tmp_path / "values.json"
@@ -40,43 +40,47 @@ def values(space: Space, tmp_path: Path) -> str:
     return str(path)
 
 
-def greeting(space: Space) -> str:
-    said: str = space.json("get", "configmap", "demo")["data"]["greeting"]
-    return said
+def get_greeting(space: NamespaceClient) -> str:
+    greeting: str = space.json("get", "configmap", "demo")["data"]["greeting"]
+    return greeting
 
 
-def test_a_release_lives_from_install_to_uninstall(space: Space, helm: Helm, values: str) -> None:
+def test_a_release_lives_from_install_to_uninstall(space: NamespaceClient, helm: Helm, values: str) -> None:
     notes = helm("install", "demo", str(CHART), "--values", values, "--wait", "--timeout=60s")
     assert "STATUS: deployed" in notes
     assert 'demo says "hello" from 2 replicas' in notes
     assert space.json("get", "deployment", "demo")["status"]["readyReplicas"] == 2
-    assert [one["name"] for one in json.loads(helm("list", "--output", "json"))] == ["demo"]
+    assert [release["name"] for release in json.loads(helm("list", "--output", "json"))] == ["demo"]
 
     helm(
         "upgrade", "demo", str(CHART), "--values", values, "--set", "greeting=bye,replicas=3", "--wait", "--timeout=60s"
     )
-    assert greeting(space) == "bye"
+    assert get_greeting(space) == "bye"
     assert space.json("get", "deployment", "demo")["status"]["readyReplicas"] == 3
 
     helm("rollback", "demo", "1", "--wait", "--timeout=60s")
-    assert greeting(space) == "hello"
+    assert get_greeting(space) == "hello"
     assert space.json("get", "deployment", "demo")["spec"]["replicas"] == 2
     history = json.loads(helm("history", "demo", "--output", "json"))
-    assert [one["status"] for one in history] == ["superseded", "superseded", "deployed"]
+    assert [revision["status"] for revision in history] == ["superseded", "superseded", "deployed"]
 
     assert 'release "demo" uninstalled' in helm("uninstall", "demo", "--wait", "--timeout=60s")
     assert json.loads(helm("list", "--output", "json")) == []
-    left = space("get", "deployments,services,configmaps", "-o", "name").split()
-    assert left == ["configmap/kube-root-ca.crt"]
+    remaining = space("get", "deployments,services,configmaps", "-o", "name").split()
+    assert remaining == ["configmap/kube-root-ca.crt"]
 
 
-def test_an_upgrade_that_never_becomes_ready_fails_and_is_rolled_back(space: Space, helm: Helm, values: str) -> None:
+def test_an_upgrade_that_never_becomes_ready_fails_and_is_rolled_back(
+    space: NamespaceClient, helm: Helm, values: str
+) -> None:
     helm("install", "demo", str(CHART), "--values", values, "--set", "replicas=1", "--wait", "--timeout=60s")
     with pytest.raises(CommandFailed, match="UPGRADE FAILED"):
         helm(
             "upgrade", "demo", str(CHART), "--values", values, "--set", "replicas=1,image=no/such:image",
             "--atomic", "--timeout=4s",
         )  # fmt: skip
-    assert [one["status"] for one in json.loads(helm("history", "demo", "--output", "json"))][-1] == "deployed"
+    assert [revision["status"] for revision in json.loads(helm("history", "demo", "--output", "json"))][
+        -1
+    ] == "deployed"
     image = space.json("get", "deployment", "demo")["spec"]["template"]["spec"]["containers"][0]["image"]
     assert image == workloads.SERVE[space.runtime][0]

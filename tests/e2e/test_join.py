@@ -12,7 +12,7 @@ import pytest
 
 from tests.e2e import workloads
 from tests.e2e.daemon import CommandFailed
-from tests.e2e.machines import NEAR, Machine, machines
+from tests.e2e.machines import NEAR, Machine, create_machines
 from tests.polling import block_until
 
 pytestmark = pytest.mark.e2e
@@ -64,39 +64,48 @@ def wait_for_output(command: Callable[[], str], text: str, seconds: float = 20.0
 def test_pods_of_two_machines_talk_and_the_server_reaches_both(tmp_path: Path) -> None:
     (tmp_path / "settings.yaml").write_text(SETTINGS)
     (tmp_path / "pods.yaml").write_text(PODS)
-    home, away = tmp_path / "server", tmp_path / "other"
-    config, kubeconfig = ("--config", str(tmp_path / "settings.yaml")), str(home / "kubeconfig")
-    with machines(2, 1) as (server, other, stranger):
+    server_dir, node_dir = tmp_path / "server", tmp_path / "other"
+    config, kubeconfig = ("--config", str(tmp_path / "settings.yaml")), str(server_dir / "kubeconfig")
+    with create_machines(2, 1) as (server, other, stranger):
 
-        def podium(*words: str) -> str:
-            return server.podium(*words, kubeconfig=kubeconfig)
+        def podium(*arguments: str) -> str:
+            return server.podium(*arguments, kubeconfig=kubeconfig)
 
         try:
             server.run("sh", "-ec", FIREWALL)
-            server.podium("up", "-d", "--runtime", "process", "--data-dir", str(home), "--listen", "0.0.0.0", *config)
+            server.podium(
+                "up", "-d", "--runtime", "process", "--data-dir", str(server_dir), "--listen", "0.0.0.0", *config
+            )
             command = podium("token", "create").split()
             assert command[:3] == ["podium", "join", f"https://{server.address}:6443"]
-            join = (*command[1:], "-d", "--runtime", "process", "--node-name", "other", "--data-dir", str(away))
+            join = (*command[1:], "-d", "--runtime", "process", "--node-name", "other", "--data-dir", str(node_dir))
             assert "Node other has joined" in other.podium(*join, *config)
             podium("apply", "-f", str(tmp_path / "pods.yaml"))
             podium("wait", "pod/near", "pod/far", "--for", "condition=Ready", "--timeout", "20s")
-            for one, another in (("near", "far"), ("far", "near")):
-                get = ("exec", one, "--", "python3", "-c", f"import urllib.request as u; u.urlopen('http://{another}')")
+            for source, target in (("near", "far"), ("far", "near")):
+                get = (
+                    "exec",
+                    source,
+                    "--",
+                    "python3",
+                    "-c",
+                    f"import urllib.request as u; u.urlopen('http://{target}')",
+                )
                 wait_for_output(lambda get=get: podium(*get) + "done", "done")
-            for place in (f"{server.address}:30080", BALANCER):
-                get = f"import urllib.request as u; u.urlopen('http://{place}')"
+            for endpoint in (f"{server.address}:30080", BALANCER):
+                get = f"import urllib.request as u; u.urlopen('http://{endpoint}')"
                 for machine in (other, stranger):
                     machine.run(sys.executable, "-c", get)
             address = podium("get", "pod", "near", "-o", "jsonpath={.status.podIP}").strip()
             assert re.match(rf"{re.escape(address)} .*GET / ", podium("logs", "far")), "the pod sees the pod's address"
-            assert "ready · 1 pods" in other.podium("status", "--data-dir", str(away))
+            assert "ready · 1 pods" in other.podium("status", "--data-dir", str(node_dir))
         finally:
-            stop(other, away)
-            stop(server, home)
+            stop_daemon(other, node_dir)
+            stop_daemon(server, server_dir)
 
 
 def test_a_joined_machine_runs_static_pods_while_its_server_is_away(tmp_path: Path) -> None:
-    home, away, manifests = tmp_path / "server", tmp_path / "other", tmp_path / "manifests"
+    server_dir, node_dir, manifests = tmp_path / "server", tmp_path / "other", tmp_path / "manifests"
     manifests.mkdir()
     taints = "registerWithTaints: [{key: far, effect: NoSchedule}]"
     (tmp_path / "first.yaml").write_text(f"kubelet: {{{taints}, labels: {{rack: b}}}}")
@@ -104,20 +113,20 @@ def test_a_joined_machine_runs_static_pods_while_its_server_is_away(tmp_path: Pa
     container = workloads.shell("process", f"echo began >> {tmp_path}/log; exec sleep 1000")
     (manifests / "agent.json").write_text(json.dumps(workloads.pod("agent", container)))
     (tmp_path / "log").touch()
-    with machines(2) as (server, other):
+    with create_machines(2) as (server, other):
 
-        def podium(*words: str) -> str:
-            return server.podium(*words, kubeconfig=str(home / "kubeconfig"))
+        def podium(*arguments: str) -> str:
+            return server.podium(*arguments, kubeconfig=str(server_dir / "kubeconfig"))
 
-        up = ("up", "-d", "--runtime", "process", "--data-dir", str(home), "--listen", "0.0.0.0")
-        join = ("-d", "--data-dir", str(away), "--config")
+        up = ("up", "-d", "--runtime", "process", "--data-dir", str(server_dir), "--listen", "0.0.0.0")
+        join = ("-d", "--data-dir", str(node_dir), "--config")
         try:
             server.podium(*up)
             command = podium("token", "create").split()[1:]
             other.podium(*command, "--runtime", "process", "--node-name", "other", *join, str(tmp_path / "first.yaml"))
             wait_for_output(lambda: podium("get", "nodes", "-l", "rack=b", "-o", "jsonpath={..taints}"), '"far"')
-            stop(other, away)
-            stop(server, home)
+            stop_daemon(other, node_dir)
+            stop_daemon(server, server_dir)
             other.podium("join", *join, str(tmp_path / "second.yaml"))
             wait_for_output((tmp_path / "log").read_text, "began")
             server.podium(*up)
@@ -125,9 +134,9 @@ def test_a_joined_machine_runs_static_pods_while_its_server_is_away(tmp_path: Pa
             assert podium("exec", "agent-other", "--", "echo", "here") == "here\n"
             assert (tmp_path / "log").read_text() == "began\n"
         finally:
-            stop(other, away)
-            stop(server, home)
+            stop_daemon(other, node_dir)
+            stop_daemon(server, server_dir)
 
 
-def stop(machine: Machine, data_dir: Path) -> None:
+def stop_daemon(machine: Machine, data_dir: Path) -> None:
     machine.podium("down", "--data-dir", str(data_dir), "--grace-period", "1")

@@ -12,10 +12,10 @@ from typing import Any
 import pytest
 import yaml
 
-from orchestrator.cluster.host.ports import free_port
+from orchestrator.cluster.host.ports import find_free_port
 from tests.api.custom.definitions import crontab, definition
 from tests.e2e import workloads
-from tests.e2e.daemon import CommandFailed, Daemon, run
+from tests.e2e.daemon import CommandFailed, Daemon, run_command
 
 pytestmark = pytest.mark.e2e
 
@@ -29,11 +29,13 @@ class Kubectl:
         self.runtime = daemon.runtime
         self.namespace = namespace
 
-    def __call__(self, *words: str, stdin: str | None = None, timeout: float = 90) -> str:
-        return run([str(self.binary), "-n", self.namespace, *words], self.daemon.environment(), timeout, stdin)
+    def __call__(self, *arguments: str, stdin: str | None = None, timeout: float = 90) -> str:
+        return run_command(
+            [str(self.binary), "-n", self.namespace, *arguments], self.daemon.environment(), timeout, stdin
+        )
 
-    def json(self, *words: str) -> Any:
-        return json.loads(self(*words, "-o", "json"))
+    def json(self, *arguments: str) -> Any:
+        return json.loads(self(*arguments, "-o", "json"))
 
     def apply(self, *manifests: dict[str, Any], server_side: bool = False) -> str:
         document = yaml.safe_dump_all(manifests)
@@ -42,8 +44,8 @@ class Kubectl:
     def rolled_out(self, name: str) -> str:
         return self("rollout", "status", f"deployment/{name}", "--timeout=60s")
 
-    def start(self, *words: str) -> subprocess.Popen[str]:
-        command = [str(self.binary), "-n", self.namespace, *words]
+    def start(self, *arguments: str) -> subprocess.Popen[str]:
+        command = [str(self.binary), "-n", self.namespace, *arguments]
         return subprocess.Popen(
             command, env=self.daemon.environment(), stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True
         )
@@ -52,11 +54,11 @@ class Kubectl:
 @pytest.fixture
 def k(kubectl: Path, daemon: Daemon, request: pytest.FixtureRequest) -> Iterator[Kubectl]:
     namespace = f"t{abs(hash(request.node.name)) % 10**9}"
-    one = Kubectl(kubectl, daemon, namespace)
-    run([str(kubectl), "create", "namespace", namespace], daemon.environment(), 30)
-    daemon.wait("the default account", lambda: one("get", "serviceaccount", "default"))
-    yield one
-    run([str(kubectl), "delete", "namespace", namespace, "--wait=false"], daemon.environment(), 30)
+    client = Kubectl(kubectl, daemon, namespace)
+    run_command([str(kubectl), "create", "namespace", namespace], daemon.environment(), 30)
+    daemon.wait("the default account", lambda: client("get", "serviceaccount", "default"))
+    yield client
+    run_command([str(kubectl), "delete", "namespace", namespace, "--wait=false"], daemon.environment(), 30)
 
 
 @pytest.fixture
@@ -80,18 +82,18 @@ def test_a_list_is_applied_whole(k: Kubectl) -> None:
         {"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": name}, "data": {"key": name}}
         for name in ("one", "two")
     ]
-    said = k("apply", "-f", "-", stdin=yaml.safe_dump({"apiVersion": "v1", "kind": "List", "items": items}))
-    assert said.split() == ["configmap/one", "created", "configmap/two", "created"]
+    output = k("apply", "-f", "-", stdin=yaml.safe_dump({"apiVersion": "v1", "kind": "List", "items": items}))
+    assert output.split() == ["configmap/one", "created", "configmap/two", "created"]
     again = k("apply", "-f", "-", stdin=k("get", "configmap", "one", "two", "-o", "yaml"))
     assert "configmap/two configured" in again or "configmap/two unchanged" in again
 
 
 def test_a_custom_kind_is_applied_explained_printed_scaled_and_refused(k: Kubectl) -> None:
     group = f"{k.namespace}.example.com"
-    made = definition()
-    del made["status"], made["metadata"]["uid"]
-    made["spec"]["group"], made["metadata"]["name"] = group, f"crontabs.{group}"
-    k.apply(made)
+    crd = definition()
+    del crd["status"], crd["metadata"]["uid"]
+    crd["spec"]["group"], crd["metadata"]["name"] = group, f"crontabs.{group}"
+    k.apply(crd)
     k("wait", "--for=condition=Established", f"crd/crontabs.{group}", "--timeout=20s")
     obj = crontab() | {"apiVersion": f"{group}/v1", "metadata": {"name": "one"}}
     k.apply(obj)
@@ -141,11 +143,11 @@ def test_describe_tells_the_events(k: Kubectl, web: str) -> None:
     assert "ScalingReplicaSet" in k("describe", "deployment", "web")
     name = k.json("get", "pods", "-l", "app=web")["items"][0]["metadata"]["name"]
 
-    def told() -> bool:
+    def has_start_events() -> bool:
         _, _, events = k("describe", "pod", name).rpartition("Events:")  # what is above it has a "Started:" of its own
         return all(reason in events for reason in ("Scheduled", "Pulled", "Created", "Started"))
 
-    k.daemon.wait("the four events of a start", told)
+    k.daemon.wait("the four events of a start", has_start_events)
 
 
 def test_a_watch_sees_a_scale(k: Kubectl, web: str) -> None:
@@ -246,13 +248,13 @@ def test_exec_gives_output_input_and_exit_codes(k: Kubectl, web: str) -> None:
 def test_port_forward_reaches_the_pod(k: Kubectl, web: str) -> None:
     import urllib.request
 
-    port = free_port()
+    port = find_free_port()
     forward = k.start("port-forward", "deployment/web", f"{port}:{workloads.PORT}")
     try:
 
         def fetch() -> bytes:
-            with urllib.request.urlopen(f"http://127.0.0.1:{port}/", timeout=5) as answer:
-                content: bytes = answer.read()
+            with urllib.request.urlopen(f"http://127.0.0.1:{port}/", timeout=5) as response:
+                content: bytes = response.read()
                 return content
 
         assert b"web-" in k.daemon.wait("the forwarded port", fetch, 20)

@@ -19,19 +19,19 @@ import aiohttp
 import pytest
 
 from tests.e2e import workloads
-from tests.e2e.space import Space
+from tests.e2e.space import NamespaceClient
 
 pytestmark = pytest.mark.e2e
 
 RATE = 220
 CONCURRENT = 200
-FLOOR = 200
+MIN_RATE = 200
 """The least average rate that the traffic tests accept. Timers make it slightly lower than ``RATE``."""
-LEAST = 500
+MIN_REQUESTS = 500
 """Requests that the test must have sent. A slow machine sends fewer in a second, but takes longer for the update."""
 
 
-class Load:
+class LoadGenerator:
     """Requests to each URL in turn, from a thread of its own, between ``start`` and ``stop``."""
 
     def __init__(self, *urls: str, rate: int = RATE) -> None:
@@ -41,7 +41,7 @@ class Load:
         self.failures: list[str] = []
         self.seconds = 0.0
         self._stop = threading.Event()
-        self._thread = threading.Thread(target=lambda: asyncio.run(self._run()), name="load")
+        self._thread = threading.Thread(target=lambda: asyncio.run(self._generate_load()), name="load")
 
     def start(self) -> None:
         self._thread.start()
@@ -54,54 +54,56 @@ class Load:
     def rate(self) -> float:
         return (sum(self.answers.values()) + len(self.failures)) / self.seconds
 
-    async def _run(self) -> None:
+    async def _generate_load(self) -> None:
         began = time.monotonic()
         connector = aiohttp.TCPConnector(force_close=True, limit=0)
         # Waits in front of the session, so that the timeout of a request begins when it is sent.
-        self._free = asyncio.Semaphore(CONCURRENT)
-        session = aiohttp.ClientSession(connector=connector, trace_configs=[_trace()])
+        self._request_slots = asyncio.Semaphore(CONCURRENT)
+        session = aiohttp.ClientSession(connector=connector, trace_configs=[_create_trace_config()])
         async with session, asyncio.TaskGroup() as group:
             sent = 0
             while not self._stop.is_set():
                 due = int((time.monotonic() - began) * self._per_second)
                 for number in range(sent, due):
-                    group.create_task(self._ask(session, self.urls[number % len(self.urls)]))
+                    group.create_task(self._send_request(session, self.urls[number % len(self.urls)]))
                 sent = max(sent, due)
                 await asyncio.sleep(0.005)
         self.seconds = time.monotonic() - began
 
-    async def _ask(self, session: aiohttp.ClientSession, url: str) -> None:
-        async with self._free:
+    async def _send_request(self, session: aiohttp.ClientSession, url: str) -> None:
+        async with self._request_slots:
             steps = {"began": time.time()}
             try:
-                async with session.get(url, timeout=aiohttp.ClientTimeout(total=15), trace_request_ctx=steps) as answer:
-                    text = await answer.text()
-                    if answer.status == 200 and "web-" in text:
+                async with session.get(
+                    url, timeout=aiohttp.ClientTimeout(total=15), trace_request_ctx=steps
+                ) as response:
+                    text = await response.text()
+                    if response.status == 200 and "web-" in text:
                         self.answers[text] += 1
                     else:
-                        self.failures.append(f"{url}: {answer.status} {text[:80]!r}")
+                        self.failures.append(f"{url}: {response.status} {text[:80]!r}")
             except (aiohttp.ClientError, TimeoutError, OSError) as error:
-                told = ", ".join(f"{name} {at:.2f}" for name, at in steps.items())
-                self.failures.append(f"{url}: {error!r} ({told}, failed {time.time():.2f})")
+                timeline = ", ".join(f"{name} {timestamp:.2f}" for name, timestamp in steps.items())
+                self.failures.append(f"{url}: {error!r} ({timeline}, failed {time.time():.2f})")
 
 
-def _trace() -> aiohttp.TraceConfig:
+def _create_trace_config() -> aiohttp.TraceConfig:
     """Notes in the context of each request when it was connected and when it was sent."""
 
-    def note(name: str) -> Any:
-        async def noted(session: aiohttp.ClientSession, context: Any, event: Any) -> None:
+    def make_recorder(name: str) -> Any:
+        async def record_time(session: aiohttp.ClientSession, context: Any, event: Any) -> None:
             context.trace_request_ctx[name] = time.time()
 
-        return noted
+        return record_time
 
-    made = aiohttp.TraceConfig()
-    made.on_connection_create_end.append(note("connected"))
-    made.on_request_headers_sent.append(note("sent"))
-    return made
+    config = aiohttp.TraceConfig()
+    config.on_connection_create_end.append(make_recorder("connected"))
+    config.on_request_headers_sent.append(make_recorder("sent"))
+    return config
 
 
 @pytest.fixture
-def load(space: Space) -> Iterator[Load]:
+def load(space: NamespaceClient) -> Iterator[LoadGenerator]:
     deployment = workloads.web(space.runtime, "web", 3)
     deployment["spec"]["template"]["spec"]["terminationGracePeriodSeconds"] = 10
     container = deployment["spec"]["template"]["spec"]["containers"][0]
@@ -110,22 +112,22 @@ def load(space: Space) -> Iterator[Load]:
     space.apply(workloads.service("web", type="NodePort"))
     space.rolled_out("web")
     space.wait("three are in the Service", lambda: len(space.endpoints("web")) == 3)
-    one = Load(f"http://127.0.0.1:{space.node_port('web')}/")
-    space.wait("the NodePort", lambda: asyncio.run(_answers(one.urls[0])))
-    one.start()
-    yield one
-    one.stop()
+    generator = LoadGenerator(f"http://127.0.0.1:{space.node_port('web')}/")
+    space.wait("the NodePort", lambda: asyncio.run(_responds_ok(generator.urls[0])))
+    generator.start()
+    yield generator
+    generator.stop()
 
 
-async def _answers(url: str) -> bool:
+async def _responds_ok(url: str) -> bool:
     try:
-        async with aiohttp.ClientSession() as session, session.get(url) as answer:
-            return answer.status == 200
+        async with aiohttp.ClientSession() as session, session.get(url) as response:
+            return response.status == 200
     except aiohttp.ClientError as error:
         raise OSError(str(error)) from error
 
 
-def test_no_request_fails_while_an_update_rolls_out_and_back(space: Space, load: Load) -> None:
+def test_no_request_fails_while_an_update_rolls_out_and_back(space: NamespaceClient, load: LoadGenerator) -> None:
     time.sleep(0.5)
     space("set", "env", "deployment/web", "COLOUR=blue")
     space.rolled_out("web")
@@ -134,5 +136,5 @@ def test_no_request_fails_while_an_update_rolls_out_and_back(space: Space, load:
     time.sleep(1.5)
     load.stop()
     assert load.failures == []
-    assert sum(load.answers.values()) >= LEAST
+    assert sum(load.answers.values()) >= MIN_REQUESTS
     assert len(load.answers) >= 9

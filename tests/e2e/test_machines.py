@@ -13,8 +13,8 @@ from typing import NamedTuple
 
 import pytest
 
-from tests.e2e.machines import Machine, machines
-from tests.e2e.test_join import SETTINGS, stop, wait_for_output
+from tests.e2e.machines import Machine, create_machines
+from tests.e2e.test_join import SETTINGS, stop_daemon, wait_for_output
 
 pytestmark = pytest.mark.prove
 POD = """
@@ -62,8 +62,8 @@ spec:
 NODES = ("node-1", "second", "third")
 
 
-def fetch(podium: Callable[..., str], source: str, url: str) -> Callable[[], str]:
-    """Prints ``answered`` or ``silent``."""
+def make_fetch_command(podium: Callable[..., str], source: str, url: str) -> Callable[[], str]:
+    """Return a function that fetches ``url`` from the pod ``source``, and returns "answered" or "silent"."""
     code = (
         "import urllib.request as u\n"
         f"try: u.urlopen('{url}', timeout=2); print('answered')\n"
@@ -72,13 +72,13 @@ def fetch(podium: Callable[..., str], source: str, url: str) -> Callable[[], str
     return lambda: podium("exec", source, "--", "python3", "-c", code)
 
 
-def addresses_of(podium: Callable[..., str], kind: str, name: str, path: str) -> list[str]:
-    """As URLs have them."""
-    found = podium("get", kind, name, "-o", f"jsonpath={path}").split()
-    return [f"[{address}]" if ":" in address else address for address in found]
+def get_url_hosts(podium: Callable[..., str], kind: str, name: str, path: str) -> list[str]:
+    """The addresses at the JSONPath ``path`` of an object, written as in URLs."""
+    addresses = podium("get", kind, name, "-o", f"jsonpath={path}").split()
+    return [f"[{address}]" if ":" in address else address for address in addresses]
 
 
-def elsewhere(pods: str) -> bool:
+def has_pod_elsewhere(pods: str) -> bool:
     """Whether a pod runs on a machine other than the second."""
     return any("Running" in line and " second " not in line for line in pods.splitlines())
 
@@ -89,8 +89,8 @@ class MachinesHarness(NamedTuple):
     folder: Path
     machines: dict[str, Machine]
 
-    def podium(self, *words: str) -> str:
-        return self.machines["node-1"].podium(*words, kubeconfig=str(self.folder / "node-1" / "kubeconfig"))
+    def podium(self, *arguments: str) -> str:
+        return self.machines["node-1"].podium(*arguments, kubeconfig=str(self.folder / "node-1" / "kubeconfig"))
 
     def apply(self, manifest: str) -> None:
         (self.folder / "manifest.yaml").write_text(manifest)
@@ -98,44 +98,44 @@ class MachinesHarness(NamedTuple):
 
 
 @contextmanager
-def joined(folder: Path, near: int, far: int, settings: str = SETTINGS) -> Iterator[MachinesHarness]:
+def start_joined_machines(folder: Path, near: int, far: int, settings: str = SETTINGS) -> Iterator[MachinesHarness]:
     (folder / "settings.yaml").write_text(settings)
     config = ("-d", "--runtime", "process", "--config", str(folder / "settings.yaml"))
-    with machines(near, far) as made:
-        harness = MachinesHarness(folder, dict(zip(NODES, made, strict=False)))
+    with create_machines(near, far) as created:
+        harness = MachinesHarness(folder, dict(zip(NODES, created, strict=False)))
         try:
             for name, machine in harness.machines.items():
-                place = ("--data-dir", str(folder / name), *config)
+                options = ("--data-dir", str(folder / name), *config)
                 if name == "node-1":
-                    machine.podium("up", "--listen", "0.0.0.0", *place)
+                    machine.podium("up", "--listen", "0.0.0.0", *options)
                 else:
-                    machine.podium(*harness.podium("token", "create").split()[1:], "--node-name", name, *place)
+                    machine.podium(*harness.podium("token", "create").split()[1:], "--node-name", name, *options)
             yield harness
         finally:
             for name, machine in reversed(harness.machines.items()):
-                stop(machine, folder / name)
+                stop_daemon(machine, folder / name)
 
 
 @pytest.mark.parametrize(("settings", "families"), [(SETTINGS, 1), (BOTH_FAMILIES, 2)], ids=["ipv4", "both"])
 def test_pods_of_three_machines_talk_as_policies_allow(tmp_path: Path, settings: str, families: int) -> None:
-    with joined(tmp_path, 2, 1, settings) as harness:
+    with start_joined_machines(tmp_path, 2, 1, settings) as harness:
         podium = harness.podium
         harness.apply("".join(POD.format(node=node) for node in NODES))
         podium("wait", *(f"pod/{node}" for node in NODES), "--for", "condition=Ready", "--timeout", "60s")
         for source, target in permutations(NODES, 2):
-            addresses = addresses_of(podium, "pod", target, "{.status.podIPs[*].ip}")
-            services = addresses_of(podium, "service", target, "{.spec.clusterIPs[*]}")
+            addresses = get_url_hosts(podium, "pod", target, "{.status.podIPs[*].ip}")
+            services = get_url_hosts(podium, "service", target, "{.spec.clusterIPs[*]}")
             assert len(addresses) == len(services) == families
-            for place in (*(f"{address}:8080" for address in addresses), *services, target):
-                wait_for_output(fetch(podium, source, f"http://{place}"), "answered")
+            for host in (*(f"{address}:8080" for address in addresses), *services, target):
+                wait_for_output(make_fetch_command(podium, source, f"http://{host}"), "answered")
         harness.apply(POLICY)
-        for place in (*addresses_of(podium, "service", "third", "{.spec.clusterIPs[*]}"), "third"):
-            wait_for_output(fetch(podium, "node-1", f"http://{place}"), "silent")
-            assert "answered" in fetch(podium, "second", f"http://{place}")()
+        for host in (*get_url_hosts(podium, "service", "third", "{.spec.clusterIPs[*]}"), "third"):
+            wait_for_output(make_fetch_command(podium, "node-1", f"http://{host}"), "silent")
+            assert "answered" in make_fetch_command(podium, "second", f"http://{host}")()
 
 
 def test_a_lost_machine_returns_and_a_deleted_one_leaves(tmp_path: Path) -> None:
-    with joined(tmp_path, 2, 0) as harness:
+    with start_joined_machines(tmp_path, 2, 0) as harness:
         podium, second = harness.podium, harness.machines["second"]
 
         def pods() -> str:
@@ -145,7 +145,7 @@ def test_a_lost_machine_returns_and_a_deleted_one_leaves(tmp_path: Path) -> None
         wait_for_output(pods, " second ")
         second.unplug()
         wait_for_output(lambda: podium("get", "node", "second"), "NotReady", 180)
-        wait_for_output(lambda: "moved" if elsewhere(pods()) else "", "moved", 60)
+        wait_for_output(lambda: "moved" if has_pod_elsewhere(pods()) else "", "moved", 60)
         second.plug_in()
         wait_for_output(lambda: podium("get", "node", "second").replace("NotReady", ""), "Ready", 60)
         wait_for_output(lambda: "" if "Terminating" in pods() else "ended", "ended", 60)

@@ -39,8 +39,8 @@ ROLLOUT_SECONDS = 90.0
 T = TypeVar("T")
 
 
-class Together:
-    """The three, each a process of this test's."""
+class MemberProcesses:
+    """The three members of a control plane, each a child process of the test."""
 
     def __init__(self, directory: Path) -> None:
         self.directory = directory
@@ -68,9 +68,9 @@ class Together:
             description="the start of all members",
         )
 
-    def end(self, member: int, number: int) -> None:
+    def end(self, member: int, signal_number: int) -> None:
         process = self._processes.pop(member)
-        process.send_signal(number)
+        process.send_signal(signal_number)
         process.wait(60)
 
     def end_all(self) -> None:
@@ -78,7 +78,7 @@ class Together:
             self.end(member, signal.SIGKILL)
 
 
-class Patient:
+class RetryingClient:
     """Repeats requests until one is answered. The transport chooses the server."""
 
     def __init__(self, transport: HttpTransport) -> None:
@@ -88,14 +88,14 @@ class Patient:
 
     @property
     def moved(self) -> bool:
-        """Whether the first server did not answer and another was asked."""
+        """Whether the first server did not respond and another was tried."""
         return self._transport.access is not self._first
 
-    async def do(self, ask: Callable[[Client], Awaitable[T]]) -> T:
+    async def do(self, send_request: Callable[[Client], Awaitable[T]]) -> T:
         deadline = time.monotonic() + 30
         while True:
             try:
-                return await ask(self._client)
+                return await send_request(self._client)
             except TransportError:
                 pass
             except StatusError as error:
@@ -107,22 +107,22 @@ class Patient:
 
 
 @pytest.fixture
-def together(tmp_path: Path) -> Iterator[Together]:
-    one = Together(tmp_path / "podium")
+def together(tmp_path: Path) -> Iterator[MemberProcesses]:
+    processes = MemberProcesses(tmp_path / "podium")
     try:
-        yield one
+        yield processes
     finally:
-        one.end_all()
+        processes.end_all()
 
 
 @contextlib.asynccontextmanager
-async def connected(together: Together, first: int) -> AsyncIterator[Patient]:
+async def connect_to_members(cluster: MemberProcesses, first: int) -> AsyncIterator[RetryingClient]:
     """A client whose first server is that of member ``first``."""
-    order = [first, *(member for member in together.configs if member != first)]
-    mine, *others = [load_kubeconfig(together.folder(member) / "kubeconfig") for member in order]
-    transport = HttpTransport(structs.replace(mine, others=tuple(other.server for other in others)))
+    order = [first, *(member for member in cluster.configs if member != first)]
+    access, *others = [load_kubeconfig(cluster.folder(member) / "kubeconfig") for member in order]
+    transport = HttpTransport(structs.replace(access, others=tuple(other.server for other in others)))
     try:
-        yield Patient(transport)
+        yield RetryingClient(transport)
     finally:
         await transport.close()
 
@@ -145,72 +145,75 @@ def deployment(version: str) -> Object:
     }
 
 
-async def status(client: Patient) -> dict[str, Any]:
-    found = await client.do(lambda one: one.get(DEPLOYMENTS, "web", "default"))
-    state: dict[str, Any] = found.get("status") or {}
-    return state if state.get("observedGeneration") == found["metadata"]["generation"] else {}
+async def get_current_status(client: RetryingClient) -> dict[str, Any]:
+    stored = await client.do(lambda api: api.get(DEPLOYMENTS, "web", "default"))
+    state: dict[str, Any] = stored.get("status") or {}
+    return state if state.get("observedGeneration") == stored["metadata"]["generation"] else {}
 
 
-async def rolled_out(client: Patient) -> bool:
-    state = await status(client)
+async def is_rolled_out(client: RetryingClient) -> bool:
+    state = await get_current_status(client)
     wanted = {"updatedReplicas": REPLICAS, "readyReplicas": REPLICAS, "replicas": REPLICAS}
     return all(state.get(name) == number for name, number in wanted.items())
 
 
-async def holder(client: Patient) -> int:
-    lease = await client.do(lambda one: one.get(LEASES, "kube-controller-manager", "kube-system"))
+async def get_leader_member(client: RetryingClient) -> int:
+    lease = await client.do(lambda api: api.get(LEASES, "kube-controller-manager", "kube-system"))
     return int(lease["spec"]["holderIdentity"].removeprefix("podium-") or 0)
 
 
-async def test_a_control_plane_is_killed_in_the_middle_of_a_rollout(together: Together) -> None:
-    async with connected(together, 1) as client:
-        victim = await holder(client)
+async def test_a_control_plane_is_killed_in_the_middle_of_a_rollout(together: MemberProcesses) -> None:
+    async with connect_to_members(together, 1) as client:
+        victim = await get_leader_member(client)
     for member in together.configs:
         if member != victim:
             together.end(member, signal.SIGTERM)
             together.start(member, nodes=1)
             together.wait()
-    async with connected(together, victim) as client:
-        assert await holder(client) == victim
-        nodes = await client.do(lambda one: one.list(NODES))
+    async with connect_to_members(together, victim) as client:
+        assert await get_leader_member(client) == victim
+        nodes = await client.do(lambda api: api.list(NODES))
         assert len(nodes.objects()) == 2
-        await client.do(lambda one: one.create(DEPLOYMENTS, deployment("1"), "default"))
+        await client.do(lambda api: api.create(DEPLOYMENTS, deployment("1"), "default"))
         await wait_until(
-            lambda: rolled_out(client),
+            lambda: is_rolled_out(client),
             timeout_seconds=ROLLOUT_SECONDS,
             interval_seconds=0.1,
             description="the first rollout",
         )
 
-        await client.do(lambda one: one.apply(DEPLOYMENTS, deployment("2")))
+        await client.do(lambda api: api.apply(DEPLOYMENTS, deployment("2")))
 
-        async def half() -> bool:
-            updated: int = (await status(client)).get("updatedReplicas", 0)
+        async def is_half_updated() -> bool:
+            updated: int = (await get_current_status(client)).get("updatedReplicas", 0)
             return 2 <= updated < REPLICAS
 
         await wait_until(
-            half, timeout_seconds=ROLLOUT_SECONDS, interval_seconds=0.1, description="a part of the second rollout"
+            is_half_updated,
+            timeout_seconds=ROLLOUT_SECONDS,
+            interval_seconds=0.1,
+            description="a part of the second rollout",
         )
         together.end(victim, signal.SIGKILL)
-        assert not await rolled_out(client)
+        assert not await is_rolled_out(client)
         assert client.moved, "the first server is gone, and another was asked"
         await wait_until(
-            lambda: rolled_out(client),
+            lambda: is_rolled_out(client),
             timeout_seconds=ROLLOUT_SECONDS,
             interval_seconds=0.1,
             description="the rest of the second rollout",
         )
-        assert await holder(client) not in (victim, 0)
+        assert await get_leader_member(client) not in (victim, 0)
 
 
-async def test_each_member_serves_what_another_was_told(together: Together) -> None:
+async def test_each_member_serves_what_was_written_to_another(together: MemberProcesses) -> None:
     for first in together.configs:
-        async with connected(together, first) as client:
+        async with connect_to_members(together, first) as client:
             lease = {"apiVersion": "coordination.k8s.io/v1", "kind": "Lease"}
-            made = {**lease, "metadata": {"name": f"of-{first}", "namespace": "default"}, "spec": {}}
-            await client.do(lambda one, made=made: one.create(LEASES, made, "default"))  # type: ignore[misc]
+            manifest = {**lease, "metadata": {"name": f"of-{first}", "namespace": "default"}, "spec": {}}
+            await client.do(lambda api, manifest=manifest: api.create(LEASES, manifest, "default"))  # type: ignore[misc]
             assert not client.moved
         for other in together.configs:
-            async with connected(together, other) as client:
-                await client.do(lambda one, first=first: one.get(LEASES, f"of-{first}", "default"))  # type: ignore[misc]
+            async with connect_to_members(together, other) as client:
+                await client.do(lambda api, first=first: api.get(LEASES, f"of-{first}", "default"))  # type: ignore[misc]
                 assert not client.moved

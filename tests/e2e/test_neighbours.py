@@ -11,8 +11,8 @@ from pathlib import Path
 import pytest
 
 from tests.e2e.daemon import Daemon
-from tests.e2e.test_load import FLOOR, Load
-from tests.e2e.test_traffic import deploy, serving
+from tests.e2e.test_load import MIN_RATE, LoadGenerator
+from tests.e2e.test_traffic import deploy_web, start_daemon
 
 pytestmark = pytest.mark.skipif(os.geteuid() != 0, reason="cluster addresses need root")
 
@@ -21,8 +21,8 @@ pytestmark = pytest.mark.skipif(os.geteuid() != 0, reason="cluster addresses nee
 def test_no_request_fails_while_another_cluster_starts_and_stops(
     newest_kubectl: Path, tmp_path: Path, times: int
 ) -> None:
-    with serving(Daemon(tmp_path / "first", "process", newest_kubectl)) as space:
-        load = Load(*deploy(space, replicas=2))
+    with start_daemon(Daemon(tmp_path / "first", "process", newest_kubectl)) as space:
+        load = LoadGenerator(*deploy_web(space, replicas=2))
         load.start()
         try:
             for _ in range(times):
@@ -32,4 +32,4 @@ def test_no_request_fails_while_another_cluster_starts_and_stops(
         finally:
             load.stop()
     assert load.failures == []
-    assert load.rate >= FLOOR
+    assert load.rate >= MIN_RATE

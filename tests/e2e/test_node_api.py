@@ -17,13 +17,13 @@ from orchestrator.kubelet.runtime.pod_cgroup import cgroup_path
 from tests.e2e import workloads
 from tests.e2e.daemon import CommandFailed, Daemon
 from tests.e2e.images import IMAGE
-from tests.e2e.space import Space
+from tests.e2e.space import NamespaceClient
 
 pytestmark = pytest.mark.e2e
 LOADED = "podium.test/loaded:1"
 
 
-def test_a_scraper_reads_the_figures_of_a_pod_with_its_token(space: Space) -> None:
+def test_a_scraper_reads_the_metrics_of_a_pod_with_its_token(space: NamespaceClient) -> None:
     daemon = space.daemon
     image = "podium/sh" if daemon.runtime == "process" else IMAGE
     container = {"name": "main", "image": image, "imagePullPolicy": "IfNotPresent", "command": ["sleep", "1000"]}
@@ -43,16 +43,16 @@ def test_a_scraper_reads_the_figures_of_a_pod_with_its_token(space: Space) -> No
     context = ssl.create_default_context(cafile=str(daemon.data_dir / "pki" / "ca.crt"))
     with pytest.raises(urllib.error.HTTPError, match="401"):
         urllib.request.urlopen(url, context=context)
-    asked = urllib.request.Request(url, headers={"Authorization": f"Bearer {token}"})
-    with urllib.request.urlopen(asked, context=context) as answer:
-        lines = answer.read().decode().splitlines()
+    request = urllib.request.Request(url, headers={"Authorization": f"Bearer {token}"})
+    with urllib.request.urlopen(request, context=context) as response:
+        lines = response.read().decode().splitlines()
     labels = f'{{container="main",namespace="{space.namespace}",pod="busy"}}'
     for name in ("container_cpu_usage_seconds_total", "container_memory_working_set_bytes"):
         [line] = [line for line in lines if line.startswith(name + labels)]
         assert float(line.split()[1]) > 0
 
 
-def test_a_running_container_gets_more_memory(space: Space) -> None:
+def test_a_running_container_gets_more_memory(space: NamespaceClient) -> None:
     """The process runtime limits the data of each process, Docker the container."""
     image = "podium/sh" if space.runtime == "process" else IMAGE
     container = {"name": "main", "image": image, "imagePullPolicy": "IfNotPresent", "command": ["sleep", "1000"]}
@@ -63,19 +63,19 @@ def test_a_running_container_gets_more_memory(space: Space) -> None:
     larger = {"spec": {"containers": [{"name": "main", "resources": {"limits": {"memory": "128Mi"}}}]}}
     space("patch", "pod", "sized", "--subresource=resize", "-p", json.dumps(larger))
 
-    def status() -> Any:
-        [found] = space.json("get", "pod", "sized")["status"]["containerStatuses"]
-        return found
+    def get_container_status() -> Any:
+        [status] = space.json("get", "pod", "sized")["status"]["containerStatuses"]
+        return status
 
-    space.wait("the new size", lambda: status()["resources"]["limits"] == {"memory": "128Mi"})
-    assert status()["restartCount"] == 0
+    space.wait("the new size", lambda: get_container_status()["resources"]["limits"] == {"memory": "128Mi"})
+    assert get_container_status()["restartCount"] == 0
     if space.runtime == "docker":
-        name = status()["containerID"].removeprefix("docker://")
-        shown = subprocess.run(["docker", "inspect", name], check=True, capture_output=True)
-        assert json.loads(shown.stdout)[0]["HostConfig"]["Memory"] == 128 * 2**20
+        name = get_container_status()["containerID"].removeprefix("docker://")
+        inspect_result = subprocess.run(["docker", "inspect", name], check=True, capture_output=True)
+        assert json.loads(inspect_result.stdout)[0]["HostConfig"]["Memory"] == 128 * 2**20
 
 
-def test_a_running_pod_gets_more_memory_for_all_its_containers(space: Space) -> None:
+def test_a_running_pod_gets_more_memory_for_all_its_containers(space: NamespaceClient) -> None:
     if space.runtime == "process" or os.geteuid():
         pytest.skip("nothing limits the containers of a pod together")
     spec = {

@@ -10,7 +10,7 @@ import pytest
 
 from tests.e2e.daemon import Daemon
 from tests.e2e.images import require_docker
-from tests.e2e.registry import PASSWORD, USER, registry
+from tests.e2e.registry import PASSWORD, USER, serve_registry
 
 pytestmark = pytest.mark.e2e
 
@@ -18,7 +18,7 @@ pytestmark = pytest.mark.e2e
 @pytest.fixture(scope="module")
 def host() -> Iterator[str]:
     require_docker()
-    with registry() as host:
+    with serve_registry() as host:
         yield host
         names = subprocess.run(["docker", "image", "ls", "-q", f"{host}/*/*"], capture_output=True, text=True)
         subprocess.run(["docker", "image", "rm", "-f", *names.stdout.split()], capture_output=True)
@@ -62,7 +62,7 @@ def test_without_it_the_registry_refuses_and_a_missing_secret_is_named(cluster: 
     cluster.kubectl("delete", "pod", "none", "--wait=false")
 
 
-def test_a_mirror_is_asked_first_with_the_secret_of_the_service_account(cluster: Daemon) -> None:
+def test_a_mirror_is_tried_first_with_the_secret_of_the_service_account(cluster: Daemon) -> None:
     cluster.kubectl("patch", "serviceaccount", "default", "-p", '{"imagePullSecrets": [{"name": "login"}]}')
     cluster.apply(pod("mirrored", "mirrored.example/team/app:1"))
     cluster.kubectl("wait", "--for=condition=Ready", "pod/mirrored", "--timeout=60s")

@@ -11,7 +11,7 @@ import pytest
 from kubernetes.client.exceptions import ApiException
 
 from tests.e2e import workloads
-from tests.e2e.space import Space
+from tests.e2e.space import NamespaceClient
 
 pytestmark = [
     pytest.mark.e2e,
@@ -23,7 +23,7 @@ pytestmark = [
 
 
 @pytest.fixture
-def api(space: Space) -> Iterator[kubernetes.client.ApiClient]:
+def api(space: NamespaceClient) -> Iterator[kubernetes.client.ApiClient]:
     with kubernetes.config.new_client_from_config(str(space.daemon.kubeconfig)) as client:
         yield client
         client.rest_client.pool_manager.clear()
@@ -41,9 +41,9 @@ def config_map(name: str, **data: str) -> kubernetes.client.V1ConfigMap:
     return kubernetes.client.V1ConfigMap(metadata=metadata, data=data)
 
 
-def test_objects_are_created_listed_patched_and_deleted(space: Space, core: Any) -> None:
-    made = core.create_namespaced_config_map(space.namespace, config_map("one", a="1"))
-    assert made.metadata.uid
+def test_objects_are_created_listed_patched_and_deleted(space: NamespaceClient, core: Any) -> None:
+    created = core.create_namespaced_config_map(space.namespace, config_map("one", a="1"))
+    assert created.metadata.uid
     listed = core.list_namespaced_config_map(space.namespace, label_selector="made=here")
     assert [item.metadata.name for item in listed.items] == ["one"]
     patched = core.patch_namespaced_config_map("one", space.namespace, {"data": {"b": "2"}})
@@ -54,12 +54,12 @@ def test_objects_are_created_listed_patched_and_deleted(space: Space, core: Any)
     assert not core.list_namespaced_config_map(space.namespace, label_selector="made=here").items
 
 
-def test_a_watch_sees_each_change_from_a_revision_on(space: Space, core: Any) -> None:
+def test_a_watch_sees_each_change_from_a_revision_on(space: NamespaceClient, core: Any) -> None:
     revision = core.list_namespaced_config_map(space.namespace).metadata.resource_version
     core.create_namespaced_config_map(space.namespace, config_map("one", a="1"))
     core.patch_namespaced_config_map("one", space.namespace, {"data": {"a": "2"}})
     core.delete_namespaced_config_map("one", space.namespace)
-    seen = [
+    events = [
         (event["type"], event["object"].data)
         for event in kubernetes.watch.Watch().stream(
             core.list_namespaced_config_map,
@@ -69,14 +69,14 @@ def test_a_watch_sees_each_change_from_a_revision_on(space: Space, core: Any) ->
             timeout_seconds=2,
         )
     ]
-    assert seen == [("ADDED", {"a": "1"}), ("MODIFIED", {"a": "2"}), ("DELETED", {"a": "2"})]
+    assert events == [("ADDED", {"a": "1"}), ("MODIFIED", {"a": "2"}), ("DELETED", {"a": "2"})]
 
 
-def test_the_dynamic_client_applies_and_reports_conflicts(space: Space, api: Any) -> None:
+def test_the_dynamic_client_applies_and_reports_conflicts(space: NamespaceClient, api: Any) -> None:
     resource = kubernetes.dynamic.DynamicClient(api).resources.get(api_version="v1", kind="ConfigMap")
     body = {"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "one"}, "data": {"a": "1"}}
-    made = resource.server_side_apply(body=body, name="one", namespace=space.namespace, field_manager="first")
-    assert made.metadata.managedFields[0].manager == "first"
+    created = resource.server_side_apply(body=body, name="one", namespace=space.namespace, field_manager="first")
+    assert created.metadata.managedFields[0].manager == "first"
     other = {**body, "data": {"a": "2"}}
     with pytest.raises(kubernetes.dynamic.exceptions.ConflictError):
         resource.server_side_apply(body=other, name="one", namespace=space.namespace, field_manager="second")
@@ -86,7 +86,7 @@ def test_the_dynamic_client_applies_and_reports_conflicts(space: Space, api: Any
     assert taken.data.a == "2"
 
 
-def test_create_from_yaml_makes_a_deployment_that_rolls_out(space: Space, api: Any) -> None:
+def test_create_from_yaml_makes_a_deployment_that_rolls_out(space: NamespaceClient, api: Any) -> None:
     manifest = workloads.web(space.runtime, "web", 2)
     kubernetes.utils.create_from_dict(api, manifest, namespace=space.namespace)
     apps: Any = kubernetes.client.AppsV1Api(api)
@@ -97,22 +97,22 @@ def test_create_from_yaml_makes_a_deployment_that_rolls_out(space: Space, api: A
     assert scale.spec.replicas == 1
 
 
-def test_exec_and_logs_reach_the_container(space: Space, core: Any) -> None:
+def test_exec_and_logs_reach_the_container(space: NamespaceClient, core: Any) -> None:
     container = workloads.shell(space.runtime, "echo started; while true; do sleep 0.2; done")
     core.create_namespaced_pod(space.namespace, workloads.pod("one", container))
     space.ready("one")
-    answer = kubernetes.stream.stream(
+    session = kubernetes.stream.stream(
         core.connect_get_namespaced_pod_exec, "one", space.namespace,
         command=["sh", "-c", "echo out; echo error >&2; exit 3"],
         stdout=True, stderr=True, stdin=False, tty=False, _preload_content=False,
     )  # fmt: skip
-    answer.run_forever(timeout=20)
-    assert (answer.read_stdout(), answer.read_stderr(), answer.returncode) == ("out\n", "error\n", 3)
-    answer.close()
+    session.run_forever(timeout=20)
+    assert (session.read_stdout(), session.read_stderr(), session.returncode) == ("out\n", "error\n", 3)
+    session.close()
     assert core.read_namespaced_pod_log("one", space.namespace) == "started\n"
 
 
-def test_errors_carry_the_code_and_the_status(space: Space, core: Any) -> None:
+def test_errors_carry_the_code_and_the_status(space: NamespaceClient, core: Any) -> None:
     with pytest.raises(ApiException) as missing:
         core.read_namespaced_pod("none", space.namespace)
     assert (missing.value.status, missing.value.reason) == (404, "Not Found")

@@ -32,54 +32,56 @@ def manifest(story: Story) -> dict[str, Any]:
     return {"apiVersion": "v1", "kind": "Pod", "metadata": metadata, "spec": story.spec}
 
 
-def state(pod: dict[str, Any]) -> str:
+def summarize_pod(pod: dict[str, Any]) -> str:
     status = pod["status"]
-    ready = any(one["type"] == "Ready" and one["status"] == "True" for one in status.get("conditions", ()))
+    ready = any(
+        condition["type"] == "Ready" and condition["status"] == "True" for condition in status.get("conditions", ())
+    )
     deleting = "deleting" if pod["metadata"].get("deletionTimestamp") else ""
     head = ", ".join(filter(None, (deleting, status["phase"], status.get("reason"), "ready" if ready else "unready")))
     statuses = (*status.get("initContainerStatuses", ()), *status.get("containerStatuses", ()))
-    return "; ".join((head, *map(of_container, statuses)))
+    return "; ".join((head, *map(summarize_container, statuses)))
 
 
-def of_container(status: dict[str, Any]) -> str:
+def summarize_container(status: dict[str, Any]) -> str:
     ((kind, details),) = status["state"].items()
-    words = [kind, details.get("reason", "")]
+    parts = [kind, details.get("reason", "")]
     if kind == "terminated":
-        words += [str(details["exitCode"]), repr(details.get("message", ""))]
+        parts += [str(details["exitCode"]), repr(details.get("message", ""))]
     started, ready = "started" if status.get("started") else "not started", "ready" if status["ready"] else "unready"
-    return f"{status['name']}: {' '.join(filter(None, words))}, restarts {status['restartCount']}, {started}, {ready}"
+    return f"{status['name']}: {' '.join(filter(None, parts))}, restarts {status['restartCount']}, {started}, {ready}"
 
 
 def truncate_states(story: Story, states: list[str]) -> list[str]:
     """The different states up to the story's last one; all, if that is not among them."""
     distinct = list(dict.fromkeys(states))
-    return distinct[: next((at + 1 for at, one in enumerate(distinct) if story.until in one), None)]
+    return distinct[: next((index + 1 for index, summary in enumerate(distinct) if story.until in summary), None)]
 
 
-async def simulate() -> States:
+async def simulate_stories() -> States:
     async with Cluster(clock="virtual") as cluster:
-        rules = [Rule(one.other, USERS, "story", one.name) for one in STORIES]
-        rules += [Rule(one.main, one.spec["containers"][0]["image"], "story", one.name) for one in STORIES]
-        cluster.behave(*rules, *(Rule(one.main, "no:*") for one in STORIES if one.main.pull_error))
-        await cluster.apply([manifest(one) for one in STORIES])
+        rules = [Rule(story.other, USERS, "story", story.name) for story in STORIES]
+        rules += [Rule(story.main, story.spec["containers"][0]["image"], "story", story.name) for story in STORIES]
+        cluster.behave(*rules, *(Rule(story.main, "no:*") for story in STORIES if story.main.pull_error))
+        await cluster.apply([manifest(story) for story in STORIES])
         await cluster.advance(seconds=10)
-        for one in STORIES:
-            if one.then == "delete":
-                await cluster.delete("pod", one.name)
-            elif one.then:
-                await cluster.client.patch(PODS, one.name, "default", EXPIRED)
+        for story in STORIES:
+            if story.then == "delete":
+                await cluster.delete("pod", story.name)
+            elif story.then:
+                await cluster.client.patch(PODS, story.name, "default", EXPIRED)
         await cluster.advance(seconds=90)
-        found = {}
-        for one in STORIES:
+        states = {}
+        for story in STORIES:
             with cluster._let_time_pass():
-                history = await cluster.api.ask(ReadHistory(ADMIN_IDENTITY, PODS.target("default", one.name), 200))
-            found[one.name] = truncate_states(one, [state(version.object) for version in history.versions])
-        return found
+                history = await cluster.api.ask(ReadHistory(ADMIN_IDENTITY, PODS.target("default", story.name), 200))
+            states[story.name] = truncate_states(story, [summarize_pod(version.object) for version in history.versions])
+        return states
 
 
 @pytest.fixture(scope="module")
 def simulated() -> States:
-    return asyncio.run(simulate())
+    return asyncio.run(simulate_stories())
 
 
 @pytest.fixture(scope="module")
@@ -88,29 +90,32 @@ def real(newest_kubectl: Path, tmp_path_factory: pytest.TempPathFactory) -> Iter
     daemon = Daemon(tmp_path_factory.mktemp("stories"), "docker", newest_kubectl)
     daemon.up()
     try:
-        daemon.apply(json.dumps({"apiVersion": "v1", "kind": "List", "items": [manifest(one) for one in STORIES]}))
+        daemon.apply(json.dumps({"apiVersion": "v1", "kind": "List", "items": [manifest(story) for story in STORIES]}))
         yield daemon
     finally:
         with contextlib.suppress(CommandFailed):
             daemon.down("--grace-period", "1")
 
 
-def states_of(daemon: Daemon, story: Story) -> list[str]:
+def read_real_states(daemon: Daemon, story: Story) -> list[str]:
     path = f"/podium/v1/history?limit=200&path=/api/v1/namespaces/default/pods/{story.name}"
     return truncate_states(
-        story, [state(one["object"]) for one in json.loads(daemon.kubectl("get", "--raw", path))["versions"]]
+        story,
+        [summarize_pod(version["object"]) for version in json.loads(daemon.kubectl("get", "--raw", path))["versions"]],
     )
 
 
-@pytest.mark.parametrize("story", STORIES, ids=lambda one: one.name)
-def test_a_simulated_pod_tells_the_same(real: Daemon, simulated: States, story: Story) -> None:
+@pytest.mark.parametrize("story", STORIES, ids=lambda story: story.name)
+def test_a_simulated_pod_has_the_same_states(real: Daemon, simulated: States, story: Story) -> None:
     expected = simulated[story.name]
     assert story.until in expected[-1], expected
     if story.then:
-        real.wait("a ready pod", lambda: READY in states_of(real, story)[-1], 300)
-        how = ("delete", "--wait=false") if story.then == "delete" else ("patch", f"--patch={json.dumps(EXPIRED)}")
-        real.kubectl(*how, "pod", story.name)
-    real.wait(story.until, lambda: story.until in states_of(real, story)[-1], 300)
-    found = states_of(real, story)
-    assert found[-1] == expected[-1]
-    assert [one for one in found if one in expected] == [one for one in expected if one in found]
+        real.wait("a ready pod", lambda: READY in read_real_states(real, story)[-1], 300)
+        command = ("delete", "--wait=false") if story.then == "delete" else ("patch", f"--patch={json.dumps(EXPIRED)}")
+        real.kubectl(*command, "pod", story.name)
+    real.wait(story.until, lambda: story.until in read_real_states(real, story)[-1], 300)
+    actual = read_real_states(real, story)
+    assert actual[-1] == expected[-1]
+    assert [summary for summary in actual if summary in expected] == [
+        summary for summary in expected if summary in actual
+    ]

@@ -18,8 +18,8 @@ from tests.e2e import workloads
 from tests.e2e.conftest import RUNTIMES
 from tests.e2e.daemon import Daemon
 from tests.e2e.images import require_docker
-from tests.e2e.space import Space
-from tests.e2e.test_load import FLOOR, Load
+from tests.e2e.space import NamespaceClient
+from tests.e2e.test_load import MIN_RATE, LoadGenerator
 
 pytestmark = [pytest.mark.prove, pytest.mark.skipif(os.geteuid() != 0, reason="cluster addresses need root")]
 INGRESS = {
@@ -31,24 +31,24 @@ INGRESS = {
 
 
 @pytest.fixture(params=RUNTIMES)
-def space(request: pytest.FixtureRequest, newest_kubectl: Path, tmp_path: Path) -> Iterator[Space]:
+def space(request: pytest.FixtureRequest, newest_kubectl: Path, tmp_path: Path) -> Iterator[NamespaceClient]:
     """A cluster of two nodes."""
     if request.param == "docker":
         require_docker()
-    with serving(Daemon(tmp_path, request.param, newest_kubectl, nodes=2)) as made:
-        yield made
+    with start_daemon(Daemon(tmp_path, request.param, newest_kubectl, nodes=2)) as namespace:
+        yield namespace
 
 
 @contextlib.contextmanager
-def serving(daemon: Daemon) -> Iterator[Space]:
+def start_daemon(daemon: Daemon) -> Iterator[NamespaceClient]:
     daemon.up()
     try:
-        yield Space(daemon, "traffic")
+        yield NamespaceClient(daemon, "traffic")
     finally:
         daemon.down("--grace-period", "1")
 
 
-def deploy(space: Space, replicas: int = 4) -> list[str]:
+def deploy_web(space: NamespaceClient, replicas: int = 4) -> list[str]:
     """The addresses that lead to the pods: the Service's own, its NodePort and the Ingress."""
     deployment = workloads.web(space.runtime, "web", replicas)
     pod = deployment["spec"]["template"]["spec"]
@@ -62,25 +62,25 @@ def deploy(space: Space, replicas: int = 4) -> list[str]:
         {"apiVersion": "policy/v1", "kind": "PodDisruptionBudget", "metadata": {"name": "web"}, "spec": budget},
     )
     space.rolled_out("web")
-    entrance = space.wait(
+    ingress = space.wait(
         "the Ingress", lambda: space.json("get", "ingress", "web")["status"]["loadBalancer"]["ingress"]
     )
-    port = entrance[0].get("ports", [{"port": 80}])[0]["port"]
-    cluster = space.json("get", "service", "web")["spec"]["clusterIP"]
+    port = ingress[0].get("ports", [{"port": 80}])[0]["port"]
+    cluster_ip = space.json("get", "service", "web")["spec"]["clusterIP"]
     return [
-        f"http://{cluster}/",
+        f"http://{cluster_ip}/",
         f"http://127.0.0.1:{space.node_port('web')}/",
-        f"http://{entrance[0]['ip']}:{port}/",
+        f"http://{ingress[0]['ip']}:{port}/",
     ]
 
 
-def disturb(space: Space, how: str) -> None:
-    if how == "updated":
+def disturb_pods(space: NamespaceClient, disturbance: str) -> None:
+    if disturbance == "updated":
         space("rollout", "restart", "deployment/web")
-    elif how in ("deleted", "killed"):
-        more = ("--force", "--grace-period=0") if how == "killed" else ()
-        for pod in [one for one in space.pods("web") if "deletionTimestamp" not in one["metadata"]][:3]:
-            space("delete", "pod", pod["metadata"]["name"], "--wait=false", *more)
+    elif disturbance in ("deleted", "killed"):
+        options = ("--force", "--grace-period=0") if disturbance == "killed" else ()
+        for pod in [item for item in space.pods("web") if "deletionTimestamp" not in item["metadata"]][:3]:
+            space("delete", "pod", pod["metadata"]["name"], "--wait=false", *options)
             space.wait("four are ready", lambda: len(space.endpoints("web")) == 4)
     else:
         for node in ("node-1", "node-2"):
@@ -90,15 +90,15 @@ def disturb(space: Space, how: str) -> None:
     space.wait("four are ready", lambda: len(space.endpoints("web")) == 4)
 
 
-def test_no_request_fails_while_pods_come_and_go(space: Space) -> None:
-    load = Load(*deploy(space))
+def test_no_request_fails_while_pods_come_and_go(space: NamespaceClient) -> None:
+    load = LoadGenerator(*deploy_web(space))
     load.start()
     try:
-        for how in ("updated", "deleted", "drained", "killed"):
-            disturb(space, how)
+        for disturbance in ("updated", "deleted", "drained", "killed"):
+            disturb_pods(space, disturbance)
             time.sleep(1)
-            print(how, sum(load.answers.values()), load.failures[:5])
+            print(disturbance, sum(load.answers.values()), load.failures[:5])
     finally:
         load.stop()
     assert load.failures == []
-    assert load.rate >= FLOOR
+    assert load.rate >= MIN_RATE

@@ -16,7 +16,7 @@ from axe_playwright_python.sync_playwright import Axe
 from playwright.sync_api import Browser, Error, Page, expect, sync_playwright
 
 from orchestrator import Cluster
-from tests.e2e.binaries import unavailable
+from tests.e2e.binaries import skip_unavailable
 from tests.e2e.daemon import CommandFailed, Daemon
 
 pytestmark = pytest.mark.e2e
@@ -43,28 +43,28 @@ spec:
 
 @pytest.fixture(scope="module")
 def daemon(newest_kubectl: Path, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Daemon]:
-    one = Daemon(tmp_path_factory.mktemp("ui"), "process", newest_kubectl, nodes=2)
-    one.up()
+    instance = Daemon(tmp_path_factory.mktemp("ui"), "process", newest_kubectl, nodes=2)
+    instance.up()
     try:
-        one.kubectl("apply", "-f", "-", stdin=WEB)
-        one.kubectl("rollout", "status", "deployment/web", "--timeout=60s")
-        yield one
+        instance.kubectl("apply", "-f", "-", stdin=WEB)
+        instance.kubectl("rollout", "status", "deployment/web", "--timeout=60s")
+        yield instance
     finally:
         try:
-            one.down()
+            instance.down()
         except CommandFailed:
             pass
 
 
 @pytest.fixture(scope="module")
 def browser() -> Iterator[Browser]:
-    found = shutil.which("chromium") or shutil.which("google-chrome")
-    if found is None:
-        unavailable("needs Chromium")
+    executable = shutil.which("chromium") or shutil.which("google-chrome")
+    if executable is None:
+        skip_unavailable("needs Chromium")
     with sync_playwright() as playwright:
-        one = playwright.chromium.launch(executable_path=found)
-        yield one
-        one.close()
+        chromium = playwright.chromium.launch(executable_path=executable)
+        yield chromium
+        chromium.close()
 
 
 def visit(page: Page, address: str) -> None:
@@ -82,32 +82,32 @@ def visit(page: Page, address: str) -> None:
                 raise
 
 
-def settled(daemon: Daemon) -> bool:
+def are_pods_settled(daemon: Daemon) -> bool:
     """Every pod runs, and none is being deleted."""
     pods = daemon.json("get", "pods")["items"]
     return all(pod["status"]["phase"] == "Running" and "deletionTimestamp" not in pod["metadata"] for pod in pods)
 
 
-def enter(browser: Browser, daemon: Daemon, *words: str, width: int = 1280) -> Page:
+def log_in(browser: Browser, daemon: Daemon, *arguments: str, width: int = 1280) -> Page:
     """A page that is logged in by the link of ``podium ui``."""
     context = browser.new_context(ignore_https_errors=True, viewport={"width": width, "height": 900})
     page = context.new_page()
     page.set_default_timeout(WAIT_MS)
     expect.set_options(timeout=WAIT_MS)
-    daemon.wait("settled pods", lambda: settled(daemon))
-    visit(page, daemon.podium("ui", "--print", "--kubeconfig", str(daemon.kubeconfig), *words).strip())
+    daemon.wait("settled pods", lambda: are_pods_settled(daemon))
+    visit(page, daemon.podium("ui", "--print", "--kubeconfig", str(daemon.kubeconfig), *arguments).strip())
     expect(page.get_by_role("navigation", name="Screens")).to_be_visible()
     return page
 
 
 @pytest.fixture
 def page(browser: Browser, daemon: Daemon) -> Iterator[Page]:
-    one = enter(browser, daemon)
-    yield one
-    one.context.close()
+    logged_in = log_in(browser, daemon)
+    yield logged_in
+    logged_in.context.close()
 
 
-def workload(page: Page, tab: str = "") -> None:
+def open_workload(page: Page, tab: str = "") -> None:
     page.get_by_role("link", name="Workloads", exact=True).click()
     page.get_by_role("link", name="web", exact=True).click()
     if tab:
@@ -115,7 +115,7 @@ def workload(page: Page, tab: str = "") -> None:
 
 
 def test_a_deployment_is_scaled_and_rolled_back(page: Page, daemon: Daemon) -> None:
-    workload(page)
+    open_workload(page)
     expect(page.get_by_test_id("ready")).to_have_text("3")
     page.get_by_label("Number of replicas").fill("7")
     page.get_by_role("button", name="Scale").click()
@@ -133,7 +133,7 @@ def test_a_deployment_is_scaled_and_rolled_back(page: Page, daemon: Daemon) -> N
 
 def test_the_logs_of_all_pods_are_merged_and_stay_text(page: Page) -> None:
     title = page.title()
-    workload(page, "Logs")
+    open_workload(page, "Logs")
     lines = page.get_by_role("log", name="Log lines")
     expect(lines.locator(".line", has_text=MARKUP).nth(2)).to_be_visible()
     page.get_by_role("link", name="Overview").click()
@@ -144,7 +144,7 @@ def test_the_logs_of_all_pods_are_merged_and_stay_text(page: Page) -> None:
 
 
 def test_a_command_runs_in_the_shell(page: Page) -> None:
-    workload(page)
+    open_workload(page)
     page.get_by_role("link", name=re.compile("^web-.*")).first.click()
     page.get_by_role("link", name="Shell").click()
     terminal = page.get_by_role("textbox", name="Terminal input")
@@ -176,7 +176,7 @@ def test_an_edit_survives_a_conflict(page: Page, daemon: Daemon) -> None:
 
 
 def test_a_pod_is_traced_to_its_deployment_and_its_node(page: Page) -> None:
-    workload(page, "Pods")
+    open_workload(page, "Pods")
     page.get_by_role("link", name=re.compile("^web-")).first.click()
     page.get_by_role("link", name="Why", exact=True).click()
     steps = page.get_by_role("list", name="How it came to this")
@@ -188,13 +188,13 @@ def test_a_pod_is_traced_to_its_deployment_and_its_node(page: Page) -> None:
 
 
 def test_two_revisions_of_a_namespace_are_compared(page: Page, daemon: Daemon) -> None:
-    def revision(*words: str) -> str:
-        return daemon.kubectl(*words, "-n", "past", "-o", "jsonpath={.metadata.resourceVersion}")
+    def run_for_revision(*arguments: str) -> str:
+        return daemon.kubectl(*arguments, "-n", "past", "-o", "jsonpath={.metadata.resourceVersion}")
 
     daemon.kubectl("create", "namespace", "past")
-    first = revision("create", "configmap", "sky", "--from-literal=colour=blue")
-    revision("patch", "configmap", "sky", "-p", json.dumps({"data": {"colour": MARKUP}}))
-    last = revision("create", "configmap", "grass")
+    first = run_for_revision("create", "configmap", "sky", "--from-literal=colour=blue")
+    run_for_revision("patch", "configmap", "sky", "-p", json.dumps({"data": {"colour": MARKUP}}))
+    last = run_for_revision("create", "configmap", "grass")
     visit(page, page.url.split("/ui/")[0] + "/ui/timeline?ns=past")
     page.get_by_label(f"from revision {first}").check()
     page.get_by_label(f"to revision {last}").check()
@@ -247,7 +247,7 @@ def test_a_reader_is_offered_no_changes(browser: Browser, daemon: Daemon) -> Non
     daemon.kubectl("create", "clusterrolebinding", "reader", "--clusterrole=view", "--serviceaccount=default:reader")
     context = browser.new_context(ignore_https_errors=True)
     page = context.new_page()
-    daemon.wait("settled pods", lambda: settled(daemon))
+    daemon.wait("settled pods", lambda: are_pods_settled(daemon))
     visit(page, f"https://127.0.0.1:{daemon.port}/ui/object/apps/v1/deployments/default/web")
     page.get_by_label("Or paste a bearer token").fill(daemon.kubectl("create", "token", "reader").strip())
     page.get_by_role("button", name="Log in").click()
@@ -261,15 +261,15 @@ def test_a_reader_is_offered_no_changes(browser: Browser, daemon: Daemon) -> Non
 
 @pytest.mark.parametrize("width", [1280, 390])
 def test_the_screens_are_accessible_and_fit(browser: Browser, daemon: Daemon, width: int) -> None:
-    page = enter(browser, daemon, width=width)
+    page = log_in(browser, daemon, width=width)
     web = "object/apps/v1/deployments/default/web"
     for screen in ("", "workloads", "nodes", "timeline", "browse", "actors", web, f"{web}?tab=Why"):
         visit(page, page.url.split("/ui/")[0] + f"/ui/{screen}")
         page.get_by_role("heading", level=1).wait_for()
         page.wait_for_timeout(500)
-        found = Axe().run(page).response["violations"]
-        grave = [one for one in found if one["impact"] in ("serious", "critical")]
-        serious = [f"{one['id']}: {one['nodes'][0]['html']}" for one in grave]
+        violations = Axe().run(page).response["violations"]
+        grave = [violation for violation in violations if violation["impact"] in ("serious", "critical")]
+        serious = [f"{violation['id']}: {violation['nodes'][0]['html']}" for violation in grave]
         assert serious == [], screen
         assert page.evaluate("document.documentElement.scrollWidth <= innerWidth"), f"{screen} is wider than the view"
     page.context.close()

@@ -30,9 +30,9 @@ def web(runtime: str, name: str, replicas: int = 3, **pod: Any) -> dict[str, Any
     return deployment(name, container, replicas, **pod)
 
 
-def shell(runtime: str, script: str, **more: Any) -> dict[str, Any]:
+def shell(runtime: str, script: str, **fields: Any) -> dict[str, Any]:
     """A container that runs ``script``."""
-    return {"name": "main", "image": SHELL[runtime], "command": ["sh", "-c", script], **more}
+    return {"name": "main", "image": SHELL[runtime], "command": ["sh", "-c", script], **fields}
 
 
 def deployment(name: str, container: dict[str, Any], replicas: int = 1, **pod: Any) -> dict[str, Any]:

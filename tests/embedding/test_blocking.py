@@ -36,15 +36,18 @@ def test_each_verb_blocks_and_the_thread_ends_with_the_cluster() -> None:
 
 @pytest.mark.slow
 def test_a_served_cluster_leaves_no_thread_and_no_file_descriptor() -> None:
-    def once() -> tuple[int, int]:
-        with Cluster.start(serve=True) as cluster, urlopen(address(cluster.kubeconfig()), context=UNVERIFIED) as answer:
-            assert answer.status == 200
+    def start_and_count_resources() -> tuple[int, int]:
+        with (
+            Cluster.start(serve=True) as cluster,
+            urlopen(get_health_url(cluster.kubeconfig()), context=UNVERIFIED) as response,
+        ):
+            assert response.status == 200
         return threading.active_count(), len(os.listdir("/proc/self/fd"))
 
-    assert once() == once() == once()
+    assert start_and_count_resources() == start_and_count_resources() == start_and_count_resources()
 
 
-def address(kubeconfig: str) -> str:
+def get_health_url(kubeconfig: str) -> str:
     server = json.loads(kubeconfig)["clusters"][0]["cluster"]["server"]
     return f"{server}/healthz"
 
@@ -59,9 +62,9 @@ def test_a_failed_start_raises_in_the_calling_thread(tmp_path: Path) -> None:
 def test_kubectl_can_use_an_embedded_cluster(tmp_path: Path) -> None:
     with Cluster.start(nodes=2, serve=True) as cluster:
         (tmp_path / "kubeconfig").write_text(cluster.kubeconfig())
-        asked = ["kubectl", "--kubeconfig", str(tmp_path / "kubeconfig"), "get", "nodes", "-o", "name"]
-        done = subprocess.run(asked, capture_output=True, text=True, check=False)
-    assert done.stdout.split() == ["node/node-1", "node/node-2"], done.stderr
+        command = ["kubectl", "--kubeconfig", str(tmp_path / "kubeconfig"), "get", "nodes", "-o", "name"]
+        result = subprocess.run(command, capture_output=True, text=True, check=False)
+    assert result.stdout.split() == ["node/node-1", "node/node-2"], result.stderr
 
 
 def test_the_client_and_every_fault_can_be_used() -> None:

@@ -29,8 +29,8 @@ from tests.embedding.manifests import POD, WEB
 
 @pytest.fixture
 async def cluster() -> AsyncIterator[Cluster]:
-    async with Cluster(nodes=3) as held:
-        yield held
+    async with Cluster(nodes=3) as started:
+        yield started
 
 
 async def test_a_manifest_without_metadata_is_refused(cluster: Cluster) -> None:
@@ -41,9 +41,9 @@ async def test_a_manifest_without_metadata_is_refused(cluster: Cluster) -> None:
 async def test_an_applied_object_can_be_read_listed_and_deleted(cluster: Cluster) -> None:
     (applied,) = await cluster.apply(WEB)
     assert applied.metadata.name == "web"
-    found = await cluster.wait("deployment/web", "Available")
-    assert found is not None
-    assert found.status.availableReplicas == 3
+    deployment = await cluster.wait("deployment/web", "Available")
+    assert deployment is not None
+    assert deployment.status.availableReplicas == 3
     assert [pod.spec.nodeName for pod in await cluster.list("pods", app="web")] != []
     assert await cluster.list("po", app="other") == []
     await cluster.delete("deploy/web")
@@ -57,9 +57,9 @@ async def test_an_applied_object_can_be_read_listed_and_deleted(cluster: Cluster
 async def test_manifests_are_text_files_folders_or_objects(cluster: Cluster, tmp_path: Path) -> None:
     (tmp_path / "web.yaml").write_text(WEB)
     cluster.folder = tmp_path
-    assert [one.kind for one in await cluster.apply("web.yaml")] == ["Deployment"]
-    assert [one.kind for one in await cluster.apply(tmp_path)] == ["Deployment"]
-    assert [one.kind for one in await cluster.apply([POD])] == ["Pod"]
+    assert [obj.kind for obj in await cluster.apply("web.yaml")] == ["Deployment"]
+    assert [obj.kind for obj in await cluster.apply(tmp_path)] == ["Deployment"]
+    assert [obj.kind for obj in await cluster.apply([POD])] == ["Pod"]
     with pytest.raises(ManifestError, match="there is no such file"):
         await cluster.apply("other.yaml")
     with pytest.raises(ManifestError, match="expected an object with apiVersion and kind"):
@@ -75,25 +75,25 @@ async def test_a_pod_can_be_created_as_soon_as_the_cluster_has_started(cluster: 
 
 async def test_a_watch_sees_each_change_in_order_across_a_restart_of_the_server(cluster: Cluster) -> None:
     changes = cluster.watch("configmaps")
-    made = {"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "c"}}
-    seen = []
+    config_map = {"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "c"}}
+    observed = []
 
     async def follow() -> None:
         async for change in changes:
             if change.object.metadata.name == "c":
-                seen.append((change.type, (change.object.get("data") or {}).get("n")))
-            if len(seen) == 4:
+                observed.append((change.type, (change.object.get("data") or {}).get("n")))
+            if len(observed) == 4:
                 return
 
     task = asyncio.ensure_future(follow())
     await asyncio.sleep(0.1)
-    await cluster.apply({**made, "data": {"n": "1"}})
+    await cluster.apply({**config_map, "data": {"n": "1"}})
     await cluster.kill("server/apiserver")
-    await cluster.apply({**made, "data": {"n": "2"}})
-    await cluster.apply({**made, "data": {"n": "3"}})
+    await cluster.apply({**config_map, "data": {"n": "2"}})
+    await cluster.apply({**config_map, "data": {"n": "3"}})
     await cluster.delete("configmap/c")
     await task
-    assert seen == [("ADDED", "1"), ("MODIFIED", "2"), ("MODIFIED", "3"), ("DELETED", "3")]
+    assert observed == [("ADDED", "1"), ("MODIFIED", "2"), ("MODIFIED", "3"), ("DELETED", "3")]
     await changes.aclose()
 
 
@@ -146,14 +146,14 @@ async def test_the_next_start_finds_the_state_in_the_data_directory(tmp_path: Pa
 
 @pytest.mark.real_loop
 async def test_clusters_in_one_process_are_independent() -> None:
-    async with Cluster(clock="virtual") as one, Cluster(clock="virtual") as two:
-        await asyncio.gather(one.apply(POD), two.wait("pod/one", "deleted", timeout=1.0))
-        await asyncio.gather(one.advance(hours=1), two.advance(minutes=1))
-        assert one.system.clock.monotonic() > two.system.clock.monotonic() + 3000
-        assert await two.find("pod/one") is None
+    async with Cluster(clock="virtual") as first, Cluster(clock="virtual") as second:
+        await asyncio.gather(first.apply(POD), second.wait("pod/one", "deleted", timeout=1.0))
+        await asyncio.gather(first.advance(hours=1), second.advance(minutes=1))
+        assert first.system.clock.monotonic() > second.system.clock.monotonic() + 3000
+        assert await second.find("pod/one") is None
 
 
-WARM = 80
+WARM_UP_STARTS = 80
 """Starts until all caches of the process are full and its last arena of 1 MB is in use."""
 
 
@@ -167,11 +167,11 @@ async def test_a_hundred_starts_and_stops_leave_nothing_behind(capsys: pytest.Ca
     starts, stops, cpu = [], [], []
     tasks, threads, files = asyncio.all_tasks(), threading.active_count(), 0
     memory: list[int] = []
-    for number in range(WARM + 201):
-        if number >= WARM and (number - WARM) % 100 == 0:
+    for number in range(WARM_UP_STARTS + 201):
+        if number >= WARM_UP_STARTS and (number - WARM_UP_STARTS) % 100 == 0:
             gc.collect()
-            memory.append(resident())
-            files = files or descriptors()
+            memory.append(read_resident_bytes())
+            files = files or count_open_descriptors()
         began, spent = time.perf_counter(), time.process_time()
         cluster = await Cluster(nodes=3).__aenter__()
         await cluster.client.list(NODES)
@@ -184,11 +184,14 @@ async def test_a_hundred_starts_and_stops_leave_nothing_behind(capsys: pytest.Ca
     await asyncio.sleep(0)
     grown = [after - before for before, after in pairwise(memory)]
     with capsys.disabled():
-        print(f"\nstart to first answer: {spread(starts)}, {spread(cpu)} of CPU; stop: {spread(stops)}")
-        print(f"memory of each 100 more: {', '.join(f'{one / 1024:+.0f} KiB' for one in grown)}")
+        print(
+            f"\nstart to first answer: {format_median_and_p95(starts)}, {format_median_and_p95(cpu)} of CPU; "
+            f"stop: {format_median_and_p95(stops)}"
+        )
+        print(f"memory of each 100 more: {', '.join(f'{growth / 1024:+.0f} KiB' for growth in grown)}")
     assert asyncio.all_tasks() == tasks
     assert threading.active_count() == threads
-    assert descriptors() == files
+    assert count_open_descriptors() == files
     assert min(grown) < 1024 * 1024
 
 
@@ -214,16 +217,16 @@ async def test_a_start_makes_few_function_calls() -> None:
     assert 10_000 < calls < 180_000
 
 
-def spread(seconds: list[float]) -> str:
+def format_median_and_p95(seconds: list[float]) -> str:
     return f"median {statistics.median(seconds) * 1e3:.1f}, p95 {statistics.quantiles(seconds, n=20)[-1] * 1e3:.1f} ms"
 
 
-def resident() -> int:
+def read_resident_bytes() -> int:
     """Resident memory of this process."""
     return int(Path("/proc/self/statm").read_text().split()[1]) * os.sysconf("SC_PAGE_SIZE")
 
 
-def descriptors() -> int:
+def count_open_descriptors() -> int:
     return len(os.listdir("/proc/self/fd"))
 
 
@@ -243,7 +246,7 @@ async def test_virtual_time_begins_now() -> None:
         assert (await cluster.get("namespace/default")).metadata.creationTimestamp == "2027-01-01T00:00:00Z"
 
 
-async def test_virtual_time_can_begin_at_another_moment() -> None:
+async def test_virtual_time_can_begin_at_another_timestamp() -> None:
     begin = "2027-02-28T23:59:00Z"
     async with Cluster(nodes=0, seed=3, begin=begin) as cluster:
         assert (await cluster.get("namespace/default")).metadata.creationTimestamp == begin
@@ -259,15 +262,15 @@ async def test_the_scheduler_can_be_configured() -> None:
         await cluster.wait("pod/one", "Ready")
 
 
-def test_only_virtual_time_can_begin_at_another_moment() -> None:
+def test_only_virtual_time_can_begin_at_another_timestamp() -> None:
     with pytest.raises(ConfigError, match="only virtual time"):
         Cluster(nodes=0, begin="2027-01-01T00:00:00Z")
 
 
-async def test_a_cluster_has_the_usual_system_pods_where_asked_for() -> None:
+async def test_a_cluster_has_the_usual_system_pods_on_request() -> None:
     async with Cluster(nodes=2, system_pods=True) as cluster:
         pods = await cluster.list("pods", namespace="kube-system")
         assert {pod.status.phase for pod in pods} == {"Running"}
         assert len(pods) == 8
-        found = await cluster.list("pods", namespace="kube-system", component="kube-apiserver")
-        assert [pod.metadata.name for pod in found] == ["kube-apiserver-node-1"]
+        api_servers = await cluster.list("pods", namespace="kube-system", component="kube-apiserver")
+        assert [pod.metadata.name for pod in api_servers] == ["kube-apiserver-node-1"]

@@ -11,10 +11,10 @@ from orchestrator import Behaviour, Cluster, Rule
     ("kind", "field", "reference"), [("ConfigMap", "data", "configMapRef"), ("Secret", "stringData", "secretRef")]
 )
 async def test_a_pod_sees_the_changes_from_before_its_creation(kind, field, reference):
-    seen = []
+    colours = []
 
     async def play(stage):
-        seen.append(stage.env["COLOUR"])
+        colours.append(stage.env["COLOUR"])
         return 0
 
     container = {"name": "main", "image": "paint", "envFrom": [{reference: {"name": "settings"}}]}
@@ -27,4 +27,4 @@ async def test_a_pod_sees_the_changes_from_before_its_creation(kind, field, refe
             )
             await cluster.apply({"apiVersion": "v1", "kind": "Pod", "metadata": {"name": colour}, "spec": spec})
             await cluster.wait(f"pod/{colour}", "phase=Succeeded")
-    assert seen == ["red", "blue"]
+    assert colours == ["red", "blue"]

@@ -21,9 +21,9 @@ def pod(**spec: Any) -> Object:
     return {"apiVersion": "v1", "kind": "Pod", "metadata": {"name": "p"}, "spec": {"containers": containers, **spec}}
 
 
-async def state(cluster: Cluster) -> Object:
-    found: Object = (await cluster.get("pod/p")).status["containerStatuses"][0]["state"]
-    return found
+async def get_container_state(cluster: Cluster) -> Object:
+    state: Object = (await cluster.get("pod/p")).status["containerStatuses"][0]["state"]
+    return state
 
 
 async def test_a_pod_gets_past_its_init_containers_and_keeps_its_sidecars() -> None:
@@ -32,18 +32,18 @@ async def test_a_pod_gets_past_its_init_containers_and_keeps_its_sidecars() -> N
         await cluster.apply(pod(initContainers=init))
         await cluster.wait("pod/p", "Ready", timeout=10)
         statuses = (await cluster.get("pod/p")).status["initContainerStatuses"]
-    assert [next(iter(one["state"])) for one in statuses] == ["terminated", "running"]
+    assert [next(iter(status["state"])) for status in statuses] == ["terminated", "running"]
 
 
 async def test_a_container_that_ends_at_once_is_never_ready() -> None:
-    seen = set()
+    ready_values = set()
     async with Cluster(nodes=1, clock="virtual") as cluster:
         cluster.behave(Rule(Behaviour(run_seconds=0.2, exit_code=1)))
         await cluster.apply(pod())
         for _ in range(100):
             await cluster.advance(seconds=0.1)
-            seen.add((await cluster.get("pod/p")).status["containerStatuses"][0]["ready"])
-    assert seen == {False}
+            ready_values.add((await cluster.get("pod/p")).status["containerStatuses"][0]["ready"])
+    assert ready_values == {False}
 
 
 @pytest.mark.parametrize(
@@ -57,7 +57,7 @@ async def test_a_pod_waits_for_its_secret(spec: Object, reason: str) -> None:
     async with Cluster(nodes=1, clock="virtual") as cluster:
         await cluster.apply(pod(**spec))
         await cluster.advance(seconds=30)
-        assert (await state(cluster))["waiting"]["reason"] == reason
+        assert (await get_container_state(cluster))["waiting"]["reason"] == reason
         await cluster.apply({"apiVersion": "v1", "kind": "Secret", "metadata": {"name": "later"}})
         await cluster.wait("pod/p", "Ready", timeout=10)
 
@@ -68,10 +68,10 @@ async def test_the_environment_has_the_values_of_references() -> None:
         {"name": "POD", "valueFrom": {"fieldRef": {"fieldPath": "metadata.name"}}},
         {"name": "BOTH", "value": "$(KEY)-$(POD)"},
     ]
-    found: dict[str, str] = {}
+    environment: dict[str, str] = {}
 
     async def play(stage: Stage) -> int:
-        found.update(stage.env)
+        environment.update(stage.env)
         return 0
 
     async with Cluster(nodes=1, clock="virtual") as cluster:
@@ -79,7 +79,7 @@ async def test_the_environment_has_the_values_of_references() -> None:
         await cluster.apply({"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "a"}, "data": {"x": "1"}})
         await cluster.apply(pod(restartPolicy="Never", container={"env": env}))
         await cluster.wait("pod/p", "phase=Succeeded")
-    assert found == {"KEY": "1", "POD": "p", "BOTH": "1-p"}
+    assert environment == {"KEY": "1", "POD": "p", "BOTH": "1-p"}
 
 
 async def test_the_last_status_of_a_deleted_pod_says_how_its_containers_ended() -> None:
@@ -128,7 +128,7 @@ async def test_a_container_that_no_real_node_would_start_waits(spec: Object, rea
     async with Cluster(nodes=1, clock="virtual") as cluster:
         await cluster.apply(pod(**spec))
         await cluster.advance(seconds=30)
-        assert (await state(cluster)).get("waiting", {}).get("reason") == reason
+        assert (await get_container_state(cluster)).get("waiting", {}).get("reason") == reason
 
 
 async def test_a_container_writes_to_standard_error_and_leaves_a_message() -> None:
@@ -142,10 +142,11 @@ async def test_a_container_writes_to_standard_error_and_leaves_a_message() -> No
         cluster.behave(Rule(Behaviour(play=fails)))
         await cluster.apply(pod(restartPolicy="Never"))
         await cluster.wait("pod/p", "phase=Failed")
-        ended = (await state(cluster))["terminated"]
+        ended = (await get_container_state(cluster))["terminated"]
         runtime, name = cluster.node_factory.simulated["node-1"], ended["containerID"].partition("://")[2]
         logs = {
-            one: [text async for text in runtime.logs(name, LogOptions(stream=one))] for one in ("Stdout", "Stderr")
+            stream: [text async for text in runtime.logs(name, LogOptions(stream=stream))]
+            for stream in ("Stdout", "Stderr")
         }
     assert ended["message"] == "see the log"
     assert logs == {"Stdout": [b"starting\n"], "Stderr": [b"no disk\n"]}

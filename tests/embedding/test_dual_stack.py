@@ -7,7 +7,7 @@ from typing import Any
 
 from orchestrator.embedding.cluster import Cluster
 
-BOTH = "10.96.0.0/12,fd00:10:96::/112"
+DUAL_STACK_CIDR = "10.96.0.0/12,fd00:10:96::/112"
 LABELS = {"app": "web"}
 WEB = {
     "apiVersion": "apps/v1",
@@ -38,30 +38,30 @@ def service(name: str, **spec: Any) -> dict[str, Any]:
 
 
 async def test_pods_have_both_addresses_of_their_node_and_services_lead_to_them() -> None:
-    async with Cluster(nodes=2, clock="virtual", service_cidr=BOTH) as cluster:
+    async with Cluster(nodes=2, clock="virtual", service_cidr=DUAL_STACK_CIDR) as cluster:
         await cluster.apply(WEB)
         await cluster.apply(service("both", ipFamilyPolicy="PreferDualStack"))
         await cluster.apply(service("six", ipFamilies=["IPv6"]))
         await cluster.wait("deployment/web", "Available")
         await cluster.settle()
-        ranges = {one["metadata"]["name"]: one["spec"]["podCIDRs"] for one in await cluster.list("nodes")}
-        assert len({text for both in ranges.values() for text in both}) == 4
+        ranges = {item["metadata"]["name"]: item["spec"]["podCIDRs"] for item in await cluster.list("nodes")}
+        assert len({text for cidrs in ranges.values() for text in cidrs}) == 4
         expected: dict[str, set[str]] = {"IPv4": set(), "IPv6": set()}
         for pod in await cluster.list("pods"):
-            addresses = [one["ip"] for one in pod["status"]["podIPs"]]
+            addresses = [item["ip"] for item in pod["status"]["podIPs"]]
             for address, text in zip(addresses, ranges[pod["spec"]["nodeName"]], strict=True):
                 assert ip_address(address) in ip_network(text)
             for family, address in zip(expected, addresses, strict=True):
                 expected[family].add(address)
-        found: dict[tuple[str, str], set[str]] = {}
-        for one in await cluster.list("endpointslices"):
-            key = one["metadata"]["labels"]["kubernetes.io/service-name"], one["addressType"]
-            found[key] = {endpoint["addresses"][0] for endpoint in one["endpoints"]}
-        del found["kubernetes", "IPv4"]
-        assert found == {("both", family): held for family, held in expected.items()} | {
-            ("six", "IPv6"): expected["IPv6"]
-        }
-        names = {one["metadata"]["name"] for one in await cluster.list("ipaddresses")}
+        addresses_by_slice: dict[tuple[str, str], set[str]] = {}
+        for item in await cluster.list("endpointslices"):
+            key = item["metadata"]["labels"]["kubernetes.io/service-name"], item["addressType"]
+            addresses_by_slice[key] = {endpoint["addresses"][0] for endpoint in item["endpoints"]}
+        del addresses_by_slice["kubernetes", "IPv4"]
+        assert addresses_by_slice == {
+            ("both", family): family_addresses for family, family_addresses in expected.items()
+        } | {("six", "IPv6"): expected["IPv6"]}
+        names = {item["metadata"]["name"] for item in await cluster.list("ipaddresses")}
         assert {
             address
             for name in ("both", "six")

@@ -14,11 +14,11 @@ from tests.embedding.manifests import POD, WEB
 
 @pytest.fixture
 async def cluster() -> AsyncIterator[Cluster]:
-    async with Cluster(nodes=2, clock="virtual") as held:
-        yield held
+    async with Cluster(nodes=2, clock="virtual") as started:
+        yield started
 
 
-async def revision(cluster: Cluster) -> int:
+async def get_current_revision(cluster: Cluster) -> int:
     return (await cluster.client.list(PODS)).revision
 
 

@@ -11,7 +11,7 @@ import pytest
 from orchestrator import Cluster
 from tests.embedding.manifests import WEB
 
-LOGGING = """
+LOGGING_PROGRAM = """
 import asyncio, logging, sys
 from orchestrator import Cluster
 from tests.embedding.manifests import WEB
@@ -36,27 +36,27 @@ assert "structlog" not in sys.modules
 
 @pytest.mark.slow
 def test_a_cluster_prints_nothing_and_logs_to_the_standard_logging() -> None:
-    done = subprocess.run([sys.executable, "-c", LOGGING], capture_output=True, text=True, check=False)
-    assert done.returncode == 0, done.stderr
-    assert done.stdout == ""
-    assert "orchestrator.kubelet: orphan removed pod=default/web-" in done.stderr
+    result = subprocess.run([sys.executable, "-c", LOGGING_PROGRAM], capture_output=True, text=True, check=False)
+    assert result.returncode == 0, result.stderr
+    assert result.stdout == ""
+    assert "orchestrator.kubelet: orphan removed pod=default/web-" in result.stderr
 
 
 async def test_requests_leave_nothing_for_the_garbage_collector() -> None:
     """A busy cluster rarely collects, so objects in reference cycles would pile up."""
 
-    async def roll(cluster: Cluster) -> None:
+    async def create_and_delete_deployment(cluster: Cluster) -> None:
         await cluster.apply(WEB)
         await cluster.wait("deployment/web", "Available")
         await cluster.delete("deployment/web")
         await cluster.advance(minutes=1)
 
     async with Cluster(nodes=2, clock="virtual") as cluster:
-        await roll(cluster)
+        await create_and_delete_deployment(cluster)
         gc.collect()
         gc.disable()
         try:
-            await roll(cluster)
+            await create_and_delete_deployment(cluster)
             assert gc.collect() == 0
         finally:
             gc.enable()

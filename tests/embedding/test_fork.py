@@ -7,37 +7,37 @@ import pytest
 from orchestrator import Behaviour, Cluster, Rule
 from orchestrator.apimachinery.errors import StatusError
 from tests.diagnostics import further
-from tests.diagnostics.parts import all_of, object_
+from tests.diagnostics.parts import join_manifests, object_
 from tests.diagnostics.situations import job, pod, workload
 
 pytestmark = pytest.mark.slow
 WEB = workload(more="replicas: 3")
 
 
-async def places(cluster: Cluster) -> dict[str, str]:
+async def get_pod_nodes(cluster: Cluster) -> dict[str, str]:
     return {pod.metadata.name: pod.spec.nodeName for pod in await cluster.list("pods")}
 
 
 async def test_a_copy_has_each_pod_on_its_node_and_loses_one_alone(cluster: Cluster) -> None:
     await cluster.apply(WEB)
     await cluster.wait("deployment/web", "Available")
-    before = await places(cluster)
+    before = await get_pod_nodes(cluster)
     async with cluster.fork() as copy:
-        assert (await places(copy), copy.skipped) == (before, [])
+        assert (await get_pod_nodes(copy), copy.skipped) == (before, [])
         assert await copy.changes() == []
         await copy.faults.power_off("node-1")
         (line,) = await copy.changes()
         assert line.startswith("deployment default/web: 3 ready; left node-1 (1); now on node-")
         assert 300 < copy.age() < 400
-    assert await places(cluster) == before
+    assert await get_pod_nodes(cluster) == before
 
 
-async def test_a_copy_is_of_an_earlier_revision_and_its_containers_behave_alike(cluster: Cluster) -> None:
+async def test_a_copy_is_of_an_earlier_revision_and_its_containers_behave_the_same(cluster: Cluster) -> None:
     cluster.behave(Rule(Behaviour(pull_error="manifest unknown"), image="gone:*"))
     await cluster.apply(WEB)
-    then = (await cluster.wait("deployment/web", "Available")).metadata.resourceVersion
+    revision = (await cluster.wait("deployment/web", "Available")).metadata.resourceVersion
     await cluster.delete("deployment/web")
-    async with cluster.fork(at=then) as copy:
+    async with cluster.fork(at=revision) as copy:
         await copy.apply(workload(more="replicas: 3", image="gone:1"))
         await copy.settle()
         assert "older pods still serve" in await copy.why("deployment/web")
@@ -65,7 +65,7 @@ async def test_pods_that_take_time_to_become_ready_are_no_change(cluster: Cluste
     await cluster.apply(workload("DaemonSet", container=probe))
     await cluster.advance(minutes=3)
     async with cluster.fork() as copy:
-        assert {name: one.total for name, one in copy.before.items()} == {
+        assert {name: workload_pods.total for name, workload_pods in copy.before.items()} == {
             "daemonset default/web": 3,
             "pod default/own": 1,
         }
@@ -81,7 +81,7 @@ EXTENDED = "resources: {limits: {deviceclass.resource.kubernetes.io/gpu: 1}}"
     "holder",
     [
         pod("holder", spec=further.FROM_TEMPLATE),
-        all_of(further.device_claim(), pod("holder", spec=further.USES_DEVICE)),
+        join_manifests(further.device_claim(), pod("holder", spec=further.USES_DEVICE)),
         pod("holder", container=EXTENDED),
         workload(template=further.FROM_TEMPLATE),
     ],
@@ -89,19 +89,19 @@ EXTENDED = "resources: {limits: {deviceclass.resource.kubernetes.io/gpu: 1}}"
 )
 async def test_a_device_stays_with_its_pod(cluster: Cluster, holder: str) -> None:
     template = object_("ResourceClaimTemplate", "gpu", TEMPLATE, further.DRA)
-    await cluster.apply(all_of(further.GPUS, further.ONE_GPU, template, holder))
+    await cluster.apply(join_manifests(further.GPUS, further.ONE_GPU, template, holder))
     await cluster.advance(seconds=10)
-    (first,) = await places(cluster)
+    (first,) = await get_pod_nodes(cluster)
     await cluster.apply(job().replace("restartPolicy", f"{further.FROM_TEMPLATE}, restartPolicy"))
     await cluster.apply(pod("a-rival", spec=further.FROM_TEMPLATE))
     await cluster.advance(seconds=10)
     async with cluster.fork() as copy:
         await copy.advance(seconds=30)
         assert copy.skipped == []
-        assert [one.metadata.name for one in await copy.list("pods") if one.spec.get("nodeName")] == [first]
+        assert [item.metadata.name for item in await copy.list("pods") if item.spec.get("nodeName")] == [first]
         await copy.delete("pod", first)
         await copy.advance(seconds=60)
-        placed = [one.metadata.name for one in await copy.list("pods") if one.spec.get("nodeName")]
+        placed = [item.metadata.name for item in await copy.list("pods") if item.spec.get("nodeName")]
         assert placed
         assert first not in placed
 

@@ -42,14 +42,14 @@ def core(cluster: BlockingCluster) -> Iterator[client.CoreV1Api]:
     api.api_client.close()
 
 
-def create(core: client.CoreV1Api, name: str, **more: Any) -> Any:
-    return core.create_namespaced_config_map("default", {"metadata": {"name": name}}, **more)
+def create_config_map(core: client.CoreV1Api, name: str, **options: Any) -> Any:
+    return core.create_namespaced_config_map("default", {"metadata": {"name": name}}, **options)
 
 
 def test_requests_are_lost(cluster: BlockingCluster, core: client.CoreV1Api) -> None:
     cluster.drop(1.0, "podium-admin")
     with pytest.raises(HTTPError):
-        create(core, "lost")
+        create_config_map(core, "lost")
     cluster.heal()
     core.list_node()
 
@@ -63,10 +63,10 @@ def test_requests_are_refused(cluster: BlockingCluster, core: client.CoreV1Api, 
     core.list_namespaced_config_map("default")
     core.create_namespaced_secret("default", {"metadata": {"generateName": "a"}})
     with pytest.raises(client.ApiException) as refused:
-        create(core, f"refused-{code}")
+        create_config_map(core, f"refused-{code}")
     assert (refused.value.status, json.loads(refused.value.body)["reason"]) == (code, reason)
     assert refused.value.headers["Retry-After"] == "7"
-    create(core, f"refused-{code}")
+    create_config_map(core, f"refused-{code}")
 
 
 def test_streams_are_refused_too(cluster: BlockingCluster, core: client.CoreV1Api) -> None:
@@ -90,7 +90,7 @@ def test_a_write_times_out_before_or_after_its_commit(
     name = f"timed-out-{applied}".lower()
     cluster.faults.time_out(0.01, applied=applied, path="*/configmaps", verb="create")
     with pytest.raises(client.ApiException) as refused:
-        create(core, name)
+        create_config_map(core, name)
     assert refused.value.status == 504
     assert (cluster.find(f"configmap/{name}") is not None) is applied
 
@@ -98,7 +98,7 @@ def test_a_write_times_out_before_or_after_its_commit(
 def test_a_write_arrives_after_its_caller_gave_up(cluster: BlockingCluster, core: client.CoreV1Api) -> None:
     cluster.do(Late(1.0, 0.1, "podium-admin"))
     with pytest.raises(HTTPError):
-        create(core, "late")
+        create_config_map(core, "late")
     cluster.wait("configmap/late", "exists")
 
 
@@ -117,7 +117,7 @@ def test_an_outage_ends_by_itself(cluster: BlockingCluster, core: client.CoreV1A
 
 
 def test_a_watch_is_cut(cluster: BlockingCluster, core: client.CoreV1Api) -> None:
-    create(core, "watched")
+    create_config_map(core, "watched")
     stream = watch.Watch().stream(core.list_namespaced_config_map, "default")
     next(stream)
     threading.Timer(0.1, lambda: cluster.faults.cut_watches("configmaps", "podium-admin")).start()
@@ -127,7 +127,7 @@ def test_a_watch_is_cut(cluster: BlockingCluster, core: client.CoreV1Api) -> Non
 
 
 def test_a_silent_watch_gets_no_more_events(cluster: BlockingCluster, core: client.CoreV1Api) -> None:
-    answer = core.list_namespaced_service_account(
+    response = core.list_namespaced_service_account(
         "default",
         watch=True,
         resource_version=core.list_node().metadata.resource_version,
@@ -137,20 +137,20 @@ def test_a_silent_watch_gets_no_more_events(cluster: BlockingCluster, core: clie
     assert cluster.faults.cut_watches("serviceaccounts", silent=True)
     core.create_namespaced_service_account("default", {"metadata": {"name": "unseen"}})
     with pytest.raises(HTTPError):
-        answer.read(1)
+        response.read(1)
 
 
 @pytest.mark.parametrize("injected", [False, True])
 def test_a_revision_expires(cluster: BlockingCluster, core: client.CoreV1Api, injected: bool) -> None:
-    old = create(core, f"old-{injected}".lower()).metadata.resource_version
-    create(core, f"new-{injected}".lower())
+    old = create_config_map(core, f"old-{injected}".lower()).metadata.resource_version
+    create_config_map(core, f"new-{injected}".lower())
     if injected:
         cluster.faults.refuse(410, verb="watch")
     else:
         cluster.do(Compact())
-    answer = core.list_namespaced_config_map("default", watch=True, resource_version=old, _preload_content=False)
-    event = json.loads(answer.data)
-    assert (answer.status, event["type"], event["object"]["code"]) == (200, "ERROR", 410)
+    response = core.list_namespaced_config_map("default", watch=True, resource_version=old, _preload_content=False)
+    event = json.loads(response.data)
+    assert (response.status, event["type"], event["object"]["code"]) == (200, "ERROR", 410)
 
 
 def test_a_wait_in_virtual_time_leaves_a_client_the_time_to_react() -> None:
@@ -160,7 +160,7 @@ def test_a_wait_in_virtual_time_leaves_a_client_the_time_to_react() -> None:
 
         def react() -> None:
             time.sleep(1.0)
-            create(core, "made")
+            create_config_map(core, "made")
 
         reacting = threading.Thread(target=react)
         reacting.start()
@@ -171,15 +171,17 @@ def test_a_wait_in_virtual_time_leaves_a_client_the_time_to_react() -> None:
 
 def test_the_requests_of_a_client_are_known(cluster: BlockingCluster, core: client.CoreV1Api) -> None:
     core.api_client.user_agent = "known/1.0"
-    create(core, "known")
+    create_config_map(core, "known")
     core.patch_namespaced_config_map("known", "default", {"data": {"a": "b"}})
     with pytest.raises(client.ApiException):
         core.read_namespaced_config_map("unknown", "default")
     cluster.drop(1.0, "known/*")
     with pytest.raises(HTTPError):
         core.list_node()
-    found = [(one.verb, one.path.rpartition("/")[2], one.code) for one in cluster.list_requests("known/*")]
-    assert found == [
+    requests = [
+        (request.verb, request.path.rpartition("/")[2], request.code) for request in cluster.list_requests("known/*")
+    ]
+    assert requests == [
         ("create", "configmaps", 201),
         ("patch", "known", 200),
         ("get", "unknown", 404),

@@ -14,12 +14,12 @@ from tests.embedding.manifests import POD
 
 @pytest.fixture
 async def cluster() -> AsyncIterator[Cluster]:
-    async with Cluster(nodes=1, clock="virtual") as held:
-        yield held
+    async with Cluster(nodes=1, clock="virtual") as started:
+        yield started
 
 
-def node(name: str, **more: Any) -> dict[str, Any]:
-    return {"apiVersion": "v1", "kind": "Node", "metadata": {"name": name, "labels": {"size": "big"}}, **more}
+def node(name: str, **fields: Any) -> dict[str, Any]:
+    return {"apiVersion": "v1", "kind": "Node", "metadata": {"name": name, "labels": {"size": "big"}}, **fields}
 
 
 def pod_on(**selector: str) -> dict[str, Any]:
@@ -35,11 +35,11 @@ BIG = {
 async def test_a_created_node_becomes_ready_with_its_own_size_and_runs_pods(cluster: Cluster) -> None:
     await cluster.apply([node("big", status=BIG), pod_on(size="big")])
     await cluster.wait("pod/one", "Ready")
-    found = await cluster.wait("node/big", "Ready")
-    assert found is not None
-    assert found.status.capacity.items() >= BIG["capacity"].items()
-    assert found.status.allocatable.items() >= BIG["allocatable"].items()
-    assert found.metadata.labels["kubernetes.io/hostname"] == "big"
+    stored = await cluster.wait("node/big", "Ready")
+    assert stored is not None
+    assert stored.status.capacity.items() >= BIG["capacity"].items()
+    assert stored.status.allocatable.items() >= BIG["allocatable"].items()
+    assert stored.metadata.labels["kubernetes.io/hostname"] == "big"
     await cluster.advance(minutes=11)  # the kubelet has written the status again
     assert (await cluster.get("node/big")).status.allocatable["cpu"] == "95"
 
@@ -64,8 +64,8 @@ async def test_a_node_that_is_deleted_and_created_again_lives(cluster: Cluster) 
     await cluster.wait("pod/one", "Ready")
     await cluster.advance(minutes=20)
     assert cluster.node_names() == ["node-1", "big"]
-    lease, found = await cluster.get("lease/big", namespace="kube-node-lease"), await cluster.get("node/big")
-    assert lease.metadata.ownerReferences[0].uid == found.metadata.uid
+    lease, stored = await cluster.get("lease/big", namespace="kube-node-lease"), await cluster.get("node/big")
+    assert lease.metadata.ownerReferences[0].uid == stored.metadata.uid
 
 
 async def test_power_returns_to_a_machine_whose_node_was_deleted(cluster: Cluster) -> None:
@@ -101,12 +101,14 @@ async def test_nodes_come_and_go_by_the_hundred(cluster: Cluster) -> None:
         await cluster.delete(f"node/{name}")
     await cluster.advance(minutes=1)
     assert cluster.node_names() == ["node-1"]
-    assert [held.metadata.name for held in await cluster.list("nodes")] == ["node-1"]
+    assert [item.metadata.name for item in await cluster.list("nodes")] == ["node-1"]
 
 
 async def test_a_created_node_may_have_conditions_without_times(cluster: Cluster) -> None:
     await cluster.apply(node("plain", status={"conditions": [{"type": "Ready", "status": "True"}]}))
     await cluster.advance(seconds=5)
-    [ready] = [one for one in (await cluster.get("node/plain")).status.conditions if one["type"] == "Ready"]
+    [ready] = [
+        condition for condition in (await cluster.get("node/plain")).status.conditions if condition["type"] == "Ready"
+    ]
     assert ready["reason"] == "KubeletReady"
     assert ready["lastTransitionTime"]

@@ -44,21 +44,21 @@ async def test_a_cluster_is_healthy_after_a_plan() -> None:
     async with Cluster(nodes=3, seed=1, tap=tap) as cluster:
         await cluster.apply(WEB)
         await cluster.wait("deployment/web", "Available")
-        told = await cluster.run_plan(plan)
-        assert len(told) >= 6
-        assert all(re.match(r" *\d+\.\d{3} s  \w", line) for line in told), told
-        assert told[-1].endswith("heal")
+        trace = await cluster.run_plan(plan)
+        assert len(trace) >= 6
+        assert all(re.match(r" *\d+\.\d{3} s  \w", line) for line in trace), trace
+        assert trace[-1].endswith("heal")
         assert cluster.off == set()
         await cluster.wait("deployment/web", "Available", timeout=600)
     assert any("PowerOff" in frame or "Partition" in frame or "Drop" in frame for frame in frames)
 
 
 async def test_a_plan_is_reproducible_on_equal_clusters() -> None:
-    async def told() -> list[str]:
+    async def run_plan() -> list[str]:
         async with Cluster(nodes=3, seed=1) as cluster:
             await cluster.apply(WEB)
             return await cluster.run_plan(Plan(3, kinds=("kill",), seconds=5.0, count=6))
 
-    first = await told()
+    first = await run_plan()
     assert sum("kill" in line for line in first) == 6
-    assert await told() == first
+    assert await run_plan() == first

@@ -12,9 +12,9 @@ from orchestrator.embedding.unschedulable import explain_unschedulable
 from tests.embedding.manifests import WEB
 
 
-async def failed(cluster: Cluster, what: str = "deployment/web", goal: str = "Available") -> str:
+async def get_wait_failure(cluster: Cluster, reference: str = "deployment/web", goal: str = "Available") -> str:
     with pytest.raises(Unmet) as unmet:
-        await cluster.wait(what, goal, timeout=10.0)
+        await cluster.wait(reference, goal, timeout=10.0)
     return re.sub(r"-[a-z0-9]{8,10}\b|-[a-z0-9]{5}\b", "-#", re.sub(r"revision \d+", "revision N", str(unmet.value)))
 
 
@@ -25,7 +25,7 @@ async def test_a_pod_that_fits_on_no_node_is_explained_with_amounts_and_causes()
         await cluster.wait("deployment/web", "Available")
         await cluster.kill("node-1")
         await cluster.advance(minutes=6)
-        text = await failed(cluster)
+        text = await get_wait_failure(cluster)
     assert text == (
         "waited for deployment/web Available: 2 of 3 pods ready\n"
         "  pod/web-#-#  Pending  no node fits: 1 not ready, 2 too little cpu (requested 500m, free 100m and 100m)\n"
@@ -39,7 +39,7 @@ async def test_an_image_that_cannot_be_pulled_is_named() -> None:
     async with Cluster(nodes=1, seed=1) as cluster:
         await cluster.fail_pull("nginx:*", "manifest unknown")
         await cluster.apply(WEB.replace("replicas: 3", "replicas: 1"))
-        text = await failed(cluster)
+        text = await get_wait_failure(cluster)
     assert "0 of 1 pods ready" in text
     assert "container main waits: " in text
     assert 'failed to pull image "nginx:1": manifest unknown' in text
@@ -54,9 +54,9 @@ async def test_a_quota_that_forbids_the_pods_is_reported() -> None:
             "spec": {"hard": {"pods": "0"}},
         }
         await cluster.apply(quota)
-        await cluster.wait("resourcequota/none", lambda held: "hard" in held.get("status", {}))
+        await cluster.wait("resourcequota/none", lambda stored: "hard" in stored.get("status", {}))
         await cluster.apply(WEB)
-        text = await failed(cluster)
+        text = await get_wait_failure(cluster)
     assert text.startswith("waited for deployment/web Available: 0 of 3 pods ready; ")
     assert "exceeded quota: none" in text
 
@@ -65,7 +65,7 @@ async def test_other_kinds_are_explained_by_their_condition() -> None:
     async with Cluster(nodes=1, seed=1) as cluster:
         await cluster.power_off("node-1")
         await cluster.advance(minutes=2)
-        text = await failed(cluster, "node/node-1", "Ready")
+        text = await get_wait_failure(cluster, "node/node-1", "Ready")
     assert text.splitlines()[0] == (
         "waited for node/node-1 Ready: Ready is Unknown (NodeStatusUnknown: Kubelet stopped posting node status.)"
     )

@@ -12,16 +12,16 @@ from orchestrator import Cluster, StatusError
 pytestmark = pytest.mark.real_loop
 
 
-async def refuse(request: web.BaseRequest) -> web.Response:
-    asked = (await request.json())["request"]
+async def deny_admission(request: web.BaseRequest) -> web.Response:
+    review = (await request.json())["request"]
     await asyncio.sleep(0.05)
-    response = {"uid": asked["uid"], "allowed": False, "status": {"message": "no"}}
+    response = {"uid": review["uid"], "allowed": False, "status": {"message": "no"}}
     return web.json_response({"apiVersion": "admission.k8s.io/v1", "kind": "AdmissionReview", "response": response})
 
 
 async def test_virtual_time_stands_still_while_a_webhook_works() -> None:
     async with Cluster(nodes=1, clock="virtual") as cluster:
-        serving, handlers = cluster.webhooks(), web.Server(refuse)
+        serving, handlers = cluster.webhooks(), web.Server(deny_admission)
         loop = asyncio.get_running_loop()
         server = await loop.create_server(handlers, serving.host, serving.port, ssl=serving.context())
         rules = [{"apiGroups": [""], "apiVersions": ["v1"], "resources": ["configmaps"], "operations": ["CREATE"]}]

@@ -27,15 +27,17 @@ def pod(name: str = "one", **container: Any) -> Object:
     }
 
 
-async def said(cluster: Cluster, make: Callable[[str, Any], Any], *, to: bytes = b"", enough: int = 1) -> bytes:
-    """The output of a session on the pod ``one``, until its end or until it has ``enough`` parts."""
-    found = await cluster.get("pod/one")
+async def read_session_output(
+    cluster: Cluster, make_request: Callable[[str, Any], Any], *, stdin: bytes = b"", part_count: int = 1
+) -> bytes:
+    """The output of a session on the pod ``one``, until its end or until it has ``part_count`` parts."""
+    stored = await cluster.get("pod/one")
     probe = await Probe.spawn(cluster.system)
-    kubelet = cluster.system.ref(f"nodes/{found.spec.nodeName}")
-    opened = await kubelet.ask(make(found.metadata.uid, probe.ref))
-    if to:
-        await opened.session.tell(Input(to))
-        return b"".join([(await probe.get(Output)).data for _ in range(enough)])
+    kubelet = cluster.system.ref(f"nodes/{stored.spec.nodeName}")
+    opened = await kubelet.ask(make_request(stored.metadata.uid, probe.ref))
+    if stdin:
+        await opened.session.tell(Input(stdin))
+        return b"".join([(await probe.get(Output)).data for _ in range(part_count)])
     await probe.get(SessionFinished)
     return b"".join(message.data for message in probe.messages if isinstance(message, Output))
 
@@ -55,7 +57,9 @@ async def test_a_coroutine_plays_a_container_to_its_end() -> None:
         (status,) = (await cluster.get("pod/one")).status.containerStatuses
         ended = status.get("lastState", {}).get("terminated") or status.state.terminated
         assert ended["exitCode"] == 3
-        text = await said(cluster, lambda uid, ref: OpenLog(uid, "main", ref, previous=status.restartCount > 0))
+        text = await read_session_output(
+            cluster, lambda uid, ref: OpenLog(uid, "main", ref, previous=status.restartCount > 0)
+        )
         assert text == b"started with fast as default/one\ndone\n"
 
 
@@ -92,7 +96,7 @@ async def test_an_exception_is_a_crash_and_the_container_restarts() -> None:
         (status,) = (await cluster.get("pod/one")).status.containerStatuses
         assert status.restartCount >= 2
         assert status.state.waiting.reason == "CrashLoopBackOff"
-        text = await said(cluster, lambda uid, ref: OpenLog(uid, "main", ref))
+        text = await read_session_output(cluster, lambda uid, ref: OpenLog(uid, "main", ref))
         assert text == b"RuntimeError: out of luck\n"
 
 
@@ -122,23 +126,26 @@ async def test_configured_pages_answer_probes_and_connections() -> None:
         await cluster.apply(pod(readinessProbe=probe))
         await cluster.wait("pod/one", "Ready")
         request = b"GET / HTTP/1.1\r\nHost: one\r\n\r\n"
-        answer = await said(cluster, lambda uid, ref: OpenPort(uid, 80, ref), to=request)
-        assert answer.startswith(b"HTTP/1.1 200 OK\r\n")
-        assert answer.endswith(b"\r\n\r\nhello")
+        response = await read_session_output(cluster, lambda uid, ref: OpenPort(uid, 80, ref), stdin=request)
+        assert response.startswith(b"HTTP/1.1 200 OK\r\n")
+        assert response.endswith(b"\r\n\r\nhello")
         cluster.behave(Rule(Behaviour(http={"/healthz": (500, "broken")}), image="app:*"))
         await cluster.wait("pod/one", "Ready=False", timeout=3.0)
 
 
 async def test_configured_commands_answer_exec() -> None:
-    def commands(words: list[str]) -> tuple[int, str]:
-        return (0, "root\n") if words == ["whoami"] else (127, f"{words[0]}: not found\n")
+    def commands(arguments: list[str]) -> tuple[int, str]:
+        return (0, "root\n") if arguments == ["whoami"] else (127, f"{arguments[0]}: not found\n")
 
     async with Cluster(nodes=1, seed=1) as cluster:
         cluster.behave(Rule(Behaviour(commands=commands), image="app:*"))
         await cluster.apply(pod())
         await cluster.wait("pod/one", "Ready")
-        assert await said(cluster, lambda uid, ref: OpenExec(uid, "main", ["whoami"], ref)) == b"root\n"
-        assert await said(cluster, lambda uid, ref: OpenExec(uid, "main", ["fly"], ref)) == b"fly: not found\n"
+        assert await read_session_output(cluster, lambda uid, ref: OpenExec(uid, "main", ["whoami"], ref)) == b"root\n"
+        assert (
+            await read_session_output(cluster, lambda uid, ref: OpenExec(uid, "main", ["fly"], ref))
+            == b"fly: not found\n"
+        )
 
 
 async def test_log_lines_appear_at_their_times() -> None:
@@ -147,9 +154,11 @@ async def test_log_lines_appear_at_their_times() -> None:
         await cluster.apply(pod())
         await cluster.wait("pod/one", "Ready")
         await cluster.advance(20.0)
-        assert await said(cluster, lambda uid, ref: OpenLog(uid, "main", ref)) == b"up\nten\n"
+        assert await read_session_output(cluster, lambda uid, ref: OpenLog(uid, "main", ref)) == b"up\nten\n"
         await cluster.advance(60.0)
-        assert await said(cluster, lambda uid, ref: OpenLog(uid, "main", ref, tail_lines=1)) == b"sixty\n"
+        assert (
+            await read_session_output(cluster, lambda uid, ref: OpenLog(uid, "main", ref, tail_lines=1)) == b"sixty\n"
+        )
 
 
 async def test_resource_usage_follows_the_configured_curve() -> None:
@@ -160,7 +169,7 @@ async def test_resource_usage_follows_the_configured_curve() -> None:
         usages = []
         for _ in range(3):
             await cluster.advance(minutes=5)
-            held = (await cluster.client.get(POD_METRICS, "one", "default"))["containers"][0]["usage"]["cpu"]
-            usages.append(round(int(held.rstrip("n")) / 1e6))
+            cpu_usage = (await cluster.client.get(POD_METRICS, "one", "default"))["containers"][0]["usage"]["cpu"]
+            usages.append(round(int(cpu_usage.rstrip("n")) / 1e6))
         assert usages[0] == pytest.approx(100, abs=2)
         assert usages[2] == pytest.approx(500, abs=2)

@@ -32,7 +32,7 @@ from orchestrator.pki.certificates import CertKeyPair, make_ca, make_serving_cer
 pytestmark = pytest.mark.real_loop
 
 
-class Bytes(CodecBase):
+class BytesCodec(CodecBase):
     __content_subtype__ = "bytes"
 
     def encode(self, message: Any, message_type: Any) -> bytes:
@@ -42,8 +42,8 @@ class Bytes(CodecBase):
         return data
 
 
-class Echo:
-    """``cancelled`` is set when a client has given up a call of ``Wait``."""
+class EchoService:
+    """A gRPC service that echoes messages. ``cancelled`` is set when a client has given up a call of ``Wait``."""
 
     def __init__(self) -> None:
         self.cancelled = asyncio.Event()
@@ -86,7 +86,7 @@ class Echo:
 
 
 @asynccontextmanager
-async def listening(handle: Any, tls: ssl.SSLContext | None = None) -> AsyncIterator[tuple[int, DualProtocolServer]]:
+async def start_server(handle: Any, tls: ssl.SSLContext | None = None) -> AsyncIterator[tuple[int, DualProtocolServer]]:
     server = DualProtocolServer(handle)
     runner = web.ServerRunner(server, shutdown_timeout=0.1)
     await runner.setup()
@@ -98,47 +98,47 @@ async def listening(handle: Any, tls: ssl.SSLContext | None = None) -> AsyncIter
 
 
 @asynccontextmanager
-async def routed(port: int, *, http2: bool = True) -> AsyncIterator[tuple[int, DualProtocolServer]]:
+async def start_router(port: int, *, http2: bool = True) -> AsyncIterator[tuple[int, DualProtocolServer]]:
     """The port of a router to a backend at ``port``."""
     forwarder = Forwarder()
 
     async def handle(request: web.BaseRequest) -> web.StreamResponse:
         return await forwarder.forward(request, iter([Endpoint("127.0.0.1", port)]), http2=http2)
 
-    async with listening(handle) as front:
-        yield front
+    async with start_server(handle) as frontend:
+        yield frontend
     await forwarder.close()
 
 
-def _channel(port: int) -> Channel:
+def _open_channel(port: int) -> Channel:
     """The connection's window is larger than a stream's, so that a stream that is not read stops no other."""
     windows = Configuration(http2_connection_window_size=8 * 2**20, http2_stream_window_size=2**20)
-    return Channel("127.0.0.1", port, codec=Bytes(), config=windows)
+    return Channel("127.0.0.1", port, codec=BytesCodec(), config=windows)
 
 
 @asynccontextmanager
-async def grpc(service: Echo) -> AsyncIterator[tuple[Channel, DualProtocolServer]]:
-    backend = GrpcServer([service], codec=Bytes())  # type: ignore[list-item]
+async def start_routed_grpc(service: EchoService) -> AsyncIterator[tuple[Channel, DualProtocolServer]]:
+    backend = GrpcServer([service], codec=BytesCodec())  # type: ignore[list-item]
     await backend.start("127.0.0.1", 0)
     port = backend._server.sockets[0].getsockname()[1]  # type: ignore[union-attr]
-    async with routed(port) as (front, server), _channel(front) as channel:
+    async with start_router(port) as (router_port, server), _open_channel(router_port) as channel:
         yield channel, server
     backend.close()
     await backend.wait_closed()
 
 
-def call(channel: Channel, name: str, kind: Cardinality = Cardinality.UNARY_UNARY) -> Any:
+def open_call(channel: Channel, name: str, kind: Cardinality = Cardinality.UNARY_UNARY) -> Any:
     return channel.request(f"/test.Echo/{name}", kind, bytes, bytes)
 
 
-async def ask(channel: Channel, message: bytes) -> Any:
-    async with call(channel, "Unary") as stream:
+async def call_unary(channel: Channel, message: bytes) -> Any:
+    async with open_call(channel, "Unary") as stream:
         await stream.send_message(message, end=True)
         return await stream.recv_message()
 
 
 async def test_a_unary_call_has_metadata_and_trailers() -> None:
-    async with grpc(Echo()) as (channel, _), call(channel, "Unary") as stream:
+    async with start_routed_grpc(EchoService()) as (channel, _), open_call(channel, "Unary") as stream:
         await stream.send_message(b"hello", end=True)
         assert await stream.recv_message() == b"hello"
         await stream.recv_trailing_metadata()
@@ -147,14 +147,17 @@ async def test_a_unary_call_has_metadata_and_trailers() -> None:
 
 
 async def test_the_status_of_a_failed_call_arrives() -> None:
-    async with grpc(Echo()) as (channel, _):
+    async with start_routed_grpc(EchoService()) as (channel, _):
         with pytest.raises(GRPCError) as failed:
-            await ask(channel, b"fail")
+            await call_unary(channel, b"fail")
     assert (failed.value.status, failed.value.message) == (Status.NOT_FOUND, "no such thing: é")
 
 
 async def test_both_sides_stream_at_the_same_time() -> None:
-    async with grpc(Echo()) as (channel, _), call(channel, "Streams", Cardinality.STREAM_STREAM) as stream:
+    async with (
+        start_routed_grpc(EchoService()) as (channel, _),
+        open_call(channel, "Streams", Cardinality.STREAM_STREAM) as stream,
+    ):
         for size in (1, 70_000, 5, 1_000_000):
             await stream.send_message(b"x" * size)
             assert len(await stream.recv_message()) == size
@@ -163,8 +166,11 @@ async def test_both_sides_stream_at_the_same_time() -> None:
 
 
 async def test_the_server_learns_that_a_call_was_cancelled() -> None:
-    service = Echo()
-    async with grpc(service) as (channel, _), call(channel, "Wait", Cardinality.UNARY_STREAM) as stream:
+    service = EchoService()
+    async with (
+        start_routed_grpc(service) as (channel, _),
+        open_call(channel, "Wait", Cardinality.UNARY_STREAM) as stream,
+    ):
         await stream.send_message(b"", end=True)
         assert await stream.recv_message() == b"begun"
         await stream.cancel()
@@ -173,26 +179,29 @@ async def test_the_server_learns_that_a_call_was_cancelled() -> None:
 
 
 async def test_a_client_that_does_not_read_stops_the_server() -> None:
-    service = Echo()
-    async with grpc(service) as (channel, _), call(channel, "Flood", Cardinality.UNARY_STREAM) as stream:
+    service = EchoService()
+    async with (
+        start_routed_grpc(service) as (channel, _),
+        open_call(channel, "Flood", Cardinality.UNARY_STREAM) as stream,
+    ):
         await stream.send_message(b"", end=True)
         await stream.recv_message()
         before = -1
         while before != service.sent:
             before = service.sent
-            assert await ask(channel, b"hello") == b"hello"  # other calls of the connection go on
+            assert await call_unary(channel, b"hello") == b"hello"  # other calls of the connection go on
         assert service.sent < 100
         await stream.cancel()
 
 
 async def test_many_calls_share_a_connection() -> None:
-    async with grpc(Echo()) as (channel, server):
+    async with start_routed_grpc(EchoService()) as (channel, server):
         sent = [b"%d" % number for number in range(100)]
-        assert await asyncio.gather(*(ask(channel, each) for each in sent)) == sent
+        assert await asyncio.gather(*(call_unary(channel, message) for message in sent)) == sent
         assert len(server._http2_connections) == 1
 
 
-async def backend(request: web.BaseRequest) -> web.StreamResponse:
+async def handle_backend_request(request: web.BaseRequest) -> web.StreamResponse:
     size = 0
     async for chunk in request.content.iter_any():
         size += len(chunk)
@@ -203,34 +212,36 @@ async def backend(request: web.BaseRequest) -> web.StreamResponse:
             await response.write(b"x" * 65_536)
         await response.write_eof()
         return response
-    seen = {name: request.headers.get(name) for name in ("Host", "X-Forwarded-For", "Cookie")}
-    return web.json_response({"path": request.raw_path, "size": size, "headers": seen}, status=201)
+    received_headers = {name: request.headers.get(name) for name in ("Host", "X-Forwarded-For", "Cookie")}
+    return web.json_response({"path": request.raw_path, "size": size, "headers": received_headers}, status=201)
 
 
 async def test_clients_of_http2_reach_backends_of_http1() -> None:
-    async def pieces() -> AsyncIterator[bytes]:
+    async def generate_chunks() -> AsyncIterator[bytes]:
         for _ in range(64):
             yield b"x" * 65_536
 
     async with (
-        listening(backend) as (port, _),
-        routed(port, http2=False) as (front, _),
-        httpx.AsyncClient(http1=False, http2=True, base_url=f"http://127.0.0.1:{front}", trust_env=False) as client,
+        start_server(handle_backend_request) as (port, _),
+        start_router(port, http2=False) as (router_port, _),
+        httpx.AsyncClient(
+            http1=False, http2=True, base_url=f"http://127.0.0.1:{router_port}", trust_env=False
+        ) as client,
     ):
-        seen = await client.get("/a%2Fb?q=%20", headers={"Cookie": "a=1; b=2"})
-        assert (seen.http_version, seen.status_code) == ("HTTP/2", 201)
-        headers = {"Host": f"127.0.0.1:{front}", "X-Forwarded-For": "127.0.0.1", "Cookie": "a=1; b=2"}
-        assert seen.json() == {"path": "/a%2Fb?q=%20", "size": 0, "headers": headers}
-        assert (await client.post("/", content=pieces())).json()["size"] == 64 * 65_536
+        response = await client.get("/a%2Fb?q=%20", headers={"Cookie": "a=1; b=2"})
+        assert (response.http_version, response.status_code) == ("HTTP/2", 201)
+        headers = {"Host": f"127.0.0.1:{router_port}", "X-Forwarded-For": "127.0.0.1", "Cookie": "a=1; b=2"}
+        assert response.json() == {"path": "/a%2Fb?q=%20", "size": 0, "headers": headers}
+        assert (await client.post("/", content=generate_chunks())).json()["size"] == 64 * 65_536
         assert len((await client.get("/parts")).content) == 64 * 65_536
         assert (await client.head("/")).content == b""
 
 
 async def test_clients_of_http1_reach_backends_of_http2() -> None:
     async with (
-        listening(backend) as (port, _),
-        routed(port) as (front, _),
-        aiohttp.ClientSession(f"http://127.0.0.1:{front}") as session,
+        start_server(handle_backend_request) as (port, _),
+        start_router(port) as (router_port, _),
+        aiohttp.ClientSession(f"http://127.0.0.1:{router_port}") as session,
     ):
         async with session.post("/x", data=b"x" * 1_000_000, headers={"Host": "shop.test"}) as response:
             assert (response.status, (await response.json())["size"]) == (201, 1_000_000)
@@ -240,23 +251,23 @@ async def test_clients_of_http1_reach_backends_of_http2() -> None:
 
 async def test_a_backend_without_http2_is_named_as_the_cause() -> None:
     async with (
-        listening(backend) as (port, _),
-        routed(port) as (front, _),
-        aiohttp.ClientSession(f"http://127.0.0.1:{front}") as session,
+        start_server(handle_backend_request) as (port, _),
+        start_router(port) as (router_port, _),
+        aiohttp.ClientSession(f"http://127.0.0.1:{router_port}") as session,
         session.get("/") as response,
     ):
         assert response.status == 201  # Podium's own server speaks both
 
-    async def answer(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
+    async def reject_request(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
         writer.write(b"HTTP/1.1 400 Bad Request\r\nContent-Length: 0\r\n\r\n")
         await reader.read()
         writer.close()
 
-    old = await asyncio.start_server(answer, "127.0.0.1", 0)
+    old = await asyncio.start_server(reject_request, "127.0.0.1", 0)
     async with (
         old,
-        routed(old.sockets[0].getsockname()[1]) as (front, _),
-        aiohttp.ClientSession(f"http://127.0.0.1:{front}") as session,
+        start_router(old.sockets[0].getsockname()[1]) as (router_port, _),
+        aiohttp.ClientSession(f"http://127.0.0.1:{router_port}") as session,
         session.get("/") as response,
     ):
         assert (response.status, await response.text()) == (
@@ -265,33 +276,33 @@ async def test_a_backend_without_http2_is_named_as_the_cause() -> None:
         )
 
 
-async def test_a_connection_that_is_asked_to_leave_ends_its_streams_first() -> None:
-    """grpclib gives its streams up when it is asked, so this client is the router's own."""
-    going_on = asyncio.Event()
+async def test_a_draining_connection_ends_its_streams_first() -> None:
+    """The client is the router's own, because grpclib gives up its streams when it receives a GOAWAY."""
+    resume = asyncio.Event()
 
     async def body() -> AsyncIterator[bytes]:
         yield b"one"
-        await going_on.wait()
+        await resume.wait()
         yield b"two"
 
     async def echo(request: web.BaseRequest) -> web.StreamResponse:
         response = web.StreamResponse()
         await response.prepare(request)
-        async for piece in request.content.iter_any():
-            await response.write(piece)
+        async for chunk in request.content.iter_any():
+            await response.write(chunk)
         return response
 
     client = Http2Client(connect_seconds=5, keep_seconds=5)
-    async with listening(echo) as (port, server):
+    async with start_server(echo) as (port, server):
         connection = await client.get_connection("127.0.0.1", port)
         async with await connection.request("POST", "/", CIMultiDict(Host="a"), body()) as response:
             assert await anext(response.content) == b"one"
             server.pre_shutdown()
             async with await connection.request("GET", "/", CIMultiDict(Host="a"), b"") as empty:
-                assert [piece async for piece in empty.content] == []  # the client has read the GOAWAY before
+                assert [chunk async for chunk in empty.content] == []  # the client has read the GOAWAY before
             assert connection.draining
-            going_on.set()
-            assert [piece async for piece in response.content] == [b"two"]
+            resume.set()
+            assert [chunk async for chunk in response.content] == [b"two"]
         other = await client.get_connection("127.0.0.1", port)
         assert other is not connection
         async with await other.request("POST", "/", CIMultiDict(Host="a"), b"three") as response:
@@ -299,48 +310,48 @@ async def test_a_connection_that_is_asked_to_leave_ends_its_streams_first() -> N
         await client.close()
 
 
-async def test_clients_of_grpc_get_the_refusal_of_the_router_as_a_status() -> None:
+async def test_clients_of_grpc_get_the_error_of_the_router_as_a_status() -> None:
     async def refuse(request: web.BaseRequest) -> web.StreamResponse:
         return error_response(request, 503, "service/web has no endpoint")
 
-    async with listening(refuse) as (port, _), Channel("127.0.0.1", port, codec=Bytes()) as channel:
+    async with start_server(refuse) as (port, _), Channel("127.0.0.1", port, codec=BytesCodec()) as channel:
         with pytest.raises(GRPCError) as failed:
-            await ask(channel, b"x")
+            await call_unary(channel, b"x")
     assert (failed.value.status, failed.value.message) == (Status.UNAVAILABLE, "service/web has no endpoint")
 
 
 async def test_tls_offers_http2_and_a_new_certificate_has_clients_connect_again() -> None:
     now = datetime.datetime.now(datetime.UTC)
     authority = make_ca(now)
-    certificates = CertificateSelector(make_server_context(*pair(authority, now, "other.test")))
-    first, second = (make_server_context(*pair(authority, now, "localhost")) for _ in range(2))
+    certificates = CertificateSelector(make_server_context(*make_certificate_and_key(authority, now, "other.test")))
+    first, second = (make_server_context(*make_certificate_and_key(authority, now, "localhost")) for _ in range(2))
     certificates.hosts = {"localhost": first}
     trusted = ssl.create_default_context(cadata=authority.certificate.decode())
     trusted.set_alpn_protocols(["h2"])
 
-    async def ask_for(connection: ClientConnection) -> int:
+    async def get_status(connection: ClientConnection) -> int:
         async with await connection.request("GET", "/", CIMultiDict(Host="localhost"), b"") as response:
-            assert [piece async for piece in response.content]
+            assert [chunk async for chunk in response.content]
             return response.status
 
-    async with listening(backend, certificates.default_context) as (port, server):
+    async with start_server(handle_backend_request, certificates.default_context) as (port, server):
         loop = asyncio.get_running_loop()
         _, connection = await loop.create_connection(lambda: ClientConnection(5), "localhost", port, ssl=trusted)
         server.drain_stale_tls_connections({certificates.default_context, first})
-        assert await ask_for(connection) == 201
+        assert await get_status(connection) == 201
         assert not connection.draining
         certificates.hosts = {"localhost": second}
         server.drain_stale_tls_connections({certificates.default_context, second})
-        assert await ask_for(connection) == 201
+        assert await get_status(connection) == 201
         assert connection.draining
         trusted.set_alpn_protocols(["http/1.1"])
         async with aiohttp.ClientSession() as session:
             assert (await session.get(f"https://localhost:{port}", ssl=trusted)).status == 201
 
 
-def pair(authority: CertKeyPair, now: datetime.datetime, host: str) -> tuple[bytes, bytes]:
-    made = make_serving_cert(authority, now, [host])
-    return made.certificate, made.key
+def make_certificate_and_key(authority: CertKeyPair, now: datetime.datetime, host: str) -> tuple[bytes, bytes]:
+    key_pair = make_serving_cert(authority, now, [host])
+    return key_pair.certificate, key_pair.key
 
 
 @pytest.mark.parametrize(

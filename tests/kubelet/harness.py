@@ -35,7 +35,7 @@ class KubeletHarness(FakeApiHarness):
             yield harness
         harness.world.close()
 
-    async def start_kubelet(self, *rules: Rule, config=None, prober=None, materials=None, clock=None) -> None:
+    async def start_kubelet(self, *rules: Rule, config=None, prober=None, volume_manager=None, clock=None) -> None:
         """Start a kubelet whose containers follow ``rules``. The keywords replace arguments of ``Kubelet``."""
         self.world = SimulatedWorld(self.clock, random.Random(1), Behaviours(rules))
         self.runtime = self.RUNTIME(self.world)
@@ -45,7 +45,7 @@ class KubeletHarness(FakeApiHarness):
             config or NodeConfig("node-1"),
             self.runtime,
             prober or SimulatedProber(self.runtime),
-            materials or MinimalVolumeManager(),
+            volume_manager or MinimalVolumeManager(),
             EventRecorder(None),
             RegistrationLimiter(),
             HeartbeatScheduler(self.clock),

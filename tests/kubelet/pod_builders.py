@@ -61,9 +61,9 @@ def exited(
 
 
 def observed(*containers: RuntimeContainer, sandbox: Sandbox | None = SANDBOX, **fields: Any) -> ObservedPod:
-    found = ObservedPod(start_time=NOW, sandbox=sandbox, volumes_ready=True, **fields)
-    for one in containers:
-        if one.name in found.containers:
-            found.former[one.name] = found.containers[one.name]
-        found.containers[one.name] = one
-    return found
+    result = ObservedPod(start_time=NOW, sandbox=sandbox, volumes_ready=True, **fields)
+    for runtime_container in containers:
+        if runtime_container.name in result.containers:
+            result.previous_containers[runtime_container.name] = result.containers[runtime_container.name]
+        result.containers[runtime_container.name] = runtime_container
+    return result

@@ -52,16 +52,16 @@ async def node() -> AsyncIterator[PodLifecycleHarness]:
         yield harness
 
 
-def ready(status: dict[str, Any]) -> str:
-    return str(next(one["status"] for one in status["conditions"] if one["type"] == "Ready"))
+def get_ready_status(status: dict[str, Any]) -> str:
+    return str(next(condition["status"] for condition in status["conditions"] if condition["type"] == "Ready"))
 
 
 async def test_it_registers_its_node_and_renews_its_lease(node: PodLifecycleHarness) -> None:
     await node.start_kubelet()
     await node.clock.sleep(1.0)
-    held = await node.client.get(NODES, "node-1")
-    assert held["metadata"]["labels"]["kubernetes.io/hostname"] == "node-1"
-    assert {one["type"]: one["status"] for one in held["status"]["conditions"]}["Ready"] == "True"
+    stored = await node.client.get(NODES, "node-1")
+    assert stored["metadata"]["labels"]["kubernetes.io/hostname"] == "node-1"
+    assert {condition["type"]: condition["status"] for condition in stored["status"]["conditions"]}["Ready"] == "True"
     before = (await node.client.get(LEASES, "node-1", LEASE_NAMESPACE))["spec"]["renewTime"]
     await node.clock.sleep(11.0)
     assert (await node.client.get(LEASES, "node-1", LEASE_NAMESPACE))["spec"]["renewTime"] > before
@@ -71,7 +71,7 @@ async def test_a_pod_becomes_ready_with_one_status_write(node: PodLifecycleHarne
     await node.start_kubelet()
     await node.create()
     status = await node.status()
-    assert (status["phase"], ready(status), node.writes()) == ("Running", "True", 1)
+    assert (status["phase"], get_ready_status(status), node.writes()) == ("Running", "True", 1)
 
 
 async def test_a_restarted_kubelet_runs_pods_created_meanwhile(node: PodLifecycleHarness) -> None:
@@ -90,7 +90,7 @@ async def test_a_restarted_kubelet_adopts_running_containers(node: PodLifecycleH
     before = await node.status()
     assert node.system.kill("kubelet")
     after = await node.status(after=5.0)
-    assert ready(before) == "True"
+    assert get_ready_status(before) == "True"
     assert after["containerStatuses"] == before["containerStatuses"]
     assert after["conditions"] == before["conditions"]
 
@@ -135,8 +135,8 @@ async def test_a_missing_image_shows_its_error_and_then_its_back_off(node: PodLi
 async def test_an_unready_container_becomes_ready_when_its_probe_passes(node: PodLifecycleHarness) -> None:
     await node.start_kubelet(Rule(Behaviour(ready_after_seconds=4.0)))
     await node.create(container(readinessProbe={"tcpSocket": {"port": 80}, "periodSeconds": 1}))
-    assert ready(await node.status(after=2.0)) == "False"
-    assert ready(await node.status(after=3.5)) == "True"
+    assert get_ready_status(await node.status(after=2.0)) == "False"
+    assert get_ready_status(await node.status(after=3.5)) == "True"
 
 
 async def test_a_container_that_fails_its_liveness_probe_is_restarted(node: PodLifecycleHarness) -> None:
@@ -189,10 +189,10 @@ async def test_a_deleted_pod_says_until_its_end_whether_it_serves(node: PodLifec
     await node.client.create(PODS, obj)
     await node.status()
     await node.client.delete(PODS, "web", "default")
-    assert ready(await node.status(after=2.0)) == "True"
+    assert get_ready_status(await node.status(after=2.0)) == "True"
     node.world.behaviours = Behaviours((Rule(Behaviour(ready=False, stop_seconds=20.0)),))
     status = await node.status(after=2.0)
-    assert (ready(status), status["containerStatuses"][0]["restartCount"]) == ("False", 0)
+    assert (get_ready_status(status), status["containerStatuses"][0]["restartCount"]) == ("False", 0)
 
 
 async def test_a_pod_that_ignores_its_stop_signal_is_killed_after_the_grace_period(node: PodLifecycleHarness) -> None:
@@ -299,25 +299,25 @@ async def test_a_log_is_streamed_to_the_subscriber(node: PodLifecycleHarness) ->
 async def test_a_simulated_pod_that_stays_healthy_is_rarely_probed(node: PodLifecycleHarness) -> None:
     await node.start_kubelet()
     await node.create(container(readinessProbe={"tcpSocket": {"port": 80}, "periodSeconds": 1}))
-    assert ready(await node.status()) == "True"
-    asked = node.runtime.asked
+    assert get_ready_status(await node.status()) == "True"
+    probes_before = node.runtime.asked
     await node.clock.sleep(600.0)
-    assert node.runtime.asked - asked <= 1
+    assert node.runtime.asked - probes_before <= 1
 
 
 async def test_new_behaviours_apply_to_healthy_pods(node: PodLifecycleHarness) -> None:
     await node.start_kubelet()
     await node.create(container(readinessProbe={"tcpSocket": {"port": 80}, "periodSeconds": 1, "failureThreshold": 1}))
-    assert ready(await node.status()) == "True"
+    assert get_ready_status(await node.status()) == "True"
     node.world.behaviours = Behaviours((Rule(Behaviour(ready=False)),))
-    assert ready(await node.status(after=2.0)) == "False"
+    assert get_ready_status(await node.status(after=2.0)) == "False"
     node.world.behaviours = Behaviours()
-    assert ready(await node.status(after=2.0)) == "True"
+    assert get_ready_status(await node.status(after=2.0)) == "True"
 
 
 async def test_a_flapping_container_is_probed_when_it_changes(node: PodLifecycleHarness) -> None:
     await node.start_kubelet(Rule(Behaviour(flapping=(60.0, 30.0))))
     await node.create(container(readinessProbe={"tcpSocket": {"port": 80}, "periodSeconds": 1, "failureThreshold": 1}))
-    assert ready(await node.status()) == "True"
-    assert ready(await node.status(after=62.0)) == "False"
-    assert ready(await node.status(after=30.0)) == "True"
+    assert get_ready_status(await node.status()) == "True"
+    assert get_ready_status(await node.status(after=62.0)) == "False"
+    assert get_ready_status(await node.status(after=30.0)) == "True"

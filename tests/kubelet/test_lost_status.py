@@ -1,4 +1,4 @@
-"""A status whose request or answer is lost is sent again, although nothing else happens to its pod."""
+"""A status whose request or response is lost is sent again, although nothing else happens to its pod."""
 
 from itertools import count
 

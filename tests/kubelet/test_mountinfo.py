@@ -9,12 +9,16 @@ from orchestrator.kubelet import mountinfo
 from orchestrator.kubelet.mountinfo import is_mounted, mount_points_below, read_mounts
 
 
-def listed(*points: str) -> str:
+def format_mountinfo(*points: str) -> str:
     return "".join(f"1 2 0:1 / {point} rw - tmpfs\n" for point in points)
 
 
 def test_mounts_are_found_with_the_innermost_first() -> None:
-    assert mount_points_below(Path("/a"), listed("/a/b", "/a", r"/a/b/c\040d", "/ab")) == ["/a/b/c d", "/a/b", "/a"]
+    assert mount_points_below(Path("/a"), format_mountinfo("/a/b", "/a", r"/a/b/c\040d", "/ab")) == [
+        "/a/b/c d",
+        "/a/b",
+        "/a",
+    ]
 
 
 @pytest.mark.parametrize(
@@ -24,7 +28,7 @@ def test_mounts_are_found_with_the_innermost_first() -> None:
 )
 def test_any_name_of_a_directory_is_understood(name, written, tmp_path, monkeypatch) -> None:
     monkeypatch.setattr(mountinfo, "MOUNTINFO_PATH", tmp_path / "mountinfo")
-    mountinfo.MOUNTINFO_PATH.write_bytes(os.fsencode(listed("/", f"/home/{written}/volume")))
+    mountinfo.MOUNTINFO_PATH.write_bytes(os.fsencode(format_mountinfo("/", f"/home/{written}/volume")))
     assert mount_points_below(Path("/home", name), read_mounts()) == [f"/home/{name}/volume"]
     assert is_mounted(Path("/home", name, "volume"))
 

@@ -16,9 +16,11 @@ NODE = {
 }
 
 
-def asking(**requests: str) -> dict[str, Any]:
+def container_requesting(**requests: str) -> dict[str, Any]:
     return container(
-        resources={"requests": {name.replace("card", "example.com/card"): one for name, one in requests.items()}}
+        resources={
+            "requests": {name.replace("card", "example.com/card"): quantity for name, quantity in requests.items()}
+        }
     )
 
 
@@ -31,10 +33,10 @@ def affinity(zone: str) -> dict[str, Any]:
 @pytest.mark.parametrize(
     ("one", "spec", "expected"),
     [
-        (asking(cpu="1500m", memory="1Gi"), {}, ""),
-        (asking(cpu="1501m"), {}, "OutOfcpu"),
-        (asking(memory="2Gi"), {}, "OutOfmemory"),
-        (asking(card="2"), {}, "OutOfexample.com/card"),
+        (container_requesting(cpu="1500m", memory="1Gi"), {}, ""),
+        (container_requesting(cpu="1501m"), {}, "OutOfcpu"),
+        (container_requesting(memory="2Gi"), {}, "OutOfmemory"),
+        (container_requesting(card="2"), {}, "OutOfexample.com/card"),
         (container(resources={"requests": {"example.com/unknown": "9"}}), {}, ""),
         (container(), {"resources": {"requests": {"cpu": "3"}}}, "OutOfcpu"),
         (container(), {"overhead": {"cpu": "3"}}, "OutOfcpu"),
@@ -45,13 +47,13 @@ def affinity(zone: str) -> dict[str, Any]:
     ],
 )
 def test_a_pod_must_fit_beside_the_others(one: dict[str, Any], spec: dict[str, Any], expected: str) -> None:
-    other = pod(asking(cpu="500m")).spec
-    found = check_fit(pod(one, **spec).spec, NODE, (1, [(other, spec_resources(other))]))
-    assert (found.reason if found is not None else "") == expected
+    other = pod(container_requesting(cpu="500m")).spec
+    verdict = check_fit(pod(one, **spec).spec, NODE, (1, [(other, spec_resources(other))]))
+    assert (verdict.reason if verdict is not None else "") == expected
 
 
 def test_a_full_node_takes_no_pod() -> None:
-    found = check_fit(pod().spec, NODE, (3, []))
-    assert found is not None
-    assert found.reason == "OutOfpods"
-    assert found.message.endswith("enough resource: pods, requested: 1, used: 3, capacity: 3")
+    verdict = check_fit(pod().spec, NODE, (3, []))
+    assert verdict is not None
+    assert verdict.reason == "OutOfpods"
+    assert verdict.message.endswith("enough resource: pods, requested: 1, used: 3, capacity: 3")

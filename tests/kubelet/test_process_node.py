@@ -46,10 +46,10 @@ async def node(tmp_path: Path) -> AsyncIterator[Node]:
         sources = VolumeSources(client, LoopClock())
         config = NodeConfig("node-1")
         volumes = PodVolumes(tmp_path / "volumes", sources)
-        materials = HostVolumeManager(config, await runtime.machine(), volumes, sources)
+        volume_manager = HostVolumeManager(config, await runtime.machine(), volumes, sources)
         prober = NetworkProber(runtime, config.address)
         shared = (EventRecorder(None), RegistrationLimiter(), HeartbeatScheduler(LoopClock()))
-        await system.spawn(Kubelet, client, config, runtime, prober, materials, *shared, name="kubelet")
+        await system.spawn(Kubelet, client, config, runtime, prober, volume_manager, *shared, name="kubelet")
         yield client, runtime
         await system.stop_actor(system.ref("kubelet"))  # it would start the pods again
         for pod in await runtime.pods():
@@ -93,7 +93,7 @@ async def test_environment_and_files_come_from_config_maps_and_secrets(node: Nod
     await client.create(PODS, manifest(app, volumes=volumes, restartPolicy="Never"))
     await wait_for_phase(client, "Succeeded")
     [pod] = await runtime.pods()
-    text = b"".join([piece async for piece in runtime.logs(pod.containers[0].id, LogOptions())])
+    text = b"".join([chunk async for chunk in runtime.logs(pod.containers[0].id, LogOptions())])
     assert text == b"red web hello-web\nhidden"
 
 

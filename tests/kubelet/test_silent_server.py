@@ -31,7 +31,7 @@ from tests.kubelet.test_slow_runtime import SlowRuntime
 TIMEOUT_SECONDS = 15.0
 
 
-class Cable(MailboxTransport):
+class CuttableTransport(MailboxTransport):
     cut = False
 
     @property
@@ -50,20 +50,20 @@ async def test_the_kubelet_goes_on_working_and_finds_its_server_again(registered
     world = SimulatedWorld(LoopClock(), random.Random(1), Behaviours(()))
     runtime, api = SlowRuntime(world), FakeApi()
     async with System(seed=1) as system:
-        cable = Cable(await system.spawn(lambda: api, name="api"), Identity("system:node:node-1"))
-        cable.cut = not registered
-        parts = (Client(cable), NodeConfig("node-1"), runtime, SimulatedProber(runtime), MinimalVolumeManager())
+        transport = CuttableTransport(await system.spawn(lambda: api, name="api"), Identity("system:node:node-1"))
+        transport.cut = not registered
+        parts = (Client(transport), NodeConfig("node-1"), runtime, SimulatedProber(runtime), MinimalVolumeManager())
         shared = (EventRecorder(None), RegistrationLimiter(), HeartbeatScheduler(LoopClock()))
         kubelet = await system.spawn(lambda: Kubelet(*parts, *shared))
         await asyncio.sleep(1)
-        cable.cut = True
+        transport.cut = True
         await asyncio.sleep(30)
         api.end_watches(Refusal.COMPACTED)
         for _ in range(60):
             await kubelet.ask(Describe(), 0.1)
             await asyncio.sleep(7)
-        cable.cut = False
-        await Client(cable).create(PODS, manifest())
+        transport.cut = False
+        await Client(transport).create(PODS, manifest())
         await asyncio.sleep(30)
-        assert (await Client(cable).get(PODS, "web", "default"))["status"]["phase"] == "Running"
+        assert (await Client(transport).get(PODS, "web", "default"))["status"]["phase"] == "Running"
     world.close()

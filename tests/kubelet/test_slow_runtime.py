@@ -24,7 +24,7 @@ CRASH = Rule(Behaviour(run_seconds=1.0, exit_code=1), image="crash*")
 
 
 class SlowRuntime(SimulatedRuntime):
-    """Starts one sandbox after the other. While it has a ``problem``, it fails, and tells nothing."""
+    """Starts one sandbox after the other. While it has a ``problem``, it fails, and sends no notifications."""
 
     def __init__(self, world: SimulatedWorld) -> None:
         super().__init__(world)
@@ -40,7 +40,7 @@ class SlowRuntime(SimulatedRuntime):
         await super().start(notify)
 
     async def recover(self) -> None:
-        """As real runtimes do, tell of every pod when the engine answers again."""
+        """As real runtimes do, report every pod when the engine responds again."""
         self.problem = ""
         for pod in await self.pods():
             self.tell(pod.uid)
@@ -84,12 +84,12 @@ class SlowRuntimeHarness(KubeletHarness):
         return count
 
     async def pod(self, name: str) -> RuntimePod:
-        return next(one for one in await self.runtime.pods() if one.name == name)
+        return next(runtime_pod for runtime_pod in await self.runtime.pods() if runtime_pod.name == name)
 
     async def ready(self) -> tuple[str, str]:
         conditions = (await self.client.get(NODES, "node-1"))["status"]["conditions"]
-        found: dict[str, Any] = next(one for one in conditions if one["type"] == "Ready")
-        return found["status"], found["message"]
+        ready: dict[str, Any] = next(condition for condition in conditions if condition["type"] == "Ready")
+        return ready["status"], ready["message"]
 
 
 class SlowProber:

@@ -24,56 +24,67 @@ from orchestrator.kubelet.support import (
 
 RESOURCES = ("cpu", "memory", "ephemeral-storage")
 """Other resources keep a pod from nodes that do not have them."""
-REAL = {"docker": DOCKER, "cri": CRI, "process": PROCESS, "process without network": SUPPORT_WITHOUT_NETWORK}
+REAL_RUNTIME_SUPPORT = {
+    "docker": DOCKER,
+    "cri": CRI,
+    "process": PROCESS,
+    "process without network": SUPPORT_WITHOUT_NETWORK,
+}
 MANUAL = Path(__file__).parents[2] / "docs/nodes.md"
 
 
-def leaves(kind: Type, path: str) -> Iterator[str]:
+def walk_leaf_paths(kind: Type, path: str) -> Iterator[str]:
     if path.endswith("resources.limits"):
         yield from (f"{path}.{name}" for name in RESOURCES)
     elif kind.kind == "list" and kind.items is not None:
-        yield from leaves(kind.items, path)
+        yield from walk_leaf_paths(kind.items, path)
     elif kind.fields and path != "volumes":
         for name, field in kind.fields.items():
-            yield from leaves(field.type, f"{path}.{name}" if path else name)
+            yield from walk_leaf_paths(field.type, f"{path}.{name}" if path else name)
     else:
         yield path
 
 
-def every_field() -> set[str]:
+def list_pod_spec_fields() -> set[str]:
     """All fields of a pod spec in Kubernetes' schema; ``containers`` stands for all three kinds."""
     spec = load_schema().type("", "v1", "Pod").fields["spec"].type
-    found = leaves(spec, "")
+    paths = walk_leaf_paths(spec, "")
     return {
         f"containers{path[len(group) :]}" if (group := path.partition(".")[0]) in CONTAINER_GROUPS else path
-        for path in found
+        for path in paths
     }
 
 
-def declared(path: str, prefixes: Any) -> int:
+def count_declarations(path: str, prefixes: Any) -> int:
     return sum(path == prefix or path.startswith(f"{prefix}.") for prefix in prefixes)
 
 
-@pytest.mark.parametrize("support", REAL.values(), ids=REAL)
+@pytest.mark.parametrize("support", REAL_RUNTIME_SUPPORT.values(), ids=REAL_RUNTIME_SUPPORT)
 def test_every_field_of_the_schema_is_declared_once(support: RuntimeSupport) -> None:
     excepted = (*support.refused, *support.unenforced)
-    said = (*RUNTIME_INDEPENDENT_FIELDS, *(path for path in support.served if path not in excepted), *excepted)
-    fields = every_field()
+    declarations = (
+        *RUNTIME_INDEPENDENT_FIELDS,
+        *(path for path in support.supported if path not in excepted),
+        *excepted,
+    )
+    fields = list_pod_spec_fields()
     assert len(fields) > 250
-    assert {path for path in fields if declared(path, said) != 1} == set()
-    assert {prefix for prefix in said if not any(declared(path, (prefix,)) for path in fields)} == set()
+    assert {path for path in fields if count_declarations(path, declarations) != 1} == set()
+    assert {
+        prefix for prefix in declarations if not any(count_declarations(path, (prefix,)) for path in fields)
+    } == set()
 
 
 def test_the_simulated_runtime_supports_every_field() -> None:
     assert (SimulatedRuntime.support.refused, SimulatedRuntime.support.unenforced) == ({}, {})
-    assert SimulatedRuntime.support.served == ("",)
+    assert SimulatedRuntime.support.supported == ("",)
 
 
 @pytest.mark.parametrize("name", ["docker", "cri", "process"])
 def test_what_a_runtime_cannot_do_is_in_the_manual(name: str) -> None:
     text = MANUAL.read_text()
     section = text[text.index(f"### Fields that the {name} runtime") :].split("\n##")[0]
-    fields = (*REAL[name].refused, *REAL[name].unenforced)
+    fields = (*REAL_RUNTIME_SUPPORT[name].refused, *REAL_RUNTIME_SUPPORT[name].unenforced)
     assert [path for path in fields if f"`{path}`" not in section] == []
 
 
@@ -81,7 +92,7 @@ def spec(security: dict[str, Any] | None = None, **fields: Any) -> dict[str, Any
     return {"containers": [{"name": "a"}, {"name": "b", "securityContext": security or {}}], **fields}
 
 
-def test_a_refusal_names_the_field_and_the_reason() -> None:
+def test_an_error_names_the_unsupported_field_and_the_reason() -> None:
     assert unsupported_fields(spec(hostUsers=False), DOCKER) == [
         "spec.hostUsers: Docker has no user namespaces for single pods"
     ]
@@ -101,16 +112,16 @@ def test_a_refusal_names_the_field_and_the_reason() -> None:
     ],
 )
 def test_values_that_ask_for_nothing_are_fine(fields: dict[str, Any]) -> None:
-    for support in REAL.values():
+    for support in REAL_RUNTIME_SUPPORT.values():
         assert unsupported_fields(spec(**fields), support) == unenforced_fields(spec(**fields), support) == []
 
 
-def test_restrictions_that_processes_evade_are_told() -> None:
+def test_restrictions_that_processes_evade_are_reported() -> None:
     [problem] = unenforced_fields(spec({"readOnlyRootFilesystem": True}), PROCESS)
     assert problem.startswith("spec.containers.securityContext.readOnlyRootFilesystem: ")
     assert unenforced_fields(spec({"readOnlyRootFilesystem": True}), DOCKER) == []
 
 
-def test_the_token_that_every_pod_gets_is_not_told() -> None:
+def test_the_token_that_every_pod_gets_is_not_reported() -> None:
     mounts = [{"name": "kube-api-access-x1y2z", "mountPath": "/var/run/secrets", "readOnly": True}]
     assert unenforced_fields({"containers": [{"name": "a", "volumeMounts": mounts}]}, PROCESS) == []

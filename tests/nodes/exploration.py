@@ -75,17 +75,17 @@ class Receiver(Actor):
         self.ledger = ledger
 
     async def receive(self, message: Any) -> Any:
-        chance = self.context.random
+        rng = self.context.random
         match message:
             case Item(sender, number):
                 self.ledger.handled[sender, self.node].append(number)
-                if chance.random() < 0.02:
+                if rng.random() < 0.02:
                     raise RuntimeError("as the seed wants it")
-                if chance.random() < 0.3:
-                    await self.context.clock.sleep(chance.uniform(0.0, 0.05))
+                if rng.random() < 0.3:
+                    await self.context.clock.sleep(rng.uniform(0.0, 0.05))
             case Question(number):
-                if chance.random() < 0.1:
-                    await self.context.clock.sleep(chance.uniform(0.0, 2 * ASK_SECONDS))
+                if rng.random() < 0.1:
+                    await self.context.clock.sleep(rng.uniform(0.0, 2 * ASK_SECONDS))
                 return number
         return None
 
@@ -93,24 +93,24 @@ class Receiver(Actor):
 class Watcher(Actor):
     """Watches one actor once."""
 
-    def __init__(self, at: Ref[Any], told: list[str]) -> None:
-        self.at = at
-        self.told = told
+    def __init__(self, target: Ref[Any], reasons: list[str]) -> None:
+        self.target = target
+        self.reasons = reasons
 
     async def start(self) -> None:
-        self.context.watch(self.at)
+        self.context.watch(self.target)
 
     async def receive(self, message: Any) -> None:
-        assert isinstance(message, Down), f"only an end is told, found {message}"
-        assert message.ref == self.at, f"{message.ref} is not what it watches"
-        self.told.append(message.reason)
+        assert isinstance(message, Down), f"expected only a Down message, found {message}"
+        assert message.ref == self.target, f"{message.ref} is not what it watches"
+        self.reasons.append(message.reason)
 
 
-class Scene:
+class RemotingScenario:
     def __init__(self, seed: int) -> None:
-        self.chance = random.Random(f"nodes/{seed}")
+        self.rng = random.Random(f"nodes/{seed}")
         self.network = MemoryNetwork(
-            seed, loss=self.chance.choice((0.0, 0.02, 0.1)), duplication=self.chance.choice((0.0, 0.1))
+            seed, loss=self.rng.choice((0.0, 0.02, 0.1)), duplication=self.rng.choice((0.0, 0.1))
         )
         self.ledger = Ledger()
         self.systems = {
@@ -126,109 +126,109 @@ class Scene:
                 name,
                 self.ledger,
                 name="receiver",
-                mailbox=Mailbox(self.chance.choice((1, 3, 50))),
+                mailbox=Mailbox(self.rng.choice((1, 3, 50))),
                 backoff=Backoff(0.01, 0.1),
             )
         pairs = [("a", "b"), ("b", "c"), ("c", "a")]
-        crossing = [(there, here) for here, there in pairs if self.chance.random() < 0.5]
-        for here, there in pairs + crossing:
-            await self.systems[here].connect(f"tcp://{there}:1", SECRET, timeout=None)
+        crossing = [(target, source) for source, target in pairs if self.rng.random() < 0.5]
+        for source, target in pairs + crossing:
+            await self.systems[source].connect(f"tcp://{target}:1", SECRET, timeout=None)
 
-    async def send(self, sender: str) -> None:
-        chance = random.Random(f"{sender}/{self.chance.random()}")
+    async def run_sender(self, sender: str) -> None:
+        rng = random.Random(f"{sender}/{self.rng.random()}")
         node = sender[0]
         system, ledger = self.systems[node], self.ledger
         for number in range(STEPS):
-            there = chance.choice([name for name in NODES if name != node])
-            to = system.ref("receiver", there)
-            if chance.random() < 0.1:
-                await system.ref("nobody", there).tell(Item(sender, number, "x" * 100))
-            if chance.random() < 0.3:
-                await self.ask(to, number)
+            target_node = rng.choice([name for name in NODES if name != node])
+            receiver = system.ref("receiver", target_node)
+            if rng.random() < 0.1:
+                await system.ref("nobody", target_node).tell(Item(sender, number, "x" * 100))
+            if rng.random() < 0.3:
+                await self.ask_and_check(receiver, number)
             else:
-                await to.tell(Item(sender, number, "x" * chance.choice((0, 50, 400))))
-            if chance.random() < 0.2:
-                told = ledger.downs[f"{sender}/{number}"] = []
-                await system.spawn(Watcher, to, told, restart=temporary)
-            await system.clock.sleep(chance.choice((0.0, 0.0, 0.01, 0.2)))
+                await receiver.tell(Item(sender, number, "x" * rng.choice((0, 50, 400))))
+            if rng.random() < 0.2:
+                down_reasons = ledger.downs[f"{sender}/{number}"] = []
+                await system.spawn(Watcher, receiver, down_reasons, restart=temporary)
+            await system.clock.sleep(rng.choice((0.0, 0.0, 0.01, 0.2)))
 
-    async def ask(self, to: Ref[Any], number: int) -> None:
+    async def ask_and_check(self, receiver: Ref[Any], number: int) -> None:
         self.ledger.asks += 1
         clock = self.systems["a"].clock
         began = clock.monotonic()
         try:
-            assert await to.ask(Question(number), timeout=ASK_SECONDS) == number, "an answer to another question"
+            assert await receiver.ask(Question(number), timeout=ASK_SECONDS) == number, "an answer to another question"
             self.ledger.answers += 1
         except ActorError:
             pass
-        took = clock.monotonic() - began
-        assert took <= ASK_SECONDS + SLACK_SECONDS, f"an ask ended after {took} s"
+        elapsed = clock.monotonic() - began
+        assert elapsed <= ASK_SECONDS + SLACK_SECONDS, f"an ask ended after {elapsed} s"
 
-    async def harm(self) -> None:
-        chance, clock = self.chance, self.systems["a"].clock
+    async def inject_faults(self) -> None:
+        rng, clock = self.rng, self.systems["a"].clock
         for _ in range(8):
-            await clock.sleep(chance.uniform(0.0, 1.0))
-            match chance.randrange(3):
+            await clock.sleep(rng.uniform(0.0, 1.0))
+            match rng.randrange(3):
                 case 0:
-                    one, two = chance.sample(NODES, 2)
-                    self.network.partition(one, two)
-                    await clock.sleep(chance.choice((0.1, 1.0, 4.0)))
+                    first, second = rng.sample(NODES, 2)
+                    self.network.partition(first, second)
+                    await clock.sleep(rng.choice((0.1, 1.0, 4.0)))
                     self.network.heal()
                 case 1:
-                    self.network.reset(chance.choice(NODES))
+                    self.network.reset(rng.choice(NODES))
                 case 2:
-                    self.systems[chance.choice(NODES)].kill("receiver")
+                    self.systems[rng.choice(NODES)].kill("receiver")
 
-    async def end(self) -> None:
+    async def heal_and_stop(self) -> None:
         """Repair the network, check that all nodes reach each other, and stop the receivers."""
         self.network.heal()
         self.network.loss = 0.0
         clock = self.systems["a"].clock
         await clock.sleep(HEAL_SECONDS)
-        for here, system in self.systems.items():
-            for there in NODES:
-                if there != here:
-                    await self.reach(system.ref("receiver", there), here)
+        for source, system in self.systems.items():
+            for target in NODES:
+                if target != source:
+                    await self.check_reachable(system.ref("receiver", target), source)
         assert self.network.connections() == 3, f"{self.network.connections()} connections of three pairs"
         for system in self.systems.values():
             await system.stop_actor(system.ref("receiver"))
         await clock.sleep(5.0)
 
-    async def reach(self, receiver: Ref[Any], here: str) -> None:
+    async def check_reachable(self, receiver: Ref[Any], source: str) -> None:
         try:
-            answer = await receiver.ask(Question(7), timeout=5.0)
+            reply = await receiver.ask(Question(7), timeout=5.0)
         except ActorError as error:
-            raise AssertionError(f"{here} does not reach {receiver.node}: {error}") from error
-        assert answer == 7, "an answer to another question"
+            raise AssertionError(f"{source} does not reach {receiver.node}: {error}") from error
+        assert reply == 7, "an answer to another question"
 
 
-async def _play(seed: int) -> Ledger:
-    scene = Scene(seed)
-    a, b, c = scene.systems.values()
+async def _run_scenario(seed: int) -> Ledger:
+    scenario = RemotingScenario(seed)
+    a, b, c = scenario.systems.values()
     async with a, b, c:
-        await scene.start()
-        await asyncio.gather(scene.harm(), *map(scene.send, SENDERS))
-        await scene.end()
-        check(scene)
+        await scenario.start()
+        await asyncio.gather(scenario.inject_faults(), *map(scenario.run_sender, SENDERS))
+        await scenario.heal_and_stop()
+        check_guarantees(scenario)
     remaining = asyncio.all_tasks() - {asyncio.current_task()}
     assert not remaining, f"tasks remain: {remaining}"
-    assert scene.network.connections() == 0, "connections remain"
-    return scene.ledger
+    assert scenario.network.connections() == 0, "connections remain"
+    return scenario.ledger
 
 
-def check(scene: Scene) -> None:
-    for (sender, receiver), numbers in scene.ledger.handled.items():
+def check_guarantees(scenario: RemotingScenario) -> None:
+    for (sender, receiver), numbers in scenario.ledger.handled.items():
         assert numbers == sorted(set(numbers)), f"{receiver} handled {numbers} of {sender}"
-    for watcher, told in scene.ledger.downs.items():
-        assert len(told) == 1, f"the watcher {watcher} was told {told}"
-    for name, system in scene.systems.items():
+    for watcher, down_reasons in scenario.ledger.downs.items():
+        assert len(down_reasons) == 1, f"the watcher {watcher} was told {down_reasons}"
+    for name, system in scenario.systems.items():
         assert system.statistics().asks == 0, f"{name} keeps {system.statistics().asks} asks"
         for peer in system.remoting.statistics().peers:
-            waits = (peer.waiting, peer.waiting_bytes, peer.asked, peer.open_asks, peer.watching, peer.watched)
-            assert waits == (0,) * 6, f"{name} keeps {peer}"
+            counters = (peer.waiting, peer.waiting_bytes, peer.asked, peer.open_asks, peer.watching, peer.watched)
+            assert counters == (0,) * 6, f"{name} keeps {peer}"
             assert peer.owed <= LIMITS.window_bytes // 4, f"{name} owes credit to {peer.node}: {peer}"
 
 
 def explore(seed: int) -> Ledger:
     """Run one seed. Raises ``AssertionError`` if a guarantee is broken."""
-    return run(_play(seed), seed=seed)
+    return run(_run_scenario(seed), seed=seed)

@@ -15,12 +15,12 @@ import structlog
 
 from tests.nodes.exploration import explore
 
-SAY_EVERY = 500
+PROGRESS_INTERVAL = 500
 RUN_SECONDS = 15.0
 """Limit in real time for one seed. A run that takes longer is considered hanging."""
 
 
-class TimeStandsStill(KeyboardInterrupt):
+class SeedTimeout(KeyboardInterrupt):
     """A seed does not end. A KeyboardInterrupt, because handlers would catch any other exception."""
 
 
@@ -30,25 +30,25 @@ def main() -> int:
     parser.add_argument("--first", type=int, default=0)
     options = parser.parse_args()
     structlog.configure(wrapper_class=structlog.make_filtering_bound_logger(logging.CRITICAL))
-    signal.signal(signal.SIGALRM, _time_stands_still)
+    signal.signal(signal.SIGALRM, _raise_seed_timeout)
     for seed in range(options.first, options.first + options.seeds):
         signal.setitimer(signal.ITIMER_REAL, RUN_SECONDS)
         try:
             explore(seed)
-        except (AssertionError, TimeStandsStill) as violation:
+        except (AssertionError, SeedTimeout) as violation:
             print(f"seed {seed}: {violation}")
             print(f"replay: python -m tests.nodes.explore --first {seed} --seeds 1")
             return 1
         finally:
             signal.setitimer(signal.ITIMER_REAL, 0.0)
-        if (seed + 1) % SAY_EVERY == 0:
+        if (seed + 1) % PROGRESS_INTERVAL == 0:
             print(f"seed {seed + 1}", flush=True)
     print(f"{options.seeds} passed, 0 failed")
     return 0
 
 
-def _time_stands_still(number: int, frame: object) -> None:
-    raise TimeStandsStill(f"not over after {RUN_SECONDS:g} s of real time")
+def _raise_seed_timeout(signal_number: int, frame: object) -> None:
+    raise SeedTimeout(f"not over after {RUN_SECONDS:g} s of real time")
 
 
 if __name__ == "__main__":

@@ -12,18 +12,18 @@ import tarfile
 from dataclasses import dataclass
 from pathlib import Path
 
-from tests.e2e.binaries import unavailable
+from tests.e2e.binaries import skip_unavailable
 
 CACHE = Path(__file__).parents[2] / ".cache" / "operators"
-ROOTS = Path("/etc/ssl/certs/ca-certificates.crt")
+CA_BUNDLE = Path("/etc/ssl/certs/ca-certificates.crt")
 SITES = Path(__file__).parent / "sites"
 UPGRADED = re.compile(r"^go: upgraded (\S+) \S+ => (v\S+)$", re.MULTILINE)
 BUILD_SECONDS = 1800
-GO = {"CGO_ENABLED": "0", "GOWORK": "off", "GOFLAGS": "-buildvcs=false -trimpath -p=1"}
+GO_ENVIRONMENT = {"CGO_ENABLED": "0", "GOWORK": "off", "GOFLAGS": "-buildvcs=false -trimpath -p=1"}
 
 
 @dataclass(frozen=True)
-class Module:
+class GoModule:
     """A released Go module."""
 
     path: str
@@ -34,28 +34,28 @@ class Module:
     """Libraries with other versions than those of ``SITES``, such as ``k8s.io/apiserver v0.36.2``."""
 
     def folder(self) -> Path:
-        """Its files as released, with the manifests."""
+        """Download the module, and return the folder of its files as released, with the manifests."""
         CACHE.mkdir(parents=True, exist_ok=True)
-        found = json.loads(_go(CACHE, "mod", "download", "-json", f"{self.path}@{self.version}").stdout)
-        return Path(found["Dir"])
+        download = json.loads(_run_go(CACHE, "mod", "download", "-json", f"{self.path}@{self.version}").stdout)
+        return Path(download["Dir"])
 
     def program(self, package: str = "") -> Path:
-        """The path of the program that ``package`` of this module makes."""
+        """Build the program of ``package`` of this module, unless it is cached, and return its path."""
         source = f"{self.path}/{package}".rstrip("/")
-        place = CACHE / f"{source.replace('/', '_')}@{self.version}"
-        program = place / "program"
+        build_folder = CACHE / f"{source.replace('/', '_')}@{self.version}"
+        program = build_folder / "program"
         if not program.exists():
-            place.mkdir(parents=True, exist_ok=True)
+            build_folder.mkdir(parents=True, exist_ok=True)
             if self.shared:
-                _require(place, f"{source}@{self.version}", self.replaced)
-            elif not (place / "go.mod").exists():
-                _go(place, "mod", "init", "program")
-                _go(place, "get", f"{source}@{self.version}")
-            _go(place, "build", "-ldflags=-s -w", "-o", program.name, source)
+                _write_go_mod(build_folder, f"{source}@{self.version}", self.replaced)
+            elif not (build_folder / "go.mod").exists():
+                _run_go(build_folder, "mod", "init", "program")
+                _run_go(build_folder, "get", f"{source}@{self.version}")
+            _run_go(build_folder, "build", "-ldflags=-s -w", "-o", program.name, source)
         return program
 
 
-def _require(place: Path, source: str, replaced: tuple[str, ...]) -> None:
+def _write_go_mod(build_folder: Path, source: str, replaced: tuple[str, ...]) -> None:
     """Write a go.mod for ``source`` with the libraries of ``SITES``, so that Go compiles them once for all programs.
 
     A module that asks for a newer release of such a library gets the older one, because the newer one is excluded.
@@ -65,28 +65,28 @@ def _require(place: Path, source: str, replaced: tuple[str, ...]) -> None:
     excluded: set[tuple[str, str]] = set()
     while True:
         lines = "".join(f"exclude {library} {version}\n" for library, version in sorted(excluded))
-        (place / "go.mod").write_text(f"{shared}\n{lines}")
-        shutil.copyfile(SITES / "go.sum", place / "go.sum")
-        newer = set(UPGRADED.findall(_go(place, "get", source).stderr))
+        (build_folder / "go.mod").write_text(f"{shared}\n{lines}")
+        shutil.copyfile(SITES / "go.sum", build_folder / "go.sum")
+        newer = set(UPGRADED.findall(_run_go(build_folder, "get", source).stderr))
         if not newer:
             return
         excluded |= newer
 
 
-def sites() -> Path:
+def build_sites_operator() -> Path:
     """The program of ``SITES``."""
     CACHE.mkdir(parents=True, exist_ok=True)
-    _go(SITES, "build", "-ldflags=-s -w", "-o", str(CACHE / "sites"), ".")
+    _run_go(SITES, "build", "-ldflags=-s -w", "-o", str(CACHE / "sites"), ".")
     return CACHE / "sites"
 
 
-def image(name: str, program: Path, path: str = "/program", *, link: str = "", user: str = "65532") -> None:
+def import_image(name: str, program: Path, path: str = "/program", *, link: str = "", user: str = "65532") -> None:
     """Import an image that has ``program`` at ``path``, as its entry point, and a symbolic ``link`` to it."""
     archive = io.BytesIO()
     with tarfile.open(fileobj=archive, mode="w") as tar:
         tar.add(program, path.lstrip("/"))
-        if ROOTS.exists():
-            tar.add(ROOTS.resolve(), str(ROOTS).lstrip("/"))
+        if CA_BUNDLE.exists():
+            tar.add(CA_BUNDLE.resolve(), str(CA_BUNDLE).lstrip("/"))
         if link:
             entry = tarfile.TarInfo(link.lstrip("/"))
             entry.type, entry.linkname = tarfile.SYMTYPE, path
@@ -98,13 +98,18 @@ def image(name: str, program: Path, path: str = "/program", *, link: str = "", u
     subprocess.run(["docker", "import", *changes, "-", name], input=archive.getvalue(), check=True, capture_output=True)
 
 
-def _go(place: Path, *words: str) -> subprocess.CompletedProcess[str]:
-    command = ["nice", "go", *words]
+def _run_go(folder: Path, *arguments: str) -> subprocess.CompletedProcess[str]:
+    command = ["nice", "go", *arguments]
     try:
-        done = subprocess.run(
-            command, cwd=place, env={**os.environ, **GO}, capture_output=True, text=True, timeout=BUILD_SECONDS
+        result = subprocess.run(
+            command,
+            cwd=folder,
+            env={**os.environ, **GO_ENVIRONMENT},
+            capture_output=True,
+            text=True,
+            timeout=BUILD_SECONDS,
         )
     except FileNotFoundError:
-        unavailable("no Go toolchain")
-    assert done.returncode == 0, f"go {' '.join(words)}: {done.stdout[-2000:]}{done.stderr[-4000:]}"
-    return done
+        skip_unavailable("no Go toolchain")
+    assert result.returncode == 0, f"go {' '.join(arguments)}: {result.stdout[-2000:]}{result.stderr[-4000:]}"
+    return result

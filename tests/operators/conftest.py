@@ -5,28 +5,28 @@ from collections.abc import Iterator
 
 import pytest
 
-from tests.e2e.binaries import binary
+from tests.e2e.binaries import require_binary
 from tests.e2e.daemon import CommandFailed, Daemon
 from tests.e2e.images import require_docker
-from tests.e2e.space import Space
+from tests.e2e.space import NamespaceClient
 
 
 @pytest.fixture(scope="session")
 def cluster(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Daemon]:
     """One cluster with the docker runtime, in which all operators are installed."""
     require_docker()
-    one = Daemon(tmp_path_factory.mktemp("podium"), "docker", binary("kubectl-1.37"))
-    one.up()
+    daemon = Daemon(tmp_path_factory.mktemp("podium"), "docker", require_binary("kubectl-1.37"))
+    daemon.up()
     try:
-        yield one
+        yield daemon
     finally:
         with contextlib.suppress(CommandFailed):
-            one.down("--grace-period", "5")
+            daemon.down("--grace-period", "5")
 
 
 @pytest.fixture
-def space(cluster: Daemon, request: pytest.FixtureRequest) -> Iterator[Space]:
+def space(cluster: Daemon, request: pytest.FixtureRequest) -> Iterator[NamespaceClient]:
     """A namespace of the test's own."""
-    one = Space(cluster, request.node.name.replace("_", "-")[:60].strip("-"))
-    yield one
-    one.remove()
+    test_space = NamespaceClient(cluster, request.node.name.replace("_", "-")[:60].strip("-"))
+    yield test_space
+    test_space.remove()

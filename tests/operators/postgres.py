@@ -8,7 +8,7 @@ import subprocess
 import tarfile
 from pathlib import Path
 
-from tests.e2e.binaries import unavailable
+from tests.e2e.binaries import skip_unavailable
 from tests.e2e.images import BUSYBOX
 
 PROGRAMS = Path("/usr/lib/postgresql")
@@ -20,21 +20,25 @@ OWNER = 26
 ACCOUNT = f"postgres:x:{OWNER}:{OWNER}::/var/lib/postgresql:/bin/sh\n"
 
 
-def postgres_image() -> str:
-    """Import the image; its name, whose tag is the version."""
-    found = sorted(PROGRAMS.glob("*/bin"))
-    if not found or not BUSYBOX.exists():
-        unavailable("no PostgreSQL (Debian: postgresql) or static busybox (busybox-static)")
-    programs = found[-1]
-    said = subprocess.run([programs / "postgres", "--version"], check=True, capture_output=True, text=True).stdout
-    name = f"ghcr.io/cloudnative-pg/postgresql:{said.split()[2]}"
+def import_postgres_image() -> str:
+    """Import the image and return its name, whose tag is the version."""
+    candidates = sorted(PROGRAMS.glob("*/bin"))
+    if not candidates or not BUSYBOX.exists():
+        skip_unavailable("no PostgreSQL (Debian: postgresql) or static busybox (busybox-static)")
+    programs = candidates[-1]
+    version_output = subprocess.run(
+        [programs / "postgres", "--version"], check=True, capture_output=True, text=True
+    ).stdout
+    name = f"ghcr.io/cloudnative-pg/postgresql:{version_output.split()[2]}"
     changes = (f"USER {OWNER}", f"ENV PATH={programs}:/usr/bin", "ENV LANG=C.UTF-8")
-    options = [word for change in changes for word in ("--change", change)]
-    subprocess.run(["docker", "import", *options, "-", name], input=_files(programs), check=True, capture_output=True)
+    options = [argument for change in changes for argument in ("--change", change)]
+    subprocess.run(
+        ["docker", "import", *options, "-", name], input=_build_archive(programs), check=True, capture_output=True
+    )
     return name
 
 
-def _files(programs: Path) -> bytes:
+def _build_archive(programs: Path) -> bytes:
     archive = io.BytesIO()
     with tarfile.open(fileobj=archive, mode="w") as tar:
         for link, target in (
@@ -48,7 +52,7 @@ def _files(programs: Path) -> bytes:
         for path in (str(programs.parent), *FILES):
             tar.add(path, path.lstrip("/"), filter=lambda entry: None if JIT in entry.name else entry)
         tar.add(BUSYBOX, "usr/bin/busybox")
-        for library in _libraries(programs.parent):
+        for library in _find_libraries(programs.parent):
             tar.add(library.resolve(), str(library).replace("/lib/", "/usr/lib/", 1).lstrip("/"))
         account = tarfile.TarInfo("etc/passwd")
         account.size = len(ACCOUNT)
@@ -60,8 +64,8 @@ def _files(programs: Path) -> bytes:
     return archive.getvalue()
 
 
-def _libraries(folder: Path) -> list[Path]:
+def _find_libraries(folder: Path) -> list[Path]:
     """The shared libraries that its programs and extensions load, and the loader."""
     files = [str(path) for path in (*folder.glob("bin/*"), *folder.glob("lib/*.so")) if JIT not in path.name]
-    said = subprocess.run(["ldd", *files], capture_output=True, text=True).stdout
-    return sorted({Path(path) for path in re.findall(r"(?:=> |^\t)(/\S+) \(", said, re.MULTILINE)})
+    ldd_output = subprocess.run(["ldd", *files], capture_output=True, text=True).stdout
+    return sorted({Path(path) for path in re.findall(r"(?:=> |^\t)(/\S+) \(", ldd_output, re.MULTILINE)})

@@ -7,9 +7,9 @@ import subprocess
 
 from tests.e2e.daemon import Daemon
 from tests.e2e.images import IMAGE
-from tests.operators.building import Module, image
+from tests.operators.building import GoModule, import_image
 
-MODULE = Module("github.com/tektoncd/pipeline", "v1.16.0")
+MODULE = GoModule("github.com/tektoncd/pipeline", "v1.16.0")
 PROGRAMS = ("controller", "webhook", "entrypoint", "nop", "workingdirinit")
 SHELL = "tekton.dev/shell:1"
 """For scripts. Its user is not root, because Tekton demands that."""
@@ -17,16 +17,16 @@ FOLDERS = ("100-namespace", "", "300-crds")
 
 
 def install(cluster: Daemon) -> None:
-    """The webhook makes its own certificates, and then serves defaults, validation and conversion."""
+    """Install Tekton. Its webhook makes its own certificates, and then serves defaults, validation and conversion."""
     for program in PROGRAMS:
-        image(_name(program), MODULE.program(f"cmd/{program}"), f"/ko-app/{program}")
+        import_image(_image_name(program), MODULE.program(f"cmd/{program}"), f"/ko-app/{program}")
     dockerfile = f"FROM {IMAGE}\nUSER 65532\n".encode()
     subprocess.run(
         ["docker", "build", "--quiet", "--tag", SHELL, "-"], input=dockerfile, check=True, capture_output=True
     )
     files = [path for folder in FOLDERS for path in sorted((MODULE.folder() / "config" / folder).glob("*.yaml"))]
     manifest = "\n---\n".join(path.read_text() for path in files)
-    manifest = re.sub(r"ko://\S+/cmd/([a-z]+)", lambda found: _name(found[1]), manifest)
+    manifest = re.sub(r"ko://\S+/cmd/([a-z]+)", lambda match: _image_name(match[1]), manifest)
     cluster.apply(re.sub(r"cgr\.dev/chainguard/busybox@\w+:\w+", SHELL, manifest))
     for name in ("webhook", "controller"):
         cluster.kubectl(
@@ -34,5 +34,5 @@ def install(cluster: Daemon) -> None:
         )
 
 
-def _name(program: str) -> str:
+def _image_name(program: str) -> str:
     return f"tekton.dev/{program}:{MODULE.version}"

@@ -9,7 +9,7 @@ from cryptography.hazmat.primitives import hashes, serialization
 from cryptography.hazmat.primitives.asymmetric import ec
 
 from tests.e2e.daemon import CommandFailed, Daemon
-from tests.e2e.space import Space
+from tests.e2e.space import NamespaceClient
 from tests.operators.cert_manager import install
 
 pytestmark = pytest.mark.operators
@@ -22,7 +22,7 @@ def installed(cluster: Daemon, tmp_path_factory: pytest.TempPathFactory) -> None
 
 
 @pytest.fixture
-def authority(space: Space) -> Space:
+def authority(space: NamespaceClient) -> NamespaceClient:
     """The namespace with an Issuer `ca`, whose own certificate a self-signed Issuer made."""
     authority = {"isCA": True, "commonName": "authority", "secretName": "authority", "issuerRef": {"name": "self"}}
     space.apply(
@@ -44,34 +44,34 @@ def certificate(name: str, **spec: Any) -> dict[str, Any]:
     return {"apiVersion": GROUP, "kind": "Certificate", "metadata": {"name": name}, "spec": spec}
 
 
-def in_secret(space: Space, name: str, key: str = "tls.crt") -> x509.Certificate:
+def read_certificate(space: NamespaceClient, name: str, key: str = "tls.crt") -> x509.Certificate:
     text = space.json("get", "secret", name)["data"][key]
     return x509.load_pem_x509_certificate(base64.b64decode(text))
 
 
-def test_a_certificate_is_issued_into_a_secret(authority: Space) -> None:
+def test_a_certificate_is_issued_into_a_secret(authority: NamespaceClient) -> None:
     authority.apply(certificate("web"))
     authority("wait", "--for=condition=Ready", "certificate/web", "--timeout=60s")
-    issued = in_secret(authority, "web")
-    issued.verify_directly_issued_by(in_secret(authority, "authority"))
+    issued = read_certificate(authority, "web")
+    issued.verify_directly_issued_by(read_certificate(authority, "authority"))
     names = issued.extensions.get_extension_for_class(x509.SubjectAlternativeName).value
     assert names.get_values_for_type(x509.DNSName) == ["web.example.com"]
 
 
-def test_a_certificate_whose_secret_is_deleted_is_issued_again(authority: Space) -> None:
+def test_a_certificate_whose_secret_is_deleted_is_issued_again(authority: NamespaceClient) -> None:
     authority.apply(certificate("web"))
     authority("wait", "--for=condition=Ready", "certificate/web", "--timeout=60s")
-    before = in_secret(authority, "web").serial_number
+    before = read_certificate(authority, "web").serial_number
     authority("delete", "secret", "web")
-    authority.wait("a new certificate", lambda: in_secret(authority, "web").serial_number != before)
+    authority.wait("a new certificate", lambda: read_certificate(authority, "web").serial_number != before)
 
 
-def test_the_webhook_refuses_a_bad_certificate(authority: Space) -> None:
+def test_the_webhook_refuses_a_bad_certificate(authority: NamespaceClient) -> None:
     with pytest.raises(CommandFailed, match=r'admission webhook "webhook.cert-manager.io" denied .*renewBefore'):
         authority.apply(certificate("bad", duration="2h", renewBefore="3h"))
 
 
-def test_an_ingress_gets_its_certificate(authority: Space) -> None:
+def test_an_ingress_gets_its_certificate(authority: NamespaceClient) -> None:
     backend = {"service": {"name": "shop", "port": {"number": 80}}}
     rule = {"host": "shop.example.com", "http": {"paths": [{"path": "/", "pathType": "Prefix", "backend": backend}]}}
     authority.apply(
@@ -82,10 +82,10 @@ def test_an_ingress_gets_its_certificate(authority: Space) -> None:
             "spec": {"tls": [{"hosts": ["shop.example.com"], "secretName": "shop"}], "rules": [rule]},
         }
     )
-    authority.wait("the certificate", lambda: in_secret(authority, "shop"))
+    authority.wait("the certificate", lambda: read_certificate(authority, "shop"))
 
 
-def test_an_issuer_signs_requests_of_kubernetes(authority: Space) -> None:
+def test_an_issuer_signs_requests_of_kubernetes(authority: NamespaceClient) -> None:
     key = ec.generate_private_key(ec.SECP256R1())
     name = x509.Name([x509.NameAttribute(x509.NameOID.COMMON_NAME, "client")])
     request = x509.CertificateSigningRequestBuilder().subject_name(name).sign(key, hashes.SHA256())
@@ -106,5 +106,5 @@ def test_an_issuer_signs_requests_of_kubernetes(authority: Space) -> None:
     authority("certificate", "approve", csr)
     signed = authority.wait("the certificate", lambda: authority.json("get", "csr", csr)["status"]["certificate"])
     issued = x509.load_pem_x509_certificate(base64.b64decode(signed))
-    issued.verify_directly_issued_by(in_secret(authority, "authority"))
+    issued.verify_directly_issued_by(read_certificate(authority, "authority"))
     assert issued.public_key() == key.public_key()

@@ -3,26 +3,26 @@ from __future__ import annotations
 import pytest
 
 from tests.e2e.daemon import CommandFailed, Daemon
-from tests.e2e.space import Space
-from tests.operators.building import Module, image
-from tests.operators.postgres import postgres_image
+from tests.e2e.space import NamespaceClient
+from tests.operators.building import GoModule, import_image
+from tests.operators.postgres import import_postgres_image
 
 pytestmark = pytest.mark.operators
-MODULE = Module("github.com/cloudnative-pg/cloudnative-pg", "v1.30.2")
+MODULE = GoModule("github.com/cloudnative-pg/cloudnative-pg", "v1.30.2")
 IMAGE = f"ghcr.io/cloudnative-pg/cloudnative-pg:{MODULE.version.removeprefix('v')}"
 SECONDS = 240
 
 
 @pytest.fixture(scope="module", autouse=True)
 def operator(cluster: Daemon) -> None:
-    image(IMAGE, MODULE.program("cmd/manager"), "/operator/manager_amd64", link="/manager")
+    import_image(IMAGE, MODULE.program("cmd/manager"), "/operator/manager_amd64", link="/manager")
     manifest = MODULE.folder() / f"releases/cnpg-{MODULE.version.removeprefix('v')}.yaml"
     cluster.kubectl("apply", "--server-side", "-f", str(manifest))
     cluster.kubectl("-n", "cnpg-system", "rollout", "status", "deployment", "--timeout=120s")
 
 
-def test_a_replica_takes_over_with_all_rows(space: Space) -> None:
-    spec = {"instances": 2, "imageName": postgres_image(), "storage": {"size": "1Gi"}}
+def test_a_replica_takes_over_with_all_rows(space: NamespaceClient) -> None:
+    spec = {"instances": 2, "imageName": import_postgres_image(), "storage": {"size": "1Gi"}}
     space.apply({"apiVersion": "postgresql.cnpg.io/v1", "kind": "Cluster", "metadata": {"name": "db"}, "spec": spec})
     space("wait", "--for=condition=Ready", "cluster/db", f"--timeout={SECONDS}s", timeout=SECONDS + 10)
     with pytest.raises(CommandFailed, match="can't shrink existing storage"):
@@ -35,5 +35,5 @@ def test_a_replica_takes_over_with_all_rows(space: Space) -> None:
     assert query(space, "db-2", "select count(*) from numbers") == "1000"
 
 
-def query(space: Space, pod: str, statement: str) -> str:
+def query(space: NamespaceClient, pod: str, statement: str) -> str:
     return space("exec", pod, "-c", "postgres", "--", "psql", "-Atc", statement).strip()

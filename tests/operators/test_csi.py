@@ -16,17 +16,17 @@ from tests.csi.driver import NAME
 from tests.csi.manifests import csi_driver, daemon_set, driver_pod
 from tests.e2e.daemon import Daemon
 from tests.e2e.images import IMAGE
-from tests.e2e.space import Space
-from tests.operators.building import Module, image
+from tests.e2e.space import NamespaceClient
+from tests.operators.building import GoModule, import_image
 
 pytestmark = pytest.mark.operators
 SOURCE = "github.com/kubernetes-csi"
-SNAPSHOTS = Module(f"{SOURCE}/external-snapshotter/v8", "v8.7.1")
-KINDS = Module(f"{SOURCE}/external-snapshotter/client/v8", "v8.7.0")
+SNAPSHOTS = GoModule(f"{SOURCE}/external-snapshotter/v8", "v8.7.1")
+KINDS = GoModule(f"{SOURCE}/external-snapshotter/client/v8", "v8.7.0")
 SIDECARS = {
-    "csi-provisioner": (Module(f"{SOURCE}/external-provisioner/v6", "v6.4.1"), "deploy/kubernetes/rbac.yaml"),
-    "csi-attacher": (Module(f"{SOURCE}/external-attacher/v4", "v4.13.1"), "deploy/kubernetes/rbac.yaml"),
-    "csi-resizer": (Module(f"{SOURCE}/external-resizer/v2", "v2.3.1"), "deploy/kubernetes/rbac.yaml"),
+    "csi-provisioner": (GoModule(f"{SOURCE}/external-provisioner/v6", "v6.4.1"), "deploy/kubernetes/rbac.yaml"),
+    "csi-attacher": (GoModule(f"{SOURCE}/external-attacher/v4", "v4.13.1"), "deploy/kubernetes/rbac.yaml"),
+    "csi-resizer": (GoModule(f"{SOURCE}/external-resizer/v2", "v2.3.1"), "deploy/kubernetes/rbac.yaml"),
     "csi-snapshotter": (SNAPSHOTS, "deploy/kubernetes/csi-snapshotter/rbac-csi-snapshotter.yaml"),
 }
 OPTIONS = {"csi-provisioner": ("--enable-capacity", "--extra-create-metadata", "--capacity-ownerref-level=-1")}
@@ -41,15 +41,19 @@ def driver(cluster: Daemon, tmp_path_factory: pytest.TempPathFactory) -> Iterato
     install_snapshots(cluster)
     sidecars, bindings = [], []
     for name, (module, rules) in SIDECARS.items():
-        image(f"{name}:{module.version}", module.program(f"cmd/{name}"), user="0")
+        import_image(f"{name}:{module.version}", module.program(f"cmd/{name}"), user="0")
         text = (module.folder() / rules).read_text()
         cluster.apply(text)
-        bindings += [bound(one) for one in yaml.safe_load_all(text) if one and one["kind"].endswith("Binding")]
+        bindings += [
+            bind_to_driver(manifest)
+            for manifest in yaml.safe_load_all(text)
+            if manifest and manifest["kind"].endswith("Binding")
+        ]
         sidecars.append(sidecar(name, module.version))
     account = {"apiVersion": "v1", "kind": "ServiceAccount", "metadata": {"name": "driver"}}
     template = driver_pod(folder, *sidecars)
     template["spec"]["serviceAccountName"] = "driver"
-    manifests = [account, *bindings, csi_driver(storageCapacity=True), daemon_set(template), *classes()]
+    manifests = [account, *bindings, csi_driver(storageCapacity=True), daemon_set(template), *class_manifests()]
     cluster.apply(yaml.safe_dump_all(manifests))
     cluster.kubectl("rollout", "status", "daemonset/driver", f"--timeout={SECONDS}s", timeout=SECONDS + 10)
     yield folder
@@ -61,14 +65,14 @@ def install_snapshots(cluster: Daemon) -> None:
         cluster.kubectl("apply", "-f", str(file))
     folder = SNAPSHOTS.folder() / "deploy/kubernetes/snapshot-controller"
     setup = (folder / "setup-snapshot-controller.yaml").read_text()
-    [deployment] = [one for one in yaml.safe_load_all(setup) if one]
+    [deployment] = [manifest for manifest in yaml.safe_load_all(setup) if manifest]
     name = deployment["spec"]["template"]["spec"]["containers"][0]["image"]
-    image(name, SNAPSHOTS.program("cmd/snapshot-controller"))
+    import_image(name, SNAPSHOTS.program("cmd/snapshot-controller"))
     cluster.apply((folder / "rbac-snapshot-controller.yaml").read_text())
     cluster.apply(setup)
 
 
-def bound(binding: dict[str, Any]) -> dict[str, Any]:
+def bind_to_driver(binding: dict[str, Any]) -> dict[str, Any]:
     """The same permissions for the account of the driver's pod."""
     subject = {"kind": "ServiceAccount", "name": "driver", "namespace": "default"}
     metadata = {**binding["metadata"], "name": f"driver-{binding['metadata']['name']}"}
@@ -86,7 +90,7 @@ def sidecar(name: str, version: str) -> dict[str, Any]:
     }
 
 
-def classes() -> list[dict[str, Any]]:
+def class_manifests() -> list[dict[str, Any]]:
     storage = {"apiVersion": "storage.k8s.io/v1", "kind": "StorageClass", "metadata": {"name": "directories"}}
     snapshots = {"apiVersion": f"{GROUP}/v1", "kind": "VolumeSnapshotClass", "metadata": {"name": "directories"}}
     return [
@@ -133,28 +137,28 @@ def stateful_set(name: str, script: str, **spec: Any) -> dict[str, Any]:
     }
 
 
-def rolled_out(space: Space, name: str) -> None:
+def wait_for_rollout(space: NamespaceClient, name: str) -> None:
     space("rollout", "status", f"statefulset/{name}", f"--timeout={SECONDS}s", timeout=SECONDS + 10)
 
 
-def test_a_stateful_set_writes_moves_grows_and_is_restored(space: Space, driver: Path) -> None:
+def test_a_stateful_set_writes_moves_grows_and_is_restored(space: NamespaceClient, driver: Path) -> None:
     space.apply(stateful_set("db", "echo row >> /data/rows"))
-    rolled_out(space, "db")
+    wait_for_rollout(space, "db")
     volume = space.json("get", "pvc", "data-db-0")["spec"]["volumeName"]
     [attached] = [
-        one
-        for one in space.json("get", "volumeattachments")["items"]
-        if one["spec"]["source"]["persistentVolumeName"] == volume
+        attachment
+        for attachment in space.json("get", "volumeattachments")["items"]
+        if attachment["spec"]["source"]["persistentVolumeName"] == volume
     ]
     assert attached["status"]["attached"]
     space("delete", "pod", "db-0")
-    rolled_out(space, "db")
+    wait_for_rollout(space, "db")
     assert space.exec("db-0", "cat /data/rows").split() == ["row", "row"]
 
     larger = {"spec": {"resources": {"requests": {"storage": "2Gi"}}, "volumeAttributesClassName": "gold"}}
     space("patch", "pvc", "data-db-0", "--type=merge", "-p", json.dumps(larger))
-    space.wait("the size", lambda: status(space)["capacity"]["storage"] == "2Gi", SECONDS)
-    space.wait("the class", lambda: status(space).get("currentVolumeAttributesClassName") == "gold", SECONDS)
+    space.wait("the size", lambda: get_claim_status(space)["capacity"]["storage"] == "2Gi", SECONDS)
+    space.wait("the class", lambda: get_claim_status(space).get("currentVolumeAttributesClassName") == "gold", SECONDS)
     handle = space.json("get", "pv", volume)["spec"]["csi"]["volumeHandle"]
     assert json.loads((driver / f"{handle}.json").read_text()) == {"size": 2 * 2**30, "tier": "gold"}
 
@@ -170,7 +174,7 @@ def test_a_stateful_set_writes_moves_grows_and_is_restored(space: Space, driver:
     space.exec("db-0", "rm /data/rows")
     restored = {"apiGroup": GROUP, "kind": "VolumeSnapshot", "name": "monday"}
     space.apply(stateful_set("old", "true", dataSource=restored, resources={"requests": {"storage": "2Gi"}}))
-    rolled_out(space, "old")
+    wait_for_rollout(space, "old")
     assert space.exec("old-0", "cat /data/rows").split() == ["row", "row"]
 
     space("delete", "statefulset", "db", "old")
@@ -179,6 +183,6 @@ def test_a_stateful_set_writes_moves_grows_and_is_restored(space: Space, driver:
     assert space.json("get", "volumeattachments")["items"] == []
 
 
-def status(space: Space) -> dict[str, Any]:
-    found: dict[str, Any] = space.json("get", "pvc", "data-db-0")["status"]
-    return found
+def get_claim_status(space: NamespaceClient) -> dict[str, Any]:
+    status: dict[str, Any] = space.json("get", "pvc", "data-db-0")["status"]
+    return status

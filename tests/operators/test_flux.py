@@ -18,15 +18,15 @@ import pytest
 from orchestrator import Cluster
 from orchestrator.client.kinds import Kind
 from orchestrator.embedding.blocking import BlockingCluster
-from tests.operators.building import Module
+from tests.operators.building import GoModule
 
 pytestmark = [pytest.mark.operators, pytest.mark.filterwarnings("ignore")]
-MODULE = Module(
+MODULE = GoModule(
     "github.com/fluxcd/kustomize-controller",
     "v1.9.6",
     replaced=("github.com/opencontainers/go-digest v1.0.1-0.20220411205349-bde1400a84be",),
 )
-SOURCES = Module("github.com/fluxcd/source-controller", "v1.9.6")
+SOURCES = GoModule("github.com/fluxcd/source-controller", "v1.9.6")
 FLAGS = ("--metrics-addr=0", "--health-addr=127.0.0.1:0", "--log-level=error", "--watch-all-namespaces")
 REPOSITORIES = Kind("source.toolkit.fluxcd.io", "v1", "gitrepositories", "GitRepository")
 
@@ -92,15 +92,15 @@ def archives(tmp_path_factory: pytest.TempPathFactory) -> Iterator[tuple[Path, s
 def cluster(tmp_path_factory: pytest.TempPathFactory) -> Iterator[BlockingCluster]:
     program = MODULE.program()
     kubeconfig = tmp_path_factory.mktemp("flux") / "kubeconfig"
-    with Cluster.start(nodes=1, serve=True) as held:
-        kubeconfig.write_text(held.kubeconfig())
+    with Cluster.start(nodes=1, serve=True) as started:
+        kubeconfig.write_text(started.kubeconfig())
         for module in (MODULE, SOURCES):
-            for made in held.apply(module.folder() / "config/crd/bases"):
-                held.wait(f"crd/{made.metadata.name}", "Established")
+            for definition in started.apply(module.folder() / "config/crd/bases"):
+                started.wait(f"crd/{definition.metadata.name}", "Established")
         environment = {**os.environ, "KUBECONFIG": str(kubeconfig), "RUNTIME_NAMESPACE": "default"}
         controller = subprocess.Popen([program, *FLAGS], env=environment)
         try:
-            yield held
+            yield started
         finally:
             controller.terminate()
             controller.wait(30)
@@ -129,7 +129,7 @@ def publish(cluster: BlockingCluster, archives: tuple[Path, str], revision: str,
     cluster.client.update_status(REPOSITORIES, repository)
     cluster.wait(
         "kustomization/shop",
-        lambda held: held.get("status", {}).get("lastAppliedRevision") == f"main@sha1:{revision}",
+        lambda kustomization: kustomization.get("status", {}).get("lastAppliedRevision") == f"main@sha1:{revision}",
         timeout=120,
     )
 

@@ -10,10 +10,10 @@ import pytest
 
 from orchestrator import Cluster
 from orchestrator.embedding.blocking import BlockingCluster
-from tests.operators.building import Module
+from tests.operators.building import GoModule
 
 pytestmark = [pytest.mark.operators, pytest.mark.filterwarnings("ignore")]
-MODULE = Module("sigs.k8s.io/karpenter", "v1.14.1", shared=False)
+MODULE = GoModule("sigs.k8s.io/karpenter", "v1.14.1", shared=False)
 DEFINITIONS = ("kwok/charts/crds", "kwok/apis/crds")
 SETTINGS = {"DISABLE_LEADER_ELECTION": "true", "METRICS_PORT": "0", "HEALTH_PROBE_PORT": "0", "LOG_LEVEL": "error"}
 PODS = 500
@@ -60,15 +60,15 @@ def cluster(tmp_path_factory: pytest.TempPathFactory) -> Iterator[BlockingCluste
     """A cluster without nodes, and Karpenter beside it."""
     program, manifests = MODULE.program("kwok"), MODULE.folder()
     kubeconfig = tmp_path_factory.mktemp("karpenter") / "kubeconfig"
-    with Cluster.start(nodes=0, serve=True) as held:
-        kubeconfig.write_text(held.kubeconfig())
+    with Cluster.start(nodes=0, serve=True) as started:
+        kubeconfig.write_text(started.kubeconfig())
         for folder in DEFINITIONS:
-            for made in held.apply(manifests / folder):
-                held.wait(f"crd/{made.metadata.name}", "Established")
-        held.apply(POOL)
+            for definition in started.apply(manifests / folder):
+                started.wait(f"crd/{definition.metadata.name}", "Established")
+        started.apply(POOL)
         karpenter = subprocess.Popen([program], env={**os.environ, **SETTINGS, "KUBECONFIG": str(kubeconfig)})
         try:
-            yield held
+            yield started
         finally:
             karpenter.terminate()
             karpenter.wait(30)
@@ -83,29 +83,29 @@ def scale(cluster: BlockingCluster, replicas: int) -> None:
     )
 
 
-def cpus(cluster: BlockingCluster) -> int:
+def count_cpus(cluster: BlockingCluster) -> int:
     """The CPUs of all nodes."""
     return sum(int(node.status.capacity["cpu"]) for node in cluster.list("nodes"))
 
 
-def until_cpus(cluster: BlockingCluster, most: int) -> None:
-    """Wait until Karpenter has removed the nodes beyond ``most`` CPUs."""
+def wait_for_cpus(cluster: BlockingCluster, max_cpus: int) -> None:
+    """Wait until Karpenter has removed the nodes beyond ``max_cpus`` CPUs."""
     for _ in range(int(WAIT_SECONDS)):
-        if cpus(cluster) <= most:
+        if count_cpus(cluster) <= max_cpus:
             return
         cluster.pause(1.0)
-    raise AssertionError(f"expected at most {most} CPUs, found {cpus(cluster)}")
+    raise AssertionError(f"expected at most {max_cpus} CPUs, found {count_cpus(cluster)}")
 
 
 def test_nodes_follow_a_deployment(cluster: BlockingCluster) -> None:
     scale(cluster, PODS)
-    assert cpus(cluster) >= PODS
+    assert count_cpus(cluster) >= PODS
     scale(cluster, PODS // 10)
-    until_cpus(cluster, PODS // 2)  # consolidated
+    wait_for_cpus(cluster, PODS // 2)  # consolidated
     lost = cluster.list("pods", app="web")[0].spec.nodeName
     cluster.delete("node", lost)
     cluster.wait(f"node/{lost}", "deleted", timeout=WAIT_SECONDS)
     scale(cluster, PODS // 10)
     assert lost not in {node.metadata.name for node in cluster.list("nodes")}
     scale(cluster, 0)
-    until_cpus(cluster, 0)
+    wait_for_cpus(cluster, 0)

@@ -9,12 +9,12 @@ import pytest
 
 from tests.e2e.daemon import Daemon
 from tests.e2e.images import IMAGE
-from tests.e2e.space import Space
-from tests.operators.building import Module, image
+from tests.e2e.space import NamespaceClient
+from tests.operators.building import GoModule, import_image
 from tests.operators.charts import install
 
 pytestmark = pytest.mark.operators
-MODULE = Module("sigs.k8s.io/kueue", "v0.17.8", shared=False)
+MODULE = GoModule("sigs.k8s.io/kueue", "v0.17.8", shared=False)
 IMAGE_NAME = "us-central1-docker.pkg.dev/k8s-staging-images/kueue/kueue:release-0.17"
 API = "kueue.x-k8s.io/v1beta2"
 PENDING = "/apis/visibility.kueue.x-k8s.io/v1beta2/clusterqueues/team/pendingworkloads"
@@ -22,13 +22,13 @@ PENDING = "/apis/visibility.kueue.x-k8s.io/v1beta2/clusterqueues/team/pendingwor
 
 @pytest.fixture(scope="module", autouse=True)
 def controller(cluster: Daemon) -> None:
-    image(IMAGE_NAME, MODULE.program("cmd/kueue"), "/manager")
+    import_image(IMAGE_NAME, MODULE.program("cmd/kueue"), "/manager")
     manager = "controllerManager.manager"
     small = f"{manager}.resources.requests.cpu=10m"
     install(cluster, MODULE.folder() / "charts/kueue", "kueue", f"{manager}.image.pullPolicy=IfNotPresent", small)
 
 
-def queue() -> list[dict[str, Any]]:
+def queue_manifests() -> list[dict[str, Any]]:
     """A queue with room for one CPU."""
     flavor = {"name": "default", "resources": [{"name": "cpu", "nominalQuota": 1}]}
     spec = {"namespaceSelector": {}, "resourceGroups": [{"coveredResources": ["cpu"], "flavors": [flavor]}]}
@@ -54,8 +54,8 @@ def job(name: str, script: str) -> dict[str, Any]:
     }
 
 
-def test_a_job_waits_until_its_queue_has_room(space: Space) -> None:
-    space.apply(*queue())
+def test_a_job_waits_until_its_queue_has_room(space: NamespaceClient) -> None:
+    space.apply(*queue_manifests())
     space("wait", "--for=condition=Active", "clusterqueue/team", "--timeout=60s")
     space.apply(job("first", "until [ -e /tmp/go ]; do sleep 0.2; done"))
     space("wait", "--for=jsonpath={.status.ready}=1", "job/first", "--timeout=60s")

@@ -13,10 +13,10 @@ import yaml
 
 from orchestrator import Cluster
 from orchestrator.embedding.blocking import BlockingCluster
-from tests.operators.building import Module
+from tests.operators.building import GoModule
 
 pytestmark = [pytest.mark.operators, pytest.mark.filterwarnings("ignore")]
-MODULE = Module("github.com/prometheus-operator/prometheus-operator", "v0.92.1")
+MODULE = GoModule("github.com/prometheus-operator/prometheus-operator", "v0.92.1")
 FLAGS = ("--web.listen-address=127.0.0.1:0", "--log-level=error")
 
 MONITORING = """
@@ -37,7 +37,7 @@ spec: {groups: [{name: shop, rules: [{alert: Down, expr: up == 0, for: 5m}]}]}
 """
 
 
-def credentials(kubeconfig: str, folder: Path) -> list[str]:
+def write_credential_flags(kubeconfig: str, folder: Path) -> list[str]:
     """The flags that stand for a kubeconfig, which this operator does not read."""
     config = yaml.safe_load(kubeconfig)
     server, user = config["clusters"][0]["cluster"], config["users"][0]["user"]
@@ -55,12 +55,12 @@ def credentials(kubeconfig: str, folder: Path) -> list[str]:
 @pytest.fixture
 def cluster(tmp_path: Path) -> Iterator[BlockingCluster]:
     program = MODULE.program("cmd/operator")
-    with Cluster.start(nodes=1, serve=True) as held:
-        for made in held.apply(MODULE.folder() / "example/prometheus-operator-crd"):
-            held.wait(f"crd/{made.metadata.name}", "Established")
-        operator = subprocess.Popen([program, *credentials(held.kubeconfig(), tmp_path), *FLAGS])
+    with Cluster.start(nodes=1, serve=True) as started:
+        for definition in started.apply(MODULE.folder() / "example/prometheus-operator-crd"):
+            started.wait(f"crd/{definition.metadata.name}", "Established")
+        operator = subprocess.Popen([program, *write_credential_flags(started.kubeconfig(), tmp_path), *FLAGS])
         try:
-            yield held
+            yield started
         finally:
             operator.terminate()
             operator.wait(30)
@@ -73,7 +73,9 @@ def test_a_prometheus_runs_with_what_its_monitors_say_and_goes(cluster: Blocking
     written = cluster.get("secret/prometheus-main").data["prometheus.yaml.gz"]
     assert "serviceMonitor/default/shop/0" in gzip.decompress(base64.b64decode(written)).decode()
     [rules] = [
-        held for held in cluster.list("configmaps") if held.metadata.name.startswith("prometheus-main-rulefiles")
+        config_map
+        for config_map in cluster.list("configmaps")
+        if config_map.metadata.name.startswith("prometheus-main-rulefiles")
     ]
     assert "alert: Down" in "".join(rules.data.values())
     cluster.delete("prometheus/main")

@@ -11,10 +11,10 @@ import pytest
 
 from orchestrator import Cluster
 from orchestrator.embedding.blocking import BlockingCluster
-from tests.operators.building import Module
+from tests.operators.building import GoModule
 
 pytestmark = [pytest.mark.operators, pytest.mark.filterwarnings("ignore")]
-MODULE = Module("github.com/stakater/Reloader", "v1.4.22", replaced=("k8s.io/kubectl v0.37.2",))
+MODULE = GoModule("github.com/stakater/Reloader", "v1.4.22", replaced=("k8s.io/kubectl v0.37.2",))
 
 WEB = """
 apiVersion: v1
@@ -36,15 +36,15 @@ spec:
 
 @pytest.fixture
 def cluster(tmp_path: Path) -> Iterator[BlockingCluster]:
-    with Cluster.start(nodes=1, serve=True) as held:
-        (tmp_path / "kubeconfig").write_text(held.kubeconfig())
+    with Cluster.start(nodes=1, serve=True) as started:
+        (tmp_path / "kubeconfig").write_text(started.kubeconfig())
         environment = {**os.environ, "KUBECONFIG": str(tmp_path / "kubeconfig")}
         controller = subprocess.Popen([MODULE.program()], env=environment, stderr=subprocess.PIPE, text=True)
         try:
             assert controller.stderr is not None
             while "resource type: configmaps" not in controller.stderr.readline():
                 assert controller.poll() is None
-            yield held
+            yield started
         finally:
             controller.terminate()
             controller.wait(30)
@@ -54,6 +54,6 @@ def test_a_deployment_is_rolled_out_with_new_settings(cluster: BlockingCluster) 
     cluster.apply(WEB)
     cluster.wait("deployment/web", "Available")
     cluster.apply(WEB.replace("slow", "fast"))
-    cluster.wait("deployment/web", lambda held: held.status.get("observedGeneration") == 2)
+    cluster.wait("deployment/web", lambda deployment: deployment.status.get("observedGeneration") == 2)
     [variable] = cluster.get("deployment/web").spec.template.spec.containers[0].env
     assert variable.name == "STAKATER_SETTINGS_CONFIGMAP"

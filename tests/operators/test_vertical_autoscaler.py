@@ -10,10 +10,10 @@ import pytest
 
 from orchestrator import Cluster
 from orchestrator.embedding.blocking import BlockingCluster
-from tests.operators.building import Module
+from tests.operators.building import GoModule
 
 pytestmark = [pytest.mark.operators, pytest.mark.filterwarnings("ignore")]
-MODULE = Module("k8s.io/autoscaler/vertical-pod-autoscaler", "v1.8.1")
+MODULE = GoModule("k8s.io/autoscaler/vertical-pod-autoscaler", "v1.8.1")
 FLAGS = ("--recommender-interval=2s", "--address=127.0.0.1:0")
 
 WEB = """
@@ -38,13 +38,13 @@ spec:
 @pytest.fixture
 def cluster(tmp_path: Path) -> Iterator[BlockingCluster]:
     program, kubeconfig = MODULE.program("pkg/recommender"), tmp_path / "kubeconfig"
-    with Cluster.start(nodes=1, serve=True) as held:
-        kubeconfig.write_text(held.kubeconfig())
-        for made in held.apply(MODULE.folder() / "deploy/vpa-v1-crd-gen.yaml"):
-            held.wait(f"crd/{made.metadata.name}", "Established")
+    with Cluster.start(nodes=1, serve=True) as started:
+        kubeconfig.write_text(started.kubeconfig())
+        for definition in started.apply(MODULE.folder() / "deploy/vpa-v1-crd-gen.yaml"):
+            started.wait(f"crd/{definition.metadata.name}", "Established")
         recommender = subprocess.Popen([program, f"--kubeconfig={kubeconfig}", *FLAGS], stderr=subprocess.DEVNULL)
         try:
-            yield held
+            yield started
         finally:
             recommender.terminate()
             recommender.wait(30)
@@ -52,7 +52,7 @@ def cluster(tmp_path: Path) -> Iterator[BlockingCluster]:
 
 def test_a_deployment_gets_a_recommendation(cluster: BlockingCluster) -> None:
     cluster.apply(WEB)
-    told = cluster.wait("verticalpodautoscaler/web", "RecommendationProvided", timeout=120)
-    [container] = told.status.recommendation.containerRecommendations
+    autoscaler = cluster.wait("verticalpodautoscaler/web", "RecommendationProvided", timeout=120)
+    [container] = autoscaler.status.recommendation.containerRecommendations
     assert container.containerName == "web"
     assert set(container.target) == {"cpu", "memory"}

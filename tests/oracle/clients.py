@@ -36,76 +36,80 @@ READY: dict[str, Any] = {
     "phase": "Running",
     "conditions": [{"type": "Ready", "status": "True", "lastProbeTime": TIME, "lastTransitionTime": TIME}],
 }
-PLACED = {"type": "PodScheduled", "status": "True", "lastProbeTime": TIME, "lastTransitionTime": TIME}
+SCHEDULED_CONDITION = {"type": "PodScheduled", "status": "True", "lastProbeTime": TIME, "lastTransitionTime": TIME}
 
 
-def config(name: str, **labels: str) -> dict[str, Any]:
+def config_map(name: str, **labels: str) -> dict[str, Any]:
     return {"metadata": {"name": name, "labels": labels}, "data": {"a": "b"}}
 
 
-def debugger(name: str, **more: Any) -> dict[str, Any]:
-    return {"spec": {"ephemeralContainers": [{"name": name, "image": "busybox", **more}]}}
+def ephemeral_container_patch(name: str, **fields: Any) -> dict[str, Any]:
+    return {"spec": {"ephemeralContainers": [{"name": name, "image": "busybox", **fields}]}}
 
 
-def pods() -> Iterator[Case]:
+def pod_subresource_cases() -> Iterator[Case]:
     """Ephemeral containers, resizes, bindings and evictions."""
-    one = f"{PODS}/web"
+    pod_path = f"{PODS}/web"
     yield Case("create", "POST", PODS, {**pod("web"), "metadata": {"name": "web", "labels": {"app": "web"}}})
-    yield Case("ephemeral: get", "GET", f"{one}/ephemeralcontainers")
+    yield Case("ephemeral: get", "GET", f"{pod_path}/ephemeralcontainers")
     for name, body in (
-        ("ephemeral: add", debugger("debug")),
-        ("ephemeral: without a name", debugger("")),
-        ("ephemeral: name of a container", debugger("c")),
-        ("ephemeral: with ports", debugger("ported", ports=[{"containerPort": 1}])),
-        ("ephemeral: add another", debugger("second", targetContainerName="c")),
-        ("ephemeral: target that is none", debugger("third", targetContainerName="nobody")),
+        ("ephemeral: add", ephemeral_container_patch("debug")),
+        ("ephemeral: without a name", ephemeral_container_patch("")),
+        ("ephemeral: name of a container", ephemeral_container_patch("c")),
+        ("ephemeral: with ports", ephemeral_container_patch("ported", ports=[{"containerPort": 1}])),
+        ("ephemeral: add another", ephemeral_container_patch("second", targetContainerName="c")),
+        ("ephemeral: target that is none", ephemeral_container_patch("third", targetContainerName="nobody")),
         ("ephemeral: remove", {"spec": {"ephemeralContainers": [{"name": "debug", "$patch": "delete"}]}}),
         ("ephemeral: change", {"spec": {"ephemeralContainers": [{"name": "debug", "image": "other"}]}}),
     ):
-        yield Case(name, "PATCH", f"{one}/ephemeralcontainers", body, typed(STRATEGIC))
-    yield Case("ephemeral: not by the pod itself", "PATCH", one, debugger("fourth"), typed(STRATEGIC))
+        yield Case(name, "PATCH", f"{pod_path}/ephemeralcontainers", body, typed(STRATEGIC))
+    yield Case(
+        "ephemeral: not by the pod itself", "PATCH", pod_path, ephemeral_container_patch("fourth"), typed(STRATEGIC)
+    )
     yield Case("ephemeral: at creation", "POST", PODS, pod("x", ephemeralContainers=[{"name": "e", "image": "b"}]))
     sized = {"spec": {"containers": [{"name": "c", "resources": {"requests": {"cpu": "100m"}}}]}}
-    yield Case("resize by the pod itself", "PATCH", one, sized, typed(STRATEGIC))
-    yield Case("get resize", "GET", f"{one}/resize")
+    yield Case("resize by the pod itself", "PATCH", pod_path, sized, typed(STRATEGIC))
+    yield Case("get resize", "GET", f"{pod_path}/resize")
     binding = {"metadata": {"name": "web"}, "target": {"kind": "Node", "name": "n1"}}
-    yield Case("bind to no node", "POST", f"{one}/binding", {"metadata": {"name": "web"}, "target": {}})
-    yield Case("bind", "POST", f"{one}/binding", binding)
-    yield Case("bind again", "POST", f"{one}/binding", binding)
+    yield Case("bind to no node", "POST", f"{pod_path}/binding", {"metadata": {"name": "web"}, "target": {}})
+    yield Case("bind", "POST", f"{pod_path}/binding", binding)
+    yield Case("bind again", "POST", f"{pod_path}/binding", binding)
     yield Case("bind what is not there", "POST", f"{PODS}/none/binding", {**binding, "metadata": {"name": "none"}})
     budget = {"metadata": {"name": "b"}, "spec": {"minAvailable": 1, "selector": {"matchLabels": {"app": "web"}}}}
     yield Case("budget", "POST", BUDGETS, budget)
     yield Case(
         "ready",
         "PATCH",
-        f"{one}/status",
-        {"status": {**READY, "conditions": [*READY["conditions"], PLACED]}},
+        f"{pod_path}/status",
+        {"status": {**READY, "conditions": [*READY["conditions"], SCHEDULED_CONDITION]}},
         typed(STRATEGIC),
     )
     eviction = {"apiVersion": "policy/v1", "kind": "Eviction", "metadata": {"name": "web"}}
-    yield Case("evict: nobody counted", "POST", f"{one}/eviction", eviction)
-    counted = {"observedGeneration": 1, "currentHealthy": 1, "desiredHealthy": 1, "expectedPods": 1}
-    yield Case("count", "PATCH", f"{BUDGETS}/b/status", {"status": {**counted, "disruptionsAllowed": 0}}, typed(MERGE))
-    yield Case("evict: not allowed", "POST", f"{one}/eviction", eviction)
+    yield Case("evict: nobody counted", "POST", f"{pod_path}/eviction", eviction)
+    budget_status = {"observedGeneration": 1, "currentHealthy": 1, "desiredHealthy": 1, "expectedPods": 1}
+    yield Case(
+        "count", "PATCH", f"{BUDGETS}/b/status", {"status": {**budget_status, "disruptionsAllowed": 0}}, typed(MERGE)
+    )
+    yield Case("evict: not allowed", "POST", f"{pod_path}/eviction", eviction)
     yield Case("allow", "PATCH", f"{BUDGETS}/b/status", {"status": {"disruptionsAllowed": 1}}, typed(MERGE))
     yield Case("budget table", "GET", f"{BUDGETS}/b", headers=TABLE)
     yield Case("evict: what is not there", "POST", f"{PODS}/none/eviction", {**eviction, "metadata": {"name": "none"}})
-    yield Case("evict: another name", "POST", f"{one}/eviction", {**eviction, "metadata": {"name": "other"}})
-    yield Case("evict: dry run", "POST", f"{one}/eviction?dryRun=All", eviction)
-    yield Case("evict: allowed", "POST", f"{one}/eviction", eviction)
-    yield Case("it waits for its grace", "GET", one)
-    yield Case("shorter grace", "DELETE", f"{one}?gracePeriodSeconds=5")
-    yield Case("longer grace", "DELETE", f"{one}?gracePeriodSeconds=50")
-    yield Case("negative grace", "DELETE", f"{one}?gracePeriodSeconds=-1")
-    yield Case("table while it ends", "GET", one, headers=TABLE)
-    yield Case("no grace", "DELETE", f"{one}?gracePeriodSeconds=0")
-    yield Case("it is gone", "GET", one)
+    yield Case("evict: another name", "POST", f"{pod_path}/eviction", {**eviction, "metadata": {"name": "other"}})
+    yield Case("evict: dry run", "POST", f"{pod_path}/eviction?dryRun=All", eviction)
+    yield Case("evict: allowed", "POST", f"{pod_path}/eviction", eviction)
+    yield Case("it waits for its grace", "GET", pod_path)
+    yield Case("shorter grace", "DELETE", f"{pod_path}?gracePeriodSeconds=5")
+    yield Case("longer grace", "DELETE", f"{pod_path}?gracePeriodSeconds=50")
+    yield Case("negative grace", "DELETE", f"{pod_path}?gracePeriodSeconds=-1")
+    yield Case("table while it ends", "GET", pod_path, headers=TABLE)
+    yield Case("no grace", "DELETE", f"{pod_path}?gracePeriodSeconds=0")
+    yield Case("it is gone", "GET", pod_path)
     yield Case("budget after", "GET", f"{BUDGETS}/b")
     yield Case("delete the budget", "DELETE", f"{BUDGETS}/b")
 
 
-def scales() -> Iterator[Case]:
-    """``scale`` of each workload that has one, by PUT and by patches."""
+def scale_cases() -> Iterator[Case]:
+    """Cases for the ``scale`` subresource of each workload that has one, by PUT and by patches."""
     bare: dict[str, Any] = deployment("s")
     kinds = {
         "deployments": bare,
@@ -113,43 +117,47 @@ def scales() -> Iterator[Case]:
         "statefulsets": {**bare, "kind": "StatefulSet", "spec": {**bare["spec"], "serviceName": "s"}},
     }
     for plural, manifest in kinds.items():
-        where = f"/apis/apps/v1/namespaces/{NAMESPACE}/{plural}"
+        collection_path = f"/apis/apps/v1/namespaces/{NAMESPACE}/{plural}"
         scale: dict[str, Any] = {
             "apiVersion": "autoscaling/v1",
             "kind": "Scale",
             "metadata": {"name": "s", "namespace": NAMESPACE},
         }
-        yield Case(f"{plural}: create", "POST", where, manifest)
-        yield Case(f"{plural}: get scale", "GET", f"{where}/s/scale")
-        yield Case(f"{plural}: put", "PUT", f"{where}/s/scale", {**scale, "spec": {"replicas": 3}})
+        yield Case(f"{plural}: create", "POST", collection_path, manifest)
+        yield Case(f"{plural}: get scale", "GET", f"{collection_path}/s/scale")
+        yield Case(f"{plural}: put", "PUT", f"{collection_path}/s/scale", {**scale, "spec": {"replicas": 3}})
         yield Case(
             f"{plural}: put an old revision",
             "PUT",
-            f"{where}/s/scale",
+            f"{collection_path}/s/scale",
             {**scale, "metadata": {**scale["metadata"], "resourceVersion": "1"}, "spec": {"replicas": 3}},
         )
-        yield Case(f"{plural}: merge", "PATCH", f"{where}/s/scale", {"spec": {"replicas": 4}}, typed(MERGE))
+        yield Case(f"{plural}: merge", "PATCH", f"{collection_path}/s/scale", {"spec": {"replicas": 4}}, typed(MERGE))
         yield Case(
             f"{plural}: json patch",
             "PATCH",
-            f"{where}/s/scale",
+            f"{collection_path}/s/scale",
             [{"op": "replace", "path": "/spec/replicas", "value": 5}],
             typed(JSON_PATCH),
         )
-        yield Case(f"{plural}: wrong type", "PATCH", f"{where}/s/scale", {"spec": {"replicas": "4"}}, typed(MERGE))
-        yield Case(f"{plural}: put of another kind", "PUT", f"{where}/s/scale", {"kind": "Pod", "apiVersion": "v1"})
-        yield Case(f"{plural}: after", "GET", f"{where}/s")
-        yield Case(f"{plural}: delete", "DELETE", f"{where}/s")
+        yield Case(
+            f"{plural}: wrong type", "PATCH", f"{collection_path}/s/scale", {"spec": {"replicas": "4"}}, typed(MERGE)
+        )
+        yield Case(
+            f"{plural}: put of another kind", "PUT", f"{collection_path}/s/scale", {"kind": "Pod", "apiVersion": "v1"}
+        )
+        yield Case(f"{plural}: after", "GET", f"{collection_path}/s")
+        yield Case(f"{plural}: delete", "DELETE", f"{collection_path}/s")
 
 
-def requested(name: str, cpu: str, limit: str = "") -> dict[str, Any]:
+def pod_with_cpu(name: str, cpu: str, limit: str = "") -> dict[str, Any]:
     resources: dict[str, Any] = {"requests": {"cpu": cpu}}
     if limit:
         resources["limits"] = {"cpu": limit}
     return pod(name, containers=[{"name": "c", "image": "busybox", "resources": resources}])
 
 
-def budgets() -> Iterator[Case]:
+def quota_cases() -> Iterator[Case]:
     """Quotas and limit ranges."""
     hard = {"pods": "1", "requests.cpu": "500m", "count/configmaps": "1"}
     yield Case("quota", "POST", QUOTAS, {"metadata": {"name": "q"}, "spec": {"hard": hard}})
@@ -157,11 +165,11 @@ def budgets() -> Iterator[Case]:
     yield Case("quota: status", "PATCH", f"{QUOTAS}/q/status", {"status": {"hard": hard, "used": used}}, typed(MERGE))
     yield Case("quota: table", "GET", f"{QUOTAS}/q", headers=TABLE)
     yield Case("quota: a pod that does not say", "POST", PODS, pod("silent"))
-    yield Case("quota: too much cpu", "POST", PODS, requested("big", "600m"))
-    yield Case("quota: dry run", "POST", f"{PODS}?dryRun=All", requested("dry", "400m"))
-    yield Case("quota: a pod that fits", "POST", PODS, requested("fits", "400m"))
-    yield Case("quota: one pod more", "POST", PODS, requested("more", "10m"))
-    yield Case("quota: a config map", "POST", CONFIGMAPS, config("many"))
+    yield Case("quota: too much cpu", "POST", PODS, pod_with_cpu("big", "600m"))
+    yield Case("quota: dry run", "POST", f"{PODS}?dryRun=All", pod_with_cpu("dry", "400m"))
+    yield Case("quota: a pod that fits", "POST", PODS, pod_with_cpu("fits", "400m"))
+    yield Case("quota: one pod more", "POST", PODS, pod_with_cpu("more", "10m"))
+    yield Case("quota: a config map", "POST", CONFIGMAPS, config_map("many"))
     yield Case("quota: a change is free", "PATCH", f"{PODS}/fits", {"metadata": {"labels": {"a": "b"}}}, typed(MERGE))
     yield Case("quota: delete the pod", "DELETE", f"{PODS}/fits?gracePeriodSeconds=0")
     yield Case(
@@ -187,9 +195,9 @@ def budgets() -> Iterator[Case]:
     yield Case("limits: table", "GET", f"{LIMITS}/l", headers=TABLE)
     yield Case("limits: defaults", "POST", PODS, pod("plain"))
     yield Case("limits: delete the pod", "DELETE", f"{PODS}/plain?gracePeriodSeconds=0")
-    yield Case("limits: over the maximum", "POST", PODS, requested("over", "1", "3"))
-    yield Case("limits: under the minimum", "POST", PODS, requested("under", "50m", "100m"))
-    yield Case("limits: ratio", "POST", PODS, requested("ratio", "100m", "1"))
+    yield Case("limits: over the maximum", "POST", PODS, pod_with_cpu("over", "1", "3"))
+    yield Case("limits: under the minimum", "POST", PODS, pod_with_cpu("under", "50m", "100m"))
+    yield Case("limits: ratio", "POST", PODS, pod_with_cpu("ratio", "100m", "1"))
     yield Case(
         "limits: default above maximum",
         "POST",
@@ -205,12 +213,12 @@ def budgets() -> Iterator[Case]:
     yield Case("limits: delete", "DELETE", f"{LIMITS}/l")
 
 
-def forms() -> Iterator[Case]:
+def multi_version_cases() -> Iterator[Case]:
     """One object by two group versions."""
-    about = {"kind": "Pod", "name": "web", "namespace": NAMESPACE}
+    reference = {"kind": "Pod", "name": "web", "namespace": NAMESPACE}
     core = {
         "metadata": {"name": "old"},
-        "involvedObject": about,
+        "involvedObject": reference,
         "reason": "Started",
         "message": "it runs",
         "type": "Normal",
@@ -221,7 +229,7 @@ def forms() -> Iterator[Case]:
     }
     new = {
         "metadata": {"name": "new"},
-        "regarding": about,
+        "regarding": reference,
         "reason": "Pulled",
         "note": "an image",
         "type": "Normal",
@@ -240,7 +248,7 @@ def forms() -> Iterator[Case]:
         "event: core of another place",
         "POST",
         CORE_EVENTS,
-        {**core, "metadata": {"name": "w"}, "involvedObject": {**about, "namespace": "x"}},
+        {**core, "metadata": {"name": "w"}, "involvedObject": {**reference, "namespace": "x"}},
     )
     series = {"series": {"count": 2, "lastObservedTime": "2026-01-01T00:00:00.000000Z"}}
     yield Case("event: series", "PATCH", f"{EVENTS}/new", series, typed(MERGE))
@@ -274,9 +282,9 @@ def forms() -> Iterator[Case]:
     yield Case("scaler: delete", "DELETE", f"{OLD_SCALERS}/h")
 
 
-def tokens() -> Iterator[Case]:
+def token_cases() -> Iterator[Case]:
     """Token requests: audiences, lifetimes and what they are bound to."""
-    where = f"{ACCOUNTS}/default/token"
+    path = f"{ACCOUNTS}/default/token"
     for name, spec in (
         ("plain", {}),
         ("audiences", {"audiences": ["vault", "other"]}),
@@ -285,18 +293,16 @@ def tokens() -> Iterator[Case]:
         ("bound to what is not there", {"boundObjectRef": {"kind": "Pod", "apiVersion": "v1", "name": "none"}}),
         ("bound to an unknown kind", {"boundObjectRef": {"kind": "ConfigMap", "apiVersion": "v1", "name": "none"}}),
     ):
-        yield Case(
-            name, "POST", where, {"apiVersion": "authentication.k8s.io/v1", "kind": "TokenRequest", "spec": spec}
-        )
-    yield Case("of another kind", "POST", where, {"apiVersion": "v1", "kind": "Pod"})
-    yield Case("get", "GET", where)
+        yield Case(name, "POST", path, {"apiVersion": "authentication.k8s.io/v1", "kind": "TokenRequest", "spec": spec})
+    yield Case("of another kind", "POST", path, {"apiVersion": "v1", "kind": "Pod"})
+    yield Case("get", "GET", path)
 
 
-def deletes() -> Iterator[Case]:
+def delete_cases() -> Iterator[Case]:
     """Dry runs, generated names, propagation and preconditions."""
-    yield Case("create", "POST", CONFIGMAPS, config("d"))
+    yield Case("create", "POST", CONFIGMAPS, config_map("d"))
     yield Case("dry delete", "DELETE", f"{CONFIGMAPS}/d?dryRun=All")
-    yield Case("dry update", "PUT", f"{CONFIGMAPS}/d?dryRun=All", config("d", x="y"))
+    yield Case("dry update", "PUT", f"{CONFIGMAPS}/d?dryRun=All", config_map("d", x="y"))
     yield Case("dry patch", "PATCH", f"{CONFIGMAPS}/d?dryRun=All", {"data": {"c": "d"}}, typed(MERGE))
     yield Case(
         "dry apply",
@@ -306,7 +312,7 @@ def deletes() -> Iterator[Case]:
         typed(APPLY),
     )
     yield Case("dry collection", "DELETE", f"{CONFIGMAPS}?dryRun=All&fieldSelector=metadata.name%3Dd")
-    yield Case("dry create again", "POST", f"{CONFIGMAPS}?dryRun=All", config("d"))
+    yield Case("dry create again", "POST", f"{CONFIGMAPS}?dryRun=All", config_map("d"))
     yield Case("it still stands", "GET", f"{CONFIGMAPS}/d")
     yield Case(
         "bad dry run in the body",
@@ -344,10 +350,10 @@ def deletes() -> Iterator[Case]:
     yield Case("delete all", "DELETE", CONFIGMAPS)
 
 
-def pages() -> Iterator[Case]:
+def pagination_cases() -> Iterator[Case]:
     """A list in pages, and what breaks it."""
     for index in range(5):
-        yield Case(f"create {index}", "POST", CONFIGMAPS, config(f"page-{index}", odd=str(index % 2)))
+        yield Case(f"create {index}", "POST", CONFIGMAPS, config_map(f"page-{index}", odd=str(index % 2)))
     yield Case("first", "GET", f"{CONFIGMAPS}?limit=2")
     yield Case("second", "GET", f"{CONFIGMAPS}?limit=2&continue={{continue}}")
     yield Case("delete behind", "DELETE", f"{CONFIGMAPS}/page-0")
@@ -364,15 +370,15 @@ def pages() -> Iterator[Case]:
     yield Case("delete all", "DELETE", CONFIGMAPS)
 
 
-def watches() -> Iterator[Case]:
+def watch_cases() -> Iterator[Case]:
     """Changes while a watch is open."""
-    create = Case("", "POST", CONFIGMAPS, config("w", team="a"))
+    create = Case("", "POST", CONFIGMAPS, config_map("w", team="a"))
     change = Case("", "PATCH", f"{CONFIGMAPS}/w", {"data": {"a": "c"}}, typed(MERGE))
     leave = Case("", "PATCH", f"{CONFIGMAPS}/w", {"metadata": {"labels": {"team": "b"}}}, typed(MERGE))
     enter = Case("", "PATCH", f"{CONFIGMAPS}/w", {"metadata": {"labels": {"team": "a"}}}, typed(MERGE))
     same = Case("", "PATCH", f"{CONFIGMAPS}/w", {"data": {"a": "c"}}, typed(MERGE))
     delete = Case("", "DELETE", f"{CONFIGMAPS}/w")
-    every = (create, change, leave, enter, same, delete)
+    changes = (create, change, leave, enter, same, delete)
     for name, query, headers in (
         ("all", "", {}),
         ("by label", "&labelSelector=team%3Da", {}),
@@ -384,21 +390,21 @@ def watches() -> Iterator[Case]:
         ("metadata", "", PARTIAL),
     ):
         path = f"{CONFIGMAPS}?watch=1&timeoutSeconds=2{query}"
-        yield Case(name, "GET", path, headers=headers, watch=True, during=every)
+        yield Case(name, "GET", path, headers=headers, watch=True, during=changes)
     started = Case("", "PATCH", f"{PODS}/wp/status", {"status": {"phase": "Running"}}, typed(MERGE))
     placed = Case(
         "", "POST", f"{PODS}/wp/binding", {"metadata": {"name": "wp"}, "target": {"kind": "Node", "name": "n"}}
     )
     ended = Case("", "DELETE", f"{PODS}/wp?gracePeriodSeconds=0")
-    life = (Case("", "POST", PODS, pod("wp")), placed, started, ended)
+    lifecycle = (Case("", "POST", PODS, pod("wp")), placed, started, ended)
     path = f"{PODS}?watch=1&timeoutSeconds=2"
-    yield Case("a pod of a node", "GET", f"{path}&fieldSelector=spec.nodeName%3Dn", watch=True, during=life)
-    yield Case("pods of no node", "GET", f"{path}&fieldSelector=spec.nodeName%3D", watch=True, during=life)
-    yield Case("pods by phase", "GET", f"{path}&fieldSelector=status.phase%3DRunning", watch=True, during=life)
+    yield Case("a pod of a node", "GET", f"{path}&fieldSelector=spec.nodeName%3Dn", watch=True, during=lifecycle)
+    yield Case("pods of no node", "GET", f"{path}&fieldSelector=spec.nodeName%3D", watch=True, during=lifecycle)
+    yield Case("pods by phase", "GET", f"{path}&fieldSelector=status.phase%3DRunning", watch=True, during=lifecycle)
     yield Case("revision of the future", "GET", f"{path}&resourceVersion=99999999", watch=True)
 
 
-def container(state: dict[str, Any], **more: Any) -> dict[str, Any]:
+def container_status(state: dict[str, Any], **fields: Any) -> dict[str, Any]:
     return {
         "name": "c",
         "image": "a",
@@ -407,17 +413,17 @@ def container(state: dict[str, Any], **more: Any) -> dict[str, Any]:
         "restartCount": 0,
         "state": state,
         "lastState": {},
-        **more,
+        **fields,
     }
 
 
-def tables() -> Iterator[Case]:
+def table_cases() -> Iterator[Case]:
     """Tables of workloads whose status is filled."""
-    waits = {"waiting": {"reason": "CrashLoopBackOff"}}
+    waiting = {"waiting": {"reason": "CrashLoopBackOff"}}
     died = {"terminated": {"exitCode": 1, "reason": "Error", "startedAt": TIME, "finishedAt": TIME}}
     ended = {"terminated": {"exitCode": 0, "reason": "Completed", "startedAt": TIME, "finishedAt": TIME}}
     killed = {"terminated": {"exitCode": 137, "signal": 9, "startedAt": TIME, "finishedAt": TIME}}
-    runs = {"running": {"startedAt": "2026-01-01T00:00:00Z"}}
+    running = {"running": {"startedAt": "2026-01-01T00:00:00Z"}}
     for name, status in (
         (
             "running",
@@ -425,13 +431,16 @@ def tables() -> Iterator[Case]:
                 **READY,
                 "podIP": "10.0.0.1",
                 "podIPs": [{"ip": "10.0.0.1"}],
-                "containerStatuses": [container(runs, ready=True, started=True)],
+                "containerStatuses": [container_status(running, ready=True, started=True)],
             },
         ),
-        ("crashing", {"phase": "Running", "containerStatuses": [container(waits, restartCount=3, lastState=died)]}),
-        ("completed", {"phase": "Succeeded", "containerStatuses": [container(ended)]}),
-        ("failed", {"phase": "Failed", "containerStatuses": [container(died)]}),
-        ("killed", {"phase": "Failed", "containerStatuses": [container(killed)]}),
+        (
+            "crashing",
+            {"phase": "Running", "containerStatuses": [container_status(waiting, restartCount=3, lastState=died)]},
+        ),
+        ("completed", {"phase": "Succeeded", "containerStatuses": [container_status(ended)]}),
+        ("failed", {"phase": "Failed", "containerStatuses": [container_status(died)]}),
+        ("killed", {"phase": "Failed", "containerStatuses": [container_status(killed)]}),
         ("evicted", {"phase": "Failed", "reason": "Evicted", "message": "no room"}),
         (
             "gated",
@@ -448,10 +457,10 @@ def tables() -> Iterator[Case]:
                 ],
             },
         ),
-        ("initializing", {"phase": "Pending", "initContainerStatuses": [{**container(waits), "name": "i"}]}),
+        ("initializing", {"phase": "Pending", "initContainerStatuses": [{**container_status(waiting), "name": "i"}]}),
     ):
-        more = {"initContainers": [{"name": "i", "image": "i"}]} if name == "initializing" else {}
-        yield Case(f"pod {name}: create", "POST", PODS, pod(f"t-{name}", **more))
+        spec_fields = {"initContainers": [{"name": "i", "image": "i"}]} if name == "initializing" else {}
+        yield Case(f"pod {name}: create", "POST", PODS, pod(f"t-{name}", **spec_fields))
         yield Case(f"pod {name}: status", "PATCH", f"{PODS}/t-{name}/status", {"status": status}, typed(MERGE))
         yield Case(f"pod {name}: table", "GET", f"{PODS}/t-{name}", headers=TABLE)
         yield Case(f"pod {name}: delete", "DELETE", f"{PODS}/t-{name}?gracePeriodSeconds=0")
@@ -460,7 +469,7 @@ def tables() -> Iterator[Case]:
     once = {**template, "spec": {**template["spec"], "restartPolicy": "Never"}}
     apps, batch = f"/apis/apps/v1/namespaces/{NAMESPACE}", f"/apis/batch/v1/namespaces/{NAMESPACE}"
     counts = {"replicas": 3, "readyReplicas": 2, "availableReplicas": 1, "observedGeneration": 1}
-    for where, manifest, status in (
+    for collection_path, manifest, status in (
         (f"{apps}/deployments", bare, {**counts, "updatedReplicas": 2, "unavailableReplicas": 2}),
         (f"{apps}/replicasets", {**bare, "kind": "ReplicaSet"}, {**counts, "fullyLabeledReplicas": 3}),
         (
@@ -590,17 +599,17 @@ def tables() -> Iterator[Case]:
             },
         ),
     ):
-        plural = where.rpartition("/")[2]
-        yield Case(f"{plural}: create", "POST", where, manifest)
-        yield Case(f"{plural}: status", "PATCH", f"{where}/t/status", {"status": status}, typed(MERGE))
-        yield Case(f"{plural}: table", "GET", f"{where}/t", headers=TABLE)
-        yield Case(f"{plural}: list", "GET", f"{where}?fieldSelector=metadata.name%3Dt", headers=TABLE)
-        yield Case(f"{plural}: delete", "DELETE", f"{where}/t")
+        plural = collection_path.rpartition("/")[2]
+        yield Case(f"{plural}: create", "POST", collection_path, manifest)
+        yield Case(f"{plural}: status", "PATCH", f"{collection_path}/t/status", {"status": status}, typed(MERGE))
+        yield Case(f"{plural}: table", "GET", f"{collection_path}/t", headers=TABLE)
+        yield Case(f"{plural}: list", "GET", f"{collection_path}?fieldSelector=metadata.name%3Dt", headers=TABLE)
+        yield Case(f"{plural}: delete", "DELETE", f"{collection_path}/t")
 
 
-def transport() -> Iterator[Case]:
+def transport_cases() -> Iterator[Case]:
     """Encodings, protobuf bodies, conditional requests."""
-    proto = {**config("proto"), "apiVersion": "v1", "kind": "ConfigMap"}
+    proto = {**config_map("proto"), "apiVersion": "v1", "kind": "ConfigMap"}
     yield Case("protobuf body", "POST", CONFIGMAPS, protobuf_writer.encode(proto), typed(PROTOBUF))
     proto_pod = pod("proto")
     yield Case("protobuf pod", "POST", PODS, protobuf_writer.encode(proto_pod), typed(PROTOBUF))
@@ -637,14 +646,14 @@ def transport() -> Iterator[Case]:
 
 
 CLIENTS = {
-    "pods": pods,
-    "scales": scales,
-    "budgets": budgets,
-    "forms": forms,
-    "tokens": tokens,
-    "deletes": deletes,
-    "pages": pages,
-    "watches": watches,
-    "tables": tables,
-    "transport": transport,
+    "pods": pod_subresource_cases,
+    "scales": scale_cases,
+    "budgets": quota_cases,
+    "forms": multi_version_cases,
+    "tokens": token_cases,
+    "deletes": delete_cases,
+    "pages": pagination_cases,
+    "watches": watch_cases,
+    "tables": table_cases,
+    "transport": transport_cases,
 }

@@ -1,4 +1,4 @@
-"""Reduces an answer to the facts on which clients can rely, without values that differ in each run."""
+"""Reduces a response to the parts on which clients can rely, without values that differ in each run."""
 
 from __future__ import annotations
 
@@ -31,13 +31,13 @@ FILLED_LATER = {
 
 
 def scrub(value: Any, key: str = "") -> Any:
-    """``value`` with identities, moments and addresses replaced by their names."""
+    """Return ``value`` with UIDs, timestamps and addresses replaced by placeholders."""
     if isinstance(value, dict):
-        without_controllers(value)
+        remove_controller_fields(value)
         return {name: scrub(inner, name) for name, inner in value.items() if name not in VERSION_FIELDS}
     if isinstance(value, list):
         scrubbed = [scrub(inner, key) for inner in value]
-        return sorted(scrubbed, key=_manager) if key == "managedFields" else scrubbed
+        return sorted(scrubbed, key=_manager_sort_key) if key == "managedFields" else scrubbed
     if not isinstance(value, str):
         return value
     if key in OPAQUE and value:
@@ -45,7 +45,7 @@ def scrub(value: Any, key: str = "") -> Any:
     if len(value) > LONG:
         return f"<{len(value)} characters>"
     text = UID.sub("<uid>", value)
-    text = TIME.sub(lambda found: found[0] if found[0] in EPOCHS else "<time>", text)
+    text = TIME.sub(lambda match: match[0] if match[0] in EPOCHS else "<time>", text)
     text = ADDRESS.sub("<address>", text)
     text = re.sub(r"kube-api-access-[a-z0-9]+", "kube-api-access-<x>", text)
     text = re.sub(r"hash=[0-9A-Fa-f]+", "hash=<hash>", text)
@@ -54,35 +54,35 @@ def scrub(value: Any, key: str = "") -> Any:
     return re.sub(r"\b(gen-|GEN_)[a-z0-9]{5}\b", r"\1<x>", text)
 
 
-def _manager(entry: dict[str, Any]) -> tuple[str, ...]:
+def _manager_sort_key(entry: dict[str, Any]) -> tuple[str, ...]:
     """The sort key of managed fields: entries of the same second have no defined order."""
     return tuple(str(entry.get(key, "")) for key in ("operation", "manager", "subresource", "apiVersion"))
 
 
-def without_controllers(obj: dict[str, Any]) -> None:
+def remove_controller_fields(obj: dict[str, Any]) -> None:
     """Take out what a controller of the server writes, and its entry among the managers."""
     kind = str(obj.get("kind"))
     if kind.endswith("List") and kind.removesuffix("List") in FILLED_LATER:
-        for each in obj.get("items") or []:
-            _without(each, FILLED_LATER[kind.removesuffix("List")])
+        for item in obj.get("items") or []:
+            _remove_status_fields(item, FILLED_LATER[kind.removesuffix("List")])
     elif kind in FILLED_LATER:
-        _without(obj, FILLED_LATER[kind])
+        _remove_status_fields(obj, FILLED_LATER[kind])
 
 
-def _without(obj: dict[str, Any], later: list[str]) -> None:
+def _remove_status_fields(obj: dict[str, Any], keys: list[str]) -> None:
     if "metadata" not in obj:
         return
-    for key in later:
+    for key in keys:
         (obj.get("status") or {}).pop(key, None)
     entries = obj["metadata"].get("managedFields") or []
-    obj["metadata"]["managedFields"] = [each for each in entries if each.get("subresource") != "status"]
+    obj["metadata"]["managedFields"] = [entry for entry in entries if entry.get("subresource") != "status"]
 
 
-def decompressed(headers: Message, raw: bytes) -> bytes:
+def decompress_body(headers: Message, raw: bytes) -> bytes:
     return gzip.decompress(raw) if headers.get("Content-Encoding") == "gzip" else raw
 
 
-def body_of(raw: bytes, content_type: str) -> Any:
+def decode_body(raw: bytes, content_type: str) -> Any:
     if "json" in content_type:
         return json.loads(raw)
     if "protobuf" in content_type:
@@ -92,33 +92,33 @@ def body_of(raw: bytes, content_type: str) -> Any:
     return raw.decode(errors="replace")
 
 
-def trimmed(body: Any) -> Any:
-    """Column descriptions and other prose are not facts."""
+def trim_table(body: Any) -> Any:
+    """Remove the column descriptions of a table, which are prose, and mask the ages in its cells."""
     if isinstance(body, dict) and body.get("kind") == "Table":
         for column in body.get("columnDefinitions") or []:
             column.pop("description", None)
         for row in body.get("rows") or []:
-            row["cells"] = [_ageless(cell) for cell in row["cells"]]
+            row["cells"] = [_mask_age(cell) for cell in row["cells"]]
     return body
 
 
-def _ageless(cell: Any) -> Any:
+def _mask_age(cell: Any) -> Any:
     if not isinstance(cell, str):
         return cell
     return "<age>" if AGE.fullmatch(cell) else AGO.sub("(<age> ago)", cell)
 
 
-def facts(status: int, headers: Message, raw: bytes, *, watch: bool) -> dict[str, Any]:
+def summarize_response(status: int, headers: Message, raw: bytes, *, watch: bool) -> dict[str, Any]:
     content_type = headers.get("Content-Type", "")
-    found: dict[str, Any] = {"code": status}
-    found.update({name: scrub(headers[name]) for name in HEADERS if name in headers})
+    summary: dict[str, Any] = {"code": status}
+    summary.update({name: scrub(headers[name]) for name in HEADERS if name in headers})
     if watch and status == 200:
         events = [json.loads(line) for line in raw.splitlines() if line]
         for event in events:
-            trimmed(event.get("object"))
-        found["events"] = scrub(events)
+            trim_table(event.get("object"))
+        summary["events"] = scrub(events)
     elif raw:
         if b"\n  " in raw:
-            found["indented"] = True
-        found["body"] = scrub(trimmed(body_of(raw, content_type)))
-    return found
+            summary["indented"] = True
+        summary["body"] = scrub(trim_table(decode_body(raw, content_type)))
+    return summary

@@ -17,7 +17,7 @@ from orchestrator.apiserver.config import ServerConfig
 from orchestrator.apiserver.http.server import HttpServer
 from orchestrator.apiserver.server import ApiServer
 from orchestrator.cluster.config import ClusterConfig
-from orchestrator.cluster.host.ports import free_port
+from orchestrator.cluster.host.ports import find_free_port
 from orchestrator.cluster.keys import Pki, load_or_create_pki
 from orchestrator.store.log.interface import StoreLog
 from orchestrator.store.log.memory_log import MemoryLog
@@ -25,10 +25,10 @@ from orchestrator.store.log.sqlite_log import SqliteLog
 from orchestrator.store.store import Store
 from tests.oracle.cases import setup
 from tests.oracle.groups import GROUPS
-from tests.oracle.record import Server
+from tests.oracle.record import ApiServerClient
 
 
-async def _serve(pki: Pki, log: StoreLog, port: int, ready: threading.Event, stop: asyncio.Event) -> None:
+async def _run_api_server(pki: Pki, log: StoreLog, port: int, ready: threading.Event, stop: asyncio.Event) -> None:
     config = ServerConfig(service_cidr="10.96.0.0/12")
     async with System("oracle") as system:
         store = await system.spawn(lambda: Store(log), name="store")
@@ -41,18 +41,20 @@ async def _serve(pki: Pki, log: StoreLog, port: int, ready: threading.Event, sto
 
 
 @contextmanager
-def serving(directory: Path, *, on_disk: bool = False) -> Iterator[Server]:
+def serve_podium(directory: Path, *, on_disk: bool = False) -> Iterator[ApiServerClient]:
     """A server on a thread of its own, and a client that is its administrator."""
-    port = free_port()
+    port = find_free_port()
     url = f"https://127.0.0.1:{port}"
     config = ClusterConfig(data_dir=directory, listen=("127.0.0.1", port), runtime="simulated")
     pki = load_or_create_pki(config, url, time.time())
     loop, ready, stop = asyncio.new_event_loop(), threading.Event(), asyncio.Event()
     log = SqliteLog(directory / "log.sqlite") if on_disk else MemoryLog()
-    thread = threading.Thread(target=loop.run_until_complete, args=(_serve(pki, log, port, ready, stop),), daemon=True)
+    thread = threading.Thread(
+        target=loop.run_until_complete, args=(_run_api_server(pki, log, port, ready, stop),), daemon=True
+    )
     thread.start()
     assert ready.wait(30), "the server did not start"
-    server = Server(url, token="")
+    server = ApiServerClient(url, token="")
     user = json.loads(pki.kubeconfig)["users"][0]["user"]
     for name, field in (("admin.crt", "client-certificate-data"), ("admin.key", "client-key-data")):
         (directory / name).write_bytes(base64.b64decode(user[field]))
@@ -66,9 +68,9 @@ def serving(directory: Path, *, on_disk: bool = False) -> Iterator[Server]:
         loop.close()
 
 
-def answers(directory: Path) -> dict[str, dict[str, Any]]:
-    """The facts of every answer, by group and case."""
-    with serving(directory) as server:
+def collect_responses(directory: Path) -> dict[str, dict[str, Any]]:
+    """The summary of every response, by group and case."""
+    with serve_podium(directory) as server:
         for case in setup():
             server.send(case)
         return {group: {case.name: server.send(case) for case in cases()} for group, cases in GROUPS.items()}

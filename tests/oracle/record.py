@@ -21,7 +21,7 @@ from pathlib import Path
 from typing import Any
 
 from tests.oracle.cases import HERE, Case, setup
-from tests.oracle.facts import decompressed, facts
+from tests.oracle.facts import decompress_body, summarize_response
 from tests.oracle.groups import GROUPS
 
 TOKEN = "oracle-token"
@@ -31,7 +31,7 @@ READY_SECONDS = 240
 SETTLE_SECONDS = 0.4
 """From the request of a watch to the moment when it surely sees changes."""
 AGENT = "Python-urllib/3"
-"""Names the manager of the fields in the recorded answers."""
+"""Names the manager of the fields in the recorded responses."""
 
 
 def free_port() -> int:
@@ -42,7 +42,7 @@ def free_port() -> int:
 
 
 @contextlib.contextmanager
-def running(command: list[str], log: Path) -> Iterator[int]:
+def run_process(command: list[str], log: Path) -> Iterator[int]:
     """Run a program until the block ends; the value is its process id."""
     with log.open("wb") as sink:
         process = subprocess.Popen(command, stdout=sink, stderr=subprocess.STDOUT)
@@ -53,8 +53,8 @@ def running(command: list[str], log: Path) -> Iterator[int]:
             process.wait(30)
 
 
-class Server:
-    """HTTPS without verification to a server on this machine, as a member of system:masters."""
+class ApiServerClient:
+    """An HTTPS client, without verification, of a server on this machine, as a member of system:masters."""
 
     def __init__(self, url: str, token: str = TOKEN) -> None:
         self.url = url
@@ -63,55 +63,55 @@ class Server:
         self.context.check_hostname = False
         self.context.verify_mode = ssl.CERT_NONE
         self.connections = threading.local()
-        self.continued, self.etag = "", ""
+        self.continue_token, self.etag = "", ""
 
     def send(self, case: Case) -> dict[str, Any]:
-        """Send a request and return the facts of the answer. A watch is read while the requests in ``during`` are
+        """Send a request and return the summary of the response. A watch is read while the requests in ``during`` are
         sent."""
         if case.first:
             self.send(Case("", "GET", case.first))
         if not case.during:
-            return self._send(case)
+            return self._send_case(case)
         with ThreadPoolExecutor(1) as pool:
-            watching = pool.submit(self._send_alone, case)
+            watching = pool.submit(self._send_and_close, case)
             time.sleep(SETTLE_SECONDS)
-            for one in case.during:
-                self._send(one)
+            for concurrent_case in case.during:
+                self._send_case(concurrent_case)
             return watching.result()
 
-    def _send_alone(self, case: Case) -> dict[str, Any]:
+    def _send_and_close(self, case: Case) -> dict[str, Any]:
         """Send the request in a separate thread, over its own connection."""
         try:
-            return self._send(case)
+            return self._send_case(case)
         finally:
             self.close()
 
-    def _send(self, case: Case) -> dict[str, Any]:
+    def _send_case(self, case: Case) -> dict[str, Any]:
         headers = {"User-Agent": AGENT, **self.authorization, "Accept": "application/json", **case.headers}
         headers = {name: value.replace("{etag}", self.etag) for name, value in headers.items()}
-        path = case.path.replace("{continue}", self.continued)
+        path = case.path.replace("{continue}", self.continue_token)
         if case.body is not None:
             headers.setdefault("Content-Type", "application/json")
-        status, found, raw = self.exchange(case.method, path, case.payload(), headers)
+        status, response_headers, raw = self.exchange(case.method, path, case.payload(), headers)
         if status < 300:
-            raw = decompressed(found, raw)
-            self._remember(case, found, raw)
-        return facts(status, found, raw, watch=case.watch)
+            raw = decompress_body(response_headers, raw)
+            self._store_etag_and_continue(case, response_headers, raw)
+        return summarize_response(status, response_headers, raw, watch=case.watch)
 
     def exchange(
         self, method: str, path: str, body: bytes | None, headers: dict[str, str]
     ) -> tuple[int, Message, bytes]:
-        """Status, headers and body of one answer, over the connection of this thread."""
+        """Status, headers and body of one response, over the connection of this thread."""
         connection = getattr(self.connections, "open", None)
         if connection is None:
-            where = urllib.parse.urlsplit(self.url)
-            assert where.hostname is not None
-            connection = HTTPSConnection(where.hostname, where.port, context=self.context, timeout=60)
+            url = urllib.parse.urlsplit(self.url)
+            assert url.hostname is not None
+            connection = HTTPSConnection(url.hostname, url.port, context=self.context, timeout=60)
             self.connections.open = connection
         try:
             connection.request(method, path, body, headers)
-            answer = connection.getresponse()
-            return answer.status, answer.headers, answer.read()
+            response = connection.getresponse()
+            return response.status, response.headers, response.read()
         except (OSError, HTTPException):
             connection.close()
             raise
@@ -122,10 +122,10 @@ class Server:
         if connection is not None:
             connection.close()
 
-    def _remember(self, case: Case, headers: Message, raw: bytes) -> None:
+    def _store_etag_and_continue(self, case: Case, headers: Message, raw: bytes) -> None:
         self.etag = headers.get("ETag", self.etag)
         if "limit=" in case.path and raw:
-            self.continued = json.loads(raw).get("metadata", {}).get("continue", "") or self.continued
+            self.continue_token = json.loads(raw).get("metadata", {}).get("continue", "") or self.continue_token
 
     def wait_ready(self, seconds: float) -> None:
         deadline = time.monotonic() + seconds
@@ -159,38 +159,38 @@ def apiserver_command(binary: str, directory: Path, port: int, etcd_port: int) -
     ]
 
 
-def record(server: Server) -> int:
+def record_responses(server: ApiServerClient) -> int:
     for case in setup():
         server.send(case)
     FACTS.mkdir(exist_ok=True)
     total = 0
     for group, cases in GROUPS.items():
-        answers = {case.name: server.send(case) for case in cases()}
-        total += len(answers)
-        text = json.dumps(answers, indent=1, ensure_ascii=False, sort_keys=True)
+        responses = {case.name: server.send(case) for case in cases()}
+        total += len(responses)
+        text = json.dumps(responses, indent=1, ensure_ascii=False, sort_keys=True)
         (FACTS / f"{group}.json").write_text(text + "\n")
-        print(f"{group}: {len(answers)} answers")
+        print(f"{group}: {len(responses)} answers")
     return total
 
 
 @contextlib.contextmanager
-def kubernetes(apiserver: str, etcd: str) -> Iterator[Server]:
+def run_kubernetes(apiserver: str, etcd: str) -> Iterator[ApiServerClient]:
     """A new kube-apiserver with its etcd, both on the loopback address, until the block ends."""
     with tempfile.TemporaryDirectory() as name:
         directory = Path(name)
-        client, peer, secure = free_port(), free_port(), free_port()
-        store = [
+        client_port, peer_port, secure_port = free_port(), free_port(), free_port()
+        etcd_command = [
             etcd,
             f"--data-dir={directory / 'etcd'}",
-            f"--listen-client-urls=http://127.0.0.1:{client}",
-            f"--advertise-client-urls=http://127.0.0.1:{client}",
-            f"--listen-peer-urls=http://127.0.0.1:{peer}",
-            f"--initial-advertise-peer-urls=http://127.0.0.1:{peer}",
-            f"--initial-cluster=default=http://127.0.0.1:{peer}",
+            f"--listen-client-urls=http://127.0.0.1:{client_port}",
+            f"--advertise-client-urls=http://127.0.0.1:{client_port}",
+            f"--listen-peer-urls=http://127.0.0.1:{peer_port}",
+            f"--initial-advertise-peer-urls=http://127.0.0.1:{peer_port}",
+            f"--initial-cluster=default=http://127.0.0.1:{peer_port}",
         ]
-        api = apiserver_command(apiserver, directory, secure, client)
-        with running(store, directory / "etcd.log"), running(api, directory / "api.log"):
-            server = Server(f"https://127.0.0.1:{secure}")
+        api_command = apiserver_command(apiserver, directory, secure_port, client_port)
+        with run_process(etcd_command, directory / "etcd.log"), run_process(api_command, directory / "api.log"):
+            server = ApiServerClient(f"https://127.0.0.1:{secure_port}")
             server.wait_ready(READY_SECONDS)
             yield server
 
@@ -200,8 +200,8 @@ def main() -> int:
     parser.add_argument("--apiserver", required=True)
     parser.add_argument("--etcd", required=True)
     options = parser.parse_args()
-    with kubernetes(options.apiserver, options.etcd) as server:
-        print(f"{record(server)} answers recorded")
+    with run_kubernetes(options.apiserver, options.etcd) as server:
+        print(f"{record_responses(server)} answers recorded")
     return 0
 
 

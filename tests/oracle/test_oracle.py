@@ -11,43 +11,45 @@ import pytest
 
 from tests.oracle.cases import HERE, Case
 from tests.oracle.groups import GROUPS
-from tests.oracle.podium import answers
+from tests.oracle.podium import collect_responses
 
 pytestmark = [pytest.mark.slow, pytest.mark.real_loop]
 
-KNOWN = {line for line in (HERE / "known.txt").read_text().splitlines() if line and not line.startswith("#")}
-"""Cases whose answers are known to differ. A case that no longer differs fails until its line is removed from the
+KNOWN_DIFFERENCES = {
+    line for line in (HERE / "known.txt").read_text().splitlines() if line and not line.startswith("#")
+}
+"""Cases whose responses are known to differ. A case that no longer differs fails until its line is removed from the
 file."""
 
 
-def recorded(group: str) -> dict[str, Any]:
-    found: dict[str, Any] = json.loads((HERE / "facts" / f"{group}.json").read_text())
-    return found
+def load_recorded(group: str) -> dict[str, Any]:
+    responses: dict[str, Any] = json.loads((HERE / "facts" / f"{group}.json").read_text())
+    return responses
 
 
-def expected(answer: dict[str, Any]) -> dict[str, Any]:
-    """The recorded answer; where Kubernetes answers bad input with 500 Podium says 400 in the same words."""
-    if answer["code"] == 500:
-        return {**answer, "code": 400, "body": {**answer["body"], "code": 400, "reason": "BadRequest"}}
-    return answer
+def expected_response(response: dict[str, Any]) -> dict[str, Any]:
+    """The recorded response. Where Kubernetes answers bad input with 500, Podium returns 400 with the same message."""
+    if response["code"] == 500:
+        return {**response, "code": 400, "body": {**response["body"], "code": 400, "reason": "BadRequest"}}
+    return response
 
 
-def cases() -> Iterator[tuple[str, Case]]:
-    for group, make in GROUPS.items():
-        for case in make():
+def all_cases() -> Iterator[tuple[str, Case]]:
+    for group, generate_cases in GROUPS.items():
+        for case in generate_cases():
             yield group, case
 
 
 @pytest.fixture(scope="module")
 def podium(tmp_path_factory: pytest.TempPathFactory) -> dict[str, dict[str, Any]]:
     directory: Path = tmp_path_factory.mktemp("oracle")
-    return answers(directory)
+    return collect_responses(directory)
 
 
-@pytest.mark.parametrize(("group", "case"), [pytest.param(g, c, id=f"{g}: {c.name}") for g, c in cases()])
+@pytest.mark.parametrize(("group", "case"), [pytest.param(g, c, id=f"{g}: {c.name}") for g, c in all_cases()])
 def test_podium_answers_as_kubernetes(group: str, case: Case, podium: dict[str, dict[str, Any]]) -> None:
-    agrees = podium[group][case.name] == expected(recorded(group)[case.name])
-    if f"{group}: {case.name}" in KNOWN:
+    agrees = podium[group][case.name] == expected_response(load_recorded(group)[case.name])
+    if f"{group}: {case.name}" in KNOWN_DIFFERENCES:
         assert not agrees, "this case agrees now: take its line out of known.txt"
         pytest.xfail("known to differ")
-    assert podium[group][case.name] == expected(recorded(group)[case.name])
+    assert podium[group][case.name] == expected_response(load_recorded(group)[case.name])

@@ -27,66 +27,66 @@ class Truncate:
 
 
 @dataclass
-class File:
-    """``durable`` is the synced content (None: the file may not exist after a cut), ``pending`` the operations since
-    the last sync, in order."""
+class DiskFile:
+    """A file on the simulated disk. ``durable`` is the synced content (None: the file may not exist after a cut),
+    ``pending`` the operations since the last sync, in order."""
 
     durable: bytes | None
     pending: list[Write | Truncate] = field(default_factory=list)
 
 
-class Disk:
+class SimulatedDisk:
     """Records the operations on each file. The real files are written too, so that reads before a cut see all
     writes."""
 
     def __init__(self, random: random.Random) -> None:
         self._random = random
-        self._files: dict[str, File] = {}
-        self._gone: dict[str, File] = {}
-        # ``_gone``: deleted files whose deletion is not synced.
-        self._left = -1
+        self._files: dict[str, DiskFile] = {}
+        self._deleted_files: dict[str, DiskFile] = {}
+        # ``_deleted_files``: deleted files whose deletion is not synced.
+        self._operations_left = -1
         self.dead = False
 
     def cut_after(self, operations: int) -> None:
         """Cut the power after this number of further operations (negative: never)."""
-        self._left = operations
+        self._operations_left = operations
 
-    def holds(self, path: str) -> None:
+    def add_synced_file(self, path: str) -> None:
         """Take the existing file at ``path`` as completely synced."""
         with open(path, "rb") as real:
-            self._files[path] = File(real.read())
+            self._files[path] = DiskFile(real.read())
 
     def opened(self, path: str) -> None:
         if path not in self._files:
-            self._files[path] = self._gone.pop(path, File(None))
+            self._files[path] = self._deleted_files.pop(path, DiskFile(None))
 
     def write(self, path: str, offset: int, data: bytes) -> None:
-        """Raises ``PowerCut`` if the power fails now. The data may still reach the disk."""
+        """Record a write. Raises ``PowerCut`` if the power fails now; the data may still reach the disk."""
         self._files[path].pending.append(Write(offset, bytes(data)))
-        self._tick()
+        self._count_operation()
 
     def truncate(self, path: str, size: int) -> None:
         self._files[path].pending.append(Truncate(size))
-        self._tick()
+        self._count_operation()
 
     def sync(self, path: str) -> None:
-        """After a cut during a sync, the unsynced operations may be on the disk or not."""
-        self._tick()
+        """Make the pending operations durable. After a cut during a sync, they may be on the disk or not."""
+        self._count_operation()
         file = self._files[path]
-        file.durable = _applied(file.durable or b"", file.pending)
+        file.durable = _apply_operations(file.durable or b"", file.pending)
         file.pending = []
 
     def delete(self, path: str, synced: bool) -> None:
-        self._tick()
+        self._count_operation()
         file = self._files.pop(path, None)
         if file is not None and not synced:
-            self._gone[path] = file
+            self._deleted_files[path] = file
 
     def cut(self) -> None:
         """Give the real files a random content that is possible after the cut, and switch the power on again."""
-        for path, file in (*self._files.items(), *self._gone.items()):
-            content = self._survived(file)
-            if path in self._gone and self._random.random() < 0.5:
+        for path, file in (*self._files.items(), *self._deleted_files.items()):
+            content = self._surviving_content(file)
+            if path in self._deleted_files and self._random.random() < 0.5:
                 content = None
             if content is None:
                 if os.path.exists(path):
@@ -94,65 +94,65 @@ class Disk:
             else:
                 with open(path, "wb") as real:
                     real.write(content)
-        kept = [path for path in (*self._files, *self._gone) if os.path.exists(path)]
+        surviving = [path for path in (*self._files, *self._deleted_files) if os.path.exists(path)]
         self._files = {}
-        for path in kept:
+        for path in surviving:
             with open(path, "rb") as real:
-                self._files[path] = File(real.read())
-        self._gone = {}
-        self._left = -1
+                self._files[path] = DiskFile(real.read())
+        self._deleted_files = {}
+        self._operations_left = -1
         self.dead = False
 
-    def _tick(self) -> None:
+    def _count_operation(self) -> None:
         if self.dead:
             raise PowerCut
-        if self._left == 0:
+        if self._operations_left == 0:
             self.dead = True
             raise PowerCut
-        self._left -= 1
+        self._operations_left -= 1
 
-    def _survived(self, file: File) -> bytes | None:
+    def _surviving_content(self, file: DiskFile) -> bytes | None:
         pending = file.pending
-        way = self._random.choice(("none", "all", "first", "some"))
-        if file.durable is None and (way == "none" or not pending):
+        outcome = self._random.choice(("none", "all", "first", "some"))
+        if file.durable is None and (outcome == "none" or not pending):
             return None if self._random.random() < 0.5 else b""
-        if way == "none":
-            kept: list[Write | Truncate] = []
-        elif way == "all":
-            kept = pending
-        elif way == "first":
+        if outcome == "none":
+            applied: list[Write | Truncate] = []
+        elif outcome == "all":
+            applied = pending
+        elif outcome == "first":
             count = self._random.randint(0, len(pending))
-            kept = [*pending[:count], *self._torn(pending[count : count + 1])]
+            applied = [*pending[:count], *self._tear_writes(pending[count : count + 1])]
         else:
-            kept = self._torn(pending)
-        return _applied(file.durable or b"", kept)
+            applied = self._tear_writes(pending)
+        return _apply_operations(file.durable or b"", applied)
 
-    def _torn(self, pending: list[Write | Truncate]) -> list[Write | Truncate]:
+    def _tear_writes(self, pending: list[Write | Truncate]) -> list[Write | Truncate]:
         """A random choice of the sectors of all writes."""
-        kept: list[Write | Truncate] = []
-        for one in pending:
-            if isinstance(one, Truncate):
+        surviving: list[Write | Truncate] = []
+        for operation in pending:
+            if isinstance(operation, Truncate):
                 if self._random.random() < 0.5:
-                    kept.append(one)
+                    surviving.append(operation)
                 continue
             position = 0
-            while position < len(one.data):
-                end = min(len(one.data), position + SECTOR_BYTES - (one.offset + position) % SECTOR_BYTES)
+            while position < len(operation.data):
+                end = min(len(operation.data), position + SECTOR_BYTES - (operation.offset + position) % SECTOR_BYTES)
                 if self._random.random() < 0.5:
-                    kept.append(Write(one.offset + position, one.data[position:end]))
+                    surviving.append(Write(operation.offset + position, operation.data[position:end]))
                 position = end
-        return kept
+        return surviving
 
 
-def _applied(content: bytes, operations: list[Write | Truncate]) -> bytes:
+def _apply_operations(content: bytes, operations: list[Write | Truncate]) -> bytes:
     if not operations:
         return content
-    made = bytearray(content)
-    for one in operations:
-        if isinstance(one, Truncate):
-            del made[one.size :]
+    result = bytearray(content)
+    for operation in operations:
+        if isinstance(operation, Truncate):
+            del result[operation.size :]
             continue
-        if len(made) < one.offset:
-            made.extend(bytes(one.offset - len(made)))
-        made[one.offset : one.offset + len(one.data)] = one.data
-    return bytes(made)
+        if len(result) < operation.offset:
+            result.extend(bytes(operation.offset - len(result)))
+        result[operation.offset : operation.offset + len(operation.data)] = operation.data
+    return bytes(result)

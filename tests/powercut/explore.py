@@ -17,8 +17,8 @@ from pathlib import Path
 
 from orchestrator.store.errors import LogError, LogFailed
 from orchestrator.store.log.sqlite_log import SqliteLog
-from tests.powercut.disk import Disk
-from tests.powercut.vfs import Vfs, connect
+from tests.powercut.disk import SimulatedDisk
+from tests.powercut.vfs import PowerCutVfs, connect
 from tests.powercut.workload import Violation, Workload
 
 CUTS = 2
@@ -26,54 +26,54 @@ MAX_OPERATIONS = 90
 """Maximum number of writes and syncs before a cut: about as many as one run of the workload has."""
 CHECKPOINT_BYTES = 30_000
 """Small enough that checkpoints happen in every run."""
-OLDER = 0.25
+OLDER_FORMAT_SHARE = 0.25
 """The share of seeds that begin with a log of an older format."""
 PROGRESS_SEEDS = 1_000
-FAST = "/dev/shm"
+MEMORY_FOLDER = "/dev/shm"
 
 
-async def run_seed(seed: int, vfs: Vfs, folder: Path) -> int:
+async def run_seed(seed: int, vfs: PowerCutVfs, folder: Path) -> int:
     """Simulate one log with its power cuts. Returns the number of acknowledged appends. Raises ``Violation``."""
-    dice = random.Random(seed)
+    rng = random.Random(seed)
     path = str(folder / "store.db")
-    vfs.disk = disk = Disk(dice)
-    work = Workload(dice)
+    vfs.disk = disk = SimulatedDisk(rng)
+    workload = Workload(rng)
     mark = Path(path + ".mark")
-    if dice.random() < OLDER:
-        work.begin_older(path)
-        disk.holds(path)
+    if rng.random() < OLDER_FORMAT_SHARE:
+        workload.create_older_log(path)
+        disk.add_synced_file(path)
     for _ in range(CUTS):
-        marks = [b"", _read(mark)]
-        disk.cut_after(dice.randint(0, MAX_OPERATIONS))
+        marks = [b"", _read_if_exists(mark)]
+        disk.cut_after(rng.randint(0, MAX_OPERATIONS))
         log = SqliteLog(path, checkpoint_idle_bytes=CHECKPOINT_BYTES, connect=connect)
         try:
-            await _checked(work, log)
-            marks.append(_read(mark))
-            await work.run(log)
+            await _open_and_verify(workload, log)
+            marks.append(_read_if_exists(mark))
+            await workload.run(log)
         except LogFailed:
             pass
         await log.close()
         disk.cut()
         # The file ``.mark`` is never synced, so any earlier content may survive.
-        _survive(mark, dice.choice([*marks, _read(mark)]))
-    await _checked(work, log)
+        _restore_file(mark, rng.choice([*marks, _read_if_exists(mark)]))
+    await _open_and_verify(workload, log)
     await log.close()
-    return work.acknowledged
+    return workload.acknowledged
 
 
-def _read(path: Path) -> bytes:
+def _read_if_exists(path: Path) -> bytes:
     return path.read_bytes() if path.exists() else b""
 
 
-def _survive(path: Path, content: bytes) -> None:
+def _restore_file(path: Path, content: bytes) -> None:
     path.write_bytes(content)
 
 
-async def _checked(work: Workload, log: SqliteLog) -> None:
+async def _open_and_verify(workload: Workload, log: SqliteLog) -> None:
     """Open the log and compare its content with the expected one. Raises ``LogFailed`` for a cut meanwhile, and
     ``Violation`` for any other error."""
     try:
-        await work.verify(log, await log.open())
+        await workload.verify(log, await log.open())
     except LogFailed:
         raise
     except LogError as error:
@@ -81,9 +81,9 @@ async def _checked(work: Workload, log: SqliteLog) -> None:
 
 
 def explore(first: int, seeds: int) -> int:
-    """The exit code."""
-    parent = FAST if os.access(FAST, os.W_OK) else None
-    vfs = Vfs(Disk(random.Random(0)))
+    """Run the seeds and return the exit code."""
+    parent = MEMORY_FOLDER if os.access(MEMORY_FOLDER, os.W_OK) else None
+    vfs = PowerCutVfs(SimulatedDisk(random.Random(0)))
     appends = 0
     with tempfile.TemporaryDirectory(prefix="podium-powercut-", dir=parent) as root, asyncio.Runner() as runner:
         for seed in range(first, first + seeds):
@@ -92,8 +92,8 @@ def explore(first: int, seeds: int) -> int:
             try:
                 appends += runner.run(run_seed(seed, vfs, folder))
             except Exception as error:
-                what = error if isinstance(error, Violation) else repr(error)
-                print(f"seed {seed}: {what}")
+                description = error if isinstance(error, Violation) else repr(error)
+                print(f"seed {seed}: {description}")
                 print(f"replay: python -m tests.powercut.explore --first {seed} --seeds 1")
                 return 1
             shutil.rmtree(folder)

@@ -1,6 +1,6 @@
 """``python -m tests.powercut.fuzz --seeds N [--first K]``: reads damaged data, with one mutation for each seed.
 
-Log files, write-ahead logs, snapshot files, the chunks of a snapshot, batches, commands, requests at the HTTP door,
+Log files, write-ahead logs, snapshot files, the chunks of a snapshot, batches, commands, requests to the HTTP server,
 messages of members. Reading them must give exactly what was written, or raise the documented error. Other exceptions,
 endless loops and missing data are violations.
 """
@@ -22,7 +22,7 @@ from typing import Any
 
 import msgspec
 
-from orchestrator.http.http1_server import GatewayConnection, GatewayRequest
+from orchestrator.http.http1_server import Http1Request, Http1ServerConnection
 from orchestrator.store import snapshot_file
 from orchestrator.store.commands import (
     Command,
@@ -51,11 +51,11 @@ from orchestrator.store.replication.wire import (
     decode_wire,
     encode_wire,
 )
-from tests.store.etcd_api.wire import Wire
+from tests.store.etcd_api.wire import RecordedConnection
 from tests.store.older import write_log
 
 HANG_SECONDS = 30
-FAST = "/dev/shm"
+MEMORY_FOLDER = "/dev/shm"
 PROGRESS_SEEDS = 10_000
 
 
@@ -64,47 +64,47 @@ class Violation(Exception):
 
 
 @dataclass(frozen=True)
-class Base:
+class BaseLog:
     """The files of a log as after the kill of its process, and the content that it must have."""
 
     folder: Path
     content: tuple[Any, ...]
 
 
-def mutate(dice: random.Random, data: bytes) -> bytes:
+def mutate(rng: random.Random, data: bytes) -> bytes:
     """Damage the data in one random way that failing disks, incomplete copies or users can cause."""
     if not data:
-        return dice.randbytes(dice.randint(1, 100))
-    made = bytearray(data)
-    at = dice.randrange(len(made))
-    match dice.randrange(8):
+        return rng.randbytes(rng.randint(1, 100))
+    damaged = bytearray(data)
+    offset = rng.randrange(len(damaged))
+    match rng.randrange(8):
         case 0:
-            made[at] ^= 1 << dice.randrange(8)
+            damaged[offset] ^= 1 << rng.randrange(8)
         case 1:
-            made[at] = dice.randrange(256)
+            damaged[offset] = rng.randrange(256)
         case 2:
-            del made[at:]
+            del damaged[offset:]
         case 3:
-            end = min(len(made), at - at % 512 + 512)
-            made[at - at % 512 : end] = bytes(end - (at - at % 512))
+            end = min(len(damaged), offset - offset % 512 + 512)
+            damaged[offset - offset % 512 : end] = bytes(end - (offset - offset % 512))
         case 4:
-            other = dice.randrange(len(made))
-            size = min(dice.choice((8, 512, 4096)), len(made) - max(at, other))
-            made[at : at + size] = data[other : other + size]
+            source_offset = rng.randrange(len(damaged))
+            size = min(rng.choice((8, 512, 4096)), len(damaged) - max(offset, source_offset))
+            damaged[offset : offset + size] = data[source_offset : source_offset + size]
         case 5:
-            del made[at : at + dice.choice((1, 24, 512, 4120))]
+            del damaged[offset : offset + rng.choice((1, 24, 512, 4120))]
         case 6:
-            made[at:at] = dice.randbytes(dice.choice((1, 24, 512)))
+            damaged[offset:offset] = rng.randbytes(rng.choice((1, 24, 512)))
         case 7:
-            made[at : at + 4] = dice.choice((b"\xff\xff\xff\xff", bytes(4), b"\x7f\xff\xff\xff"))
-    return bytes(made)
+            damaged[offset : offset + 4] = rng.choice((b"\xff\xff\xff\xff", bytes(4), b"\x7f\xff\xff\xff"))
+    return bytes(damaged)
 
 
-async def make_bases(root: Path) -> list[Base]:
+async def make_base_logs(root: Path) -> list[BaseLog]:
     """Logs of several sizes, with and without checkpoints and snapshots."""
-    dice = random.Random(1)
-    made = []
-    for number, (appends, tidy_at, snapshot_at) in enumerate(
+    rng = random.Random(1)
+    bases = []
+    for number, (appends, checkpoint_at, snapshot_at) in enumerate(
         [(3, 0, 0), (12, 6, 0), (12, 12, 0), (12, 8, 5), (20, 15, 15), (20, 0, 10)]
     ):
         path = root / f"live-{number}" / "store.db"
@@ -112,73 +112,78 @@ async def make_bases(root: Path) -> list[Base]:
         await log.open()
         last = 0
         for step in range(1, appends + 1):
-            entries = [LogEntry(last + i, 1, dice.randbytes(dice.choice((20, 700, 5_000)))) for i in range(1, 3)]
+            entries = [LogEntry(last + i, 1, rng.randbytes(rng.choice((20, 700, 5_000)))) for i in range(1, 3)]
             await log.append(HardState(1, 1, last), entries)
             last = entries[-1].index
             if step == snapshot_at:
-                await log.save_snapshot(LogPosition(last, 1), [dice.randbytes(3_000), dice.randbytes(10)])
+                await log.save_snapshot(LogPosition(last, 1), [rng.randbytes(3_000), rng.randbytes(10)])
                 await log.truncate(last)
-            if step == tidy_at:
+            if step == checkpoint_at:
                 await log.checkpoint()
         folder = root / f"base-{number}"
         shutil.copytree(path.parent, folder)
         await log.close()
         copy = SqliteLog(root / "copy" / "store.db")
         shutil.copytree(folder, root / "copy")
-        made.append(Base(folder, await _content(copy)))
+        bases.append(BaseLog(folder, await _read_log_content(copy)))
         shutil.rmtree(root / "copy")
-    return made + [await _older_base(root, older) for older in (1, 2)]
+    return bases + [await _make_older_base_log(root, older) for older in (1, 2)]
 
 
-async def _older_base(root: Path, older: int) -> Base:
-    dice = random.Random(older)
-    folder = root / f"older-{older}"
+async def _make_older_base_log(root: Path, version: int) -> BaseLog:
+    rng = random.Random(version)
+    folder = root / f"older-{version}"
     appends = [
         (
             HardState(1, 1, index - 2),
-            [LogEntry(index - 1, 1, dice.randbytes(700)), LogEntry(index, 1, dice.randbytes(20))],
+            [LogEntry(index - 1, 1, rng.randbytes(700)), LogEntry(index, 1, rng.randbytes(20))],
         )
         for index in range(2, 20, 2)
     ]
     folder.mkdir()
-    write_log(folder / "store.db", older, appends, (4, 1, [dice.randbytes(3_000), dice.randbytes(10)]))
+    write_log(folder / "store.db", version, appends, (4, 1, [rng.randbytes(3_000), rng.randbytes(10)]))
     shutil.copytree(folder, root / "copy")
-    content = await _content(SqliteLog(root / "copy" / "store.db"))
+    content = await _read_log_content(SqliteLog(root / "copy" / "store.db"))
     shutil.rmtree(root / "copy")
-    return Base(folder, content)
+    return BaseLog(folder, content)
 
 
-async def _content(log: SqliteLog) -> tuple[Any, ...]:
+async def _read_log_content(log: SqliteLog) -> tuple[Any, ...]:
     try:
-        found = await log.open()
+        recovered = await log.open()
         chunks = [chunk async for chunk in log.read_snapshot()]
     finally:
         await log.close()
-    return found.state, found.snapshot, [e for e in found.entries if e.index > found.snapshot.index], chunks
+    return (
+        recovered.state,
+        recovered.snapshot,
+        [e for e in recovered.entries if e.index > recovered.snapshot.index],
+        chunks,
+    )
 
 
-async def fuzz_log(dice: random.Random, base: Base, folder: Path) -> None:
+async def fuzz_log(rng: random.Random, base: BaseLog, folder: Path) -> None:
     """Damage one file of a log, or two. The log must then have its whole content or refuse to open."""
     shutil.copytree(base.folder, folder)
     names = [name for name in ("store.db", "store.db-wal") if (folder / name).exists()]
-    path = folder / dice.choice(names)
-    path.write_bytes(mutate(dice, path.read_bytes()))
-    if dice.random() < 0.1:
-        path = folder / dice.choice(names)
-        path.write_bytes(mutate(dice, path.read_bytes()))
+    path = folder / rng.choice(names)
+    path.write_bytes(mutate(rng, path.read_bytes()))
+    if rng.random() < 0.1:
+        path = folder / rng.choice(names)
+        path.write_bytes(mutate(rng, path.read_bytes()))
     try:
-        found = await _content(SqliteLog(folder / "store.db"))
+        content = await _read_log_content(SqliteLog(folder / "store.db"))
     except LogError:
         return
-    if found != base.content:
+    if content != base.content:
         raise Violation(f"{base.folder.name}, {path.name}: opened, and holds something else than was written")
 
 
-def machine() -> StateMachine:
-    made = StateMachine()
+def make_state_machine() -> StateMachine:
+    machine = StateMachine()
     for command in COMMANDS:
-        made.apply(command)
-    return made
+        machine.apply(command)
+    return machine
 
 
 COMMANDS: list[Command] = [
@@ -196,47 +201,47 @@ COMMANDS: list[Command] = [
 ]
 
 
-def fuzz_snapshot_file(dice: random.Random, chunks: list[bytes], folder: Path) -> None:
+def fuzz_snapshot_file(rng: random.Random, chunks: list[bytes], folder: Path) -> None:
     folder.mkdir()
     path = folder / "snapshot"
-    path.write_bytes(mutate(dice, b"".join(snapshot_file.frame_chunks(chunks))))
+    path.write_bytes(mutate(rng, b"".join(snapshot_file.frame_chunks(chunks))))
     try:
-        found = list(snapshot_file.read_snapshot_file(path))
+        read_chunks = list(snapshot_file.read_snapshot_file(path))
     except snapshot_file.SnapshotDamaged:
         return
-    if found != chunks:
+    if read_chunks != chunks:
         raise Violation("a snapshot file was read, and holds something else than was written")
 
 
-def fuzz_chunks(dice: random.Random, chunks: list[bytes]) -> None:
+def fuzz_chunks(rng: random.Random, chunks: list[bytes]) -> None:
     """Damage that no checksum finds: the bytes are loaded as some state, or ``UnreadableSnapshot`` is raised."""
-    at = dice.randrange(len(chunks))
-    harmed = [*chunks[:at], mutate(dice, chunks[at]), *chunks[at + 1 :]]
+    index = rng.randrange(len(chunks))
+    damaged = [*chunks[:index], mutate(rng, chunks[index]), *chunks[index + 1 :]]
     try:
-        list(dump_snapshot(load_snapshot(harmed)))
+        list(dump_snapshot(load_snapshot(damaged)))
     except UnreadableSnapshot:
         return
 
 
-def fuzz_batch(dice: random.Random) -> None:
-    entries = [LogEntry(i, 2, dice.randbytes(dice.choice((0, 3, 80)))) for i in range(4, 4 + dice.randrange(4))]
+def fuzz_batch(rng: random.Random) -> None:
+    entries = [LogEntry(i, 2, rng.randbytes(rng.choice((0, 3, 80)))) for i in range(4, 4 + rng.randrange(4))]
     state = HardState(2, 1, 3)
-    harmed = mutate(dice, encode_batch(state, entries)[0])
+    damaged = mutate(rng, encode_batch(state, entries)[0])
     try:
-        found = decode_batch(harmed)
+        batch = decode_batch(damaged)
     except BatchDamaged:
         return
-    if (found.state, found.entries) != (state, entries):
+    if (batch.state, batch.entries) != (state, entries):
         raise Violation("a batch was read, and holds something else than was written")
 
 
-def fuzz_command(dice: random.Random) -> None:
-    """Damage that no checksum finds: the decoder refuses the bytes, or all state machines apply the command alike."""
+def fuzz_command(rng: random.Random) -> None:
+    """Damage that no checksum finds: the decoder refuses the bytes, or all state machines apply it identically."""
     try:
-        command = decode_command(mutate(dice, encode_command(dice.choice(COMMANDS))))
+        command = decode_command(mutate(rng, encode_command(rng.choice(COMMANDS))))
     except msgspec.MsgspecError:
         return
-    first, second = machine(), machine()
+    first, second = make_state_machine(), make_state_machine()
     if first.apply(command) != second.apply(command):
         raise Violation(f"two machines disagree about {command}")
 
@@ -248,33 +253,33 @@ REQUESTS = [
 ]
 
 
-def fuzz_request(dice: random.Random) -> None:
-    """Send damaged requests to the HTTP server in pieces. It must answer them, or refuse them and close the
+def fuzz_request(rng: random.Random) -> None:
+    """Send damaged requests to the HTTP server in chunks. It must answer them, or refuse them and close the
     connection."""
 
-    def serve(request: GatewayRequest) -> None:
+    def serve(request: Http1Request) -> None:
         try:
-            decode_request(request.body, dice.choice((PutRequest, TxnRequest)))
+            decode_request(request.body, rng.choice((PutRequest, TxnRequest)))
         except GatewayError:
             request.respond(b"refused", 400)
         else:
             request.respond(b"done")
 
-    wire = Wire(GatewayConnection(serve, lambda _: None))
-    sent = mutate(dice, dice.choice(REQUESTS) + dice.choice(REQUESTS))
-    while sent and not wire.closed:
-        size = dice.randint(1, len(sent))
-        wire.feed(sent[:size])
-        sent = sent[size:]
+    wire = RecordedConnection(Http1ServerConnection(serve, lambda _: None))
+    remaining = mutate(rng, rng.choice(REQUESTS) + rng.choice(REQUESTS))
+    while remaining and not wire.closed:
+        size = rng.randint(1, len(remaining))
+        wire.feed(remaining[:size])
+        remaining = remaining[size:]
     try:
         wire.answers()
     except AssertionError as error:
         raise Violation(str(error)) from error
 
 
-def fuzz_wire(dice: random.Random) -> None:
+def fuzz_wire(rng: random.Random) -> None:
     """Damage a message between members. The decoder must return a message or refuse it."""
-    message: Any = dice.choice(
+    message: Any = rng.choice(
         (
             ForwardProposal(1, 2, 3, b"payload"),
             ForwardReply(1, 2, 3, 4, 5),
@@ -283,21 +288,21 @@ def fuzz_wire(dice: random.Random) -> None:
         )
     )
     try:
-        decode_wire(mutate(dice, encode_wire(message)))
+        decode_wire(mutate(rng, encode_wire(message)))
     except (msgspec.MsgspecError, UnicodeDecodeError):
         return
 
 
-async def run(first: int, seeds: int, root: Path) -> str:
-    """The first violation, or ""."""
-    bases = await make_bases(root)
-    chunks = list(dump_snapshot(machine()))
+async def run_seeds(first: int, seeds: int, root: Path) -> str:
+    """Run the seeds. Returns the first violation, or ""."""
+    bases = await make_base_logs(root)
+    chunks = list(dump_snapshot(make_state_machine()))
     folder = root / "case"
-    kinds: list[Callable[[random.Random], Awaitable[None] | None]] = [
-        lambda dice: fuzz_log(dice, dice.choice(bases), folder),
-        lambda dice: fuzz_log(dice, dice.choice(bases), folder),
-        lambda dice: fuzz_snapshot_file(dice, chunks, folder),
-        lambda dice: fuzz_chunks(dice, chunks),
+    fuzzers: list[Callable[[random.Random], Awaitable[None] | None]] = [
+        lambda rng: fuzz_log(rng, rng.choice(bases), folder),
+        lambda rng: fuzz_log(rng, rng.choice(bases), folder),
+        lambda rng: fuzz_snapshot_file(rng, chunks, folder),
+        lambda rng: fuzz_chunks(rng, chunks),
         fuzz_batch,
         fuzz_command,
         fuzz_request,
@@ -305,11 +310,11 @@ async def run(first: int, seeds: int, root: Path) -> str:
     ]
     for seed in range(first, first + seeds):
         signal.alarm(HANG_SECONDS)
-        dice = random.Random(seed)
+        rng = random.Random(seed)
         try:
-            made = kinds[seed % len(kinds)](dice)
-            if made is not None:
-                await made
+            pending = fuzzers[seed % len(fuzzers)](rng)
+            if pending is not None:
+                await pending
         except Exception as error:
             return f"seed {seed}: {error if isinstance(error, Violation) else repr(error)}"
         shutil.rmtree(folder, ignore_errors=True)
@@ -324,11 +329,13 @@ def main() -> int:
     parser.add_argument("--seeds", type=int, default=100_000)
     parser.add_argument("--first", type=int, default=0)
     options = parser.parse_args()
-    parent = FAST if os.access(FAST, os.W_OK) else None
+    parent = MEMORY_FOLDER if os.access(MEMORY_FOLDER, os.W_OK) else None
     with tempfile.TemporaryDirectory(prefix="podium-fuzz-", dir=parent) as root:
-        wrong = asyncio.run(run(options.first, options.seeds, Path(root)))
-    if wrong:
-        print(f"{wrong}\nreplay: python -m tests.powercut.fuzz --first {wrong.split()[1].rstrip(':')} --seeds 1")
+        violation = asyncio.run(run_seeds(options.first, options.seeds, Path(root)))
+    if violation:
+        print(
+            f"{violation}\nreplay: python -m tests.powercut.fuzz --first {violation.split()[1].rstrip(':')} --seeds 1"
+        )
         return 1
     print(f"{options.seeds} passed, 0 failed")
     return 0

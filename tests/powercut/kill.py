@@ -41,66 +41,66 @@ _ACK = Struct("<II")
 VIOLATED = 0xFFFFFFFF
 
 
-def content(writer: int, counter: int) -> bytes:
+def expected_value(writer: int, counter: int) -> bytes:
     seed = blake2b(_ACK.pack(writer, counter)).digest()
     return (_ACK.pack(writer, counter) + seed * (VALUE_BYTES // len(seed) + 1))[:VALUE_BYTES]
 
 
-async def live(path: Path, acknowledged: list[int], pipe: int, *, served: bool) -> None:
+async def verify_and_write(path: Path, acknowledged: list[int], pipe: int, *, served: bool) -> None:
     """Check the log, then write until killed. Each acknowledged put is reported through ``pipe``."""
     async with System() as system:
         log = SqliteLog(path, reserved_bytes=RESERVED_BYTES, connect=connect_inline) if served else SqliteLog(path)
         store = await system.spawn(child(Store, log, name="store", mailbox=Mailbox(8192), later=8192))
-        found = (await store.ask(Get([f"k/{writer}" for writer in range(WRITERS)]), timeout=HANG_SECONDS)).values
-        counters = [_ACK.unpack_from(value.parts[0])[1] if value is not None else 0 for value in found]
-        for writer, (counter, value) in enumerate(zip(counters, found, strict=True)):
+        values = (await store.ask(Get([f"k/{writer}" for writer in range(WRITERS)]), timeout=HANG_SECONDS)).values
+        counters = [_ACK.unpack_from(value.parts[0])[1] if value is not None else 0 for value in values]
+        for writer, (counter, value) in enumerate(zip(counters, values, strict=True)):
             if counter < acknowledged[writer]:
                 raise AssertionError(f"k/{writer}: {acknowledged[writer]} was acknowledged, {counter} is there")
-            if value is not None and value.parts[0] != content(writer, counter):
+            if value is not None and value.parts[0] != expected_value(writer, counter):
                 raise AssertionError(f"k/{writer}: what is there was never written")
-        await asyncio.gather(*[_write(store, writer, counters[writer], pipe) for writer in range(WRITERS)])
+        await asyncio.gather(*[_write_forever(store, writer, counters[writer], pipe) for writer in range(WRITERS)])
 
 
-async def _write(store: Ref[Any], writer: int, counter: int, pipe: int) -> None:
+async def _write_forever(store: Ref[Any], writer: int, counter: int, pipe: int) -> None:
     while True:
         counter += 1
-        await store.ask(Batch([Change(f"k/{writer}", (content(writer, counter),))]))
+        await store.ask(Batch([Change(f"k/{writer}", (expected_value(writer, counter),))]))
         os.write(pipe, _ACK.pack(writer, counter))
 
 
-def one_life(path: Path, acknowledged: list[int], seconds: float, *, early: bool, served: bool) -> str:
+def run_and_kill(path: Path, acknowledged: list[int], seconds: float, *, early: bool, served: bool) -> str:
     """Start a process and kill it after ``seconds``. Adds its acknowledged puts to ``acknowledged``, and returns the
     error that it found, or ""."""
     reading, writing = os.pipe()
     pid = os.fork()
     if pid == 0:
-        _be(path, acknowledged, writing, served=served)
+        _run_child(path, acknowledged, writing, served=served)
     os.close(writing)
-    end, data = time.monotonic() + (seconds if early else HANG_SECONDS), b""
+    deadline, data = time.monotonic() + (seconds if early else HANG_SECONDS), b""
     with os.fdopen(reading, "rb", buffering=0) as source:
-        while (left := end - time.monotonic()) > 0 and select.select([source], [], [], left)[0]:
-            if not (piece := source.read(65_536)):
+        while (remaining := deadline - time.monotonic()) > 0 and select.select([source], [], [], remaining)[0]:
+            if not (chunk := source.read(65_536)):
                 break
             if not data and not early:
-                end = time.monotonic() + seconds
-            data += piece
+                deadline = time.monotonic() + seconds
+            data += chunk
         os.kill(pid, signal.SIGKILL)
-        while piece := source.read(65_536):
-            data += piece
+        while chunk := source.read(65_536):
+            data += chunk
     os.waitpid(pid, 0)
-    return _take(data, acknowledged)
+    return _collect_acknowledgements(data, acknowledged)
 
 
-def _be(path: Path, acknowledged: list[int], pipe: int, *, served: bool) -> None:
+def _run_child(path: Path, acknowledged: list[int], pipe: int, *, served: bool) -> None:
     """The child process. It reports an error after a message with ``VIOLATED``, and never returns."""
     try:
-        asyncio.run(live(path, acknowledged, pipe, served=served))
+        asyncio.run(verify_and_write(path, acknowledged, pipe, served=served))
     except BaseException as error:
         os.write(pipe, _ACK.pack(VIOLATED, 0) + repr(error).encode())
     os._exit(1)
 
 
-def _take(data: bytes, acknowledged: list[int]) -> str:
+def _collect_acknowledgements(data: bytes, acknowledged: list[int]) -> str:
     for position in range(0, len(data) - _ACK.size + 1, _ACK.size):
         writer, counter = _ACK.unpack_from(data, position)
         if writer == VIOLATED:
@@ -114,7 +114,7 @@ def main() -> int:
     parser.add_argument("--kills", type=int, default=1_000)
     parser.add_argument("--seed", type=int, default=0)
     options = parser.parse_args()
-    dice = random.Random(options.seed)
+    rng = random.Random(options.seed)
     total, began = 0, time.monotonic()
     with tempfile.TemporaryDirectory(prefix="podium-kill-") as root:
         acknowledged = [0] * WRITERS
@@ -124,10 +124,10 @@ def main() -> int:
                 acknowledged = [0] * WRITERS
             log = number // RESTART_EVERY
             path = Path(root) / f"{log}" / "store.db"
-            early = dice.random() < 0.2
-            wrong = one_life(path, acknowledged, dice.uniform(0, LIFE_SECONDS), early=early, served=log % 2 == 1)
-            if wrong:
-                print(f"kill {number}: {wrong}")
+            early = rng.random() < 0.2
+            violation = run_and_kill(path, acknowledged, rng.uniform(0, LIFE_SECONDS), early=early, served=log % 2 == 1)
+            if violation:
+                print(f"kill {number}: {violation}")
                 return 1
     total += sum(acknowledged)
     print(f"{options.kills} kills, {total} acknowledged puts, 0 lost, {time.monotonic() - began:.0f} s")

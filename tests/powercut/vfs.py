@@ -1,5 +1,5 @@
 """A virtual file system for SQLite. It uses the files of the operating system and reports every write and sync to the
-``Disk``."""
+``SimulatedDisk``."""
 
 from __future__ import annotations
 
@@ -9,51 +9,51 @@ from typing import Any
 
 import apsw
 
-from tests.powercut.disk import Disk, PowerCut
+from tests.powercut.disk import PowerCut, SimulatedDisk
 
 NAME = "powercut"
 
 
-class Vfs(apsw.VFS):
-    """There is one for the whole process; ``disk`` is that of the current run."""
+class PowerCutVfs(apsw.VFS):
+    """The virtual file system. There is one for the whole process; ``disk`` is the disk of the current run."""
 
-    def __init__(self, disk: Disk) -> None:
+    def __init__(self, disk: SimulatedDisk) -> None:
         self.disk = disk
         super().__init__(NAME, "unix")
 
     def xOpen(self, name: Any, flags: Any) -> Any:
         if name is None:  # a temporary file, which is not needed after a cut
             return apsw.VFSFile("unix", name, flags)
-        return _File(self.disk, name, flags)
+        return _RecordedFile(self.disk, name, flags)
 
     def xDelete(self, filename: str, syncdir: bool) -> None:
-        _told(self.disk.delete, filename, syncdir)
+        _record_operation(self.disk.delete, filename, syncdir)
         super().xDelete(filename, syncdir)
 
 
-class _File(apsw.VFSFile):
-    def __init__(self, disk: Disk, name: Any, flags: Any) -> None:
+class _RecordedFile(apsw.VFSFile):
+    def __init__(self, disk: SimulatedDisk, name: Any, flags: Any) -> None:
         self._disk = disk
         self._path = name.filename() if isinstance(name, apsw.URIFilename) else str(name)
         super().__init__("unix", name, flags)
         disk.opened(self._path)
 
     def xWrite(self, data: bytes, offset: int) -> None:
-        _told(self._disk.write, self._path, offset, data)
+        _record_operation(self._disk.write, self._path, offset, data)
         super().xWrite(data, offset)
 
     def xTruncate(self, newsize: int) -> None:
-        _told(self._disk.truncate, self._path, newsize)
+        _record_operation(self._disk.truncate, self._path, newsize)
         super().xTruncate(newsize)
 
     def xSync(self, flags: int) -> None:
         # The real file need not be synced, because the power cut is only simulated.
-        _told(self._disk.sync, self._path)
+        _record_operation(self._disk.sync, self._path)
 
 
-def _told(tell: Any, *arguments: Any) -> None:
+def _record_operation(operation: Any, *arguments: Any) -> None:
     try:
-        tell(*arguments)
+        operation(*arguments)
     except PowerCut:
         raise apsw.IOError("the power is gone") from None
 

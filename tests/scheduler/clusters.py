@@ -17,21 +17,21 @@ CLAIMS = ("c0", "c1", "c2")
 DRIVER = "csi.example.com"
 
 
-class Maker:
+class ClusterGenerator:
     """Generates everything from one seed."""
 
     def __init__(self, seed: int) -> None:
         self.random = random.Random(seed)
-        self._pods = 0
-        self._volumes = 0.02
+        self._pod_count = 0
+        self._volume_share = 0.02
         """The share of pods with volumes."""
 
     def state(self) -> ClusterState:
         nodes = [self.node(index) for index in range(self.random.randint(1, 9))]
         state = ClusterState(nodes, [], NAMESPACES)
         if self.chance(0.4):
-            self._volumes = 0.5
-            Storage(self).fill(state)
+            self._volume_share = 0.5
+            StorageGenerator(self).fill(state)
         for number in range(self.random.randint(0, 14)):
             pod = self.pod()
             pod["started"] = number
@@ -59,26 +59,26 @@ class Maker:
         return self.random.random() < probability
 
     def node(self, index: int) -> Object:
-        pick = self.random
-        labels = {"disk": pick.choice(["ssd", "hdd"]), "cores": str(pick.choice([2, 4, 8]))}
+        rng = self.random
+        labels = {"disk": rng.choice(["ssd", "hdd"]), "cores": str(rng.choice([2, 4, 8]))}
         if self.chance(0.9):
             labels[HOSTNAME] = f"n{index}"
         if self.chance(0.8):
-            labels[ZONE] = pick.choice(["a", "b", "c"])
+            labels[ZONE] = rng.choice(["a", "b", "c"])
         taints = [
-            {"key": pick.choice(["gpu", "old"]), "value": pick.choice(["", "x"]), "effect": effect}
+            {"key": rng.choice(["gpu", "old"]), "value": rng.choice(["", "x"]), "effect": effect}
             for effect in ("NoSchedule", "PreferNoSchedule", "NoExecute")
             if self.chance(0.15)
         ]
         allocatable = {
-            "cpu": pick.choice(["1", "2", "4"]),
-            "memory": pick.choice(["1Gi", "4Gi"]),
-            "pods": str(pick.choice([3, 8, 110])),
+            "cpu": rng.choice(["1", "2", "4"]),
+            "memory": rng.choice(["1Gi", "4Gi"]),
+            "pods": str(rng.choice([3, 8, 110])),
         }
         if self.chance(0.3):
             allocatable["example.com/gpu"] = "2"
         images = [
-            {"names": [name], "sizeBytes": pick.choice([50, 400, 2000]) * MIB} for name in IMAGES if self.chance(0.4)
+            {"names": [name], "sizeBytes": rng.choice([50, 400, 2000]) * MIB} for name in IMAGES if self.chance(0.4)
         ]
         spec: Object = {"taints": taints}
         if self.chance(0.1):
@@ -90,76 +90,76 @@ class Maker:
         }
 
     def pod(self) -> Object:
-        pick = self.random
-        self._pods += 1
-        labels = {"app": pick.choice(APPS), "track": pick.choice(["a", "b"])}
-        spec: Object = {"containers": [self.container() for _ in range(pick.choice([1, 1, 2]))]}
+        rng = self.random
+        self._pod_count += 1
+        labels = {"app": rng.choice(APPS), "track": rng.choice(["a", "b"])}
+        spec: Object = {"containers": [self.container() for _ in range(rng.choice([1, 1, 2]))]}
         if self.chance(0.15):
-            spec["initContainers"] = [{**self.container(), **pick.choice([{}, {"restartPolicy": "Always"}])}]
+            spec["initContainers"] = [{**self.container(), **rng.choice([{}, {"restartPolicy": "Always"}])}]
         if self.chance(0.1):
             spec["overhead"] = {"cpu": "50m", "memory": "20Mi"}
         if self.chance(0.15):
             spec["nodeSelector"] = {"disk": "ssd"}
         if self.chance(0.3):
-            spec["tolerations"] = [self.toleration() for _ in range(pick.choice([1, 2]))]
+            spec["tolerations"] = [self.toleration() for _ in range(rng.choice([1, 2]))]
         if self.chance(0.5):
             spec["affinity"] = self.affinity()
-        if self.chance(self._volumes):
-            spec["volumes"] = [self.volume(index) for index in range(pick.choice([1, 1, 2]))]
+        if self.chance(self._volume_share):
+            spec["volumes"] = [self.volume(index) for index in range(rng.choice([1, 1, 2]))]
         if self.chance(0.35):
-            spec["topologySpreadConstraints"] = [self.spread() for _ in range(pick.choice([1, 2]))]
-        metadata = {"name": f"p{self._pods}", "uid": f"u{self._pods}", "labels": labels}
-        return {"metadata": {**metadata, "namespace": pick.choice(list(NAMESPACES))}, "spec": spec}
+            spec["topologySpreadConstraints"] = [self.spread() for _ in range(rng.choice([1, 2]))]
+        metadata = {"name": f"p{self._pod_count}", "uid": f"u{self._pod_count}", "labels": labels}
+        return {"metadata": {**metadata, "namespace": rng.choice(list(NAMESPACES))}, "spec": spec}
 
     def container(self) -> Object:
-        pick = self.random
-        container: Object = {"image": pick.choice(IMAGES)}
+        rng = self.random
+        container: Object = {"image": rng.choice(IMAGES)}
         if self.chance(0.8):
-            requests = {"cpu": pick.choice(["0", "100m", "300m", "1"]), "memory": pick.choice(["64Mi", "300Mi", "1Gi"])}
+            requests = {"cpu": rng.choice(["0", "100m", "300m", "1"]), "memory": rng.choice(["64Mi", "300Mi", "1Gi"])}
             if self.chance(0.1):
                 requests["example.com/gpu"] = "1"
             container["resources"] = {"requests": requests}
         if self.chance(0.15):
-            container["ports"] = [{"hostPort": 80, **pick.choice([{}, {"hostIP": "10.0.0.1"}, {"protocol": "UDP"}])}]
+            container["ports"] = [{"hostPort": 80, **rng.choice([{}, {"hostIP": "10.0.0.1"}, {"protocol": "UDP"}])}]
         return container
 
     def volume(self, index: int) -> Object:
-        pick = self.random
+        rng = self.random
         if self.chance(0.15):
-            return {"name": f"v{index}", "gcePersistentDisk": {"pdName": "d", "readOnly": pick.choice([True, False])}}
+            return {"name": f"v{index}", "gcePersistentDisk": {"pdName": "d", "readOnly": rng.choice([True, False])}}
         if self.chance(0.05):
             return {"name": f"v{index}", "ephemeral": {}}
-        return {"name": f"v{index}", "persistentVolumeClaim": {"claimName": pick.choice(CLAIMS)}}
+        return {"name": f"v{index}", "persistentVolumeClaim": {"claimName": rng.choice(CLAIMS)}}
 
     def toleration(self) -> Object:
-        pick = self.random
-        how: Object = pick.choice([{"operator": "Exists"}, {"operator": "Equal", "value": "x"}, {"value": ""}])
+        rng = self.random
+        match: Object = rng.choice([{"operator": "Exists"}, {"operator": "Equal", "value": "x"}, {"value": ""}])
         return {
-            **how,
-            **pick.choice([{}, {"effect": "NoSchedule"}, {"effect": "PreferNoSchedule"}]),
-            "key": pick.choice(["gpu", "old"]),
+            **match,
+            **rng.choice([{}, {"effect": "NoSchedule"}, {"effect": "PreferNoSchedule"}]),
+            "key": rng.choice(["gpu", "old"]),
         }
 
     def affinity(self) -> Object:
-        pick = self.random
+        rng = self.random
         affinity: Object = {}
         if self.chance(0.3):
             affinity["nodeAffinity"] = {
                 "requiredDuringSchedulingIgnoredDuringExecution": {
-                    "nodeSelectorTerms": [self.node_term() for _ in range(pick.choice([1, 2]))]
+                    "nodeSelectorTerms": [self.node_term() for _ in range(rng.choice([1, 2]))]
                 }
             }
         if self.chance(0.4):
             affinity.setdefault("nodeAffinity", {})["preferredDuringSchedulingIgnoredDuringExecution"] = [
-                {"weight": pick.choice([1, 10, 50]), "preference": self.node_term()} for _ in range(pick.choice([1, 2]))
+                {"weight": rng.choice([1, 10, 50]), "preference": self.node_term()} for _ in range(rng.choice([1, 2]))
             ]
         for kind in ("podAffinity", "podAntiAffinity"):
             if self.chance(0.35):
-                terms = [self.pod_term() for _ in range(pick.choice([1, 1, 2]))]
+                terms = [self.pod_term() for _ in range(rng.choice([1, 1, 2]))]
                 affinity.setdefault(kind, {})["requiredDuringSchedulingIgnoredDuringExecution"] = terms
             if self.chance(0.35):
                 affinity.setdefault(kind, {})["preferredDuringSchedulingIgnoredDuringExecution"] = [
-                    {"weight": pick.choice([1, 7, 100]), "podAffinityTerm": self.pod_term()}
+                    {"weight": rng.choice([1, 7, 100]), "podAffinityTerm": self.pod_term()}
                 ]
         return affinity
 
@@ -177,16 +177,16 @@ class Maker:
         )
 
     def pod_term(self) -> Object:
-        pick = self.random
-        term: Object = {"topologyKey": pick.choice([HOSTNAME, ZONE, "disk"])}
+        rng = self.random
+        term: Object = {"topologyKey": rng.choice([HOSTNAME, ZONE, "disk"])}
         if self.chance(0.9):
             term["labelSelector"] = self.selector()
         if self.chance(0.2):
             term["namespaces"] = ["other"]
         if self.chance(0.2):
-            term["namespaceSelector"] = pick.choice([{}, {"matchLabels": {"team": "a"}}])
+            term["namespaceSelector"] = rng.choice([{}, {"matchLabels": {"team": "a"}}])
         if "labelSelector" in term and self.chance(0.15):
-            term[pick.choice(["matchLabelKeys", "mismatchLabelKeys"])] = ["track"]
+            term[rng.choice(["matchLabelKeys", "mismatchLabelKeys"])] = ["track"]
         return term
 
     def selector(self) -> Object:
@@ -200,29 +200,29 @@ class Maker:
         )
 
     def spread(self) -> Object:
-        pick = self.random
+        rng = self.random
         spread: Object = {
-            "topologyKey": pick.choice([HOSTNAME, ZONE, ZONE]),
-            "maxSkew": pick.choice([1, 2, 3]),
-            "whenUnsatisfiable": pick.choice(["DoNotSchedule", "ScheduleAnyway"]),
+            "topologyKey": rng.choice([HOSTNAME, ZONE, ZONE]),
+            "maxSkew": rng.choice([1, 2, 3]),
+            "whenUnsatisfiable": rng.choice(["DoNotSchedule", "ScheduleAnyway"]),
             "labelSelector": self.selector(),
         }
         if spread["whenUnsatisfiable"] == "DoNotSchedule" and self.chance(0.3):
-            spread["minDomains"] = pick.choice([2, 4])
+            spread["minDomains"] = rng.choice([2, 4])
         if self.chance(0.3):
-            spread["nodeAffinityPolicy"] = pick.choice(["Honor", "Ignore"])
+            spread["nodeAffinityPolicy"] = rng.choice(["Honor", "Ignore"])
         if self.chance(0.3):
-            spread["nodeTaintsPolicy"] = pick.choice(["Honor", "Ignore"])
+            spread["nodeTaintsPolicy"] = rng.choice(["Honor", "Ignore"])
         if self.chance(0.2):
             spread["matchLabelKeys"] = ["track"]
         return spread
 
 
-class Storage:
+class StorageGenerator:
     """Generates the claims, volumes and storage classes of a cluster."""
 
-    def __init__(self, maker: Maker) -> None:
-        self._maker = maker
+    def __init__(self, generator: ClusterGenerator) -> None:
+        self._generator = generator
 
     def fill(self, state: ClusterState) -> None:
         state.classes = [
@@ -234,43 +234,43 @@ class Storage:
             },
             {"metadata": {"name": "now"}, "provisioner": DRIVER, "volumeBindingMode": "Immediate"},
         ]
-        if self._maker.chance(0.4):
+        if self._generator.chance(0.4):
             expressions = [{"key": ZONE, "values": ["a", "b"]}]
             state.classes[0]["allowedTopologies"] = [{"matchLabelExpressions": expressions}]
-        state.volumes = [self.volume(index) for index in range(self._maker.random.randint(0, 5))]
+        state.volumes = [self.volume(index) for index in range(self._generator.random.randint(0, 5))]
         for namespace in NAMESPACES:
             for name in CLAIMS:
-                if self._maker.chance(0.98):
+                if self._generator.chance(0.98):
                     state.claims.append(self.claim(state, namespace, name))
         for node in state.nodes:
-            if self._maker.chance(0.3):
-                state.limits[node["metadata"]["name"]] = {DRIVER: self._maker.random.choice([1, 2])}
+            if self._generator.chance(0.3):
+                state.limits[node["metadata"]["name"]] = {DRIVER: self._generator.random.choice([1, 2])}
 
     def volume(self, index: int) -> Object:
-        pick, chance = self._maker.random, self._maker.chance
+        rng, chance = self._generator.random, self._generator.chance
         spec: Object = {
-            "accessModes": ["ReadWriteOnce", *pick.choice([[], ["ReadWriteOncePod"]])],
-            "capacity": {"storage": pick.choice(["1Gi", "5Gi"])},
-            "storageClassName": pick.choice(["wait", "static", "static"]),
+            "accessModes": ["ReadWriteOnce", *rng.choice([[], ["ReadWriteOncePod"]])],
+            "capacity": {"storage": rng.choice(["1Gi", "5Gi"])},
+            "storageClassName": rng.choice(["wait", "static", "static"]),
         }
         if chance(0.5):
             spec["csi"] = {"driver": DRIVER, "volumeHandle": f"h{index}"}
         if chance(0.5):
-            spec["nodeAffinity"] = {"required": {"nodeSelectorTerms": [self._maker.node_term()]}}
+            spec["nodeAffinity"] = {"required": {"nodeSelectorTerms": [self._generator.node_term()]}}
         labels = {"tier": "fast"} if chance(0.5) else {}
         if chance(0.3):
-            key = pick.choice([ZONE, "failure-domain.beta.kubernetes.io/zone"])
-            labels[key] = pick.choice(["a", "b__c"])
+            key = rng.choice([ZONE, "failure-domain.beta.kubernetes.io/zone"])
+            labels[key] = rng.choice(["a", "b__c"])
         metadata = {"name": f"pv{index}", "labels": labels}
         return {"metadata": metadata, "spec": spec, "status": {"phase": "Available"}}
 
     def claim(self, state: ClusterState, namespace: str, name: str) -> Object:
-        pick, chance = self._maker.random, self._maker.chance
+        rng, chance = self._generator.random, self._generator.chance
         metadata: Object = {"namespace": namespace, "name": name, "uid": f"{namespace}-{name}", "annotations": {}}
         spec: Object = {
-            "accessModes": [pick.choice(["ReadWriteOnce", "ReadWriteOnce", "ReadWriteOncePod"])],
-            "resources": {"requests": {"storage": pick.choice(["1Gi", "2Gi"])}},
-            "storageClassName": pick.choice(["wait"] * 8 + ["static"] * 6 + ["now", "none"]),
+            "accessModes": [rng.choice(["ReadWriteOnce", "ReadWriteOnce", "ReadWriteOncePod"])],
+            "resources": {"requests": {"storage": rng.choice(["1Gi", "2Gi"])}},
+            "storageClassName": rng.choice(["wait"] * 8 + ["static"] * 6 + ["now", "none"]),
         }
         if chance(0.15):
             spec["selector"] = {"matchLabels": {"tier": "fast"}}
@@ -278,7 +278,7 @@ class Storage:
             metadata["deletionTimestamp"] = "2026-01-01T00:00:00Z"
         free = [volume for volume in state.volumes if "claimRef" not in volume["spec"]]
         if free and chance(0.5):
-            volume = pick.choice(free)
+            volume = rng.choice(free)
             volume["spec"]["claimRef"] = {"namespace": namespace, "name": name, "uid": metadata["uid"]}
             volume["status"]["phase"] = "Bound"
             spec["volumeName"] = volume["metadata"]["name"]
@@ -287,5 +287,5 @@ class Storage:
             if chance(0.1):
                 state.volumes.remove(volume)
         elif chance(0.15):
-            metadata["annotations"]["volume.kubernetes.io/selected-node"] = pick.choice(["n0", "n1"])
+            metadata["annotations"]["volume.kubernetes.io/selected-node"] = rng.choice(["n0", "n1"])
         return {"metadata": metadata, "spec": spec}

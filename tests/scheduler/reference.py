@@ -31,35 +31,35 @@ class ClusterState:
 
 
 def labels(obj: Object) -> dict[str, str]:
-    found: dict[str, str] = obj["metadata"].get("labels", {})
-    return found
+    object_labels: dict[str, str] = obj["metadata"].get("labels", {})
+    return object_labels
 
 
 # requests
 
 
-def amount(resource: str, text: str) -> int:
+def parse_amount(resource: str, text: str) -> int:
     quantity = Quantity.parse(text)
     return quantity.milli() if resource == "cpu" else quantity.value()
 
 
-def requests(pod: Object, resource: str, missing: int = 0) -> int:
-    def of(container: Object) -> int:
+def pod_request(pod: Object, resource: str, missing: int = 0) -> int:
+    def container_request(container: Object) -> int:
         text = container.get("resources", {}).get("requests", {}).get(resource)
-        return missing if text is None else amount(resource, text)
+        return missing if text is None else parse_amount(resource, text)
 
     spec = pod["spec"]
-    total = sum(of(container) for container in spec["containers"])
+    total = sum(container_request(container) for container in spec["containers"])
     sidecars = peak = 0
     for container in spec.get("initContainers", []):
         if container.get("restartPolicy") == "Always":
-            total += of(container)
-            sidecars += of(container)
+            total += container_request(container)
+            sidecars += container_request(container)
             peak = max(peak, sidecars)
         else:
-            peak = max(peak, of(container) + sidecars)
+            peak = max(peak, container_request(container) + sidecars)
     total = max(total, peak)
-    return total + amount(resource, spec.get("overhead", {}).get(resource, "0"))
+    return total + parse_amount(resource, spec.get("overhead", {}).get(resource, "0"))
 
 
 def resource_names(pod: Object) -> list[str]:
@@ -74,18 +74,19 @@ def resource_names(pod: Object) -> list[str]:
 # matching
 
 
-def selector_matches(selector: Object | None, of: dict[str, str]) -> bool:
+def selector_matches(selector: Object | None, object_labels: dict[str, str]) -> bool:
     if selector is None:
         return False
     for key, value in selector.get("matchLabels", {}).items():
-        if of.get(key) != value:
+        if object_labels.get(key) != value:
             return False
     return all(
-        requirement(expression, of.get(expression["key"])) for expression in selector.get("matchExpressions", [])
+        requirement_matches(expression, object_labels.get(expression["key"]))
+        for expression in selector.get("matchExpressions", [])
     )
 
 
-def requirement(expression: Object, value: str | None) -> bool:
+def requirement_matches(expression: Object, value: str | None) -> bool:
     values = expression.get("values", [])
     match expression["operator"]:
         case "In":
@@ -103,26 +104,26 @@ def requirement(expression: Object, value: str | None) -> bool:
     raise AssertionError(expression)
 
 
-def node_term(term: Object, node: Object) -> bool:
+def node_term_matches(term: Object, node: Object) -> bool:
     expressions, fields = term.get("matchExpressions", []), term.get("matchFields", [])
     if not expressions and not fields:
         return False
-    return all(requirement(each, labels(node).get(each["key"])) for each in expressions) and all(
-        requirement(each, node["metadata"]["name"]) for each in fields
-    )
+    return all(
+        requirement_matches(expression, labels(node).get(expression["key"])) for expression in expressions
+    ) and all(requirement_matches(expression, node["metadata"]["name"]) for expression in fields)
 
 
-def affinity(pod: Object, kind: str, strength: str) -> Any:
-    when = f"{strength}DuringSchedulingIgnoredDuringExecution"
-    return (pod["spec"].get("affinity", {}).get(kind) or {}).get(when)
+def affinity_terms(pod: Object, kind: str, strength: str) -> Any:
+    field_name = f"{strength}DuringSchedulingIgnoredDuringExecution"
+    return (pod["spec"].get("affinity", {}).get(kind) or {}).get(field_name)
 
 
-def node_affinity(pod: Object, node: Object) -> bool:
+def node_affinity_matches(pod: Object, node: Object) -> bool:
     for key, value in pod["spec"].get("nodeSelector", {}).items():
         if labels(node).get(key) != value:
             return False
-    needed = affinity(pod, "nodeAffinity", "required")
-    return needed is None or any(node_term(term, node) for term in needed["nodeSelectorTerms"])
+    needed = affinity_terms(pod, "nodeAffinity", "required")
+    return needed is None or any(node_term_matches(term, node) for term in needed["nodeSelectorTerms"])
 
 
 def tolerates(pod: Object, taint: Object, effects: tuple[str, ...] = ()) -> bool:
@@ -139,7 +140,7 @@ def tolerates(pod: Object, taint: Object, effects: tuple[str, ...] = ()) -> bool
     return False
 
 
-def kept_out(pod: Object, node: Object) -> bool:
+def has_untolerated_taint(pod: Object, node: Object) -> bool:
     taints = node["spec"].get("taints", [])
     return any(t["effect"] in ("NoSchedule", "NoExecute") and not tolerates(pod, t) for t in taints)
 
@@ -165,49 +166,61 @@ def term_matches(state: ClusterState, owner: Object, term: Object, pod: Object) 
 # filters: the reasons of the first filter that rejects a node
 
 
-def refuses(state: ClusterState, pod: Object, node: Object) -> list[str]:
+def rejection_reasons(state: ClusterState, pod: Object, node: Object) -> list[str]:
     from tests.scheduler import reference_volumes as volumes
 
-    before = (named, unschedulable, tainted, unselected, ports_taken, full)
-    stored = (volumes.restricted, volumes.over_limit, volumes.unbound, volumes.misplaced)
-    for one in (*before, *stored, skewed, bad_company):
-        reasons = one(state, pod, node)
+    basic_filters = (
+        filter_node_names,
+        filter_unschedulable,
+        filter_taints,
+        filter_node_affinity,
+        filter_host_ports,
+        filter_resources,
+    )
+    volume_filters = (
+        volumes.filter_volume_restrictions,
+        volumes.filter_volume_limits,
+        volumes.filter_volume_binding,
+        volumes.filter_volume_zone,
+    )
+    for node_filter in (*basic_filters, *volume_filters, filter_topology_spread, filter_pod_affinity):
+        reasons = node_filter(state, pod, node)
         if reasons:
             return reasons
     return []
 
 
-def named(state: ClusterState, pod: Object, node: Object) -> list[str]:
-    needed = affinity(pod, "nodeAffinity", "required")
+def filter_node_names(state: ClusterState, pod: Object, node: Object) -> list[str]:
+    needed = affinity_terms(pod, "nodeAffinity", "required")
     if not needed:
         return []
     allowed: set[str] = set()
     for term in needed["nodeSelectorTerms"]:
         names = None
-        for each in term.get("matchFields", []):
-            if each["operator"] == "In":
-                names = set(each["values"]) if names is None else names & set(each["values"])
+        for requirement in term.get("matchFields", []):
+            if requirement["operator"] == "In":
+                names = set(requirement["values"]) if names is None else names & set(requirement["values"])
         if names is None:
             return []
         allowed |= names
     return [] if node["metadata"]["name"] in allowed else ["node(s) didn't satisfy plugin(s) [NodeAffinity]"]
 
 
-def unschedulable(state: ClusterState, pod: Object, node: Object) -> list[str]:
+def filter_unschedulable(state: ClusterState, pod: Object, node: Object) -> list[str]:
     taint = {"key": "node.kubernetes.io/unschedulable", "effect": "NoSchedule"}
     blocked = node["spec"].get("unschedulable") and not tolerates(pod, taint)
     return ["node(s) were unschedulable"] if blocked else []
 
 
-def tainted(state: ClusterState, pod: Object, node: Object) -> list[str]:
-    return ["node(s) had untolerated taint(s)"] if kept_out(pod, node) else []
+def filter_taints(state: ClusterState, pod: Object, node: Object) -> list[str]:
+    return ["node(s) had untolerated taint(s)"] if has_untolerated_taint(pod, node) else []
 
 
-def unselected(state: ClusterState, pod: Object, node: Object) -> list[str]:
-    return [] if node_affinity(pod, node) else ["node(s) didn't match Pod's node affinity/selector"]
+def filter_node_affinity(state: ClusterState, pod: Object, node: Object) -> list[str]:
+    return [] if node_affinity_matches(pod, node) else ["node(s) didn't match Pod's node affinity/selector"]
 
 
-def ports(pod: Object) -> list[tuple[str, str, int]]:
+def host_ports(pod: Object) -> list[tuple[str, str, int]]:
     return [
         (port.get("protocol", "TCP"), port.get("hostIP", "0.0.0.0"), port["hostPort"])
         for container in pod["spec"]["containers"] + pod["spec"].get("initContainers", [])
@@ -217,9 +230,9 @@ def ports(pod: Object) -> list[tuple[str, str, int]]:
     ]
 
 
-def ports_taken(state: ClusterState, pod: Object, node: Object) -> list[str]:
-    taken = [port for other in state.on(node) for port in ports(other)]
-    for protocol, address, number in ports(pod):
+def filter_host_ports(state: ClusterState, pod: Object, node: Object) -> list[str]:
+    taken = [port for other in state.on(node) for port in host_ports(other)]
+    for protocol, address, number in host_ports(pod):
         for other_protocol, other_address, other_number in taken:
             same = (protocol, number) == (other_protocol, other_number)
             if same and (address == other_address or "0.0.0.0" in (address, other_address)):
@@ -228,15 +241,15 @@ def ports_taken(state: ClusterState, pod: Object, node: Object) -> list[str]:
 
 
 def capacity(node: Object, resource: str) -> int:
-    return amount(resource, node["status"]["allocatable"].get(resource, "0"))
+    return parse_amount(resource, node["status"]["allocatable"].get(resource, "0"))
 
 
-def full(state: ClusterState, pod: Object, node: Object) -> list[str]:
+def filter_resources(state: ClusterState, pod: Object, node: Object) -> list[str]:
     others = state.on(node)
     reasons = ["Too many pods"] if len(others) + 1 > capacity(node, "pods") else []
     for name in resource_names(pod):
-        needed = requests(pod, name)
-        used = sum(requests(other, name) for other in others)
+        needed = pod_request(pod, name)
+        used = sum(pod_request(other, name) for other in others)
         if needed and needed > capacity(node, name) - used:
             reasons.append(f"Insufficient {name}")
     return reasons
@@ -263,27 +276,28 @@ def spread_count(state: ClusterState, pod: Object, selector: Object | None, node
     )
 
 
-def takes_part(pod: Object, constraint: Object, node: Object) -> bool:
-    if constraint.get("nodeAffinityPolicy", "Honor") == "Honor" and not node_affinity(pod, node):
+def counts_for_spread(pod: Object, constraint: Object, node: Object) -> bool:
+    if constraint.get("nodeAffinityPolicy", "Honor") == "Honor" and not node_affinity_matches(pod, node):
         return False
-    return not (constraint.get("nodeTaintsPolicy", "Ignore") == "Honor" and kept_out(pod, node))
+    return not (constraint.get("nodeTaintsPolicy", "Ignore") == "Honor" and has_untolerated_taint(pod, node))
 
 
-def skewed(state: ClusterState, pod: Object, node: Object) -> list[str]:
+def filter_topology_spread(state: ClusterState, pod: Object, node: Object) -> list[str]:
     constraints = pod["spec"].get("topologySpreadConstraints", [])
-    hard = [each for each in constraints if each["whenUnsatisfiable"] == "DoNotSchedule"]
+    hard = [candidate for candidate in constraints if candidate["whenUnsatisfiable"] == "DoNotSchedule"]
     for constraint in hard:
         key, selector = constraint["topologyKey"], spread_selector(constraint, pod)
         if key not in labels(node):
             return ["node(s) didn't match pod topology spread constraints (missing required label)"]
-        part = [
+        eligible = [
             other
             for other in state.nodes
-            if all(each["topologyKey"] in labels(other) for each in hard) and takes_part(pod, constraint, other)
+            if all(required["topologyKey"] in labels(other) for required in hard)
+            and counts_for_spread(pod, constraint, other)
         ]
-        domains = {labels(other)[key] for other in part}
+        domains = {labels(other)[key] for other in eligible}
         counts = {
-            domain: spread_count(state, pod, selector, [other for other in part if labels(other)[key] == domain])
+            domain: spread_count(state, pod, selector, [other for other in eligible if labels(other)[key] == domain])
             for domain in domains
         }
         fewest = 0 if len(domains) < constraint.get("minDomains", 1) else min(counts.values())
@@ -293,35 +307,35 @@ def skewed(state: ClusterState, pod: Object, node: Object) -> list[str]:
     return []
 
 
-def near(state: ClusterState, node: Object, key: str) -> list[Object]:
+def pods_in_domain(state: ClusterState, node: Object, key: str) -> list[Object]:
     """The pods in the node's topology domain."""
     if key not in labels(node):
         return []
-    there = [other for other in state.nodes if labels(other).get(key) == labels(node)[key]]
-    return [pod for other in there for pod in state.on(other)]
+    domain_nodes = [other for other in state.nodes if labels(other).get(key) == labels(node)[key]]
+    return [pod for other in domain_nodes for pod in state.on(other)]
 
 
-def bad_company(state: ClusterState, pod: Object, node: Object) -> list[str]:
-    terms = affinity(pod, "podAffinity", "required") or []
+def filter_pod_affinity(state: ClusterState, pod: Object, node: Object) -> list[str]:
+    terms = affinity_terms(pod, "podAffinity", "required") or []
     matching = [other for other in state.pods if all(term_matches(state, pod, term, other) for term in terms)]
     located = any(
-        term["topologyKey"] in labels(there)
+        term["topologyKey"] in labels(candidate)
         for term in terms
-        for there in state.nodes
-        for p in state.on(there)
+        for candidate in state.nodes
+        for p in state.on(candidate)
         if p in matching
     )
     first = not located and all(term_matches(state, pod, term, pod) for term in terms)
     for term in terms:
-        there = [other for other in near(state, node, term["topologyKey"]) if other in matching]
-        if term["topologyKey"] not in labels(node) or not (there or first):
+        neighbours = [other for other in pods_in_domain(state, node, term["topologyKey"]) if other in matching]
+        if term["topologyKey"] not in labels(node) or not (neighbours or first):
             return ["node(s) didn't match pod affinity rules"]
-    for term in affinity(pod, "podAntiAffinity", "required") or []:
-        if any(term_matches(state, pod, term, other) for other in near(state, node, term["topologyKey"])):
+    for term in affinity_terms(pod, "podAntiAffinity", "required") or []:
+        if any(term_matches(state, pod, term, other) for other in pods_in_domain(state, node, term["topologyKey"])):
             return ["node(s) didn't match pod anti-affinity rules"]
     for other in state.pods:
-        for term in affinity(other, "podAntiAffinity", "required") or []:
-            if term_matches(state, other, term, pod) and other in near(state, node, term["topologyKey"]):
+        for term in affinity_terms(other, "podAntiAffinity", "required") or []:
+            if term_matches(state, other, term, pod) and other in pods_in_domain(state, node, term["topologyKey"]):
                 return ["node(s) didn't satisfy existing pods anti-affinity rules"]
     return []
 
@@ -329,22 +343,22 @@ def bad_company(state: ClusterState, pod: Object, node: Object) -> list[str]:
 # scores
 
 
-def scores(state: ClusterState, pod: Object, siblings: Object | None = None) -> dict[str, int]:
+def score_nodes(state: ClusterState, pod: Object, siblings: Object | None = None) -> dict[str, int]:
     """The final score of each feasible node, by name."""
-    from tests.scheduler.reference_volumes import outright
+    from tests.scheduler.reference_volumes import prefilter_reason
 
-    if outright(state, pod):
+    if prefilter_reason(state, pod):
         return {}
-    feasible = [node for node in state.nodes if not refuses(state, pod, node)]
+    feasible = [node for node in state.nodes if not rejection_reasons(state, pod, node)]
     totals = {node["metadata"]["name"]: 0 for node in feasible}
     parts = [
-        (3, normal([unwelcome(pod, node) for node in feasible], reverse=True)),
-        (1, [least_allocated(state, pod, node) for node in feasible]),
-        (1, [balanced(state, pod, node) for node in feasible]),
-        (1, [images(state, pod, node) for node in feasible]),
-        (2, normal([preferred_nodes(pod, node) for node in feasible])),
-        (2, spreading(state, pod, feasible, siblings)),
-        (2, company(state, pod, feasible)),
+        (3, normalize_scores([count_soft_taints(pod, node) for node in feasible], reverse=True)),
+        (1, [score_least_allocated(state, pod, node) for node in feasible]),
+        (1, [score_balanced_allocation(state, pod, node) for node in feasible]),
+        (1, [score_image_locality(state, pod, node) for node in feasible]),
+        (2, normalize_scores([score_node_affinity(pod, node) for node in feasible])),
+        (2, score_topology_spread(state, pod, feasible, siblings)),
+        (2, score_pod_affinity(state, pod, feasible)),
     ]
     for weight, values in parts:
         for name, value in zip(totals, values, strict=True):
@@ -352,64 +366,66 @@ def scores(state: ClusterState, pod: Object, siblings: Object | None = None) -> 
     return totals
 
 
-def normal(values: list[int], reverse: bool = False) -> list[int]:
+def normalize_scores(values: list[int], reverse: bool = False) -> list[int]:
     highest = max(values, default=0)
     if highest == 0:
         return [100 if reverse else 0 for _ in values]
     return [100 - 100 * value // highest if reverse else 100 * value // highest for value in values]
 
 
-def unwelcome(pod: Object, node: Object) -> int:
+def count_soft_taints(pod: Object, node: Object) -> int:
     soft = [taint for taint in node["spec"].get("taints", []) if taint["effect"] == "PreferNoSchedule"]
     return sum(not tolerates(pod, taint, ("", "PreferNoSchedule")) for taint in soft)
 
 
-def preferred_nodes(pod: Object, node: Object) -> int:
-    terms = affinity(pod, "nodeAffinity", "preferred") or []
-    return sum(term["weight"] for term in terms if node_term(term["preference"], node))
+def score_node_affinity(pod: Object, node: Object) -> int:
+    terms = affinity_terms(pod, "nodeAffinity", "preferred") or []
+    return sum(term["weight"] for term in terms if node_term_matches(term["preference"], node))
 
 
-def least_allocated(state: ClusterState, pod: Object, node: Object) -> int:
+def score_least_allocated(state: ClusterState, pod: Object, node: Object) -> int:
     values = []
     for name, missing in (("cpu", 100), ("memory", 200 * MIB)):
-        has = capacity(node, name)
-        used = sum(requests(other, name, missing) for other in [*state.on(node), pod])
-        if has:
-            values.append(0 if used > has else (has - used) * 100 // has)
+        available = capacity(node, name)
+        used = sum(pod_request(other, name, missing) for other in [*state.on(node), pod])
+        if available:
+            values.append(0 if used > available else (available - used) * 100 // available)
     return sum(values) // len(values) if values else 0
 
 
-def balanced(state: ClusterState, pod: Object, node: Object) -> int:
-    if not requests(pod, "cpu") and not requests(pod, "memory"):
+def score_balanced_allocation(state: ClusterState, pod: Object, node: Object) -> int:
+    if not pod_request(pod, "cpu") and not pod_request(pod, "memory"):
         return 0
     return 50 + (50 + evenness([*state.on(node), pod], node) - evenness(state.on(node), node)) // 2
 
 
 def evenness(pods: list[Object], node: Object) -> int:
-    full = [
-        min(sum(requests(pod, name) for pod in pods) / capacity(node, name), 1.0)
+    fractions = [
+        min(sum(pod_request(pod, name) for pod in pods) / capacity(node, name), 1.0)
         for name in ("cpu", "memory")
         if capacity(node, name)
     ]
-    deviation = abs(full[0] - full[1]) / 2 if len(full) == 2 else 0.0
+    deviation = abs(fractions[0] - fractions[1]) / 2 if len(fractions) == 2 else 0.0
     return int((1 - deviation) * 100)
 
 
-def images(state: ClusterState, pod: Object, node: Object) -> int:
-    def sizes(of: Object) -> dict[str, int]:
-        return {name: image["sizeBytes"] for image in of["status"].get("images", []) for name in image["names"]}
+def score_image_locality(state: ClusterState, pod: Object, node: Object) -> int:
+    def image_sizes(holder: Object) -> dict[str, int]:
+        return {name: image["sizeBytes"] for image in holder["status"].get("images", []) for name in image["names"]}
 
     wanted = [c["image"] for c in pod["spec"].get("initContainers", []) + pod["spec"]["containers"]]
     total = 0
     for image in wanted:
-        holders = sum(image in sizes(other) for other in state.nodes)
-        if image in sizes(node):
-            total += int(sizes(node)[image] * (holders / len(state.nodes)))
-    most = 1000 * MIB * len(wanted)
-    return 100 * (min(max(total, 23 * MIB), most) - 23 * MIB) // (most - 23 * MIB)
+        holders = sum(image in image_sizes(other) for other in state.nodes)
+        if image in image_sizes(node):
+            total += int(image_sizes(node)[image] * (holders / len(state.nodes)))
+    max_bytes = 1000 * MIB * len(wanted)
+    return 100 * (min(max(total, 23 * MIB), max_bytes) - 23 * MIB) // (max_bytes - 23 * MIB)
 
 
-def spreading(state: ClusterState, pod: Object, feasible: list[Object], siblings: Object | None) -> list[int]:
+def score_topology_spread(
+    state: ClusterState, pod: Object, feasible: list[Object], siblings: Object | None
+) -> list[int]:
     constraints = pod["spec"].get("topologySpreadConstraints", [])
     defaulted = not constraints and siblings is not None
     if defaulted:
@@ -422,15 +438,15 @@ def spreading(state: ClusterState, pod: Object, feasible: list[Object], siblings
                 "labelSelector": siblings,
             },
         ]
-    soft = [each for each in constraints if each["whenUnsatisfiable"] == "ScheduleAnyway"]
+    soft = [constraint for constraint in constraints if constraint["whenUnsatisfiable"] == "ScheduleAnyway"]
     if not soft:
         return [0] * len(feasible)
 
-    def whole(node: Object) -> bool:
-        return defaulted or all(each["topologyKey"] in labels(node) for each in soft)
+    def has_all_keys(node: Object) -> bool:
+        return defaulted or all(constraint["topologyKey"] in labels(node) for constraint in soft)
 
-    scored = [node for node in feasible if whole(node)]
-    raw = [soft_raw(state, pod, soft, node, scored, whole) for node in scored]
+    scored = [node for node in feasible if has_all_keys(node)]
+    raw = [raw_spread_score(state, pod, soft, node, scored, has_all_keys) for node in scored]
     highest, lowest = max(raw, default=0), min(raw, default=0)
     by_name = {
         node["metadata"]["name"]: 100 if highest == 0 else 100 * (highest + lowest - value) // highest
@@ -439,8 +455,8 @@ def spreading(state: ClusterState, pod: Object, feasible: list[Object], siblings
     return [by_name.get(node["metadata"]["name"], 0) for node in feasible]
 
 
-def soft_raw(
-    state: ClusterState, pod: Object, soft: list[Object], node: Object, scored: list[Object], whole: Any
+def raw_spread_score(
+    state: ClusterState, pod: Object, soft: list[Object], node: Object, scored: list[Object], has_all_keys: Any
 ) -> int:
     score = 0.0
     for constraint in soft:
@@ -448,29 +464,31 @@ def soft_raw(
         if key not in labels(node):
             continue
         if key == HOSTNAME:
-            size, there = len(scored), [node]
+            size, domain_nodes = len(scored), [node]
         else:
             size = len({labels(other).get(key) for other in scored})
-            there = [
+            domain_nodes = [
                 other
                 for other in state.nodes
-                if labels(other).get(key) == labels(node)[key] and whole(other) and takes_part(pod, constraint, other)
+                if labels(other).get(key) == labels(node)[key]
+                and has_all_keys(other)
+                and counts_for_spread(pod, constraint, other)
             ]
-        score += spread_count(state, pod, selector, there) * math.log(size + 2) + constraint["maxSkew"] - 1
+        score += spread_count(state, pod, selector, domain_nodes) * math.log(size + 2) + constraint["maxSkew"] - 1
     return math.floor(score + 0.5)
 
 
-def company(state: ClusterState, pod: Object, feasible: list[Object]) -> list[int]:
+def score_pod_affinity(state: ClusterState, pod: Object, feasible: list[Object]) -> list[int]:
     weights: list[int] = []
     for node in feasible:
         total = 0
         for sign, kind in ((1, "podAffinity"), (-1, "podAntiAffinity")):
-            for item in affinity(pod, kind, "preferred") or []:
+            for item in affinity_terms(pod, kind, "preferred") or []:
                 term = item["podAffinityTerm"]
-                there = near(state, node, term["topologyKey"])
-                total += sign * item["weight"] * sum(term_matches(state, pod, term, other) for other in there)
+                neighbours = pods_in_domain(state, node, term["topologyKey"])
+                total += sign * item["weight"] * sum(term_matches(state, pod, term, other) for other in neighbours)
         for other in state.pods:
-            total += carried(state, pod, node, other)
+            total += score_existing_pod_terms(state, pod, node, other)
         weights.append(total)
     lowest, highest = min(weights, default=0), max(weights, default=0)
     if lowest == highest:
@@ -478,15 +496,15 @@ def company(state: ClusterState, pod: Object, feasible: list[Object]) -> list[in
     return [int(100 * ((weight - lowest) / (highest - lowest))) for weight in weights]
 
 
-def carried(state: ClusterState, pod: Object, node: Object, other: Object) -> int:
+def score_existing_pod_terms(state: ClusterState, pod: Object, node: Object, other: Object) -> int:
     """The score that a placed pod's own terms add to the node for this pod."""
     total = 0
-    for term in affinity(other, "podAffinity", "required") or []:
-        if term_matches(state, other, term, pod) and other in near(state, node, term["topologyKey"]):
+    for term in affinity_terms(other, "podAffinity", "required") or []:
+        if term_matches(state, other, term, pod) and other in pods_in_domain(state, node, term["topologyKey"]):
             total += 1
     for sign, kind in ((1, "podAffinity"), (-1, "podAntiAffinity")):
-        for item in affinity(other, kind, "preferred") or []:
+        for item in affinity_terms(other, kind, "preferred") or []:
             term = item["podAffinityTerm"]
-            if term_matches(state, other, term, pod) and other in near(state, node, term["topologyKey"]):
+            if term_matches(state, other, term, pod) and other in pods_in_domain(state, node, term["topologyKey"]):
                 total += sign * item["weight"]
     return total

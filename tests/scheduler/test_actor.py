@@ -31,7 +31,7 @@ Object = dict[str, Any]
 class SchedulerHarness(FakeApiHarness):
     """A scheduler whose client can lose bindings, through ``lossy``."""
 
-    lossy: Lossy
+    lossy: LossyTransport
 
     async def node(self, name: str, cpu: str = "4", pods: str = "110", **spec: Any) -> Object:
         status = {"allocatable": {"cpu": cpu, "memory": "8Gi", "pods": pods}}
@@ -53,8 +53,8 @@ class SchedulerHarness(FakeApiHarness):
         return [event["message"] for event in await self.objects(EVENTS) if event["reason"] == reason]
 
 
-class Lossy(MailboxTransport):
-    """Loses the answers of the next ``lost`` batches with bindings. With ``before`` their requests are lost too."""
+class LossyTransport(MailboxTransport):
+    """Loses the responses of the next ``lost`` batches with bindings. With ``before`` their requests are lost too."""
 
     __slots__ = ("before", "lost")
 
@@ -78,7 +78,7 @@ class Lossy(MailboxTransport):
 @asynccontextmanager
 async def start_scheduler() -> AsyncIterator[SchedulerHarness]:
     async with SchedulerHarness.start() as harness:
-        harness.lossy = Lossy(harness.api)
+        harness.lossy = LossyTransport(harness.api)
         harness.client = Client(harness.lossy)
         recorder = await harness.start_recorder("default-scheduler")
         scheduler = child(Scheduler, harness.client, harness.create_informers(), recorder)
@@ -86,140 +86,145 @@ async def start_scheduler() -> AsyncIterator[SchedulerHarness]:
         yield harness
 
 
-async def test_pods_are_bound_and_the_binding_is_told() -> None:
-    async with start_scheduler() as on:
+async def test_pods_are_bound_and_the_binding_is_reported() -> None:
+    async with start_scheduler() as harness:
         for index in range(3):
-            await on.node(f"n{index}")
+            await harness.node(f"n{index}")
         for index in range(9):
-            await on.pod(f"p{index}")
-        await on.settle()
-        placements = await on.placements()
+            await harness.pod(f"p{index}")
+        await harness.settle()
+        placements = await harness.placements()
         assert set(placements.values()) <= {"n0", "n1", "n2"}
         assert len(placements) == 9
-        assert f"Successfully assigned default/p0 to {placements['p0']}" in await on.events("Scheduled")
+        assert f"Successfully assigned default/p0 to {placements['p0']}" in await harness.events("Scheduled")
 
 
 async def test_a_pod_that_fits_nowhere_says_why_and_is_bound_when_there_is_room() -> None:
-    async with start_scheduler() as on:
-        await on.node("small", cpu="1")
-        await on.pod("big", cpu="2")
-        await on.settle()
+    async with start_scheduler() as harness:
+        await harness.node("small", cpu="1")
+        await harness.pod("big", cpu="2")
+        await harness.settle()
         message = (
             "0/1 nodes are available: 1 Insufficient cpu. preemption: "
             "0/1 nodes are available: 1 Preemption is not helpful for scheduling."
         )
-        pod = await on.client.get(PODS, "big", "default")
+        pod = await harness.client.get(PODS, "big", "default")
         assert pod["status"]["conditions"][0]["message"] == message
         assert pod["status"]["conditions"][0]["reason"] == "Unschedulable"
         assert pod["status"]["conditions"][0]["observedGeneration"] == pod["metadata"].get("generation", 0)
-        assert message in await on.events("FailedScheduling")
-        await on.node("large")
-        await on.settle(3.0)
-        assert await on.placements() == {"big": "large"}
+        assert message in await harness.events("FailedScheduling")
+        await harness.node("large")
+        await harness.settle(3.0)
+        assert await harness.placements() == {"big": "large"}
 
 
 async def test_room_made_by_a_deleted_pod_wakes_the_one_that_waits() -> None:
-    async with start_scheduler() as on:
-        await on.node("n", cpu="1")
-        await on.pod("first", cpu="1")
-        await on.settle()
-        await on.pod("second", cpu="1")
-        await on.settle()
-        assert (await on.placements())["second"] == ""
-        await on.client.delete(PODS, "first", "default", grace_seconds=0)
-        await on.settle(3.0)
-        assert await on.placements() == {"second": "n"}
+    async with start_scheduler() as harness:
+        await harness.node("n", cpu="1")
+        await harness.pod("first", cpu="1")
+        await harness.settle()
+        await harness.pod("second", cpu="1")
+        await harness.settle()
+        assert (await harness.placements())["second"] == ""
+        await harness.client.delete(PODS, "first", "default", grace_seconds=0)
+        await harness.settle(3.0)
+        assert await harness.placements() == {"second": "n"}
 
 
 async def test_a_more_important_pod_preempts_and_takes_the_room() -> None:
-    async with start_scheduler() as on:
-        await on.node("n", cpu="1")
-        await on.pod("low", cpu="1", priority=1)
-        await on.settle()
-        await on.pod("high", cpu="1", priority=100)
-        await on.settle(15.0)
-        assert await on.placements() == {"high": "n"}
-        assert await on.events("Preempted")
+    async with start_scheduler() as harness:
+        await harness.node("n", cpu="1")
+        await harness.pod("low", cpu="1", priority=1)
+        await harness.settle()
+        await harness.pod("high", cpu="1", priority=100)
+        await harness.settle(15.0)
+        assert await harness.placements() == {"high": "n"}
+        assert await harness.events("Preempted")
 
 
 @pytest.mark.parametrize("before", [False, True])
 async def test_a_binding_without_an_answer_keeps_its_room_until_it_is_known_what_became_of_it(before: bool) -> None:
-    async with start_scheduler() as on:
-        await on.node("only", cpu="1")
-        on.lossy.lost, on.lossy.before = 3, before
-        await on.pod("first", cpu="1")
-        await on.settle(0.2)
-        await on.pod("second", cpu="1")
-        await on.settle(5.0)
-        assert on.lossy.lost == 0
-        assert await on.placements() == {"first": "only", "second": ""}
-        assert await on.events("Scheduled") == ["Successfully assigned default/first to only"]
+    async with start_scheduler() as harness:
+        await harness.node("only", cpu="1")
+        harness.lossy.lost, harness.lossy.before = 3, before
+        await harness.pod("first", cpu="1")
+        await harness.settle(0.2)
+        await harness.pod("second", cpu="1")
+        await harness.settle(5.0)
+        assert harness.lossy.lost == 0
+        assert await harness.placements() == {"first": "only", "second": ""}
+        assert await harness.events("Scheduled") == ["Successfully assigned default/first to only"]
 
 
 async def test_a_pod_that_went_while_its_binding_had_no_answer_gives_its_room_back() -> None:
-    async with start_scheduler() as on:
-        await on.node("only", cpu="1")
-        on.lossy.lost, on.lossy.before = 2, True
-        await on.pod("first", cpu="1")
-        await on.settle(0.2)
-        await on.client.delete(PODS, "first", "default", grace_seconds=0)
-        await on.pod("second", cpu="1")
-        await on.settle(5.0)
-        assert await on.placements() == {"second": "only"}
+    async with start_scheduler() as harness:
+        await harness.node("only", cpu="1")
+        harness.lossy.lost, harness.lossy.before = 2, True
+        await harness.pod("first", cpu="1")
+        await harness.settle(0.2)
+        await harness.client.delete(PODS, "first", "default", grace_seconds=0)
+        await harness.pod("second", cpu="1")
+        await harness.settle(5.0)
+        assert await harness.placements() == {"second": "only"}
 
 
 async def test_a_restarted_scheduler_goes_on_from_what_is_stored() -> None:
-    async with start_scheduler() as on:
-        await on.node("n", pods="2")
-        await on.pod("p0")
-        await on.settle()
-        assert on.system.kill("scheduler")
-        await on.pod("p1")
-        await on.pod("p2")
-        await on.settle(5.0)
-        placements = await on.placements()
+    async with start_scheduler() as harness:
+        await harness.node("n", pods="2")
+        await harness.pod("p0")
+        await harness.settle()
+        assert harness.system.kill("scheduler")
+        await harness.pod("p1")
+        await harness.pod("p2")
+        await harness.settle(5.0)
+        placements = await harness.placements()
         assert sorted(placements.values()) == ["", "n", "n"]
         assert placements["p0"] == "n"
 
 
 async def test_a_gated_pod_waits_until_the_gate_is_lifted() -> None:
-    async with start_scheduler() as on:
-        await on.node("n")
-        await on.pod("p", schedulingGates=[{"name": "wait"}])
-        await on.settle()
-        assert await on.placements() == {"p": ""}
-        await on.client.patch(PODS, "p", "default", {"spec": {"schedulingGates": None}})
-        await on.settle()
-        assert await on.placements() == {"p": "n"}
+    async with start_scheduler() as harness:
+        await harness.node("n")
+        await harness.pod("p", schedulingGates=[{"name": "wait"}])
+        await harness.settle()
+        assert await harness.placements() == {"p": ""}
+        await harness.client.patch(PODS, "p", "default", {"spec": {"schedulingGates": None}})
+        await harness.settle()
+        assert await harness.placements() == {"p": "n"}
 
 
 async def test_pods_of_another_scheduler_are_left_alone() -> None:
-    async with start_scheduler() as on:
-        await on.node("n")
-        await on.pod("p", schedulerName="other")
-        await on.pod("q")
-        await on.settle()
-        assert await on.placements() == {"p": "", "q": "n"}
+    async with start_scheduler() as harness:
+        await harness.node("n")
+        await harness.pod("p", schedulerName="other")
+        await harness.pod("q")
+        await harness.settle()
+        assert await harness.placements() == {"p": "", "q": "n"}
 
 
 async def test_a_volume_is_made_only_where_its_driver_reports_room() -> None:
-    async with start_scheduler() as s:
+    async with start_scheduler() as harness:
         for name in ("full", "free"):
-            await s.node(name)
+            await harness.node(name)
         group, driver = "storage.k8s.io/v1", "disks.example.com"
-        about = {"apiVersion": group, "kind": "CSIDriver", "metadata": {"name": driver}}
-        await s.client.create(CSIDRIVERS, {**about, "spec": {"storageCapacity": True}})
-        waits = {"provisioner": driver, "volumeBindingMode": "WaitForFirstConsumer"}
-        await s.client.create(STORAGECLASSES, {"metadata": {"name": "disks"}, **waits})
+        csi_driver = {"apiVersion": group, "kind": "CSIDriver", "metadata": {"name": driver}}
+        await harness.client.create(CSIDRIVERS, {**csi_driver, "spec": {"storageCapacity": True}})
+        class_fields = {"provisioner": driver, "volumeBindingMode": "WaitForFirstConsumer"}
+        await harness.client.create(STORAGECLASSES, {"metadata": {"name": "disks"}, **class_fields})
         spec = {"storageClassName": "disks", "resources": {"requests": {"storage": "5Gi"}}}
-        await s.client.create(PERSISTENTVOLUMECLAIMS, {"metadata": {"name": "data"}, "spec": spec}, "default")
-        await s.pod("p", volumes=[{"name": "v", "persistentVolumeClaim": {"claimName": "data"}}])
-        await s.settle(10.0)
-        assert "did not have enough free storage" in (await s.events("FailedScheduling"))[0]
+        await harness.client.create(PERSISTENTVOLUMECLAIMS, {"metadata": {"name": "data"}, "spec": spec}, "default")
+        await harness.pod("p", volumes=[{"name": "v", "persistentVolumeClaim": {"claimName": "data"}}])
+        await harness.settle(10.0)
+        assert "did not have enough free storage" in (await harness.events("FailedScheduling"))[0]
         for name, room in (("full", "1Gi"), ("free", "10Gi")):
             topology = {"matchLabels": {"kubernetes.io/hostname": name}}
-            made = {"metadata": {"name": name}, "storageClassName": "disks", "nodeTopology": topology, "capacity": room}
-            await s.client.create(CSISTORAGECAPACITIES, made, "default")
-        await s.settle(30.0)
-        held = await s.client.get(PERSISTENTVOLUMECLAIMS, "data", "default")
-        assert held["metadata"]["annotations"]["volume.kubernetes.io/selected-node"] == "free"
+            capacity = {
+                "metadata": {"name": name},
+                "storageClassName": "disks",
+                "nodeTopology": topology,
+                "capacity": room,
+            }
+            await harness.client.create(CSISTORAGECAPACITIES, capacity, "default")
+        await harness.settle(30.0)
+        claim = await harness.client.get(PERSISTENTVOLUMECLAIMS, "data", "default")
+        assert claim["metadata"]["annotations"]["volume.kubernetes.io/selected-node"] == "free"

@@ -15,11 +15,11 @@ from orchestrator.scheduler.profiles.builder import build_profiles
 Object = dict[str, Any]
 
 
-def document(*profile: Object, **more: Any) -> Object:
-    return {"apiVersion": API_VERSION, "kind": KIND, **({"profiles": list(profile)} if profile else {}), **more}
+def document(*profile: Object, **fields: Any) -> Object:
+    return {"apiVersion": API_VERSION, "kind": KIND, **({"profiles": list(profile)} if profile else {}), **fields}
 
 
-def made(*profile: Object) -> list[Profile]:
+def read_profiles(*profile: Object) -> list[Profile]:
     return build_profiles(read(document(*profile), offers={}))
 
 
@@ -32,7 +32,7 @@ def weights(profile: Profile) -> dict[str, int]:
 
 
 def test_an_empty_document_is_the_default_profile_of_kube_scheduler() -> None:
-    (profile,) = made()
+    (profile,) = read_profiles()
     assert profile.scheduler == "default-scheduler"
     assert filter_names(profile) == [
         "NodeAffinity",  # the part of NodeAffinity that checks node names runs first
@@ -65,20 +65,23 @@ def test_an_empty_document_is_the_default_profile_of_kube_scheduler() -> None:
 
 
 def test_the_time_limit_for_devices_is_a_duration() -> None:
-    def limit(text: str) -> float | None:
-        return made({"pluginConfig": [{"name": "DynamicResources", "args": {"bindingTimeout": text}}]})[
+    def parse_timeout(text: str) -> float | None:
+        return read_profiles({"pluginConfig": [{"name": "DynamicResources", "args": {"bindingTimeout": text}}]})[
             0
         ].device_seconds
 
-    assert limit("1m30s") == 90
+    assert parse_timeout("1m30s") == 90
     with pytest.raises(ConfigurationError, match="bindingTimeout"):
-        limit("90")
-    assert made({"plugins": {"multiPoint": {"disabled": [{"name": "DynamicResources"}]}}})[0].device_seconds is None
+        parse_timeout("90")
+    assert (
+        read_profiles({"plugins": {"multiPoint": {"disabled": [{"name": "DynamicResources"}]}}})[0].device_seconds
+        is None
+    )
 
 
 def test_a_point_overrides_the_weight_and_leaves_out_what_it_disables() -> None:
     score = {"enabled": [{"name": "ImageLocality", "weight": 7}], "disabled": [{"name": "NodeResourcesFit"}]}
-    (profile,) = made({"plugins": {"score": score}})
+    (profile,) = read_profiles({"plugins": {"score": score}})
     assert weights(profile)["ImageLocality"] == 7
     assert next(iter(weights(profile))) == "ImageLocality"
     assert "NodeResourcesFit" not in weights(profile)
@@ -87,13 +90,13 @@ def test_a_point_overrides_the_weight_and_leaves_out_what_it_disables() -> None:
 
 def test_a_star_leaves_only_what_the_point_enables() -> None:
     score = {"enabled": [{"name": "NodeResourcesFit"}], "disabled": [{"name": "*"}]}
-    (profile,) = made({"plugins": {"score": score}})
+    (profile,) = read_profiles({"plugins": {"score": score}})
     assert weights(profile) == {"NodeResourcesFit": 1}
 
 
 def test_multi_point_disables_a_plugin_everywhere() -> None:
     disabled = [{"name": "PodTopologySpread"}, {"name": "DefaultPreemption"}, {"name": "SchedulingGates"}]
-    (profile,) = made({"plugins": {"multiPoint": {"disabled": disabled}}})
+    (profile,) = read_profiles({"plugins": {"multiPoint": {"disabled": disabled}}})
     assert "PodTopologySpread" not in weights(profile)
     assert "PodTopologySpread" not in filter_names(profile)
     assert profile.preemption is None
@@ -102,7 +105,7 @@ def test_multi_point_disables_a_plugin_everywhere() -> None:
 
 def test_arguments_reach_the_plugins() -> None:
     strategy = {"type": "MostAllocated", "resources": [{"name": "nvidia.com/gpu", "weight": 3}]}
-    (profile,) = made(
+    (profile,) = read_profiles(
         {
             "pluginConfig": [
                 {"name": "NodeResourcesFit", "args": {"scoringStrategy": strategy}},
@@ -121,15 +124,15 @@ def test_arguments_reach_the_plugins() -> None:
 
 
 def test_several_profiles_bear_their_own_names() -> None:
-    two = made({"schedulerName": "default-scheduler"}, {"schedulerName": "packing"})
+    two = read_profiles({"schedulerName": "default-scheduler"}, {"schedulerName": "packing"})
     assert [profile.scheduler for profile in two] == ["default-scheduler", "packing"]
 
 
-def point(name: str, **plugin_set: Any) -> Object:
+def extension_point(name: str, **plugin_set: Any) -> Object:
     return {"plugins": {name: plugin_set}}
 
 
-def config(name: str, **args: Any) -> Object:
+def plugin_config(name: str, **args: Any) -> Object:
     return {"pluginConfig": [{"name": name, "args": args}]}
 
 
@@ -153,41 +156,45 @@ FIT = "profiles[0].pluginConfig[0].args.scoringStrategy"
         (document({}, {"schedulerName": "a"}), "profiles[0].schedulerName", "required when there are several"),
         (document({"schedulerName": "a"}, {"schedulerName": "a"}), "profiles[1].schedulerName", "duplicate value: 'a'"),
         (
-            document(point("filter", enabled=[{"name": "NoSuch"}])),
+            document(extension_point("filter", enabled=[{"name": "NoSuch"}])),
             "profiles[0].plugins.filter.enabled[0].name",
             "found 'NoSuch'",
         ),
         (
-            document(point("score", enabled=[{"name": "NodePorts"}])),
+            document(extension_point("score", enabled=[{"name": "NodePorts"}])),
             "profiles[0].plugins.score.enabled[0].name",
             "expected a plugin with score; NodePorts has filter",
         ),
-        (document(point("bind", disabled=[{"name": "*"}])), "profiles[0].plugins.bind", "expected DefaultBinder"),
-        (document(config("NoSuch")), "profiles[0].pluginConfig[0].name", "found 'NoSuch'"),
-        (document(config("NodeName", a=1)), "profiles[0].pluginConfig[0].args", "NodeName takes no arguments"),
-        (document(config("NodeResourcesFit", a=1)), "profiles[0].pluginConfig[0].args", "unknown field 'a'"),
         (
-            document(config("NodeResourcesFit", scoringStrategy={"type": "Best"})),
+            document(extension_point("bind", disabled=[{"name": "*"}])),
+            "profiles[0].plugins.bind",
+            "expected DefaultBinder",
+        ),
+        (document(plugin_config("NoSuch")), "profiles[0].pluginConfig[0].name", "found 'NoSuch'"),
+        (document(plugin_config("NodeName", a=1)), "profiles[0].pluginConfig[0].args", "NodeName takes no arguments"),
+        (document(plugin_config("NodeResourcesFit", a=1)), "profiles[0].pluginConfig[0].args", "unknown field 'a'"),
+        (
+            document(plugin_config("NodeResourcesFit", scoringStrategy={"type": "Best"})),
             f"{FIT}.type",
             "expected one of LeastAllocated, MostAllocated, RequestedToCapacityRatio, found 'Best'",
         ),
         (
-            document(config("NodeResourcesFit", scoringStrategy=RATIO)),
+            document(plugin_config("NodeResourcesFit", scoringStrategy=RATIO)),
             f"{FIT}.requestedToCapacityRatio.shape[0].score",
             "not in valid range [0, 10]: 11",
         ),
         (
-            document(config("InterPodAffinity", hardPodAffinityWeight=101)),
+            document(plugin_config("InterPodAffinity", hardPodAffinityWeight=101)),
             "profiles[0].pluginConfig[0].args.hardPodAffinityWeight",
             "not in valid range [0, 100]: 101",
         ),
         (
-            document(config("PodTopologySpread", defaultConstraints=[{"maxSkew": 1}])),
+            document(plugin_config("PodTopologySpread", defaultConstraints=[{"maxSkew": 1}])),
             "profiles[0].pluginConfig[0].args.defaultingType",
             "when .defaultConstraints are not empty",
         ),
         (
-            document(config("DefaultPreemption", minCandidateNodesPercentage=0, minCandidateNodesAbsolute=0)),
+            document(plugin_config("DefaultPreemption", minCandidateNodesPercentage=0, minCandidateNodesAbsolute=0)),
             "profiles[0].pluginConfig[0].args.minCandidateNodesPercentage",
             "cannot be zero at the same time",
         ),

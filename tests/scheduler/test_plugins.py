@@ -26,7 +26,7 @@ from orchestrator.scheduler.snapshot import Snapshot
 EXAMPLE = Path(__file__).parents[2] / "examples" / "scheduler"
 
 
-def offers() -> PluginLoaders:
+def example_plugin_loaders() -> PluginLoaders:
     """The entry points that ``importlib.metadata`` finds once the example is installed."""
     spec = importlib.util.spec_from_file_location("placement_plugins", EXAMPLE / "placement_plugins.py")
     assert spec is not None
@@ -38,8 +38,8 @@ def offers() -> PluginLoaders:
     return {name: partial(getattr, module, value.partition(":")[2]) for name, value in entries.items()}
 
 
-def example() -> SchedulerConfiguration:
-    return read(yaml.safe_load((EXAMPLE / "scheduler.yaml").read_text()), offers())
+def example_configuration() -> SchedulerConfiguration:
+    return read(yaml.safe_load((EXAMPLE / "scheduler.yaml").read_text()), example_plugin_loaders())
 
 
 def node(name: str, **labels: str) -> dict[str, Any]:
@@ -47,37 +47,37 @@ def node(name: str, **labels: str) -> dict[str, Any]:
     return {"metadata": {"name": name, "labels": labels}, "status": status}
 
 
-def run(profile: Profile, nodes: list[dict[str, Any]], **labels: str) -> tuple[list[str], str]:
+def place_one_pod(profile: Profile, nodes: list[dict[str, Any]], **labels: str) -> tuple[list[str], str]:
     snapshot = Snapshot()
-    for each in nodes:
-        snapshot.set_node(read_node_info(each))
+    for manifest in nodes:
+        snapshot.set_node(read_node_info(manifest))
     spec = {"containers": [{"image": "x", "resources": {"requests": {"cpu": "1"}}}]}
-    made = SchedulingRun(snapshot, shape_of(spec, "default", labels, None), profile, random.Random(1))
-    return [snapshot.names[column] for column in made.place(1)], made.diagnosis.message()
+    run = SchedulingRun(snapshot, shape_of(spec, "default", labels, None), profile, random.Random(1))
+    return [snapshot.names[column] for column in run.place(1)], run.diagnosis.message()
 
 
 def test_an_installed_plugin_is_part_of_the_default_profile() -> None:
-    (profile,) = build_profiles(default_configuration(offers()))
+    (profile,) = build_profiles(default_configuration(example_plugin_loaders()))
     assert profile.filters[-1].name == "Licenses"
-    assert [(each.plugin.name, each.weight) for each in profile.scores][-1] == ("QuietNodes", 2)
+    assert [(weighted.plugin.name, weighted.weight) for weighted in profile.scores][-1] == ("QuietNodes", 2)
 
 
 def test_a_filter_of_a_user_keeps_pods_off_nodes_in_its_own_words() -> None:
-    (profile,) = build_profiles(default_configuration(offers()))
+    (profile,) = build_profiles(default_configuration(example_plugin_loaders()))
     cad = {"example.com/license": "cad"}
-    assert run(profile, [node("a"), node("b", **cad)], **cad)[0] == ["b"]
-    placed, message = run(profile, [node("a"), node("b")], **cad)
+    assert place_one_pod(profile, [node("a"), node("b", **cad)], **cad)[0] == ["b"]
+    placed, message = place_one_pod(profile, [node("a"), node("b")], **cad)
     assert not placed
     assert message == "0/2 nodes are available: 2 node(s) had no cad license."
 
 
 def test_a_score_of_a_user_gets_its_arguments_and_its_weight_from_the_profile() -> None:
-    default, packing = build_profiles(example())
-    quiet = next(each for each in default.scores if each.plugin.name == "QuietNodes")
+    default, packing = build_profiles(example_configuration())
+    quiet = next(weighted for weighted in default.scores if weighted.plugin.name == "QuietNodes")
     assert quiet.weight == 5
     nodes = [node("loud"), node("quiet", **{"example.com/decibel": "3"}), node("louder")]
-    assert run(default, nodes)[0] == ["quiet"]
-    assert "QuietNodes" not in [each.plugin.name for each in packing.scores]
+    assert place_one_pod(default, nodes)[0] == ["quiet"]
+    assert "QuietNodes" not in [weighted.plugin.name for weighted in packing.scores]
 
 
 def test_a_plugin_that_is_neither_filter_nor_score_is_refused() -> None:
@@ -87,7 +87,7 @@ def test_a_plugin_that_is_neither_filter_nor_score_is_refused() -> None:
 
 
 def test_a_plugin_must_bear_the_name_of_its_entry_point() -> None:
-    configuration = default_configuration({"Other": offers()["Licenses"]})
+    configuration = default_configuration({"Other": example_plugin_loaders()["Licenses"]})
     with pytest.raises(ConfigurationError, match="expected a class whose name is 'Other'"):
         build_profiles(configuration)
 
@@ -99,7 +99,7 @@ def test_a_score_is_not_taken_for_a_filter() -> None:
         "profiles": [{"plugins": {"filter": {"enabled": [{"name": "QuietNodes"}]}}}],
     }
     with pytest.raises(ConfigurationError, match="expected a Filter, found QuietNodes"):
-        build_profiles(read(document, offers()))
+        build_profiles(read(document, example_plugin_loaders()))
 
 
 def test_the_interface_is_two_classes() -> None:

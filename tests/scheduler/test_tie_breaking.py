@@ -10,13 +10,13 @@ COUNT = 100_000
 
 
 def test_fractions_are_spread_evenly_below_one_and_do_not_repeat() -> None:
-    found = random_fractions(Random(1), COUNT)
-    assert found.min() >= 0.0
-    assert found.max() < 1.0
-    tenths = np.bincount((found * 10).astype(np.int64), minlength=10)
+    fractions = random_fractions(Random(1), COUNT)
+    assert fractions.min() >= 0.0
+    assert fractions.max() < 1.0
+    tenths = np.bincount((fractions * 10).astype(np.int64), minlength=10)
     assert (abs(tenths - COUNT / 10) < 5 * (COUNT * 0.09) ** 0.5).all(), "five standard deviations"
-    assert len(set(found.tolist())) == COUNT
-    assert abs(np.corrcoef(found[1:], found[:-1])[0, 1]) < 5 * COUNT**-0.5
+    assert len(set(fractions.tolist())) == COUNT
+    assert abs(np.corrcoef(fractions[1:], fractions[:-1])[0, 1]) < 5 * COUNT**-0.5
 
 
 def test_the_same_source_gives_the_same_fractions_once() -> None:

@@ -26,22 +26,22 @@ from orchestrator.scheduler.outcome import Assignment, CycleOutcome
 from orchestrator.scheduler.pod_info import read_pod_info
 from orchestrator.scheduler.preemption import DisruptionBudget
 from orchestrator.scheduler.volumes.info import read_claim_info, read_class_info, read_volume_info
-from tests import retelling
+from tests import transcripts
 
 FOLDER = Path(__file__).parent / "testdata"
 Object = dict[str, Any]
 
 
-class Story:
+class TranscriptRunner:
     """Runs the commands of one file. Only ``advance`` changes the time."""
 
     def __init__(self) -> None:
         self._now = 0.0
         self._pods: dict[str, Object] = {}
         self._created = 0
-        self._engine = self._made([])
+        self._engine = self._create_engine([])
 
-    def _made(self, profiles: list[Object]) -> SchedulingEngine:
+    def _create_engine(self, profiles: list[Object]) -> SchedulingEngine:
         document: Object = {"apiVersion": API_VERSION, "kind": KIND}
         if profiles:
             document["profiles"] = profiles
@@ -50,102 +50,106 @@ class Story:
     def run(self, command: str) -> list[str]:
         verb, _, rest = command.partition(" ")
         name, _, text = rest.partition(" ")
-        given = yaml.safe_load(text) if text else {}
-        found: list[str] = getattr(self, f"do_{verb}")(name, given) or []
-        return found
+        arguments = yaml.safe_load(text) if text else {}
+        output: list[str] = getattr(self, f"do_{verb}")(name, arguments) or []
+        return output
 
-    def do_profiles(self, name: str, given: list[Object]) -> None:
-        self._engine = self._made(given)
+    def do_profiles(self, name: str, arguments: list[Object]) -> None:
+        self._engine = self._create_engine(arguments)
 
-    def do_node(self, name: str, given: Object) -> None:
-        labels = {"kubernetes.io/hostname": name, **given.pop("labels", {})}
-        room = {"cpu": str(given.pop("cpu", 4)), "memory": given.pop("memory", "8Gi"), "pods": given.pop("pods", "110")}
-        status = {"allocatable": room | given.pop("more", {})}
-        node = {"metadata": {"name": name, "labels": labels}, "spec": given, "status": status}
+    def do_node(self, name: str, arguments: Object) -> None:
+        labels = {"kubernetes.io/hostname": name, **arguments.pop("labels", {})}
+        allocatable = {
+            "cpu": str(arguments.pop("cpu", 4)),
+            "memory": arguments.pop("memory", "8Gi"),
+            "pods": arguments.pop("pods", "110"),
+        }
+        status = {"allocatable": allocatable | arguments.pop("more", {})}
+        node = {"metadata": {"name": name, "labels": labels}, "spec": arguments, "status": status}
         self._engine.update_node(name, read_node_info(node), self._now)
 
-    def do_pod(self, name: str, given: Object) -> None:
+    def do_pod(self, name: str, arguments: Object) -> None:
         self._created += 1
-        requests = {key: str(given.pop(key)) for key in ("cpu", "memory") if key in given}
+        requests = {key: str(arguments.pop(key)) for key in ("cpu", "memory") if key in arguments}
         container = {"name": "c", "image": "x", "resources": {"requests": requests}}
-        metadata = {"name": name, "namespace": "default", "uid": name, "labels": given.pop("labels", {})}
+        metadata = {"name": name, "namespace": "default", "uid": name, "labels": arguments.pop("labels", {})}
         metadata["creationTimestamp"] = rfc3339(self._created)
-        started = rfc3339(given.pop("started", self._created))
-        status = {"startTime": started} if "nodeName" in given else {}
-        if "nominated" in given:
-            status["nominatedNodeName"] = given.pop("nominated")
-        self._pods[name] = {"metadata": metadata, "spec": {"containers": [container], **given}, "status": status}
-        self._tell(name)
+        started = rfc3339(arguments.pop("started", self._created))
+        status = {"startTime": started} if "nodeName" in arguments else {}
+        if "nominated" in arguments:
+            status["nominatedNodeName"] = arguments.pop("nominated")
+        self._pods[name] = {"metadata": metadata, "spec": {"containers": [container], **arguments}, "status": status}
+        self._sync_pod(name)
 
-    def do_change(self, name: str, given: Object) -> None:
+    def do_change(self, name: str, arguments: Object) -> None:
         """Changes fields of the spec; null removes a field."""
-        spec = {**self._pods[name]["spec"], **given}
+        spec = {**self._pods[name]["spec"], **arguments}
         self._pods[name]["spec"] = {key: value for key, value in spec.items() if value is not None}
-        self._tell(name)
+        self._sync_pod(name)
 
-    def do_terminate(self, name: str, given: Object) -> None:
+    def do_terminate(self, name: str, arguments: Object) -> None:
         self._pods[name]["metadata"]["deletionTimestamp"] = rfc3339(self._now)
-        self._tell(name)
+        self._sync_pod(name)
 
-    def do_delete(self, name: str, given: Object) -> None:
+    def do_delete(self, name: str, arguments: Object) -> None:
         del self._pods[name]
         self._engine.update_pod(f"default/{name}", None, self._now)
 
-    def do_remove(self, name: str, given: Object) -> None:
+    def do_remove(self, name: str, arguments: Object) -> None:
         self._engine.update_node(name, None, self._now)
 
-    def do_budget(self, name: str, given: Object) -> None:
-        selector = from_label_selector({"matchLabels": given["labels"]})
-        self._engine.budgets[name] = DisruptionBudget("default", selector, given["allowed"])
+    def do_budget(self, name: str, arguments: Object) -> None:
+        selector = from_label_selector({"matchLabels": arguments["labels"]})
+        self._engine.budgets[name] = DisruptionBudget("default", selector, arguments["allowed"])
 
-    def do_class(self, name: str, given: Object) -> None:
-        held = {"provisioner": "made.example.com", "volumeBindingMode": "WaitForFirstConsumer", **given}
-        self._engine.update_storage_class(name, read_class_info(held), self._now)
+    def do_class(self, name: str, arguments: Object) -> None:
+        storage_class = {"provisioner": "made.example.com", "volumeBindingMode": "WaitForFirstConsumer", **arguments}
+        self._engine.update_storage_class(name, read_class_info(storage_class), self._now)
 
-    def do_claim(self, name: str, given: Object) -> None:
-        annotations = given.pop("annotations", {})
+    def do_claim(self, name: str, arguments: Object) -> None:
+        annotations = arguments.pop("annotations", {})
         metadata = {"name": name, "namespace": "default", "uid": name, "annotations": annotations}
-        spec = {"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": "1Gi"}}, **given}
-        facts = read_claim_info({"metadata": metadata, "spec": spec})
-        self._engine.update_claim(facts.key, facts, self._now)
+        spec = {"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": "1Gi"}}, **arguments}
+        info = read_claim_info({"metadata": metadata, "spec": spec})
+        self._engine.update_claim(info.key, info, self._now)
 
-    def do_volume(self, name: str, given: Object) -> None:
-        node = given.pop("node", None)
-        spec = {"accessModes": ["ReadWriteOnce"], "capacity": {"storage": "1Gi"}, **given}
+    def do_volume(self, name: str, arguments: Object) -> None:
+        node = arguments.pop("node", None)
+        spec = {"accessModes": ["ReadWriteOnce"], "capacity": {"storage": "1Gi"}, **arguments}
         if node is not None:
             term = {"matchFields": [{"key": "metadata.name", "operator": "In", "values": [node]}]}
             spec["nodeAffinity"] = {"required": {"nodeSelectorTerms": [term]}}
         volume = {"metadata": {"name": name}, "spec": spec, "status": {"phase": "Available"}}
         self._engine.update_volume(name, read_volume_info(volume), self._now)
 
-    def do_advance(self, seconds: str, given: Object) -> None:
+    def do_advance(self, seconds: str, arguments: Object) -> None:
         self._now += float(seconds)
 
-    def do_fail(self, name: str, given: Object) -> None:
+    def do_fail(self, name: str, arguments: Object) -> None:
         """Reports that the binding of the pod was rejected."""
         self._engine.on_binding_failed(Assignment(f"default/{name}", name, ""), self._now)
 
-    def do_decide(self, name: str, given: Object) -> list[str]:
+    def do_decide(self, name: str, arguments: Object) -> list[str]:
         """Runs a scheduling cycle. Bindings are not confirmed."""
-        return self._tell_outcome(self._engine.schedule(self._now))
+        return self._outcome_lines(self._engine.schedule(self._now))
 
-    def do_schedule(self, name: str, given: Object) -> list[str]:
+    def do_schedule(self, name: str, arguments: Object) -> list[str]:
         outcome = self._engine.schedule(self._now)
-        lines = self._tell_outcome(outcome)
-        for each in outcome.assignments:
-            self._pods[each.uid]["spec"]["nodeName"] = each.node
-            self._tell(each.uid)
+        lines = self._outcome_lines(outcome)
+        for assignment in outcome.assignments:
+            self._pods[assignment.uid]["spec"]["nodeName"] = assignment.node
+            self._sync_pod(assignment.uid)
         return lines
 
-    def _tell_outcome(self, outcome: CycleOutcome) -> list[str]:
-        lines = [f"{each.uid} -> {each.node}" for each in outcome.assignments]
+    def _outcome_lines(self, outcome: CycleOutcome) -> list[str]:
+        lines = [f"{assignment.uid} -> {assignment.node}" for assignment in outcome.assignments]
         lines += self._volume_lines(outcome)
-        for refusal in outcome.unschedulable:
-            lines.append(f"{refusal.uid}: {refusal.message}")
-            lines += [f"  preempts {victim.name} on {victim.node}" for victim in refusal.victims]
-            lines += [f"  displaces {held.name} from {held.node}" for held in refusal.displaced]
-            if refusal.nominated is not None:
-                lines.append(f"  nominated: {refusal.nominated or 'nowhere'}")
+        for failure in outcome.unschedulable:
+            lines.append(f"{failure.uid}: {failure.message}")
+            lines += [f"  preempts {victim.name} on {victim.node}" for victim in failure.victims]
+            lines += [f"  displaces {displaced.name} from {displaced.node}" for displaced in failure.displaced]
+            if failure.nominated is not None:
+                lines.append(f"  nominated: {failure.nominated or 'nowhere'}")
         return lines or ["nothing"]
 
     def _volume_lines(self, outcome: CycleOutcome) -> list[str]:
@@ -156,21 +160,21 @@ class Story:
             lines += [f"  {claim.name} is made there" for claim in work.plan.to_provision]
         return lines
 
-    def do_queue(self, name: str, given: Object) -> list[str]:
+    def do_queue(self, name: str, arguments: Object) -> list[str]:
         queue = self._engine.statistics().queue
         wake = self._engine.seconds_until_next_cycle(self._now)
         when = "by events alone" if wake is None else f"in {wake:g} s"
         return [f"{queue.active} active, {queue.backoff} in back-off, {queue.unschedulable} unschedulable; {when}"]
 
-    def _tell(self, name: str) -> None:
-        facts = read_pod_info(View(encode(self._pods[name]), PartDecoder()))
-        self._engine.update_pod(facts.key, facts, self._now)
+    def _sync_pod(self, name: str) -> None:
+        info = read_pod_info(View(encode(self._pods[name]), PartDecoder()))
+        self._engine.update_pod(info.key, info, self._now)
 
 
-def retell(text: str) -> str:
+def replay_transcript(text: str) -> str:
     """The transcript with the outputs of a new run."""
-    return retelling.retell(text, Story().run)
+    return transcripts.rerun_transcript(text, TranscriptRunner().run)
 
 
 if __name__ == "__main__":
-    retelling.review(FOLDER, retell)
+    transcripts.review_transcripts(FOLDER, replay_transcript)

@@ -13,29 +13,29 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from pathlib import Path
 
-from tests.e2e.binaries import unavailable
+from tests.e2e.binaries import skip_unavailable
 
 START_SECONDS = 30.0
 
 
-def binary() -> str | None:
+def find_etcd_binary() -> str | None:
     return os.environ.get("ETCD") or shutil.which("etcd")
 
 
 def free_ports(count: int) -> list[int]:
     sockets = [socket.create_server(("127.0.0.1", 0)) for _ in range(count)]
-    ports = [one.getsockname()[1] for one in sockets]
-    for one in sockets:
-        one.close()
+    ports = [listener.getsockname()[1] for listener in sockets]
+    for listener in sockets:
+        listener.close()
     return ports
 
 
 @contextmanager
-def running(folder: Path) -> Iterator[str]:
-    """Its URL, for as long as the context lasts."""
-    program = binary()
+def run_etcd(folder: Path) -> Iterator[str]:
+    """Run etcd for as long as the context lasts, and yield its URL."""
+    program = find_etcd_binary()
     if program is None:
-        unavailable("etcd is not installed")
+        skip_unavailable("etcd is not installed")
     client, peer = (f"http://127.0.0.1:{port}" for port in free_ports(2))
     command = [
         program,
@@ -46,19 +46,19 @@ def running(folder: Path) -> Iterator[str]:
     with open(folder.with_suffix(".log"), "wb") as log:
         process = subprocess.Popen(command, stdout=log, stderr=log)
     try:
-        _wait(process, client)
+        _wait_until_healthy(process, client)
         yield client
     finally:
         process.terminate()
         process.wait()
 
 
-def _wait(process: subprocess.Popen[bytes], url: str) -> None:
-    end = time.monotonic() + START_SECONDS
-    while time.monotonic() < end and process.poll() is None:
+def _wait_until_healthy(process: subprocess.Popen[bytes], url: str) -> None:
+    deadline = time.monotonic() + START_SECONDS
+    while time.monotonic() < deadline and process.poll() is None:
         try:
-            with urllib.request.urlopen(f"{url}/health", timeout=1) as answer:
-                if b"true" in answer.read():
+            with urllib.request.urlopen(f"{url}/health", timeout=1) as response:
+                if b"true" in response.read():
                     return
         except (urllib.error.URLError, OSError):
             time.sleep(0.05)

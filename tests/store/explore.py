@@ -15,14 +15,14 @@ from collections.abc import Iterator
 from concurrent.futures import ProcessPoolExecutor
 from typing import NamedTuple
 
-from tests.store.simulation.tally import Tally
-from tests.store.simulation.universe import Universe
+from tests.store.simulation.tally import EventTally
+from tests.store.simulation.universe import Simulation
 
 BLOCK_SEEDS = 25
 PROGRESS_SEEDS = 1_000
 
 
-class Lived(NamedTuple):
+class SeedResult(NamedTuple):
     """The result of a seed: its violation, if there was one, how much was checked, and the faults that occurred."""
 
     seed: int
@@ -30,51 +30,53 @@ class Lived(NamedTuple):
     operations: int
     committed: int
     undecided: int
-    tally: Tally
+    tally: EventTally
     cpu_seconds: float
 
 
-def live(seed: int) -> Lived:
+def simulate_seed(seed: int) -> SeedResult:
     began = time.process_time()
-    universe = Universe(seed)
+    universe = Simulation(seed)
     try:
         universe.live()
     except Exception as error:  # a failed assertion or any other error in the store is a violation too
-        said = str(error) or type(error).__name__
-        return Lived(seed, f"{type(error).__name__}: {said}", 0, 0, 0, universe.tally, time.process_time() - began)
+        message = str(error) or type(error).__name__
+        return SeedResult(
+            seed, f"{type(error).__name__}: {message}", 0, 0, 0, universe.tally, time.process_time() - began
+        )
     operations, committed = len(universe.operations), len(universe.safety.committed)
-    return Lived(seed, "", operations, committed, universe.undecided, universe.tally, time.process_time() - began)
+    return SeedResult(seed, "", operations, committed, universe.undecided, universe.tally, time.process_time() - began)
 
 
-def _live_all(block: range) -> list[Lived]:
+def _simulate_block(block: range) -> list[SeedResult]:
     gc.disable()  # one seed leaves little garbage, so it is collected after a block of seeds
     gc.freeze()  # the collector need not examine the imported modules
-    lived = []
+    results = []
     for seed in block:
-        lived.append(live(seed))
-        if lived[-1].violation:
+        results.append(simulate_seed(seed))
+        if results[-1].violation:
             break
     gc.collect()
-    return lived
+    return results
 
 
-def run(first: int, count: int, jobs: int) -> Iterator[Lived]:
+def simulate_seeds(first: int, count: int, jobs: int) -> Iterator[SeedResult]:
     """The results of the seeds from ``first`` on, in order, up to the first violation."""
     blocks = [
         range(start, min(start + BLOCK_SEEDS, first + count)) for start in range(first, first + count, BLOCK_SEEDS)
     ]
     if jobs == 1:
         for block in blocks:
-            yield from _live_all(block)
+            yield from _simulate_block(block)
         return
     with ProcessPoolExecutor(jobs) as pool:
-        for lived in pool.map(_live_all, blocks):
-            yield from lived
-            if lived[-1].violation:
+        for results in pool.map(_simulate_block, blocks):
+            yield from results
+            if results[-1].violation:
                 pool.shutdown(cancel_futures=True)
 
 
-def replay(seed: int) -> str:
+def replay_command(seed: int) -> str:
     return f"python -m tests.store.explore --first {seed} --seeds 1"
 
 
@@ -86,17 +88,17 @@ def main() -> int:
     options = parser.parse_args()
     began = time.perf_counter()
     passed = operations = committed = undecided = 0
-    tally = Tally()
-    for lived in run(options.first, options.seeds, options.jobs):
-        if lived.violation:
-            print(f"seed {lived.seed}: {lived.violation}")
-            print(f"replay: {replay(lived.seed)}")
+    tally = EventTally()
+    for result in simulate_seeds(options.first, options.seeds, options.jobs):
+        if result.violation:
+            print(f"seed {result.seed}: {result.violation}")
+            print(f"replay: {replay_command(result.seed)}")
             return 1
         passed += 1
-        operations += lived.operations
-        committed += lived.committed
-        undecided += lived.undecided
-        tally.update(lived.tally)
+        operations += result.operations
+        committed += result.committed
+        undecided += result.undecided
+        tally.update(result.tally)
         if passed % PROGRESS_SEEDS == 0:
             print(f"{passed} seeds, {time.perf_counter() - began:.0f} s", flush=True)
     print("\n".join(tally.rows()))

@@ -15,7 +15,7 @@ from orchestrator.store.store import Store
 LEAD_SECONDS = 10.0
 
 
-class Mail:
+class PartitionableTransport:
     """Sends the messages of one member to the others, except for pairs (from, to) in ``cut``."""
 
     def __init__(self, system: System, member: int, cut: set[tuple[int, int]]) -> None:
@@ -28,7 +28,7 @@ class Mail:
             self._system.ref(f"store-{to}").tell_nowait(FromMember(frame))
 
 
-class Members:
+class StoreGroup:
     """Members 1 to ``size``. Their ``logs`` remain when they are stopped."""
 
     def __init__(self, system: System, size: int = 3, logs: dict[int, StoreLog] | None = None) -> None:
@@ -51,7 +51,7 @@ class Members:
         settings = RaftSettings(
             number, voters, self.system.random_for(f"jitter-{number}").randrange, ELECTION_TICKS, HEARTBEAT_TICKS
         )
-        group = RaftGroup(settings, Mail(self.system, number, self.cut))
+        group = RaftGroup(settings, PartitionableTransport(self.system, number, self.cut))
         log, name = self._logs[number], group.member_name(number)
         await self.system.spawn(child(lambda: Store(log, member=name, group=group), name=f"store-{number}"))
 

@@ -17,15 +17,15 @@ from pathlib import Path
 
 import msgspec
 
-from tests.store.explore import replay, run
-from tests.store.simulation.tally import TROUBLES, Tally
+from tests.store.explore import replay_command, simulate_seeds
+from tests.store.simulation.tally import EVENT_NAMES, EventTally
 
 ROOT = Path(__file__).parent.parent.parent
 SUMMARY = ROOT / "bench" / "results" / "store-simulation.json"
 SEEDS = 400_000
 SAVED_SEEDS = 500
 """The record is saved each time this many seeds have passed. An interrupted run repeats at most that many."""
-TRIED = ("orchestrator/store", "tests/store/simulation", "tests/store/checks")
+SIMULATED_FOLDERS = ("orchestrator/store", "tests/store/simulation", "tests/store/checks")
 """Folders whose code decides the course of a simulated seed, and whether it passes."""
 
 
@@ -48,7 +48,7 @@ class Summary(msgspec.Struct):
 def fingerprint(root: Path = ROOT) -> str:
     """A hash of the simulated code that ignores whatever cannot change its behaviour: see ``outline``."""
     digest = sha256()
-    for folder in TRIED:
+    for folder in SIMULATED_FOLDERS:
         for path in sorted((root / folder).rglob("*.py")):
             digest.update(f"{path.relative_to(root)}\n{outline(path.read_text())}\n".encode())
     return digest.hexdigest()[:16]
@@ -59,28 +59,28 @@ def outline(source: str) -> str:
 
     ``ast.dump`` would not do: its output differs between versions of Python, which add fields that are mostly empty.
     """
-    return " ".join(_outline(ast.parse(source)))
+    return " ".join(_outline_tokens(ast.parse(source)))
 
 
-def _outline(node: object) -> Iterator[str]:
+def _outline_tokens(node: object) -> Iterator[str]:
     if isinstance(node, list):
         yield "["
-        for each in node:
-            if not _inert(each):
-                yield from _outline(each)
+        for child in node:
+            if not _is_inert(child):
+                yield from _outline_tokens(child)
         yield "]"
     elif isinstance(node, ast.AST):
         yield f"{type(node).__name__}("
         for name, value in ast.iter_fields(node):
             if value is not None and value != []:
                 yield f"{name}="
-                yield from _outline(value)
+                yield from _outline_tokens(value)
         yield ")"
     else:
         yield repr(node)
 
 
-def _inert(node: object) -> bool:
+def _is_inert(node: object) -> bool:
     match node:
         case ast.Pass() | ast.Expr(ast.Constant(str())) | ast.If(ast.Name("TYPE_CHECKING"), orelse=[]):
             return True
@@ -90,16 +90,16 @@ def _inert(node: object) -> bool:
             return False
 
 
-def begun(path: Path) -> Summary:
+def load_summary(path: Path) -> Summary:
     """The record to continue: the one in ``path`` if it is of this code and has no failure, else an empty one."""
     fresh = Summary(fingerprint())
     if not path.exists():
         return fresh
-    found = msgspec.json.decode(path.read_bytes(), type=Summary)
-    return found if found.code == fresh.code and not found.failures else fresh
+    recorded = msgspec.json.decode(path.read_bytes(), type=Summary)
+    return recorded if recorded.code == fresh.code and not recorded.failures else fresh
 
 
-def save(path: Path, summary: Summary) -> None:
+def save_summary(path: Path, summary: Summary) -> None:
     draft = path.with_suffix(".draft")
     draft.write_bytes(msgspec.json.format(msgspec.json.encode(summary), indent=2) + b"\n")
     draft.replace(path)
@@ -107,28 +107,28 @@ def save(path: Path, summary: Summary) -> None:
 
 def prove(path: Path, seeds: int, jobs: int) -> Summary:
     """Simulates seeds until ``seeds`` have passed or one has failed."""
-    summary = begun(path)
+    summary = load_summary(path)
     print(f"{summary.seeds:,} seeds of this code have passed in earlier runs", flush=True)
-    tally = Tally(summary.troubles)
+    tally = EventTally(summary.troubles)
     began = time.perf_counter()
-    for lived in run(summary.seeds, max(0, seeds - summary.seeds), jobs):
-        tally.update(lived.tally)
-        summary.cpu_seconds = round(summary.cpu_seconds + lived.cpu_seconds, 3)
-        if lived.violation:
-            summary.failures, summary.failure = 1, f"seed {lived.seed}: {lived.violation}"
-            print(f"{summary.failure}\nreplay: {replay(lived.seed)}")
+    for result in simulate_seeds(summary.seeds, max(0, seeds - summary.seeds), jobs):
+        tally.update(result.tally)
+        summary.cpu_seconds = round(summary.cpu_seconds + result.cpu_seconds, 3)
+        if result.violation:
+            summary.failures, summary.failure = 1, f"seed {result.seed}: {result.violation}"
+            print(f"{summary.failure}\nreplay: {replay_command(result.seed)}")
             break
         summary.seeds += 1
-        summary.operations += lived.operations
-        summary.committed += lived.committed
-        summary.undecided += lived.undecided
+        summary.operations += result.operations
+        summary.committed += result.committed
+        summary.undecided += result.undecided
         if summary.seeds % SAVED_SEEDS == 0:
-            summary.troubles = {trouble: tally[trouble] for trouble in TROUBLES}
-            save(path, summary)
+            summary.troubles = {trouble: tally[trouble] for trouble in EVENT_NAMES}
+            save_summary(path, summary)
             if summary.seeds % (20 * SAVED_SEEDS) == 0:
                 print(f"{summary.seeds:,} seeds, {time.perf_counter() - began:.0f} s", flush=True)
-    summary.troubles = {trouble: tally[trouble] for trouble in TROUBLES}
-    save(path, summary)
+    summary.troubles = {trouble: tally[trouble] for trouble in EVENT_NAMES}
+    save_summary(path, summary)
     return summary
 
 

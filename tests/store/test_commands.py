@@ -10,23 +10,23 @@ from orchestrator.store.protocol import Change
 SPEC = b"s" * 500
 
 
-def replicas(count: int) -> list[Change]:
+def replica_changes(count: int) -> list[Change]:
     return [Change(f"core/pods/default/web-{i}", (b"m%d" % i, None, bytes(bytearray(SPEC)))) for i in range(count)]
 
 
 def test_a_part_that_many_changes_bring_is_logged_once() -> None:
-    payload = encode_command(WriteCommand(7, replicas(100), "r"))
+    payload = encode_command(WriteCommand(7, replica_changes(100), "r"))
     assert payload.count(SPEC) == 1
 
 
 def test_a_command_with_shared_parts_is_read_as_it_was_written() -> None:
-    changes = [*replicas(3), Change("a/b", None, 4), Change("a/c", (b"short",), 0, {"f": "v"}, 9, b"why")]
+    changes = [*replica_changes(3), Change("a/b", None, 4), Change("a/c", (b"short",), 0, {"f": "v"}, 9, b"why")]
     write = WriteCommand(7, changes, "r")
     assert decode_command(encode_command(write)) == write
 
 
 def test_what_is_read_back_shares_its_equal_parts() -> None:
-    read = decode_command(encode_command(WriteCommand(7, replicas(2))))
+    read = decode_command(encode_command(WriteCommand(7, replica_changes(2))))
     assert isinstance(read, WriteCommand)
     first, second = (change.parts for change in read.changes)
     assert first is not None
@@ -46,8 +46,8 @@ def test_a_part_number_beyond_the_table_is_refused() -> None:
 
 
 def test_equal_parts_of_different_frames_become_one_object() -> None:
-    (first,) = intern_changes(replicas(1))
-    (second,) = intern_changes(replicas(1))
+    (first,) = intern_changes(replica_changes(1))
+    (second,) = intern_changes(replica_changes(1))
     assert first.parts is not None
     assert second.parts is not None
     assert second.parts[2] is first.parts[2]

@@ -29,124 +29,131 @@ from orchestrator.store.protocol import (
 )
 from orchestrator.store.store import Store
 from tests.store import etcd
-from tests.store.conformance import PROMISES, Made, a_watch_sees_every_change_once_in_order, keys, put, write
+from tests.store.conformance import (
+    GUARANTEES,
+    RunningStore,
+    a_watch_sees_every_change_once_in_order,
+    list_keys,
+    put,
+    write,
+)
 
-Promise = Callable[[Made], Awaitable[None]]
-every_promise = pytest.mark.parametrize("promise", PROMISES, ids=lambda promise: promise.__name__)
-FAST = "/dev/shm" if Path("/dev/shm").is_dir() else None
+Guarantee = Callable[[RunningStore], Awaitable[None]]
+every_promise = pytest.mark.parametrize("promise", GUARANTEES, ids=lambda promise: promise.__name__)
+MEMORY_FOLDER = "/dev/shm" if Path("/dev/shm").is_dir() else None
 
 
 @asynccontextmanager
-async def over(url: str, system: System) -> AsyncIterator[Made]:
+async def start_etcd_store(url: str, system: System) -> AsyncIterator[RunningStore]:
     def spec() -> Any:
         return child(lambda: EtcdStore([url]), name="over-etcd", mailbox=Mailbox(8192), later=8192)
 
-    made = Made(system, await system.spawn(spec()), restart=lambda: restart())
+    running = RunningStore(system, await system.spawn(spec()), restart=lambda: restart())
 
     async def restart() -> None:
-        await system.stop_actor(made.store)
-        made.store = await system.spawn(spec())
+        await system.stop_actor(running.store)
+        running.store = await system.spawn(spec())
 
-    yield made
+    yield running
 
 
 @asynccontextmanager
-async def over_gateway() -> AsyncIterator[Made]:
+async def store_over_gateway() -> AsyncIterator[RunningStore]:
     async with System() as system:
         store = await system.spawn(child(Store, MemoryLog(), name="store", mailbox=Mailbox(8192), later=8192))
-        door: Ref[Any] = await system.spawn(child(lambda: EtcdGateway(store), name="gateway"))
-        async with over(await door.ask(GetGatewayUrl()), system) as made:
-            yield made
+        gateway: Ref[Any] = await system.spawn(child(lambda: EtcdGateway(store), name="gateway"))
+        async with start_etcd_store(await gateway.ask(GetGatewayUrl()), system) as running:
+            yield running
 
 
 @asynccontextmanager
-async def over_etcd() -> AsyncIterator[Made]:
-    with tempfile.TemporaryDirectory(dir=FAST) as folder, etcd.running(Path(folder) / "etcd") as url:
-        async with System() as system, over(url, system) as made:
-            yield made
+async def store_over_etcd() -> AsyncIterator[RunningStore]:
+    with tempfile.TemporaryDirectory(dir=MEMORY_FOLDER) as folder, etcd.run_etcd(Path(folder) / "etcd") as url:
+        async with System() as system, start_etcd_store(url, system) as running:
+            yield running
 
 
 @pytest.mark.real_loop
 @pytest.mark.slow
 @every_promise
-async def test_a_store_over_our_gateway_keeps_its_promise(promise: Promise) -> None:
-    async with over_gateway() as made:
-        await promise(made)
+async def test_a_store_over_our_gateway_keeps_its_promise(promise: Guarantee) -> None:
+    async with store_over_gateway() as running:
+        await promise(running)
 
 
 @pytest.mark.e2e
 @every_promise
-async def test_a_store_over_etcd_keeps_its_promise(promise: Promise) -> None:
-    async with over_etcd() as made:
-        await promise(made)
+async def test_a_store_over_etcd_keeps_its_promise(promise: Guarantee) -> None:
+    async with store_over_etcd() as running:
+        await promise(running)
 
 
 @pytest.mark.real_loop
 async def test_two_stores_over_one_etcd_see_each_others_writes() -> None:
-    async with over_gateway() as made:
-        other = Made(made.system, made.store, made.restart)
-        first = made.store
-        url = await made.system.ref("gateway").ask(GetGatewayUrl())
-        other.store = await made.system.spawn(child(lambda: EtcdStore([url]), name="second"))
-        await write(made, put("a/1"))
-        assert await keys(other) == ["a/1"]
+    async with store_over_gateway() as running:
+        other = RunningStore(running.system, running.store, running.restart)
+        first = running.store
+        url = await running.system.ref("gateway").ask(GetGatewayUrl())
+        other.store = await running.system.spawn(child(lambda: EtcdStore([url]), name="second"))
+        await write(running, put("a/1"))
+        assert await list_keys(other) == ["a/1"]
         await write(other, put("a/1", None, b"theirs", None))
-        made.store = first
-        reply = await made.store.ask(Range(""))
+        running.store = first
+        reply = await running.store.ask(Range(""))
         assert reply.values[0].parts == (b"meta", b"theirs", b"rest")
 
 
 @pytest.mark.real_loop
 async def test_keys_of_others_are_not_ours() -> None:
-    async with over_gateway() as made:
-        await made.system.ref("store").ask(Batch([Change("somebody/else", (b"x",))]))
-        await write(made, put("a/1"))
-        assert await keys(made) == ["a/1"]
+    async with store_over_gateway() as running:
+        await running.system.ref("store").ask(Batch([Change("somebody/else", (b"x",))]))
+        await write(running, put("a/1"))
+        assert await list_keys(running) == ["a/1"]
 
 
 @pytest.mark.real_loop
 async def test_a_history_that_etcd_forgot_begins_where_etcds_does() -> None:
-    async with over_gateway() as made:
-        await write(made, *[put(f"a/{number}", b"%d" % number) for number in range(4)])
+    async with store_over_gateway() as running:
+        await write(running, *[put(f"a/{number}", b"%d" % number) for number in range(4)])
         from orchestrator.store.protocol import Compact
 
-        await made.store.ask(Compact(3))
-        await made.restart()
-        assert await keys(made, revision=3) == ["a/0", "a/1", "a/2"]
+        await running.store.ask(Compact(3))
+        await running.restart()
+        assert await list_keys(running, revision=3) == ["a/0", "a/1", "a/2"]
         with pytest.raises(Refused, match="compacted"):
-            await keys(made, revision=2)
+            await list_keys(running, revision=2)
 
 
 @pytest.mark.real_loop
 async def test_causes_and_earlier_values_come_from_the_mirror() -> None:
-    async with over_gateway() as made:
-        await write(made, put("a/1", b"old", cause=msgpack.packb(["me", "a/1", 0])))
-        reply = await write(made, put("a/1", b"new", cause=msgpack.packb(["you", "a/1", 1])))
-        steps = await made.store.ask(GetCauses(reply.revision))
+    async with store_over_gateway() as running:
+        await write(running, put("a/1", b"old", cause=msgpack.packb(["me", "a/1", 0])))
+        reply = await write(running, put("a/1", b"new", cause=msgpack.packb(["you", "a/1", 1])))
+        steps = await running.store.ask(GetCauses(reply.revision))
         assert [(step.revision, step.actor) for step in steps] == [(2, "you"), (1, "me")]
-        assert [parts for _, parts in await made.store.ask(GetRecentValues("a/1"))] == [(b"old",), (b"new",)]
+        assert [parts for _, parts in await running.store.ask(GetRecentValues("a/1"))] == [(b"old",), (b"new",)]
 
 
 @pytest.mark.real_loop
 async def test_a_transaction_compares_values_and_is_retried_safely() -> None:
-    async with over_gateway() as made:
-        await write(made, put("a/1", b"one"))
+    async with store_over_gateway() as running:
+        await write(running, put("a/1", b"one"))
         right = Compare("a/1", CompareTarget.VALUE, CompareRelation.EQUAL, b"one")
-        first = await made.store.ask(Txn([right], [put("a/2"), put("a/1", b"two")], request_id="r"))
+        first = await running.store.ask(Txn([right], [put("a/2"), put("a/1", b"two")], request_id="r"))
         assert first.succeeded
-        assert await made.store.ask(Txn([right], [put("a/2"), put("a/1", b"two")], request_id="r")) == first
-        second = await made.store.ask(Txn([right], [put("a/3")], [Change("a/2", None)]))
+        assert await running.store.ask(Txn([right], [put("a/2"), put("a/1", b"two")], request_id="r")) == first
+        second = await running.store.ask(Txn([right], [put("a/3")], [Change("a/2", None)]))
         assert not second.succeeded
-        assert await keys(made) == ["a/1"]
+        assert await list_keys(running) == ["a/1"]
 
 
 @pytest.mark.real_loop
 async def test_an_etcd_that_is_not_there_is_said_to_be_unavailable() -> None:
-    async with over_gateway() as made:
-        await a_watch_sees_every_change_once_in_order(made)
-        await made.system.stop_actor(made.system.ref("gateway"))
+    async with store_over_gateway() as running:
+        await a_watch_sees_every_change_once_in_order(running)
+        await running.system.stop_actor(running.system.ref("gateway"))
         with pytest.raises(Refused) as caught:
-            await made.store.ask(Batch([put("a/1")]), timeout=30)
+            await running.store.ask(Batch([put("a/1")]), timeout=30)
         assert caught.value.code == "unavailable"
 
 
@@ -161,12 +168,12 @@ async def test_a_store_whose_first_lease_grant_fails_takes_writes_that_may_be_re
                 raise EtcdUnavailable("no leader")
             return await super().call(path, body, safe=safe)
 
-    async with over_gateway() as made:
+    async with store_over_gateway() as made:
         url = await made.system.ref("gateway").ask(GetGatewayUrl())
         store = EtcdStore([url])
         store._client = FailingFirstGrant([url])
         ref = await made.system.spawn(child(lambda: store, name="second"))
         await ref.ask(Batch([put("a/1")], request_id="retried"))
-        assert await keys(made) == ["a/1"]
+        assert await list_keys(made) == ["a/1"]
         stored_values = (await made.system.ref("store").ask(Range(""))).values
         assert any(value.lease for value in stored_values), "the stored reply expires"

@@ -6,21 +6,21 @@ import pytest
 
 from orchestrator.store.etcd_backend.client import EtcdCompacted, EtcdRefused, _parse_response, _parse_watch_line
 
-WORDS = "etcdserver: requested lease not found"
+MESSAGE = "etcdserver: requested lease not found"
 
 
 @pytest.mark.parametrize(
     "body",
     [
-        b'{"error":"%s","message":"%s","code":5}' % (WORDS.encode(), WORDS.encode()),
-        b'{"code":5,"message":"%s","details":[]}' % WORDS.encode(),
-        b'{"error":{"grpc_code":5,"http_code":404,"message":"%s"}}' % WORDS.encode(),
+        b'{"error":"%s","message":"%s","code":5}' % (MESSAGE.encode(), MESSAGE.encode()),
+        b'{"code":5,"message":"%s","details":[]}' % MESSAGE.encode(),
+        b'{"error":{"grpc_code":5,"http_code":404,"message":"%s"}}' % MESSAGE.encode(),
     ],
 )
 def test_a_refusal_is_its_message_in_every_version(body: bytes) -> None:
     with pytest.raises(EtcdRefused) as caught:
         _parse_response(body)
-    assert caught.value.message == WORDS
+    assert caught.value.message == MESSAGE
 
 
 def test_an_answer_is_taken_as_it_is() -> None:

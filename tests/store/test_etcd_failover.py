@@ -10,14 +10,14 @@ from aiohttp import web
 from aiohttp.test_utils import RawTestServer
 
 from actors.durable import etcd_client as of_actors
-from orchestrator.http.http1_client import ConnectionPool, NotSent
+from orchestrator.http.http1_client import ConnectionPool, RequestNotSent
 from orchestrator.store.etcd_backend.client import EtcdClient, EtcdOutcomeUnknown, EtcdUnavailable
 from tests.store.etcd import free_ports
 
 pytestmark = pytest.mark.real_loop
 
 
-async def answer(request):
+async def handle_request(request):
     """Does what the last part of the path says. Otherwise it names the client's port."""
     match request.path.rpartition("/")[2]:
         case "echo":
@@ -45,7 +45,7 @@ async def answer(request):
 
 @pytest.fixture
 async def url():
-    async with RawTestServer(answer) as server:
+    async with RawTestServer(handle_request) as server:
         yield f"http://127.0.0.1:{server.port}"
 
 
@@ -56,17 +56,17 @@ def dead():
 
 @pytest.fixture
 async def connections(url):
-    made = ConnectionPool(url)
-    yield made
-    made.close()
+    pool = ConnectionPool(url)
+    yield pool
+    pool.close()
 
 
 @pytest.fixture
 async def client(url):
-    made = EtcdClient([url])
-    await made.open()
-    yield made
-    await made.close()
+    etcd_client = EtcdClient([url])
+    await etcd_client.open()
+    yield etcd_client
+    await etcd_client.close()
 
 
 async def test_each_request_gets_its_own_response(connections):
@@ -91,7 +91,7 @@ async def test_a_connection_that_failed_is_not_used_again(connections, path, sec
 
 async def test_a_request_without_a_connection_was_not_sent(dead):
     for address in (dead, "http://127.0.0.1:port"):
-        with pytest.raises(NotSent):
+        with pytest.raises(RequestNotSent):
             await ConnectionPool(address).post("/one", b"", 60)
 
 
@@ -102,9 +102,9 @@ async def test_calls_that_fail_together_all_go_on_with_the_next_member(make, dea
     client = make([dead, url])
     await client.open()
     bodies = [{"number": number} for number in range(32)]
-    answers = await asyncio.gather(*(client.call("echo", body, safe=True) for body in bodies), return_exceptions=True)
+    responses = await asyncio.gather(*(client.call("echo", body, safe=True) for body in bodies), return_exceptions=True)
     await client.close()
-    assert answers == bodies
+    assert responses == bodies
 
 
 async def test_a_write_during_a_change_of_the_leader_may_have_been_done(client):

@@ -9,7 +9,7 @@ from typing import Any
 import pytest
 
 from actors import Refused, System
-from orchestrator.store import requests
+from orchestrator.store import reply_cache
 from orchestrator.store.etcd_api.kv import PutBatcher, RangeReader
 from orchestrator.store.etcd_api.messages import DeleteRangeRequest
 from orchestrator.store.etcd_api.responses import ResponseHeader
@@ -32,25 +32,25 @@ from orchestrator.store.protocol import (
     Watch,
 )
 from orchestrator.store.replication.group import MemberLost
-from tests.store.conformance import Made, keys, put, subscribe, write
-from tests.store.group import Members
-from tests.store.test_store import Promise, every_promise
+from tests.store.conformance import RunningStore, list_keys, put, subscribe, write
+from tests.store.group import StoreGroup
+from tests.store.test_store import Guarantee, every_promise
 
 
 @pytest.mark.parametrize("role", ["leader", "follower"])
 @every_promise
-async def test_a_store_of_three_members_keeps_its_promise(promise: Promise, role: str) -> None:
+async def test_a_store_of_three_members_keeps_its_promise(promise: Guarantee, role: str) -> None:
     async with System() as system:
-        members = Members(system)
+        members = StoreGroup(system)
         await members.start_all()
         leader = await members.leader()
-        asked = leader if role == "leader" else leader % 3 + 1
-        await promise(Made(system, members.ref(asked), members.restart))
+        target = leader if role == "leader" else leader % 3 + 1
+        await promise(RunningStore(system, members.ref(target), members.restart))
 
 
 async def test_a_write_through_one_member_is_read_through_each() -> None:
     async with System() as system:
-        members = Members(system, 5)
+        members = StoreGroup(system, 5)
         await members.start_all()
         for number in members.numbers:
             await members.ref(number).ask(Batch([put(f"a/{number}")]))
@@ -61,7 +61,7 @@ async def test_a_write_through_one_member_is_read_through_each() -> None:
 async def test_the_others_go_on_when_the_leader_is_gone() -> None:
     # With this seed there is no split vote, which would take another 0.6 to 1.2 s.
     async with System(seed=1) as system:
-        members = Members(system)
+        members = StoreGroup(system)
         await members.start_all()
         leader = await members.leader()
         rest = tuple(number for number in members.numbers if number != leader)
@@ -71,13 +71,13 @@ async def test_the_others_go_on_when_the_leader_is_gone() -> None:
         await members.ref(rest[0]).ask(Batch([put("a/2")]), timeout=10.0)
         assert system.clock.monotonic() - began < 1.5
         await members.start(leader)
-        assert await keys(Made(system, members.ref(leader), members.restart)) == ["a/1", "a/2"]
+        assert await list_keys(RunningStore(system, members.ref(leader), members.restart)) == ["a/1", "a/2"]
 
 
 @pytest.mark.parametrize("size", [3, 5])
 async def test_a_leader_whose_connections_broke_is_replaced_at_once(size: int) -> None:
     async with System() as system:
-        members = Members(system, size)
+        members = StoreGroup(system, size)
         await members.start_all()
         leader = await members.leader()
         rest = tuple(number for number in members.numbers if number != leader)
@@ -89,9 +89,9 @@ async def test_a_leader_whose_connections_broke_is_replaced_at_once(size: int) -
         assert system.clock.monotonic() - began < 0.2
 
 
-async def test_a_connection_that_broke_deposes_nobody_who_is_heard() -> None:
+async def test_a_broken_connection_does_not_depose_a_leader_whose_heartbeats_arrive() -> None:
     async with System() as system:
-        members = Members(system)
+        members = StoreGroup(system)
         await members.start_all()
         leader = await members.leader()
         term = (await members.status(leader)).raft_term
@@ -105,7 +105,7 @@ async def test_a_connection_that_broke_deposes_nobody_who_is_heard() -> None:
 
 async def test_a_transaction_of_the_gateway_sees_what_another_member_answered() -> None:
     async with System() as system:
-        members = Members(system)
+        members = StoreGroup(system)
         await members.start_all()
         leader = await members.leader()
         follower = leader % 3 + 1
@@ -124,27 +124,27 @@ async def test_a_transaction_of_the_gateway_sees_what_another_member_answered() 
 
 async def test_a_leader_that_is_cut_off_neither_writes_nor_reads() -> None:
     async with System() as system:
-        members = Members(system)
+        members = StoreGroup(system)
         await members.start_all()
         leader = await members.leader()
         await members.ref(leader).ask(Batch([put("a/1", b"old")]))
         members.isolate(leader)
         rest = tuple(number for number in members.numbers if number != leader)
         await members.ref(await members.leader(rest)).ask(Batch([put("a/1", b"new")]))
-        for question in (Batch([put("a/1", b"lost")]), Get(["a/1"])):
+        for request in (Batch([put("a/1", b"lost")]), Get(["a/1"])):
             with pytest.raises(Refused, match=r"unknown|unavailable"):
-                await members.ref(leader).ask(question, timeout=60.0)
+                await members.ref(leader).ask(request, timeout=60.0)
         members.cut.clear()
-        assert parts(await members.ref(leader).ask(Get(["a/1"]))) == [(b"new",)]
+        assert value_parts(await members.ref(leader).ask(Get(["a/1"]))) == [(b"new",)]
 
 
-def parts(reply: GetReply) -> list[tuple[bytes, ...]]:
+def value_parts(reply: GetReply) -> list[tuple[bytes, ...]]:
     return [value.parts for value in reply.values if value is not None]
 
 
 async def test_a_write_is_retried_at_the_next_leader_and_happens_once() -> None:
     async with System() as system:
-        members = Members(system)
+        members = StoreGroup(system)
         await members.start_all()
         leader = await members.leader()
         follower = next(number for number in members.numbers if number != leader)
@@ -161,9 +161,9 @@ async def test_a_write_whose_answer_may_be_forgotten_is_unknown_and_happens_once
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     """After its isolation the member learns the leader immediately, and retries the write before it has caught up."""
-    monkeypatch.setattr(requests, "MAX_CACHED_REPLIES", 8)
+    monkeypatch.setattr(reply_cache, "MAX_CACHED_REPLIES", 8)
     async with System() as system:
-        members = Members(system)
+        members = StoreGroup(system)
         await members.start_all()
         leader = await members.leader()
         follower = leader % 3 + 1
@@ -181,9 +181,9 @@ async def test_a_write_whose_answer_may_be_forgotten_is_unknown_and_happens_once
 
 
 async def test_a_member_that_was_cut_off_writes_anew_before_it_has_caught_up(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(requests, "MAX_CACHED_REPLIES", 8)
+    monkeypatch.setattr(reply_cache, "MAX_CACHED_REPLIES", 8)
     async with System() as system:
-        members = Members(system)
+        members = StoreGroup(system)
         await members.start_all()
         leader = await members.leader()
         follower = leader % 3 + 1
@@ -199,22 +199,22 @@ async def test_a_member_that_was_cut_off_writes_anew_before_it_has_caught_up(mon
 
 async def test_a_watch_at_a_follower_goes_on_under_another_leader() -> None:
     async with System() as system:
-        members = Members(system)
+        members = StoreGroup(system)
         await members.start_all()
         leader = await members.leader()
         follower = next(number for number in members.numbers if number != leader)
-        made = Made(system, members.ref(follower), members.restart)
-        seen = await subscribe(made)
-        await members.ref(follower).ask(Watch(seen.ref, prefix="a/"))
-        await write(made, put("a/1"))
+        running = RunningStore(system, members.ref(follower), members.restart)
+        stream = await subscribe(running)
+        await members.ref(follower).ask(Watch(stream.ref, prefix="a/"))
+        await write(running, put("a/1"))
         await members.stop(leader)
         await members.ref(follower).ask(Batch([Change("a/1", None)]), timeout=10.0)
-        assert await seen.events(2) == [("created", "a/1", 1), ("deleted", "a/1", 2)]
+        assert await stream.events(2) == [("created", "a/1", 1), ("deleted", "a/1", 2)]
 
 
 async def test_a_lease_is_kept_alive_through_any_member_and_outlives_its_leader() -> None:
     async with System() as system:
-        members = Members(system)
+        members = StoreGroup(system)
         await members.start_all()
         leader = await members.leader()
         follower = next(number for number in members.numbers if number != leader)
@@ -224,56 +224,56 @@ async def test_a_lease_is_kept_alive_through_any_member_and_outlives_its_leader(
         for _ in range(5):
             await members.ref(follower).ask(LeaseKeepAlive(lease), timeout=10.0)
             await system.clock.sleep(1.0)
-        assert await keys(Made(system, members.ref(follower), members.restart)) == ["a/1"]
+        assert await list_keys(RunningStore(system, members.ref(follower), members.restart)) == ["a/1"]
         await system.clock.sleep(4.0)
-        assert await keys(Made(system, members.ref(follower), members.restart)) == []
+        assert await list_keys(RunningStore(system, members.ref(follower), members.restart)) == []
 
 
 async def test_a_member_far_behind_gets_a_snapshot_and_its_watchers_miss_nothing() -> None:
     async with System() as system:
-        members = Members(system)
+        members = StoreGroup(system)
         await members.start_all()
         leader = await members.leader()
         behind = next(number for number in members.numbers if number != leader)
-        made = Made(system, members.ref(behind), members.restart)
-        seen = await subscribe(made)
-        await members.ref(behind).ask(Watch(seen.ref, prefix="a/", credit=1000))
+        running = RunningStore(system, members.ref(behind), members.restart)
+        stream = await subscribe(running)
+        await members.ref(behind).ask(Watch(stream.ref, prefix="a/", credit=1000))
         members.isolate(behind)
         for number in range(9_000 // 1000):
             batch = [members.ref(leader).ask(Batch([put(f"a/{number}/{i}")])) for i in range(1000)]
-            for asked in batch:
-                await asked
+            for pending in batch:
+                await pending
         members.cut.clear()
-        assert len(await keys(made, "a/")) == 9_000
-        found = 0
-        while found < 9_000:
-            frame = await seen.frame()
+        assert len(await list_keys(running, "a/")) == 9_000
+        event_count = 0
+        while event_count < 9_000:
+            frame = await stream.frame()
             assert isinstance(frame, Changes)
-            found += len(frame.events)
-        assert (found, frame.revision) == (9_000, 9_000)
+            event_count += len(frame.events)
+        assert (event_count, frame.revision) == (9_000, 9_000)
 
 
-async def change(members: Members, question: Any) -> None:
-    await members.ref(await members.leader()).ask(question, timeout=20.0)
+async def change_membership(members: StoreGroup, request: Any) -> None:
+    await members.ref(await members.leader()).ask(request, timeout=20.0)
 
 
-async def roles(members: Members, number: int) -> dict[int, str]:
+async def get_roles(members: StoreGroup, number: int) -> dict[int, str]:
     listed = await members.ref(number).ask(MemberList())
-    return {one.member: "leader" if one.leader else "voter" if one.voter else "learner" for one in listed}
+    return {member.member: "leader" if member.leader else "voter" if member.voter else "learner" for member in listed}
 
 
 async def test_a_member_is_added_promoted_and_counts() -> None:
     async with System() as system:
-        members = Members(system)
+        members = StoreGroup(system)
         await members.start_all()
         leader = await members.leader()
         await members.ref(leader).ask(Batch([put("a/1")]))
-        await change(members, MemberAdd(4, "tcp://here"))
+        await change_membership(members, MemberAdd(4, "tcp://here"))
         await members.join(4)
         assert (await members.ref(4).ask(Range("", count_only=True), timeout=20.0)).count == 1
-        assert (await roles(members, 4))[4] == "learner"
-        await change(members, MemberPromote(4))
-        assert (await roles(members, leader))[4] == "voter"
+        assert (await get_roles(members, 4))[4] == "learner"
+        await change_membership(members, MemberPromote(4))
+        assert (await get_roles(members, leader))[4] == "voter"
         await members.stop(next(number for number in (1, 2, 3) if number != leader))
         await members.ref(4).ask(Batch([put("a/2")]), timeout=20.0)
         await members.stop(4)
@@ -283,38 +283,38 @@ async def test_a_member_is_added_promoted_and_counts() -> None:
 
 async def test_a_learner_that_has_nothing_is_not_promoted() -> None:
     async with System() as system:
-        members = Members(system)
+        members = StoreGroup(system)
         await members.start_all()
         leader = await members.leader()
         for _ in range(1_100):
             await members.ref(leader).ask(Batch([put("a/1")]))
-        await change(members, MemberAdd(4, ""))
+        await change_membership(members, MemberAdd(4, ""))
         with pytest.raises(Refused, match="wait for it"):
-            await change(members, MemberPromote(4))
+            await change_membership(members, MemberPromote(4))
         with pytest.raises(Refused, match="expected a number that no member has"):
-            await change(members, MemberAdd(4, ""))
+            await change_membership(members, MemberAdd(4, ""))
 
 
 async def test_a_leader_that_is_removed_leaves_the_others_at_work() -> None:
     async with System() as system:
-        members = Members(system)
+        members = StoreGroup(system)
         await members.start_all()
         leader = await members.leader()
         await members.ref(leader).ask(MemberRemove(leader), timeout=20.0)
         rest = tuple(number for number in members.numbers if number != leader)
         await members.ref(await members.leader(rest)).ask(Batch([put("a/1")]), timeout=20.0)
-        assert leader not in await roles(members, rest[0])
+        assert leader not in await get_roles(members, rest[0])
 
 
 async def test_the_leadership_is_handed_over_by_order() -> None:
     async with System() as system:
-        members = Members(system)
+        members = StoreGroup(system)
         await members.start_all()
         leader = await members.leader()
-        heir = leader % 3 + 1
+        successor = leader % 3 + 1
         with pytest.raises(Refused, match="does not lead"):
-            await members.ref(heir).ask(MoveLeader(leader))
+            await members.ref(successor).ask(MoveLeader(leader))
         began = system.clock.monotonic()
-        await members.ref(leader).ask(MoveLeader(heir))
+        await members.ref(leader).ask(MoveLeader(successor))
         assert system.clock.monotonic() - began < 0.5
-        assert await members.leader() == heir
+        assert await members.leader() == successor

@@ -8,7 +8,7 @@ import msgspec
 import pytest
 
 from tests.store import prove
-from tests.store.prove import Summary, begun, fingerprint, save
+from tests.store.prove import Summary, fingerprint, load_summary, save_summary
 
 MODULE = """
 '''Counts ticks.'''
@@ -33,19 +33,19 @@ def test_a_second_run_continues_where_the_first_ended(tmp_path: Path) -> None:
 
 def test_a_record_of_other_code_is_not_continued(tmp_path: Path) -> None:
     path = tmp_path / "summary.json"
-    save(path, Summary("of another code", seeds=7))
-    assert begun(path) == Summary(prove.fingerprint())
+    save_summary(path, Summary("of another code", seeds=7))
+    assert load_summary(path) == Summary(prove.fingerprint())
 
 
 def test_a_failing_seed_ends_the_run_and_is_reported(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("tests.store.simulation.universe.PEACE_MILLISECONDS", 0.0)
-    found = prove.prove(tmp_path / "summary.json", 5, jobs=1)
-    assert (found.seeds, found.failures) == (0, 1)
-    assert found.failure.startswith("seed 0: Violation: no progress")
-    assert begun(tmp_path / "summary.json").seeds == 0
+    summary = prove.prove(tmp_path / "summary.json", 5, jobs=1)
+    assert (summary.seeds, summary.failures) == (0, 1)
+    assert summary.failure.startswith("seed 0: Violation: no progress")
+    assert load_summary(tmp_path / "summary.json").seeds == 0
 
 
-def of_module(root: Path, source: str) -> str:
+def fingerprint_of_module(root: Path, source: str) -> str:
     folder = root / "orchestrator" / "store" / "raft"
     folder.mkdir(parents=True, exist_ok=True)
     (folder / "clock.py").write_text(source)
@@ -62,11 +62,11 @@ def of_module(root: Path, source: str) -> str:
     ],
 )
 def test_comments_docstrings_and_type_only_imports_keep_the_fingerprint(tmp_path: Path, old: str, new: str) -> None:
-    assert of_module(tmp_path, MODULE.replace(old, new)) == of_module(tmp_path, MODULE)
+    assert fingerprint_of_module(tmp_path, MODULE.replace(old, new)) == fingerprint_of_module(tmp_path, MODULE)
 
 
 @pytest.mark.parametrize(
     ("old", "new"), [("7", "8"), ("7", "'7'"), ("LIMIT", "Limit"), ("import Protocol", "import Any")]
 )
 def test_any_other_change_of_the_code_changes_the_fingerprint(tmp_path: Path, old: str, new: str) -> None:
-    assert of_module(tmp_path, MODULE.replace(old, new)) != of_module(tmp_path, MODULE)
+    assert fingerprint_of_module(tmp_path, MODULE.replace(old, new)) != fingerprint_of_module(tmp_path, MODULE)

@@ -12,6 +12,6 @@ import pytest
 @pytest.mark.slow
 def test_a_killed_leader_costs_nothing_that_was_acknowledged() -> None:
     command = [sys.executable, "-m", "tests.store.members", "--runs", "1", "--only", "kill-leader"]
-    done = subprocess.run(command, capture_output=True, text=True, check=False)
-    assert done.returncode == 0, done.stdout + done.stderr
-    assert done.stdout.splitlines()[-1].startswith("1 runs passed, 0 failed")
+    result = subprocess.run(command, capture_output=True, text=True, check=False)
+    assert result.returncode == 0, result.stdout + result.stderr
+    assert result.stdout.splitlines()[-1].startswith("1 runs passed, 0 failed")

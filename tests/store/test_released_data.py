@@ -16,28 +16,30 @@ from orchestrator.apiserver.bootstrap.controller_roles import build_controller_r
 from orchestrator.apiserver.bootstrap.roles import build_roles_and_bindings
 
 ARCHIVE = Path(__file__).with_name("released") / "format-3.tar.xz"
-MOVING = {"resourceVersion", "generation", "annotations"}
+VOLATILE_METADATA = {"resourceVersion", "generation", "annotations"}
 """Metadata that controllers may change as soon as the cluster runs."""
 
 
-def lasting(item: dict) -> dict:
+def stable_fields(item: dict) -> dict:
     """The object without its status and the metadata that changes while a cluster runs."""
-    metadata = {name: value for name, value in item["metadata"].items() if name not in MOVING | {"managedFields"}}
-    found = {name: value for name, value in item.items() if name != "status"} | {"metadata": metadata}
+    metadata = {
+        name: value for name, value in item["metadata"].items() if name not in VOLATILE_METADATA | {"managedFields"}
+    }
+    fields = {name: value for name, value in item.items() if name != "status"} | {"metadata": metadata}
     # Simulated containers start again with new addresses, and the controllers of endpoints follow at once.
     if item["kind"] == "EndpointSlice":
-        found["endpoints"] = pods_of(item["endpoints"])
+        fields["endpoints"] = pods_of(item["endpoints"])
     if item["kind"] == "Endpoints":
         states = ("addresses", "notReadyAddresses")
-        found["subsets"] = [
-            (subset["ports"], pods_of(one for state in states for one in subset.get(state, ())))
+        fields["subsets"] = [
+            (subset["ports"], pods_of(address for state in states for address in subset.get(state, ())))
             for subset in item.get("subsets") or ()
         ]
-    return found
+    return fields
 
 
 def pods_of(endpoints) -> set[tuple[str, str]]:
-    return {(one["targetRef"]["uid"], one["nodeName"]) for one in endpoints or ()}
+    return {(endpoint["targetRef"]["uid"], endpoint["nodeName"]) for endpoint in endpoints or ()}
 
 
 @pytest.mark.slow
@@ -50,8 +52,8 @@ async def test_a_released_data_directory_opens_whole(tmp_path: Path) -> None:
     async with Cluster(data_dir=tmp_path, nodes=2) as cluster:
         for item in written:
             name = f"{item['kind']}/{item['metadata']['name']}"
-            found = await cluster.get(name, namespace=item["metadata"].get("namespace", ""))
-            assert lasting(dict(found)) == lasting(item), name
+            stored = await cluster.get(name, namespace=item["metadata"].get("namespace", ""))
+            assert stable_fields(dict(stored)) == stable_fields(item), name
         scaled = {"apiVersion": "apps/v1", "kind": "Deployment", "metadata": {"name": "web"}, "spec": {"replicas": 5}}
         await cluster.apply(scaled, namespace="shop")
         await cluster.wait("deployment/web", lambda web: web.status.get("readyReplicas") == 5, namespace="shop")
@@ -65,9 +67,9 @@ async def test_the_roles_of_a_released_data_directory_get_the_permissions_of_thi
     async with Cluster(data_dir=tmp_path, nodes=2) as cluster:
         for default in (*build_roles_and_bindings(), *build_controller_roles()):
             name = f"{default['kind']}/{default['metadata']['name']}"
-            found = dict(await cluster.get(name))
+            stored = dict(await cluster.get(name))
             assert not find_uncovered_permissions(
-                map(PolicyRule.from_object, found.get("rules", ())),
+                map(PolicyRule.from_object, stored.get("rules", ())),
                 map(PolicyRule.from_object, default.get("rules", ())),
             ), name
-            assert found.get("subjects", []) == default.get("subjects", []), name
+            assert stored.get("subjects", []) == default.get("subjects", []), name

@@ -11,20 +11,20 @@ from orchestrator.store.mvcc.machine import ApplyResult, StateMachine
 from orchestrator.store.protocol import Change
 from orchestrator.store.raft.entry import LogEntry
 from tests.store.checks import Violation, clients, leases, registers, watching
-from tests.store.checks.model import Model, replay
-from tests.store.checks.safety import Safety
-from tests.store.explore import live
+from tests.store.checks.model import StoreModel, replay
+from tests.store.checks.safety import SafetyChecker
+from tests.store.explore import simulate_seed
 from tests.store.simulation.clients import Operation, Renewal
-from tests.store.simulation.tally import TROUBLES, Tally
-from tests.store.simulation.universe import Universe
-from tests.store.simulation.watchers import Stretch
+from tests.store.simulation.tally import EVENT_NAMES, EventTally
+from tests.store.simulation.universe import Simulation
+from tests.store.simulation.watchers import WatchSpan
 
 
-def operation(what: str, value: bytes | None, began: float, ended: float | None, revision: int) -> Operation:
+def operation(kind: str, value: bytes | None, began: float, ended: float | None, revision: int) -> Operation:
     """An operation on the key ``a``: a write of ``value``, or a read that returned it."""
-    results = [] if ended is None else [("READ" if what == "read" else "DONE", revision, value)]
-    written = None if what == "read" else value
-    return Operation(0, what, ("a",), (written,), (None,), began, ended, revision, results)
+    results = [] if ended is None else [("READ" if kind == "read" else "DONE", revision, value)]
+    written = None if kind == "read" else value
+    return Operation(0, kind, ("a",), (written,), (None,), began, ended, revision, results)
 
 
 def put(value: bytes, began: float, ended: float | None, revision: int = 1) -> Operation:
@@ -35,27 +35,27 @@ def read(value: bytes | None, began: float, ended: float, revision: int = 1) -> 
     return operation("read", value, began, ended, revision)
 
 
-def model(*values: bytes) -> Model:
-    made = Model()
+def build_model(*values: bytes) -> StoreModel:
+    model = StoreModel()
     for value in values:
-        made.apply(WriteCommand(0, [Change("a", (value,))]))
-    return made
+        model.apply(WriteCommand(0, [Change("a", (value,))]))
+    return model
 
 
 @pytest.mark.parametrize("seed", range(4))
 def test_a_seed_breaks_no_promise(seed: int) -> None:
-    assert live(seed).violation == ""
+    assert simulate_seed(seed).violation == ""
 
 
 def test_a_trouble_that_never_happens_is_named() -> None:
-    tally = Tally(dict.fromkeys(TROUBLES, 1))
+    tally = EventTally(dict.fromkeys(EVENT_NAMES, 1))
     assert tally.missing() == []
     tally["leader transferred"] = 0
     assert tally.missing() == ["leader transferred"]
 
 
-def test_a_seed_lives_the_same_life_again() -> None:
-    first, second = Universe(7), Universe(7)
+def test_a_seed_repeats_its_run() -> None:
+    first, second = Simulation(7), Simulation(7)
     first.live()
     second.live()
     assert first.operations == second.operations
@@ -65,13 +65,13 @@ def test_a_seed_lives_the_same_life_again() -> None:
 
 @pytest.mark.slow
 def test_hundreds_of_seeds_break_no_promise() -> None:
-    lived = [live(seed) for seed in range(300)]
-    assert [one for one in lived if one.violation] == []
-    assert sum(one.operations for one in lived) > 10_000
-    assert sum(one.undecided for one in lived) < 10
-    tally = Tally()
-    for one in lived:
-        tally.update(one.tally)
+    results = [simulate_seed(seed) for seed in range(300)]
+    assert [result for result in results if result.violation] == []
+    assert sum(result.operations for result in results) > 10_000
+    assert sum(result.undecided for result in results) < 10
+    tally = EventTally()
+    for result in results:
+        tally.update(result.tally)
     assert tally.missing() == []
 
 
@@ -89,16 +89,16 @@ def test_a_write_without_an_answer_may_happen_late_or_never() -> None:
 
 
 def test_an_answer_that_the_log_does_not_hold_is_found() -> None:
-    clients.check([put(b"1", 0, 1, 1), read(b"1", 2, 3, 1)], model(b"1"))
+    clients.check([put(b"1", 0, 1, 1), read(b"1", 2, 3, 1)], build_model(b"1"))
     with pytest.raises(Violation, match="it is not there"):
-        clients.check([put(b"2", 0, 1, 1)], model(b"1"))
+        clients.check([put(b"2", 0, 1, 1)], build_model(b"1"))
     with pytest.raises(Violation, match="stood"):
-        clients.check([read(None, 2, 3, 1)], model(b"1"))
+        clients.check([read(None, 2, 3, 1)], build_model(b"1"))
 
 
 def test_a_revision_that_goes_back_in_time_is_found() -> None:
     with pytest.raises(Violation, match="was answered before"):
-        clients.check([put(b"2", 0, 1, 2), read(b"1", 2, 3, 1)], model(b"1", b"2"))
+        clients.check([put(b"2", 0, 1, 2), read(b"1", 2, 3, 1)], build_model(b"1", b"2"))
 
 
 def test_a_proposal_that_is_applied_twice_is_found() -> None:
@@ -115,7 +115,7 @@ def test_a_proposal_that_is_applied_twice_is_found() -> None:
 
 
 def test_another_entry_at_an_index_is_found() -> None:
-    safety = Safety()
+    safety = SafetyChecker()
     safety.applied(1, 1, LogEntry(1, 1), None)
     with pytest.raises(Violation, match="state-machine safety"):
         safety.applied(2, 2, LogEntry(1, 2), None)
@@ -125,16 +125,16 @@ def test_a_lease_that_ends_early_or_lives_on_is_found() -> None:
     leases.check([Renewal(1, 600.0, 0.0, 10.0, True)], {1: 700.0})
     with pytest.raises(Violation, match="ended"):
         leases.check([Renewal(1, 600.0, 0.0, 10.0, True)], {1: 300.0})
-    keeping = leases.Keeping()
-    keeping.granted(1, 1, 0.0)
-    keeping.extended(1, 1, 0.6, 0.5)
+    checker = leases.RenewalChecker()
+    checker.granted(1, 1, 0.0)
+    checker.extended(1, 1, 0.6, 0.5)
     with pytest.raises(Violation, match="kept lease"):
-        keeping.extended(1, 1, 0.6, 1.2)
+        checker.extended(1, 1, 0.6, 1.2)
 
 
 @pytest.mark.parametrize("events", [[(1, "a", False)], [(1, "a", False), (3, "a", False)], [(2, "a", False)] * 2])
 def test_a_watch_with_a_gap_or_a_duplicate_is_found(events: Any) -> None:
-    stretch = Stretch(0, "")
-    stretch.end, stretch.events = 3, events
+    span = WatchSpan(0, "")
+    span.end, span.events = 3, events
     with pytest.raises(Violation, match="watcher"):
-        watching.check(0, [stretch], [(1, "a", False), (2, "a", False), (3, "a", False)])
+        watching.check(0, [span], [(1, "a", False), (2, "a", False), (3, "a", False)])

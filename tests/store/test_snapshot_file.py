@@ -33,10 +33,10 @@ def test_a_cut_file_is_refused(tmp_path: Path) -> None:
 
 
 def test_an_unfinished_file_does_not_take_the_name(tmp_path: Path) -> None:
-    def pieces() -> Iterator[bytes]:
+    def failing_chunks() -> Iterator[bytes]:
         yield b"half"
         raise RuntimeError("the disk is gone")
 
     with pytest.raises(RuntimeError):
-        write_snapshot_file(tmp_path / "file", pieces())
+        write_snapshot_file(tmp_path / "file", failing_chunks())
     assert not (tmp_path / "file").exists()

@@ -14,36 +14,36 @@ from orchestrator.store.log.sqlite_log import SqliteLog
 from orchestrator.store.protocol import Batch, Change, ChangeOutcome
 from orchestrator.store.replication.group import FromMember
 from orchestrator.store.store import Store
-from tests.store.conformance import PROMISES, Made
+from tests.store.conformance import GUARANTEES, RunningStore
 
-Promise = Callable[[Made], Awaitable[None]]
-every_promise = pytest.mark.parametrize("promise", PROMISES, ids=lambda promise: promise.__name__)
+Guarantee = Callable[[RunningStore], Awaitable[None]]
+every_promise = pytest.mark.parametrize("promise", GUARANTEES, ids=lambda promise: promise.__name__)
 
 
-async def keep(promise: Promise, log: StoreLog) -> None:
+async def check_guarantee(guarantee: Guarantee, log: StoreLog) -> None:
     async with System() as system:
-        made = Made(system, await system.spawn(child(Store, log, name="store")), restart=lambda: restart())
+        running = RunningStore(system, await system.spawn(child(Store, log, name="store")), restart=lambda: restart())
 
         async def restart() -> None:
-            await system.stop_actor(made.store)
-            made.store = await system.spawn(child(Store, log, name="store"))
+            await system.stop_actor(running.store)
+            running.store = await system.spawn(child(Store, log, name="store"))
 
-        await promise(made)
+        await guarantee(running)
 
 
 @every_promise
-async def test_a_store_in_memory_keeps_its_promise(promise: Promise) -> None:
-    await keep(promise, MemoryLog())
+async def test_a_store_in_memory_keeps_its_promise(promise: Guarantee) -> None:
+    await check_guarantee(promise, MemoryLog())
 
 
 @pytest.mark.real_loop
 @every_promise
-async def test_a_store_of_one_member_keeps_its_promise(promise: Promise, tmp_path: Path) -> None:
-    await keep(promise, SqliteLog(tmp_path / "store.db"))
+async def test_a_store_of_one_member_keeps_its_promise(promise: Guarantee, tmp_path: Path) -> None:
+    await check_guarantee(promise, SqliteLog(tmp_path / "store.db"))
 
 
 @pytest.mark.parametrize("frame", [b"", b"\xc1", b"\x92\xcc\xff\x01", b"\x92\xa1\xff\x01"])
-async def test_words_that_no_member_knows_are_passed_over(frame: bytes) -> None:
+async def test_undecodable_member_frames_are_ignored(frame: bytes) -> None:
     async with System() as system:
         store = await system.spawn(child(Store, MemoryLog(), name="store"))
         await store.tell(FromMember(frame))

@@ -21,37 +21,43 @@ FILES = [
 ]
 
 
-def blocks(page: str) -> list[str]:
+def read_code_blocks(page: str) -> list[str]:
     return re.findall(r"```python\n(.*?)```", (ROOT / "docs" / page).read_text(), re.DOTALL)
 
 
-def plain(line: str) -> str:
+def normalize_comment(line: str) -> str:
     """The line with two spaces before a comment, however it was aligned."""
     return re.sub(r" {2,}#", "  #", line)
 
 
-def pieces(text: str) -> list[str]:
+def split_paragraphs(text: str) -> list[str]:
     """The parts between empty lines, each without its indentation."""
-    return [textwrap.dedent(piece).strip("\n") for piece in re.split(r"\n\s*\n", text) if piece.strip()]
+    return [textwrap.dedent(paragraph).strip("\n") for paragraph in re.split(r"\n\s*\n", text) if paragraph.strip()]
 
 
-def holds(file: str, piece: str) -> bool:
-    """Whether ``file`` has the lines of ``piece`` in sequence, with any indentation."""
-    lines, wanted = [plain(line) for line in file.splitlines()], [plain(line) for line in piece.splitlines()]
+def contains_lines(text: str, paragraph: str) -> bool:
+    """Whether ``text`` has the lines of ``paragraph`` in sequence, with any indentation."""
+    lines, wanted = (
+        [normalize_comment(line) for line in text.splitlines()],
+        [normalize_comment(line) for line in paragraph.splitlines()],
+    )
     for first in range(len(lines) - len(wanted) + 1):
         if textwrap.dedent("\n".join(lines[first : first + len(wanted)])) == "\n".join(wanted):
             return True
     return False
 
 
-CASES = [(page, number) for page in PAGES for number in range(len(blocks(page)))]
+CASES = [(page, number) for page in PAGES for number in range(len(read_code_blocks(page)))]
 
 
 @pytest.mark.parametrize(("page", "number"), CASES)
 def test_each_code_block_is_part_of_a_tested_example(page: str, number: int) -> None:
-    block = blocks(page)[number]
+    block = read_code_blocks(page)[number]
     texts = {path.name: path.read_text() for path in FILES}
-    missing = [[piece for piece in pieces(block) if not holds(text, piece)] for text in texts.values()]
+    missing = [
+        [paragraph for paragraph in split_paragraphs(block) if not contains_lines(text, paragraph)]
+        for text in texts.values()
+    ]
     closest = min(missing, key=len)
     assert not closest, f"docs/{page}, block {number + 1}: in no file of examples:\n{closest[0]}"
 

@@ -25,7 +25,7 @@ KINDS = (NODES, PRIORITYCLASSES, DEPLOYMENTS, REPLICASETS, STATEFULSETS, DAEMONS
 SECONDS = 60.0
 
 
-async def dumped(cluster: Cluster) -> list[Object]:
+async def dump_objects(cluster: Cluster) -> list[Object]:
     return [
         {"apiVersion": kind.api_version, "kind": kind.kind, **item}
         for kind in KINDS
@@ -33,26 +33,29 @@ async def dumped(cluster: Cluster) -> list[Object]:
     ]
 
 
-async def outcome(cluster: Cluster, operation: Operation) -> Object:
+async def run_and_summarize(cluster: Cluster, operation: Operation) -> Object:
     """What was refused, the ready pods of each workload by node, and how many are not ready."""
-    said = await operation(cluster)
+    result = await operation(cluster)
     await cluster.advance(seconds=SECONDS)
-    refused = sorted(said) if isinstance(said, list) and all(isinstance(one, str) for one in said) else []
+    refused = sorted(result) if isinstance(result, list) and all(isinstance(item, str) for item in result) else []
     return {
         "refused": refused,
-        **{name: (one.ready, len(one.waiting)) for name, one in (await read_workload_pods(cluster)).items()},
+        **{
+            name: (workload_pods.ready, len(workload_pods.waiting))
+            for name, workload_pods in (await read_workload_pods(cluster)).items()
+        },
     }
 
 
-async def compared(operation: Operation) -> tuple[Object, Object]:
+async def run_on_copy_and_source(operation: Operation) -> tuple[Object, Object]:
     async with Cluster(5, clock="virtual") as source:
         await source.apply(SHOP)
         await source.settle()
-        dump = await dumped(source)
+        dump = await dump_objects(source)
         async with Cluster(0, clock="virtual") as copy:
             assert await restore_in_place(copy, dump) == []
-            forked = await outcome(copy, operation)
-        return forked, await outcome(source, operation)
+            forked = await run_and_summarize(copy, operation)
+        return forked, await run_and_summarize(source, operation)
 
 
 QUICK = ("drain two nodes", "scale beyond the room", "scale under a quota")
@@ -61,10 +64,11 @@ ANY_NODE = ("lose a node", "taint a node for all pods", "upgrade one that may no
 """Several nodes are equally good, and the scheduler takes any of them."""
 
 
-def _numbers(found: Object) -> Object:
+def _without_node_names(summary: Object) -> Object:
     """Pods per node, without the names of the nodes."""
     return {
-        name: (sorted(what[0].values()), what[1]) if isinstance(what, tuple) else what for name, what in found.items()
+        name: (sorted(value[0].values()), value[1]) if isinstance(value, tuple) else value
+        for name, value in summary.items()
     }
 
 
@@ -73,7 +77,7 @@ def _numbers(found: Object) -> Object:
     [pytest.param(name, marks=pytest.mark.slow if name in QUICK else pytest.mark.prove) for name in OPERATIONS],
 )
 def test_the_copy_foretells_what_happens(name: str) -> None:
-    forked, happened = asyncio.run(compared(OPERATIONS[name]))
+    forked, happened = asyncio.run(run_on_copy_and_source(OPERATIONS[name]))
     if name in ANY_NODE:
-        forked, happened = _numbers(forked), _numbers(happened)
+        forked, happened = _without_node_names(forked), _without_node_names(happened)
     assert forked == happened

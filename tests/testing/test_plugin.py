@@ -16,7 +16,7 @@ from tests.embedding.manifests import WEB
 
 pytestmark = pytest.mark.slow
 
-SCENE = """
+PASSING = """
 async def test_pods_leave_a_dead_node(cluster):
     await cluster.apply("web.yaml")
     await cluster.wait("deployment/web", "Available")
@@ -38,12 +38,12 @@ async def test_pods_leave_a_dead_node(cluster):
 """
 
 
-def pytest_in(folder: Path, source: str, *arguments: str, code: int = 0) -> str:
+def run_pytest_in(folder: Path, source: str, *arguments: str, code: int = 0) -> str:
     (folder / "web.yaml").write_text(WEB)
     (folder / "test_web.py").write_text(source)
     environment = {**os.environ, "PYTHONPATH": str(Path(__file__).parents[2])}
     environment.pop("PYTEST_ADDOPTS", None)
-    done = subprocess.run(
+    result = subprocess.run(
         [sys.executable, "-m", "pytest", "-q", "-p", "no:cacheprovider", *arguments, "test_web.py"],
         cwd=folder,
         env=environment,
@@ -52,36 +52,36 @@ def pytest_in(folder: Path, source: str, *arguments: str, code: int = 0) -> str:
         timeout=120,
         check=False,
     )
-    assert done.returncode == code, done.stdout[-4000:] + done.stderr[-2000:]
-    return done.stdout
+    assert result.returncode == code, result.stdout[-4000:] + result.stderr[-2000:]
+    return result.stdout
 
 
 RUNNERS = {
-    "nobody": (SCENE, ("-p", "no:asyncio", "-p", "no:anyio")),
-    "pytest-asyncio": (SCENE, ("-o", "asyncio_mode=auto")),
-    "pytest-asyncio, strict": ("import pytest\n@pytest.mark.asyncio" + SCENE, ()),
+    "nobody": (PASSING, ("-p", "no:asyncio", "-p", "no:anyio")),
+    "pytest-asyncio": (PASSING, ("-o", "asyncio_mode=auto")),
+    "pytest-asyncio, strict": ("import pytest\n@pytest.mark.asyncio" + PASSING, ()),
     "anyio": (
         "import pytest\npytestmark = pytest.mark.anyio\n@pytest.fixture\ndef anyio_backend(): return 'asyncio'\n"
-        + SCENE,
+        + PASSING,
         ("-p", "no:asyncio"),
     ),
-    "xdist": (SCENE, ("-p", "no:asyncio", "-n", "2")),
-    "a seed": (SCENE, ("--seed", "7")),
-    "a seed under pytest-asyncio": (SCENE, ("-o", "asyncio_mode=auto", "--seed", "7")),
+    "xdist": (PASSING, ("-p", "no:asyncio", "-n", "2")),
+    "a seed": (PASSING, ("--seed", "7")),
+    "a seed under pytest-asyncio": (PASSING, ("-o", "asyncio_mode=auto", "--seed", "7")),
 }
 
 
 @pytest.mark.parametrize("runner", RUNNERS)
 def test_an_async_test_passes_with_every_runner(runner: str, tmp_path: Path) -> None:
     source, arguments = RUNNERS[runner]
-    assert "1 passed" in pytest_in(tmp_path, source, *arguments)
+    assert "1 passed" in run_pytest_in(tmp_path, source, *arguments)
 
 
 def test_a_failure_is_explained_and_reproducible(tmp_path: Path) -> None:
-    out = pytest_in(tmp_path, FAILING, "-p", "no:asyncio", "--seed", "7", code=1)
-    again = pytest_in(tmp_path, FAILING, "-p", "no:asyncio", "--seed", "7", code=1)
-    other = pytest_in(tmp_path, FAILING, "-p", "no:asyncio", "--seed", "8", code=1)
-    said = message(out)
+    out = run_pytest_in(tmp_path, FAILING, "-p", "no:asyncio", "--seed", "7", code=1)
+    again = run_pytest_in(tmp_path, FAILING, "-p", "no:asyncio", "--seed", "7", code=1)
+    other = run_pytest_in(tmp_path, FAILING, "-p", "no:asyncio", "--seed", "8", code=1)
+    explanation = extract_unmet_message(out)
     assert re.fullmatch(
         r"waited for deployment/web Available: 2 of 3 pods ready\n"
         r"  pod/web-\w+-\w+  Pending  no node fits: 1 not ready, "
@@ -90,10 +90,10 @@ def test_a_failure_is_explained_and_reproducible(tmp_path: Path) -> None:
         r" -> pod/web-\w+-\w+ \(revision \d+\)\n"
         r"  after: node/node-1 \(you, revision \d+\) -> pod/web-\w+-\w+ \(revision \d+\)\n"
         r"replay: pytest test_web.py::test_pods_leave_a_dead_node --seed 7",
-        said,
-    ), said
-    assert message(again) == said
-    assert message(other).replace("--seed 8", "--seed 7") != said
+        explanation,
+    ), explanation
+    assert extract_unmet_message(again) == explanation
+    assert extract_unmet_message(other).replace("--seed 8", "--seed 7") != explanation
     for title in ("podium: cluster", "podium: events", "podium: changes of deployment/web", "podium: causes"):
         assert title in out
     assert "FailedScheduling" in out
@@ -102,7 +102,7 @@ def test_a_failure_is_explained_and_reproducible(tmp_path: Path) -> None:
 
 def test_every_failure_shows_the_command_that_repeats_it(tmp_path: Path) -> None:
     source = "async def test_it(cluster):\n    await cluster.power_off('node-2')\n    assert 1 == 2\n"
-    out = pytest_in(tmp_path, source, "-p", "no:asyncio", "--seed", "7", code=1)
+    out = run_pytest_in(tmp_path, source, "-p", "no:asyncio", "--seed", "7", code=1)
     assert re.search(r"-+ podium: replay -+\npytest test_web\.py::test_it --seed 7\n", out), out
     assert re.search(r"-+ podium: faults -+\n +\d+\.\d{3} s  power off node-2\n", out), out
 
@@ -118,18 +118,18 @@ async def test_it(cluster):
     await cluster.advance(8)
     assert False
 """
-    out = pytest_in(tmp_path, source, "-p", "no:asyncio", code=1)
+    out = run_pytest_in(tmp_path, source, "-p", "no:asyncio", code=1)
     assert re.search(
         r"- podium: logs of failed containers -+\n.*container \w+ ended with 3\n  starting\n  no database\n", out
     ), out
 
 
-def message(out: str) -> str:
+def extract_unmet_message(out: str) -> str:
     """The message of the ``Unmet``, without pytest's prefix."""
     lines = out.splitlines()
     first = next(number for number, line in enumerate(lines) if line.startswith("E ") and "Unmet: waited" in line)
-    found = [lines[first].split("Unmet: ", 1)[1]]
-    return "\n".join([*found, *(line[8:] for line in lines[first + 1 : first + 5])])
+    first_line = [lines[first].split("Unmet: ", 1)[1]]
+    return "\n".join([*first_line, *(line[8:] for line in lines[first + 1 : first + 5])])
 
 
 def test_sync_tests_get_blocking_clusters_and_shared_clusters_a_namespace_per_test(tmp_path: Path) -> None:
@@ -168,7 +168,7 @@ def test_the_same_without_a_loop(cluster, kube_client):
     assert cluster.faults.counts["Kill"] == 1
     assert len(kube_client.list(NODES).items) == 3
 """
-    assert "6 passed" in pytest_in(tmp_path, source, "-p", "no:asyncio")
+    assert "6 passed" in run_pytest_in(tmp_path, source, "-p", "no:asyncio")
 
 
 def test_a_fault_in_an_async_fixture_starts_the_cluster(tmp_path: Path) -> None:
@@ -182,7 +182,7 @@ async def broken(cluster):
 async def test_it(cluster, broken):
     assert cluster.off == {"node-1"}
 """
-    assert "1 passed" in pytest_in(tmp_path, source, "-o", "asyncio_mode=auto")
+    assert "1 passed" in run_pytest_in(tmp_path, source, "-o", "asyncio_mode=auto")
 
 
 def test_fixtures_of_a_module_reach_its_shared_cluster(tmp_path: Path) -> None:
@@ -218,7 +218,7 @@ def test_of_another_size(cluster, beside):
 async def test_alone(cluster, beside):
     assert await cluster.find("namespace/beside") is None
 """
-    assert "5 passed" in pytest_in(tmp_path, source, "-p", "no:asyncio")
+    assert "5 passed" in run_pytest_in(tmp_path, source, "-p", "no:asyncio")
 
 
 SERVED = """
@@ -234,36 +234,36 @@ async def test_it(cluster, kubeconfig):
 
 @pytest.mark.parametrize("arguments", [(), ("--seed", "7")])
 def test_an_async_test_may_have_virtual_time_and_a_kubeconfig(arguments: tuple[str, ...], tmp_path: Path) -> None:
-    assert "1 passed" in pytest_in(tmp_path, SERVED, "-p", "no:asyncio", "-p", "no:anyio", *arguments)
+    assert "1 passed" in run_pytest_in(tmp_path, SERVED, "-p", "no:asyncio", "-p", "no:anyio", *arguments)
 
 
 def test_a_seed_for_a_served_cluster_is_refused(tmp_path: Path) -> None:
-    out = pytest_in(tmp_path, SERVED.replace("nodes=1", "seed=1"), "-p", "no:asyncio", code=1)
+    out = run_pytest_in(tmp_path, SERVED.replace("nodes=1", "seed=1"), "-p", "no:asyncio", code=1)
     assert "a cluster with an HTTPS port cannot have a seed" in out
 
 
 def test_an_unsupported_version_is_refused(tmp_path: Path) -> None:
     source = "import pytest\n@pytest.mark.cluster(version='1.20')\nasync def test_it(cluster): ...\n"
-    assert "expected version '1.37'" in pytest_in(tmp_path, source, "-p", "no:asyncio", code=1)
+    assert "expected version '1.37'" in run_pytest_in(tmp_path, source, "-p", "no:asyncio", code=1)
 
 
 def test_a_session_without_clusters_imports_none(tmp_path: Path) -> None:
     names = ("orchestrator.cluster.runtime", "orchestrator.embedding", "numpy")
     source = f"import sys\ndef test_it():\n    assert not [name for name in {names} if name in sys.modules]\n"
-    assert "1 passed" in pytest_in(tmp_path, source)
+    assert "1 passed" in run_pytest_in(tmp_path, source)
 
 
 def test_sessions_with_clusters_collect_garbage_less_often_and_skip_modules(tmp_path: Path) -> None:
-    asked = "import gc\nimported = gc.get_threshold()[0]\n{test}\n    assert imported == 50_000\n"
-    source = asked.format(test="async def test_it(cluster):\n    assert gc.get_freeze_count() > 10_000")
-    assert "1 passed" in pytest_in(
+    template = "import gc\nimported = gc.get_threshold()[0]\n{test}\n    assert imported == 50_000\n"
+    source = template.format(test="async def test_it(cluster):\n    assert gc.get_freeze_count() > 10_000")
+    assert "1 passed" in run_pytest_in(
         tmp_path, source + "    assert gc.get_threshold()[0] == 50_000\n", "-p", "no:asyncio"
     )
-    source = asked.format(test="def test_it():\n    assert gc.get_freeze_count() == 0")
-    assert "1 passed" in pytest_in(tmp_path, source + "    assert gc.get_threshold()[0] < 50_000\n")
+    source = template.format(test="def test_it():\n    assert gc.get_freeze_count() == 0")
+    assert "1 passed" in run_pytest_in(tmp_path, source + "    assert gc.get_threshold()[0] < 50_000\n")
 
 
 def test_pytest_does_not_rewrite_the_modules_of_podium() -> None:
-    found = importlib.import_module("orchestrator.embedding.cluster").__spec__
-    assert found is not None
-    assert isinstance(found.loader, SourceFileLoader)
+    spec = importlib.import_module("orchestrator.embedding.cluster").__spec__
+    assert spec is not None
+    assert isinstance(spec.loader, SourceFileLoader)

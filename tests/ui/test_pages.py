@@ -35,7 +35,7 @@ def test_the_frame_has_no_inline_script_and_asks_nobody_else() -> None:
 
 
 def test_the_committed_build_is_that_of_the_source() -> None:
-    """``make ui`` builds it anew."""
+    """If this test fails, run ``make ui`` to build the page again."""
     hashed = hashlib.sha256()
     names = [path.relative_to(WEB).as_posix() for path in WEB.rglob("*") if path.is_file()]
     wanted = re.compile(r"^(src|public)/.*\.\w+$|^(index\.html|package-lock\.json)$")

@@ -118,11 +118,7 @@ STEPS = [
         for version in ("3.11", "3.12", "3.13")
     ),
     Step("clients", "full", "sh tests/clients/run.sh"),
-    Step(
-        "postgres",
-        "full",
-        f"python -m pip install -q 'asyncpg>=0.30,<1' && {PYTEST} -m '' tests/actors/durable/test_postgres.py",
-    ),
+    Step("postgres", "full", f"{PYTEST} -m '' tests/actors/durable/test_postgres.py"),
     # Long runs.
     *split_tests(
         "prove",

@@ -53,7 +53,7 @@ class Watch:
         begun = time.perf_counter()
         yield
         seconds = time.perf_counter() - begun
-        self._print(count=count, seconds=seconds, cpu_seconds=time.process_time() - cpu)
+        self._print_record(count=count, seconds=seconds, cpu_seconds=time.process_time() - cpu)
 
     @contextmanager
     def weigh(self, count: int) -> Iterator[None]:
@@ -62,10 +62,10 @@ class Watch:
         before = resident(os.getpid())
         yield
         gc.collect()
-        self._print(count=count, bytes=resident(os.getpid()) - before)
+        self._print_record(count=count, bytes=resident(os.getpid()) - before)
 
-    def _print(self, **facts: Any) -> None:
-        print(json.dumps({"case": self._case, **facts}), flush=True)
+    def _print_record(self, **fields: Any) -> None:
+        print(json.dumps({"case": self._case, **fields}), flush=True)
 
 
 def resident(pid: int) -> int:
@@ -92,10 +92,10 @@ def main(cases: dict[str, Case], version: str) -> None:
         if case not in cases:
             continue
         for _ in range(options.runs):
-            _run(cases[case], Watch(case), options.loop)
+            _run_case(cases[case], Watch(case), options.loop)
 
 
-def _run(case: Case, watch: Watch, loop: str) -> None:
+def _run_case(case: Case, watch: Watch, loop: str) -> None:
     if not inspect.iscoroutinefunction(case):
         case(watch)
         return

@@ -46,7 +46,7 @@ class Quote(Askable[Order]):
     order: Order
 
 
-def _order() -> Order:
+def _build_order() -> Order:
     message = measure.MESSAGE
     customer = message["customer"]
     return Order(
@@ -60,7 +60,7 @@ def _order() -> Order:
     )
 
 
-ORDER = _order()
+ORDER = _build_order()
 
 
 @actor(initial=0)

@@ -15,7 +15,7 @@ import measure
 TELLS = 30_000
 
 
-def _counter(name: str, done: asyncio.Event, until: int) -> type:
+def _define_counter(name: str, done: asyncio.Event, until: int) -> type:
     @lapinbeam.actor(name=name)
     class Counter:
         def __init__(self) -> None:
@@ -36,7 +36,7 @@ class Echo:
 
 
 @asynccontextmanager
-async def node(name: str = "bench") -> AsyncIterator[Any]:
+async def start_node(name: str = "bench") -> AsyncIterator[Any]:
     with socket.socket() as free:
         free.bind(("127.0.0.1", 0))
         port = free.getsockname()[1]
@@ -45,9 +45,9 @@ async def node(name: str = "bench") -> AsyncIterator[Any]:
 
 
 async def tell(watch: measure.Watch) -> None:
-    async with node() as home:
+    async with start_node() as node:
         done = asyncio.Event()
-        ref = lapinbeam.Supervisor(node=home).spawn(_counter("counter", done, TELLS))
+        ref = lapinbeam.Supervisor(node=node).spawn(_define_counter("counter", done, TELLS))
         await asyncio.sleep(0.05)
         with watch(TELLS):
             for _ in range(TELLS):
@@ -56,8 +56,8 @@ async def tell(watch: measure.Watch) -> None:
 
 
 async def ask(watch: measure.Watch) -> None:
-    async with node() as home:
-        ref = lapinbeam.Supervisor(node=home).spawn(Echo)
+    async with start_node() as node:
+        ref = lapinbeam.Supervisor(node=node).spawn(Echo)
         await asyncio.sleep(0.05)
         with watch(5_000):
             for _ in range(5_000):
@@ -66,9 +66,9 @@ async def ask(watch: measure.Watch) -> None:
 
 async def spawn(watch: measure.Watch) -> None:
     """Every actor needs a class of its own. The classes are created before the measurement."""
-    async with node() as home:
-        kinds = [_counter(f"counter-{number}", asyncio.Event(), 1) for number in range(1_000)]
-        supervisor = lapinbeam.Supervisor(node=home)
+    async with start_node() as node:
+        kinds = [_define_counter(f"counter-{number}", asyncio.Event(), 1) for number in range(1_000)]
+        supervisor = lapinbeam.Supervisor(node=node)
         with watch(1_000):
             for kind in kinds:
                 supervisor.spawn(kind)
@@ -76,9 +76,9 @@ async def spawn(watch: measure.Watch) -> None:
 
 
 async def idle(watch: measure.Watch) -> None:
-    async with node() as home:
-        kinds = [_counter(f"counter-{number}", asyncio.Event(), 1) for number in range(1_000)]
-        supervisor = lapinbeam.Supervisor(node=home)
+    async with start_node() as node:
+        kinds = [_define_counter(f"counter-{number}", asyncio.Event(), 1) for number in range(1_000)]
+        supervisor = lapinbeam.Supervisor(node=node)
         with watch.weigh(1_000):
             refs = [supervisor.spawn(kind) for kind in kinds]
             for ref in refs:

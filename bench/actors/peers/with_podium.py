@@ -100,14 +100,14 @@ class Counter(Actor):
         self.count += 1
 
 
-class Clerk(Actor):
+class Echo(Actor):
     """Returns the message that it is asked with."""
 
     async def receive(self, message: Any) -> Any:
         return message.body
 
 
-async def _tell(watch: measure.Watch, message: Tell, count: int) -> None:
+async def _measure_tells(watch: measure.Watch, message: Tell, count: int) -> None:
     async with System() as system:
         ref: Ref[Any] = await system.spawn(Counter)
         with watch(count):
@@ -118,35 +118,35 @@ async def _tell(watch: measure.Watch, message: Tell, count: int) -> None:
 
 
 async def tell(watch: measure.Watch) -> None:
-    await _tell(watch, Parcel(measure.MESSAGE), 40_000)
+    await _measure_tells(watch, Parcel(measure.MESSAGE), 40_000)
 
 
 async def tell_typed(watch: measure.Watch) -> None:
-    await _tell(watch, ORDER, 40_000)
+    await _measure_tells(watch, ORDER, 40_000)
 
 
 async def tell_small(watch: measure.Watch) -> None:
-    await _tell(watch, Reading(**measure.SMALL), 80_000)
+    await _measure_tells(watch, Reading(**measure.SMALL), 80_000)
 
 
 async def tell_encoded(watch: measure.Watch) -> None:
-    await _tell(watch, Changed(POD), 80_000)
+    await _measure_tells(watch, Changed(POD), 80_000)
 
 
-async def _ask(watch: measure.Watch, message: Ask[Any], count: int) -> None:
+async def _measure_asks(watch: measure.Watch, message: Ask[Any], count: int) -> None:
     async with System() as system:
-        ref: Ref[Any] = await system.spawn(Clerk)
+        ref: Ref[Any] = await system.spawn(Echo)
         with watch(count):
             for _ in range(count):
                 await ref.ask(message)
 
 
 async def ask(watch: measure.Watch) -> None:
-    await _ask(watch, Place(measure.MESSAGE), 8_000)
+    await _measure_asks(watch, Place(measure.MESSAGE), 8_000)
 
 
 async def ask_typed(watch: measure.Watch) -> None:
-    await _ask(watch, QUOTE, 8_000)
+    await _measure_asks(watch, QUOTE, 8_000)
 
 
 async def spawn(watch: measure.Watch) -> None:

@@ -18,13 +18,13 @@ class Counter:
         pass
 
 
-def _start() -> None:
+def _ensure_ray() -> None:
     if not ray.is_initialized():
         ray.init(num_cpus=2, include_dashboard=False, logging_level=logging.ERROR, log_to_driver=False)
 
 
 def remote_tell(watch: measure.Watch) -> None:
-    _start()
+    _ensure_ray()
     ref = Counter.remote()
     ray.get(ref.put.remote(measure.MESSAGE))
     with watch(3_000):
@@ -35,7 +35,7 @@ def remote_tell(watch: measure.Watch) -> None:
 
 
 def remote_ask(watch: measure.Watch) -> None:
-    _start()
+    _ensure_ray()
     ref = Counter.remote()
     ray.get(ref.put.remote(measure.MESSAGE))
     with watch(500):
@@ -45,7 +45,7 @@ def remote_ask(watch: measure.Watch) -> None:
 
 
 def spawn(watch: measure.Watch) -> None:
-    _start()
+    _ensure_ray()
     with watch(3):
         refs = [Counter.remote() for _ in range(3)]
         ray.get([ref.put.remote(measure.SMALL) for ref in refs])
@@ -54,7 +54,7 @@ def spawn(watch: measure.Watch) -> None:
 
 
 def idle(watch: measure.Watch) -> None:
-    _start()
+    _ensure_ray()
     ray.get(Counter.remote().put.remote(measure.SMALL))
     with watch.weigh(3):
         refs = [Counter.remote() for _ in range(3)]

@@ -18,58 +18,58 @@ class Counter(Actor):
 
 
 @contextmanager
-def system(base: str) -> Iterator[Any]:
-    made = ActorSystem(base)
+def start_system(base: str) -> Iterator[Any]:
+    system = ActorSystem(base)
     try:
-        yield made
+        yield system
     finally:
-        made.shutdown()
+        system.shutdown()
 
 
-def _tell(watch: measure.Watch, base: str, count: int) -> None:
-    with system(base) as home:
-        ref = home.createActor(Counter)
-        home.ask(ref, (measure.MESSAGE,), 30)
+def _measure_tells(watch: measure.Watch, base: str, count: int) -> None:
+    with start_system(base) as system:
+        ref = system.createActor(Counter)
+        system.ask(ref, (measure.MESSAGE,), 30)
         with watch(count):
             for _ in range(count - 1):
-                home.tell(ref, measure.MESSAGE)
-            assert home.ask(ref, (measure.MESSAGE,), 60) is not None
+                system.tell(ref, measure.MESSAGE)
+            assert system.ask(ref, (measure.MESSAGE,), 60) is not None
 
 
-def _ask(watch: measure.Watch, base: str, count: int) -> None:
-    with system(base) as home:
-        ref = home.createActor(Counter)
+def _measure_asks(watch: measure.Watch, base: str, count: int) -> None:
+    with start_system(base) as system:
+        ref = system.createActor(Counter)
         with watch(count):
             for _ in range(count):
-                home.ask(ref, (measure.MESSAGE,), 30)
+                system.ask(ref, (measure.MESSAGE,), 30)
 
 
 def tell(watch: measure.Watch) -> None:
-    _tell(watch, "simpleSystemBase", 20_000)
+    _measure_tells(watch, "simpleSystemBase", 20_000)
 
 
 def ask(watch: measure.Watch) -> None:
-    _ask(watch, "simpleSystemBase", 10_000)
+    _measure_asks(watch, "simpleSystemBase", 10_000)
 
 
 def spawn(watch: measure.Watch) -> None:
-    with system("simpleSystemBase") as home, watch(2_000):
+    with start_system("simpleSystemBase") as system, watch(2_000):
         for _ in range(2_000):
-            home.createActor(Counter)
+            system.createActor(Counter)
 
 
 def idle(watch: measure.Watch) -> None:
-    with system("simpleSystemBase") as home, watch.weigh(5_000):
+    with start_system("simpleSystemBase") as system, watch.weigh(5_000):
         for _ in range(5_000):
-            home.ask(home.createActor(Counter), (measure.SMALL,), 30)
+            system.ask(system.createActor(Counter), (measure.SMALL,), 30)
 
 
 def remote_tell(watch: measure.Watch) -> None:
-    _tell(watch, "multiprocTCPBase", 500)
+    _measure_tells(watch, "multiprocTCPBase", 500)
 
 
 def remote_ask(watch: measure.Watch) -> None:
-    _ask(watch, "multiprocTCPBase", 500)
+    _measure_asks(watch, "multiprocTCPBase", 500)
 
 
 if __name__ == "__main__":

@@ -27,16 +27,16 @@ class Counter(xoscar.Actor):
 
 
 @asynccontextmanager
-async def pool(processes: int = 0) -> AsyncIterator[Any]:
+async def start_pool(processes: int = 0) -> AsyncIterator[Any]:
     pool = await xoscar.create_actor_pool("127.0.0.1", n_process=processes)
     async with pool:
         yield pool
 
 
-async def _tell(watch: measure.Watch, count: int, processes: int) -> None:
-    async with pool(processes) as home:
+async def _measure_tells(watch: measure.Watch, count: int, processes: int) -> None:
+    async with start_pool(processes) as pool:
         strategy = xoscar.allocate_strategy.ProcessIndex(processes)
-        ref = await xoscar.create_actor(Counter, address=home.external_address, allocate_strategy=strategy)
+        ref = await xoscar.create_actor(Counter, address=pool.external_address, allocate_strategy=strategy)
         with watch(count):
             for _ in range(count):
                 await ref.note.tell(measure.MESSAGE)
@@ -44,43 +44,43 @@ async def _tell(watch: measure.Watch, count: int, processes: int) -> None:
                 pass
 
 
-async def _ask(watch: measure.Watch, count: int, processes: int) -> None:
-    async with pool(processes) as home:
+async def _measure_asks(watch: measure.Watch, count: int, processes: int) -> None:
+    async with start_pool(processes) as pool:
         strategy = xoscar.allocate_strategy.ProcessIndex(processes)
-        ref = await xoscar.create_actor(Counter, address=home.external_address, allocate_strategy=strategy)
+        ref = await xoscar.create_actor(Counter, address=pool.external_address, allocate_strategy=strategy)
         with watch(count):
             for _ in range(count):
                 await ref.put(measure.MESSAGE)
 
 
 async def tell(watch: measure.Watch) -> None:
-    await _tell(watch, 5_000, 0)
+    await _measure_tells(watch, 5_000, 0)
 
 
 async def ask(watch: measure.Watch) -> None:
-    await _ask(watch, 5_000, 0)
+    await _measure_asks(watch, 5_000, 0)
 
 
 async def remote_tell(watch: measure.Watch) -> None:
-    await _tell(watch, 3_000, 1)
+    await _measure_tells(watch, 3_000, 1)
 
 
 async def remote_ask(watch: measure.Watch) -> None:
-    await _ask(watch, 1_500, 1)
+    await _measure_asks(watch, 1_500, 1)
 
 
 async def spawn(watch: measure.Watch) -> None:
-    async with pool() as home:
+    async with start_pool() as pool:
         with watch(3_000):
             for _ in range(3_000):
-                await xoscar.create_actor(Counter, address=home.external_address)
+                await xoscar.create_actor(Counter, address=pool.external_address)
 
 
 async def idle(watch: measure.Watch) -> None:
-    async with pool() as home:
+    async with start_pool() as pool:
         with watch.weigh(5_000):
             for _ in range(5_000):
-                ref = await xoscar.create_actor(Counter, address=home.external_address)
+                ref = await xoscar.create_actor(Counter, address=pool.external_address)
                 await ref.put(measure.SMALL)
 
 

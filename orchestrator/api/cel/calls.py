@@ -27,7 +27,7 @@ def compile_call(node: Call, parts: list[CompiledNode], types: list[Type]) -> tu
     """Returns a function that evaluates the call, and the call's cost if that does not depend on the values."""
     runs = [part.run for part in parts]
     certain = len(node.overloads) == 1 and not any(argument_type.kind in ("dyn", "error") for argument_type in types)
-    work = node.overloads[0].work if certain else _make_overload_dispatcher(node.function, node.overloads)
+    work = node.overloads[0].implementation if certain else _make_overload_dispatcher(node.function, node.overloads)
     overload = node.overloads[0].id if len(node.overloads) == 1 else ""
     charge, cost = find_cost_function(node.function, overload), 1
     decisive = COST_ARGUMENT_INDEX.get(overload)
@@ -68,7 +68,9 @@ def _make_overload_dispatcher(function: str, overloads: tuple[Overload, ...]) ->
         implementation = cache.get(types)
         if implementation is None:
             kinds = [runtime_type(argument) for argument in arguments]
-            implementation = next((overload.work for overload in overloads if _accepts_types(overload, kinds)), None)
+            implementation = next(
+                (overload.implementation for overload in overloads if _accepts_types(overload, kinds)), None
+            )
             if implementation is None:
                 named = function[0].isalpha() and function not in _SILENT
                 raise EvaluationError(f"no such overload: {function}" if named else "no such overload")

@@ -57,9 +57,9 @@ class Environment(msgspec.Struct, frozen=True, eq=False):
     """The fields of each object type, by the type's name."""
     functions: Map[str, tuple[Overload, ...]] = {}
     """Functions besides those of the libraries."""
-    patches: bool = False
+    allows_patches: bool = False
     """Whether ``Object{...}`` and ``JSONPatch{...}`` are known."""
-    binds: bool = False
+    allows_bind: bool = False
     """Whether ``cel.bind`` is known."""
 
 
@@ -135,14 +135,14 @@ class TypeChecker:
         return TYPE_NAMES.get(name)
 
     def _check_select(self, node: Select) -> Type:
-        name = "" if node.tests else format_dotted_name(node)
+        name = "" if node.is_presence_test else format_dotted_name(node)
         if name and not any(name.partition(".")[0] in scope for scope in self._scopes):
             selected_type = self._look_up_global(name)
             if selected_type is not None:
                 node.variable = name
                 return selected_type
         selected_type = self._check_field_access(node, node.operand, node.field)
-        return BOOL if node.tests else selected_type
+        return BOOL if node.is_presence_test else selected_type
 
     def _check_field_access(self, node: Node, operand: Node, field: str, *, optional_access: bool = False) -> Type:
         operand_type = substitute_parameters(self._bindings, self._check_node(operand))
@@ -293,7 +293,7 @@ class TypeChecker:
 
     def _check_struct_literal(self, node: StructLiteral) -> Type:
         patch = node.name == "JSONPatch"
-        is_declared = self._environment.patches and (patch or node.name.partition(".")[0] == "Object")
+        is_declared = self._environment.allows_patches and (patch or node.name.partition(".")[0] == "Object")
         if not is_declared:
             return self._report_error(node.at, f"undeclared reference to '{node.name}' (in container '')")
         for field in node.fields:
@@ -315,7 +315,7 @@ class TypeChecker:
         value: Type = DYN
         if items.kind == "list":
             key, value = INT, items.parameters[0]
-            if not node.second:
+            if not node.second_variable:
                 key = value
         elif items.kind == "map":
             key, value = items.parameters
@@ -325,7 +325,7 @@ class TypeChecker:
             message = "cannot be range of a comprehension (must be list, map, or dynamic)"
             key = value = self._report_error(node.range.at, f"expression of type '{items}' {message}")
         self._scopes.append({node.accumulator: result})
-        self._scopes.append({node.variable: key, **({node.second: value} if node.second else {})})
+        self._scopes.append({node.variable: key, **({node.second_variable: value} if node.second_variable else {})})
         self._expect_type(node.condition, BOOL)
         self._expect_type(node.step, result)
         self._scopes.pop()
@@ -342,7 +342,7 @@ class TypeChecker:
 def format_dotted_name(node: Node) -> str:
     """The node as a dotted name such as ``a.b.c``; "" for every other node."""
     parts: list[str] = []
-    while isinstance(node, Select) and not node.tests:
+    while isinstance(node, Select) and not node.is_presence_test:
         parts.append(node.field)
         node = node.operand
     return ".".join([node.name, *reversed(parts)]).lstrip(".") if isinstance(node, Name) else ""

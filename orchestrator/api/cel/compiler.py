@@ -105,17 +105,15 @@ class Compiler:
         cost = operand.cost if operand.is_path else operand.cost + 1
         root = operand.root if operand.is_path else 1
         kind, run = node.operand.type, operand.run
-        if node.tests:
+        if node.is_presence_test:
             return CompiledNode(_compile_presence_test(run, node.field, kind), cost, is_path=True)
         if is_optional(kind):
             return CompiledNode(_compile_optional_index(run, lambda values: node.field), cost + 1, root, is_path=True)
         return CompiledNode(_compile_field_access(run, node.field, kind), cost + 1, root, is_path=True)
 
     def _compile_call(self, node: Call) -> CompiledNode:
-        special = getattr(self, _SPECIAL.get(node.function, ""), None)
-        if special is not None:
-            special_code: CompiledNode = special(node)
-            return special_code
+        if (compile_operator := _OPERATOR_COMPILERS.get(node.function)) is not None:
+            return compile_operator(self, node)
         parts = [self.compile(operand) for operand in ([node.target] if node.target else []) + node.arguments]
         types = [operand.type for operand in ([node.target] if node.target else []) + node.arguments]
         if node.function in ("find", "findAll") and parts[1].is_constant:
@@ -129,10 +127,10 @@ class Compiler:
                 raise CelError(f"program instantiation failed: {error}") from error
         return code
 
-    def _all(self, node: Call) -> CompiledNode:
+    def _compile_and(self, node: Call) -> CompiledNode:
         return self._compile_logical_operator(node, deciding_value=False)
 
-    def _any(self, node: Call) -> CompiledNode:
+    def _compile_or(self, node: Call) -> CompiledNode:
         return self._compile_logical_operator(node, deciding_value=True)
 
     def _compile_logical_operator(self, node: Call, *, deciding_value: bool) -> CompiledNode:
@@ -160,7 +158,7 @@ class Compiler:
 
         return CompiledNode(run, parts[0].cost)
 
-    def _conditional(self, node: Call) -> CompiledNode:
+    def _compile_conditional(self, node: Call) -> CompiledNode:
         condition, then_code, else_code = (self.compile(argument) for argument in node.arguments)
         decide, first, second = condition.run, then_code.run, else_code.run
         first_cost, second_cost = then_code.cost - then_code.root, else_code.cost - else_code.root
@@ -179,7 +177,7 @@ class Compiler:
 
         return CompiledNode(run, condition.cost, is_path=True)
 
-    def _equal(self, node: Call) -> CompiledNode:
+    def _compile_equality_call(self, node: Call) -> CompiledNode:
         left, right = (self.compile(argument) for argument in node.arguments)
         types = [argument.type for argument in node.arguments]
         run, cost = _compile_equality(left.run, right.run, types)
@@ -188,7 +186,7 @@ class Compiler:
             return CompiledNode(lambda values: not same(values), left.cost + right.cost + cost)
         return CompiledNode(run, left.cost + right.cost + cost)
 
-    def _in(self, node: Call) -> CompiledNode:
+    def _compile_in(self, node: Call) -> CompiledNode:
         item, container = (self.compile(element) for element in node.arguments)
         run_item, run_container, cost = item.run, container.run, item.cost + container.cost
         overload = node.overloads[0].id if len(node.overloads) == 1 else ""
@@ -216,7 +214,7 @@ class Compiler:
 
         return CompiledNode(run, cost if overload == "in_list" else cost + 1)
 
-    def _index(self, node: Call) -> CompiledNode:
+    def _compile_index(self, node: Call) -> CompiledNode:
         operand, index = (self.compile(argument) for argument in node.arguments)
         cost = operand.cost + index.cost - index.root + (1 if operand.is_path else 2)
         root = operand.root if operand.is_path else 1
@@ -236,7 +234,7 @@ class Compiler:
 
         return CompiledNode(run, cost, root, is_path=True)
 
-    def _optional_field(self, node: Call) -> CompiledNode:
+    def _compile_optional_field(self, node: Call) -> CompiledNode:
         operand, field = self.compile(node.arguments[0]), node.arguments[1]
         assert isinstance(field, Literal)
         name = unescape_field_name(field.value) if node.arguments[0].type.kind == "object" else field.value
@@ -244,7 +242,7 @@ class Compiler:
         run = _compile_optional_index(operand.run, lambda values: name)
         return CompiledNode(run, cost, operand.root if operand.is_path else 1, is_path=True)
 
-    def _or(self, node: Call) -> CompiledNode:
+    def _compile_optional_or(self, node: Call) -> CompiledNode:
         assert node.target is not None
         first, second = self.compile(node.target), self.compile(node.arguments[0])
         run_first, run_second, cost = first.run, second.run, second.cost
@@ -286,18 +284,18 @@ class Compiler:
         return CompiledNode(lambda values: _build_map(values, entries), sum(value.cost for _, value, _ in parts) + 40)
 
 
-_SPECIAL = {
-    "_&&_": "_all",
-    "_||_": "_any",
-    "_?_:_": "_conditional",
-    "_==_": "_equal",
-    "_!=_": "_equal",
-    "@in": "_in",
-    "_[_]": "_index",
-    "_[?_]": "_index",
-    "_?._": "_optional_field",
-    "or": "_or",
-    "orValue": "_or",
+_OPERATOR_COMPILERS = {
+    "_&&_": Compiler._compile_and,
+    "_||_": Compiler._compile_or,
+    "_?_:_": Compiler._compile_conditional,
+    "_==_": Compiler._compile_equality_call,
+    "_!=_": Compiler._compile_equality_call,
+    "@in": Compiler._compile_in,
+    "_[_]": Compiler._compile_index,
+    "_[?_]": Compiler._compile_index,
+    "_?._": Compiler._compile_optional_field,
+    "or": Compiler._compile_optional_or,
+    "orValue": Compiler._compile_optional_or,
 }
 """The compile method of each operator that short-circuits or that accepts all types."""
 

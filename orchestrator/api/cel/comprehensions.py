@@ -36,7 +36,7 @@ def compile_comprehension(compiler: NodeCompiler, node: Comprehension) -> Compil
     items = compiler.compile(node.range)
     scope = compiler.save_scope()
     first = compiler.allocate_slot(node.variable)
-    second = compiler.allocate_slot(node.second) if node.second else 0
+    second = compiler.allocate_slot(node.second_variable) if node.second_variable else 0
     body = [compiler.compile(expression) for expression in node.body]
     compiler.restore_scope(scope)
     loop = _Loop(items.run, _make_iterator_factory(node.range.type, pair=bool(second)), first, second)

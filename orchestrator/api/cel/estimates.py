@@ -43,7 +43,7 @@ class EntrySizes(NamedTuple):
 class LocalVariable(NamedTuple):
     """The path and the size bounds of the value that a macro's variable holds."""
 
-    place: ValuePath
+    path: ValuePath
     size: Range | None
     entries: EntrySizes | None = None
 
@@ -86,14 +86,14 @@ class CostEstimator:
 
     def _estimate_name(self, node: Node, name: str) -> Range:
         local = self._find_local(name)
-        self._paths[id(node)] = local.place if local else (name,)
+        self._paths[id(node)] = local.path if local else (name,)
         return ONE
 
     def _estimate_select(self, node: Select) -> Range:
         if node.variable:
             return self._estimate_name(node, node.variable)
         cost = self.estimate(node.operand)
-        if node.tests:
+        if node.is_presence_test:
             return cost
         self._paths[id(node)] = (*self._find_value_path(node.operand), node.field)
         return add_ranges(cost, ONE) if node.operand.type.kind in ("map", "object", "param") else cost
@@ -198,8 +198,8 @@ class CostEstimator:
         is_list = (entries.kind if entries else node.range.type.kind) == "list"
         key = LocalVariable((*path, "@indices" if is_list else "@keys"), entries.key if entries else None)
         value = LocalVariable((*path, "@items" if is_list else "@values"), entries.value if entries else None)
-        if node.second:
-            return {node.variable: key, node.second: value}
+        if node.second_variable:
+            return {node.variable: key, node.second_variable: value}
         return {node.variable: value if is_list else key}
 
     def _estimate_bind(self, node: Comprehension) -> Range:
@@ -222,7 +222,7 @@ class CostEstimator:
 
     def _find_value_path(self, node: Node) -> ValuePath:
         local = self._find_local(node.name) if isinstance(node, Name) else None
-        return local.place if local else self._paths.get(id(node), ())
+        return local.path if local else self._paths.get(id(node), ())
 
     def _copy_sizes(self, node: Node, source: Node) -> None:
         source_size, entries = self._find_size(source), self._find_entry_sizes(source)
@@ -253,8 +253,8 @@ class CostEstimator:
             return len(node.entries), len(node.entries)
         declared = self._declared.find_at_path(self._find_value_path(node))
         if declared is not None:
-            self._sizes[id(node)] = 0, declared.most
-            return 0, declared.most
+            self._sizes[id(node)] = 0, declared.max_length
+            return 0, declared.max_length
         if unwrap_optional_type(node.type).kind in SCALARS:
             return ONE
         local = self._find_local(node.name) if isinstance(node, Name) else None
@@ -266,6 +266,6 @@ class CostEstimator:
         if item is not None:
             path = self._find_value_path(node)
             declared = self._declared.find_at_path((*path, "@items")) if path and path[0] != RESULT else None
-            item_size = (0, declared.most) if declared else ANY
+            item_size = (0, declared.max_length) if declared else ANY
         value = node.value if isinstance(node, Literal) else None
         return ArgumentEstimate(self._find_size_or_unbounded(node), node.type, item, item_size, value)

@@ -42,9 +42,9 @@ def _require_variable_names(arguments: list[Node], message: str) -> tuple[str, s
 
 def _expand_has(at: int, target: Node | None, arguments: list[Node]) -> Node:
     argument = arguments[0]
-    if not isinstance(argument, Select) or argument.tests:
+    if not isinstance(argument, Select) or argument.is_presence_test:
         raise MacroError(argument, "invalid argument to has() macro")
-    return Select(at, argument.operand, argument.field, tests=True)
+    return Select(at, argument.operand, argument.field, is_presence_test=True)
 
 
 def _expand_all(at: int, target: Node | None, arguments: list[Node]) -> Node:

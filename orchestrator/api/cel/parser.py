@@ -315,7 +315,7 @@ class _Parser:
 def _format_qualified_name(node: Node) -> str:
     """The node as a dotted name such as ``a.b.c``; "" if it is not such a name."""
     parts: list[str] = []
-    while isinstance(node, Select) and not node.tests:
+    while isinstance(node, Select) and not node.is_presence_test:
         parts.append(node.field)
         node = node.operand
     return ".".join([node.name, *reversed(parts)]) if isinstance(node, Name) else ""

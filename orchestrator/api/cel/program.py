@@ -28,10 +28,10 @@ _ORDERED = frozenset({"_==_", "_!=_", "_+_"})
 
 
 class EvaluationResult(NamedTuple):
-    """The result of an evaluation: a value, or ``problem`` with the reason why there is none."""
+    """The result of an evaluation: a value, or ``error`` with the reason why there is none."""
 
     value: Any
-    problem: str
+    error: str
     cost: int
 
 
@@ -75,7 +75,7 @@ class Program:
 def compile_program(text: str, environment: Environment) -> Program:
     """Parses, checks and compiles an expression. Raises CelError."""
     try:
-        tree = parse(text, binds=environment.binds)
+        tree = parse(text, binds=environment.allows_bind)
         checker = TypeChecker(environment)
         type = checker.check_expression(tree)
         errors = checker.errors or _collect_literal_errors(checker)

@@ -48,9 +48,9 @@ class DeclaredType(msgspec.Struct, eq=False):
     """A type with the limits of its values."""
 
     type: Type
-    least: int
+    min_json_bytes: int
     """The minimum size of a value in JSON, in bytes."""
-    most: int = 0
+    max_length: int = 0
     """The greatest length of a string, list or map."""
     item: DeclaredType | None = None
     key: DeclaredType | None = None
@@ -130,7 +130,7 @@ def _declare_array(schema: Object, name: str) -> DeclaredType | None:
     if item is None:
         return None
     max_items = schema.get("maxItems")
-    count = (MAX_REQUEST_BYTES - 2) // (item.least + 1) if max_items is None else max(max_items, 0)
+    count = (MAX_REQUEST_BYTES - 2) // (item.min_json_bytes + 1) if max_items is None else max(max_items, 0)
     return DeclaredType(list_of(item.type), 2, count, item)
 
 
@@ -140,7 +140,9 @@ def _declare_object(schema: Object, name: str) -> DeclaredType | None:
         if item is None:
             return None
         max_properties = schema.get("maxProperties")
-        count = (MAX_REQUEST_BYTES - 2) // (item.least + 6) if max_properties is None else max(max_properties, 0)
+        count = (
+            (MAX_REQUEST_BYTES - 2) // (item.min_json_bytes + 6) if max_properties is None else max(max_properties, 0)
+        )
         return DeclaredType(map_of(STRING, item.type), 2, count, item, DeclaredType(STRING, 2))
     fields, min_bytes, required = {}, 2, set(schema.get("required") or ())
     for field, field_schema in (schema.get("properties") or {}).items():
@@ -151,7 +153,7 @@ def _declare_object(schema: Object, name: str) -> DeclaredType | None:
         if escaped_name:
             fields[escaped_name] = field_type
         if field in required and field_schema.get("default") is None:
-            min_bytes += len(field.encode()) + field_type.least + 4
+            min_bytes += len(field.encode()) + field_type.min_json_bytes + 4
     return DeclaredType(object_type(name), min_bytes, fields=fields)
 
 

@@ -27,13 +27,13 @@ class Name(msgspec.Struct, eq=False):
 
 
 class Select(msgspec.Struct, eq=False):
-    """A field selection: ``operand.field``, or ``has(operand.field)`` if ``tests`` is true. ``variable`` is set if the
-    whole dotted name refers to a variable or a type."""
+    """A field selection: ``operand.field``, or ``has(operand.field)`` if ``is_presence_test`` is true. ``variable`` is
+    set if the whole dotted name refers to a variable or a type."""
 
     at: int
     operand: Node
     field: str
-    tests: bool = False
+    is_presence_test: bool = False
     type: Type = ERROR
     variable: str = ""
 
@@ -100,7 +100,7 @@ class Comprehension(msgspec.Struct, eq=False):
     macro: str
     range: Node
     variable: str
-    second: str
+    second_variable: str
     """The name of the second variable of a macro, which holds the values while ``variable`` holds the keys or indices;
     "" if the macro has one variable."""
     accumulator: str

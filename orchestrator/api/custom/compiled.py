@@ -16,7 +16,7 @@ from orchestrator.api.custom.expressions import CelValidator
 from orchestrator.api.custom.normalizing import Normalize, build_normalizer, has_defaults
 from orchestrator.api.custom.printing import build_printer_columns
 from orchestrator.api.custom.rule_fields import has_rules
-from orchestrator.api.custom.scaling import scale_errors
+from orchestrator.api.custom.scaling import validate_scale_fields
 from orchestrator.api.custom.value_validation import ABSENT, has_unique_lists, validate_unique_lists, validate_value
 from orchestrator.api.openapi.custom_types import build_type_from_openapi
 from orchestrator.api.schema import Type
@@ -139,7 +139,7 @@ def _build_custom_rules(definition: Object, version: Object, schema: Object, sel
     def collect_errors(new: Object, old: Object | None) -> list[FieldError]:
         errors = list(validate_value(new, schema, ROOT, ABSENT if old is None else old))
         if scale:
-            errors += scale_errors(scale, new, old)
+            errors += validate_scale_fields(scale, new, old)
         if unique and (old is None or not any(validate_unique_lists(old, schema, ROOT))):
             errors += validate_unique_lists(new, schema, ROOT)
         if not has_cel_rules:
@@ -164,7 +164,7 @@ def _build_custom_rules(definition: Object, version: Object, schema: Object, sel
         default=build_normalizer(schema),
         check=validate_object,
         check_status=validate_against_old,
-        own_fields=get_selectable_fields,
+        selectable_fields=get_selectable_fields,
         columns=columns,
         row=row,
         unconditional_update=False,

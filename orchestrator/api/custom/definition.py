@@ -46,9 +46,9 @@ class CustomResource(Resource):
     scale: ScalePaths | None = None
     terminating: bool = False
     """The definition is being deleted, so no new objects are accepted."""
-    changed: bool = False
+    definition_changed: bool = False
     """The definition was changed, so that stored objects can be older than the schema."""
-    deprecation: str = ""
+    deprecation_warning: str = ""
     """The warning in each response to a request for this version; "" if it is not deprecated."""
     webhook: ConversionWebhook | None = None
     """Converts objects between the versions; None: they differ in their apiVersion alone."""
@@ -74,13 +74,13 @@ class CustomResource(Resource):
     @property
     def needs_conversion(self) -> bool:
         """Whether stored objects must be converted when read."""
-        return self.changed or len(self.versions) > 1 or self.compiled.has_defaults
+        return self.definition_changed or len(self.versions) > 1 or self.compiled.has_defaults
 
     @property
     def storage_resource(self) -> CustomResource:
         return self.versions[self.storage]
 
-    def read(self, obj: Object) -> Object:
+    def convert_stored(self, obj: Object) -> Object:
         """A stored object in this version, with conversion strategy ``None``. ``obj`` may be changed."""
         normalized = self.normalize_stored(obj)
         if normalized["apiVersion"] == self.api_version:
@@ -155,8 +155,8 @@ def _build_resource(
         selectable=selectable,
         scale=_read_scale_paths(subresources.get("scale")),
         terminating=bool(definition["metadata"].get("deletionTimestamp")),
-        changed=definition["metadata"].get("generation", 1) > 1,
-        deprecation=_build_deprecation_warning(spec, version),
+        definition_changed=definition["metadata"].get("generation", 1) > 1,
+        deprecation_warning=_build_deprecation_warning(spec, version),
         webhook=_read_conversion_webhook(definition),
         versions=versions,
     )

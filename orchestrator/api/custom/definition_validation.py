@@ -37,8 +37,8 @@ APPROVED = "api-approved.kubernetes.io"
 _SELECTABLE = ("string", "boolean", "integer")
 
 
-def conversion_errors(conversion: Object, path: Path) -> Iterator[FieldError]:
-    """The errors in ``spec.conversion``, except in its certificates, which ``bundle_errors`` validates."""
+def validate_conversion(conversion: Object, path: Path) -> Iterator[FieldError]:
+    """The errors in ``spec.conversion``, except in its certificates, which ``validate_ca_bundle`` validates."""
     strategy, webhook = conversion.get("strategy") or "", conversion.get("webhook") or {}
     client, versions = webhook.get("clientConfig"), webhook.get("conversionReviewVersions") or []
     client_path, versions_path = path.child("webhookClientConfig"), path.child("conversionReviewVersions")
@@ -73,7 +73,7 @@ def _validate_review_versions(versions: list[str], path: Path) -> Iterator[Field
         yield invalid(path, versions, f"must include at least one of {', '.join(REVIEW_VERSIONS)}")
 
 
-def bundle_errors(conversion: Object, path: Path) -> Iterator[FieldError]:
+def validate_ca_bundle(conversion: Object, path: Path) -> Iterator[FieldError]:
     """The errors in the ``caBundle`` of the conversion webhook."""
     bundle = ((conversion.get("webhook") or {}).get("clientConfig") or {}).get("caBundle")
     if bundle and not _has_certificate(bundle):
@@ -91,7 +91,7 @@ def _has_certificate(bundle: str) -> bool:
         return False
 
 
-def version_errors(version: Object, path: Path) -> Iterator[FieldError]:
+def validate_definition_version(version: Object, path: Path) -> Iterator[FieldError]:
     """The errors in an entry of ``spec.versions``, except in its name and schema."""
     warning = version.get("deprecationWarning")
     if warning is not None:
@@ -221,7 +221,7 @@ def read_approval(annotations: Mapping[str, str]) -> ApiApproval:
     return ApiApproval(False, "InvalidAnnotation", message)
 
 
-def approval_errors(new: Object, old: Object | None) -> Iterator[FieldError]:
+def validate_approval(new: Object, old: Object | None) -> Iterator[FieldError]:
     """Validates the approval annotation. An update may keep the old approval state, even an invalid one."""
     if not is_protected_group((new.get("spec") or {}).get("group") or ""):
         return

@@ -35,7 +35,7 @@ class _SchemaContext(NamedTuple):
     """The path of an enclosing list or map whose items cannot be matched to old items, which rules out ``oldSelf``."""
 
 
-def rule_errors(schema: Object, path: Path) -> list[FieldError]:
+def validate_schema_rules(schema: Object, path: Path) -> list[FieldError]:
     """The errors in all rules of a version."""
     validator = _RuleValidator()
     validator.visit_schema(schema, path, _SchemaContext(), root=True)
@@ -109,7 +109,7 @@ class _RuleValidator:
         assert declared is not None
         count = context.max_cardinality
         if count is None:
-            count = MAX_REQUEST_BYTES // (declared.least + 1)
+            count = MAX_REQUEST_BYTES // (declared.min_json_bytes + 1)
         self._validate_cost(program, node, path.child("rule"), count, "estimated rule cost")
         if rule_spec.get("messageExpression"):
             self._validate_message_expression(rule, node, path.child("messageExpression"))

@@ -21,7 +21,7 @@ GO_TYPES = {
 }
 
 
-def scale_errors(scale: Object, new: Object, old: Object | None) -> Iterator[FieldError]:
+def validate_scale_fields(scale: Object, new: Object, old: Object | None) -> Iterator[FieldError]:
     """The errors for replicas that no Scale can hold. A value that does not change is accepted."""
     for path in (scale["specReplicasPath"], scale["statusReplicasPath"]):
         value, unreached = resolved = _resolve_path(new, path)

@@ -11,7 +11,7 @@ from collections.abc import Iterator
 from orchestrator.api.custom.normalizing import EMBEDDED, PRESERVE_UNKNOWN_FIELDS
 from orchestrator.api.custom.rule_fields import COST_ADVICE, has_rules
 from orchestrator.api.custom.structural_validation import iter_field_schemas, iter_junctor_schemas, validate_structure
-from orchestrator.api.custom.topology import topology_errors
+from orchestrator.api.custom.topology import validate_list_and_map_types
 from orchestrator.api.custom.value_validation import validate_unique_lists, validate_value
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.field import ErrorType, FieldError, Path, forbidden, invalid, not_supported
@@ -38,14 +38,14 @@ def validate_schema(schema: Object, path: Path) -> list[FieldError]:
     if not any(_find_unsupported_keywords(node) or _has_tuple_items(node) for node, _, _ in nodes):
         errors += list(validate_structure(schema, path)) or list(_validate_defaults(schema, path))
     for node, place, _ in nodes:
-        errors += (*_validate_keywords(node, place), *topology_errors(node, place))
+        errors += (*_validate_keywords(node, place), *validate_list_and_map_types(node, place))
     if not errors and any(node.get("$schema") for node, _, _ in nodes):
         errors.append(invalid(path, "", "OpenAPIV3Schema 'schema' is not supported"))
     if errors or not has_rules(schema):
         return errors
-    from orchestrator.api.custom.rule_validation import rule_errors
+    from orchestrator.api.custom.rule_validation import validate_schema_rules
 
-    return rule_errors(schema, path)
+    return validate_schema_rules(schema, path)
 
 
 def validate_status_root(schema: Object, path: Path) -> list[FieldError]:

@@ -24,7 +24,7 @@ def require_keyword_value(schema: Object, key: str, expected: str, path: Path, c
         yield invalid(path.child(key), actual, text) if actual else required(path.child(key), text)
 
 
-def topology_errors(schema: Object, path: Path) -> Iterator[FieldError]:
+def validate_list_and_map_types(schema: Object, path: Path) -> Iterator[FieldError]:
     """The errors in the list type, the map type and the keys of one schema, not of those below it."""
     for name, kind, values in _EXTENSIONS:
         if schema.get(name) is not None:

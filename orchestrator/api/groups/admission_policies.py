@@ -8,8 +8,8 @@ from __future__ import annotations
 from collections.abc import Callable, Iterator, Sequence
 from typing import TYPE_CHECKING, Any
 
+from orchestrator.api.admission.environment import get_admission_compiler
 from orchestrator.api.admission.expressions import ANY, BOOL, CONFIGURATION, PATCH, TEXT, TEXT_OR_NULL, PolicyScope
-from orchestrator.api.admission.validation import get_admission_compiler
 from orchestrator.api.cel.errors import CelError
 from orchestrator.api.cel.names import is_identifier
 from orchestrator.api.groups.admission_rules import (

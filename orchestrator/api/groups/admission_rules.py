@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
+from orchestrator.api.admission.environment import get_admission_compiler
 from orchestrator.api.admission.expressions import BOOL, PolicyScope
-from orchestrator.api.admission.validation import get_admission_compiler
 from orchestrator.api.cel.errors import CelError
 from orchestrator.api.strategy import setdefault
 from orchestrator.apimachinery.encoded import Object

@@ -7,10 +7,10 @@ from typing import Any
 
 from orchestrator.api.codec.zeros import build_zero_status
 from orchestrator.api.custom.definition_validation import (
-    approval_errors,
-    bundle_errors,
-    conversion_errors,
-    version_errors,
+    validate_approval,
+    validate_ca_bundle,
+    validate_conversion,
+    validate_definition_version,
 )
 from orchestrator.api.custom.schema_validation import is_cost_error, validate_schema, validate_status_root
 from orchestrator.api.custom.schema_warnings import warn_ineffective_settings
@@ -100,7 +100,7 @@ def _validate_crd(obj: Object) -> list[FieldError]:
         errors.append(invalid(_SPEC.child("names", "listKind"), names["listKind"], text))
     errors.extend(_validate_versions(spec.get("versions") or []))
     if spec.get("conversion") is not None:
-        errors.extend(conversion_errors(spec["conversion"], _SPEC.child("conversion")))
+        errors.extend(validate_conversion(spec["conversion"], _SPEC.child("conversion")))
     if spec.get("preserveUnknownFields"):
         text = "cannot set to true, set x-kubernetes-preserve-unknown-fields to true in spec.versions[*].schema instead"
         errors.append(invalid(_SPEC.child("preserveUnknownFields"), True, text))
@@ -108,7 +108,7 @@ def _validate_crd(obj: Object) -> list[FieldError]:
 
 
 def _validate_new_crd(obj: Object) -> list[FieldError]:
-    errors = list(approval_errors(obj, None))
+    errors = list(validate_approval(obj, None))
     if not any(version.get("storage") for version in obj["spec"].get("versions") or ()):
         errors.append(invalid("status.storedVersions", None, "must have at least one stored version"))
     return errors
@@ -132,7 +132,7 @@ def _validate_versions(versions: list[Object]) -> list[FieldError]:
             errors.append(required(version_path.child("schema", "openAPIV3Schema")))
         elif shared is None:
             errors.extend(_validate_schema(schema, version_path.child("schema", "openAPIV3Schema"), [version]))
-        errors.extend(version_errors(version, version_path))
+        errors.extend(validate_definition_version(version, version_path))
     if sum(bool(entry.get("storage")) for entry in versions) != 1:
         text = "must have exactly one version marked as storage version"
         errors.append(invalid(path, versions or None, text))
@@ -162,12 +162,12 @@ def _validate_crd_update(new: Object, old: Object) -> list[FieldError]:
         errors += validate_immutable(_SPEC.child("scope"), after.get("scope"), before.get("scope"))
         errors += validate_immutable(_SPEC.child("names", "kind"), names.get("kind"), names_before.get("kind"))
         conversion, path = after.get("conversion") or {}, _SPEC.child("conversion")
-        if not any(bundle_errors(before.get("conversion") or {}, path)):
-            errors.extend(bundle_errors(conversion, path))
+        if not any(validate_ca_bundle(before.get("conversion") or {}, path)):
+            errors.extend(validate_ca_bundle(conversion, path))
     errors += validate_immutable(_SPEC.child("group"), after.get("group"), before.get("group"))
     errors += validate_immutable(_SPEC.child("names", "plural"), names.get("plural"), names_before.get("plural"))
     errors.extend(_validate_stored_versions(new))
-    errors.extend(approval_errors(new, old))
+    errors.extend(validate_approval(new, old))
     return errors
 
 
@@ -264,7 +264,7 @@ RULES = (
         initial_status=_build_initial_status,
         bumps_generation=spec_changed,
         default=_set_crd_defaults,
-        update=_record_stored_version,
+        on_update=_record_stored_version,
         check=_validate_crd,
         check_new=_validate_new_crd,
         check_update=_validate_crd_update,

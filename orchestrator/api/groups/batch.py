@@ -8,7 +8,7 @@ from functools import lru_cache
 from typing import Any
 from zoneinfo import available_timezones
 
-from orchestrator.api.groups.core.warnings import name_warnings, template_warnings
+from orchestrator.api.groups.core.warnings import make_template_warning_collector, name_warnings
 from orchestrator.api.groups.job_policies import validate_failure_policy, validate_success_policy
 from orchestrator.api.groups.job_status import validate_job_status
 from orchestrator.api.groups.workload_rules import WorkloadRules
@@ -39,7 +39,7 @@ from orchestrator.apimachinery.field import (
 )
 from orchestrator.apimachinery.names import check_dns_subdomain
 from orchestrator.apimachinery.selectors import format_selector, from_label_selector, validate_label_selector
-from orchestrator.apimachinery.timestamps import format_age, parse_time, short_duration
+from orchestrator.apimachinery.timestamps import format_age, format_short_duration, parse_time
 
 _SPEC = Path("spec")
 _PREFIX = "batch.kubernetes.io/"
@@ -148,7 +148,7 @@ def _prepare_cron_job_for_update(new: Object, old: Object) -> None:
 
 def _make_job_warning_collector(*keys: str) -> Callable[[Object], list[str]]:
     """Returns the function that lists the warnings for a kind with a job's spec at ``keys``."""
-    collect_template_warnings = template_warnings(*keys, "template")
+    collect_template_warnings = make_template_warning_collector(*keys, "template")
 
     def collect_warnings(obj: Object) -> list[str]:
         messages, spec = name_warnings(obj), obj
@@ -464,7 +464,7 @@ def _build_job_row(obj: Object, now: float) -> list[Any]:
     started, ended = status.get("startTime"), status.get("completionTime")
     duration = ""
     if started:
-        duration = short_duration((parse_time(ended) if ended else now) - parse_time(started))
+        duration = format_short_duration((parse_time(ended) if ended else now) - parse_time(started))
     return [
         name_of(obj),
         _format_job_state(obj),
@@ -499,14 +499,14 @@ RULES = (
         has_status=True,
         bumps_generation=spec_changed,
         default=set_job_defaults,
-        create=_prepare_job_for_create,
-        update=_prepare_job_for_update,
+        on_create=_prepare_job_for_create,
+        on_update=_prepare_job_for_update,
         check=validate_job,
         check_new=_validate_new_job,
         warn=_make_job_warning_collector("spec"),
         check_update=_validate_job_update,
         check_status=validate_job_status,
-        own_fields=lambda obj: {"status.successful": str((obj.get("status") or {}).get("succeeded") or 0)},
+        selectable_fields=lambda obj: {"status.successful": str((obj.get("status") or {}).get("succeeded") or 0)},
         columns=parse_columns(
             "Name", "Status", "Completions", "Duration", "Age", "Containers*", "Images*", "Selector*"
         ),
@@ -518,8 +518,8 @@ RULES = (
         has_status=True,
         bumps_generation=spec_changed,
         default=set_cron_job_defaults,
-        create=_prepare_cron_job_for_create,
-        update=_prepare_cron_job_for_update,
+        on_create=_prepare_cron_job_for_create,
+        on_update=_prepare_cron_job_for_update,
         check=validate_cron_job,
         check_new=_validate_new_cron_job,
         check_update=_validate_cron_job_update,

@@ -20,7 +20,7 @@ from orchestrator.apimachinery.field import (
 )
 from orchestrator.apimachinery.names import NameRule, check_dns_label, check_dns_subdomain, check_path_segment
 from orchestrator.apimachinery.quoting import quote
-from orchestrator.apimachinery.timestamps import short_duration
+from orchestrator.apimachinery.timestamps import format_short_duration
 
 GROUP = "certificates.k8s.io"
 MIN_SECONDS = 600
@@ -199,7 +199,7 @@ def _format_csr_condition(obj: Object) -> str:
 def _build_csr_row(obj: Object, now: float) -> list[Any]:
     spec = obj.get("spec") or {}
     seconds = spec.get("expirationSeconds")
-    duration = NONE if seconds is None else short_duration(seconds)
+    duration = NONE if seconds is None else format_short_duration(seconds)
     return [
         name_of(obj),
         format_object_age(obj, now),
@@ -220,7 +220,7 @@ RULES = (
         check=_validate_csr,
         check_update=lambda new, old: validate_immutable(_SPEC, new.get("spec"), old.get("spec")),
         check_status=_validate_csr_conditions,
-        own_fields=lambda obj: {"spec.signerName": (obj.get("spec") or {}).get("signerName") or ""},
+        selectable_fields=lambda obj: {"spec.signerName": (obj.get("spec") or {}).get("signerName") or ""},
         columns=parse_columns("Name", "Age", "SignerName", "Requestor", "RequestedDuration", "Condition"),
         row=_build_csr_row,
     ),
@@ -232,7 +232,7 @@ RULES = (
         unconditional_update=False,
         check=_validate_trust_bundle,
         check_update=_validate_trust_bundle_update,
-        own_fields=lambda obj: {"spec.signerName": (obj.get("spec") or {}).get("signerName") or ""},
+        selectable_fields=lambda obj: {"spec.signerName": (obj.get("spec") or {}).get("signerName") or ""},
         columns=parse_columns("Name", "SignerName"),
         row=lambda obj, _now: [name_of(obj), (obj.get("spec") or {}).get("signerName") or ""],
     ),
@@ -243,7 +243,7 @@ RULES = (
         unconditional_update=False,
         default=_set_pod_request_defaults,
         check=_validate_pod_certificate_request,
-        own_fields=_get_pod_request_selectable_fields,
+        selectable_fields=_get_pod_request_selectable_fields,
         check_update=lambda new, old: validate_immutable(_SPEC, new.get("spec"), old.get("spec")),
     ),
 )

@@ -9,7 +9,7 @@ from typing import Any
 from orchestrator.api.kind_warnings import UpdateWarningRules
 from orchestrator.api.strategy import setdefault
 from orchestrator.api.table_cells import UNSET, format_object_age, join_truncated, name_of, parse_columns
-from orchestrator.apimachinery.addresses import CACHE_SIZE, address_errors, endpoint_errors
+from orchestrator.apimachinery.addresses import CACHE_SIZE, validate_endpoint_ip, validate_ip
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.field import (
     FieldError,
@@ -135,12 +135,12 @@ def _validate_address(addresses: Path, address: str, address_type: str, position
         return _validate_fqdn(path, address)
     if address_type not in _ADDRESS_TYPES:
         return []
-    errors = address_errors(path, address, canonical=address_type == "IPv6")
+    errors = validate_ip(path, address, canonical=address_type == "IPv6")
     if errors:
         return errors
     if (":" in address) is not (address_type == "IPv6"):
-        return [invalid(addresses, address, f"must be an {address_type} address"), *endpoint_errors(path, address)]
-    return endpoint_errors(path, address)
+        return [invalid(addresses, address, f"must be an {address_type} address"), *validate_endpoint_ip(path, address)]
+    return validate_endpoint_ip(path, address)
 
 
 def _validate_fqdn(path: Path, name: str) -> list[FieldError]:
@@ -202,8 +202,8 @@ RULES = (
         bumps_generation=_has_slice_changed,
         default=_set_slice_defaults,
         check=_validate_slice,
-        create=_drop_topology,
-        update=lambda new, _old: _drop_topology(new),
+        on_create=_drop_topology,
+        on_update=lambda new, _old: _drop_topology(new),
         check_new=_validate_new_slice,
         check_update=_validate_slice_update,
         warn=_collect_slice_warnings,

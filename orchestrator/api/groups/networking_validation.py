@@ -6,7 +6,7 @@ import re
 from collections.abc import Callable
 
 from orchestrator.api.pod.container_validation import validate_port_number_or_name
-from orchestrator.apimachinery.addresses import address_errors, network_errors, parse_network
+from orchestrator.apimachinery.addresses import parse_network, validate_cidr, validate_ip
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.field import (
     IMMUTABLE,
@@ -26,7 +26,7 @@ from orchestrator.apimachinery.names import (
     check_path_segment,
     check_port_number,
     check_wildcard_subdomain,
-    regex_error,
+    format_regex_error,
 )
 from orchestrator.apimachinery.selectors import validate_label_selector
 
@@ -79,11 +79,11 @@ def validate_ingress_status(new: Object, old: Object) -> list[FieldError]:
     for position, ingress in enumerate((status.get("loadBalancer") or {}).get("ingress") or ()):
         path = Path("status", "loadBalancer").child("ingress").index(position)
         if ingress.get("ip"):
-            errors.extend(address_errors(path.child("ip"), ingress["ip"]))
+            errors.extend(validate_ip(path.child("ip"), ingress["ip"]))
         host = ingress.get("hostname")
         if host:
             errors.extend(invalid(path.child("hostname"), host, text) for text in check_dns_subdomain(host))
-            if not address_errors(path, host):
+            if not validate_ip(path, host):
                 errors.append(invalid(path.child("hostname"), host, _NOT_AN_ADDRESS))
     return errors
 
@@ -102,7 +102,7 @@ def _validate_host(host: str, path: Path) -> list[FieldError]:
 def _validate_ingress_rule(rule: Object, path: Path, errors: list[FieldError]) -> None:
     host = rule.get("host")
     if host:
-        if not address_errors(path, host):
+        if not validate_ip(path, host):
             errors.append(invalid(path.child("host"), host, _NOT_AN_ADDRESS))
         errors.extend(_validate_host(host, path.child("host")))
     http = rule.get("http")
@@ -228,11 +228,11 @@ def _validate_ip_block(block: Object, path: Path, errors: list[FieldError]) -> N
     if not cidr:
         errors.append(required(path.child("cidr")))
         return
-    errors.extend(network_errors(path.child("cidr"), cidr))
+    errors.extend(validate_cidr(path.child("cidr"), cidr))
     network = parse_network(cidr)
     for position, text in enumerate(block.get("except") or ()):
         except_path = path.child("except").index(position)
-        errors.extend(network_errors(except_path, text))
+        errors.extend(validate_cidr(except_path, text))
         excluded = parse_network(text)
         if network is None or excluded is None:
             continue
@@ -258,7 +258,7 @@ def _validate_domain_prefixed_path(text: str, path: Path) -> list[FieldError]:
         return [invalid(path, text, 'must be a domain-prefixed path (such as "acme.io/foo")')]
     errors = [invalid(path, host, message) for message in check_dns_subdomain(host)]
     if not re.fullmatch(_HTTP_PATH, rest):
-        errors.append(invalid(path, rest, regex_error("Invalid path", _HTTP_PATH)))
+        errors.append(invalid(path, rest, format_regex_error("Invalid path", _HTTP_PATH)))
     return errors
 
 
@@ -303,7 +303,7 @@ def validate_ip_address_update(new: Object, old: Object) -> list[FieldError]:
 
 def validate_ip_address_name(name: str) -> list[str]:
     """Validates that the name of an IPAddress is an IP address in canonical form."""
-    return [error.detail for error in address_errors(Path("name"), name, canonical=True)]
+    return [error.detail for error in validate_ip(Path("name"), name, canonical=True)]
 
 
 def validate_service_cidr(obj: Object) -> list[FieldError]:
@@ -315,7 +315,7 @@ def validate_service_cidr(obj: Object) -> list[FieldError]:
     errors = [
         error
         for position, text in enumerate(ranges)
-        for error in network_errors(path.index(position), text, canonical=True)
+        for error in validate_cidr(path.index(position), text, canonical=True)
     ]
     versions = [network.version for network in map(parse_network, ranges) if network is not None]
     if len(versions) == 2 and versions[0] == versions[1]:

@@ -4,10 +4,14 @@ from __future__ import annotations
 
 from typing import Any
 
-from orchestrator.api.groups.devices.claims import claim_errors, class_errors, template_errors
-from orchestrator.api.groups.devices.slices import slice_errors, validate_slice_update
-from orchestrator.api.groups.devices.status import drop_deallocated, status_errors
-from orchestrator.api.groups.devices.taints import taint_rule_errors
+from orchestrator.api.groups.devices.claims import (
+    validate_device_class,
+    validate_resource_claim,
+    validate_resource_claim_template,
+)
+from orchestrator.api.groups.devices.slices import validate_resource_slice, validate_slice_update
+from orchestrator.api.groups.devices.status import drop_deallocated, validate_resource_claim_status
+from orchestrator.api.groups.devices.taints import validate_taint_rule
 from orchestrator.api.kind_warnings import UpdateWarningRules
 from orchestrator.api.strategy import Rules, setdefault, spec_changed
 from orchestrator.api.table_cells import build_name_age_row, format_object_age, name_of, parse_columns
@@ -145,10 +149,10 @@ RULES = (
         kind="ResourceClaim",
         has_status=True,
         default=_set_claim_defaults,
-        status=drop_deallocated,
-        check_new=claim_errors,
+        on_status_update=drop_deallocated,
+        check_new=validate_resource_claim,
         check_update=_validate_spec_unchanged,
-        check_status=status_errors,
+        check_status=validate_resource_claim_status,
         columns=parse_columns("Name", "State", "Age"),
         row=_build_claim_row,
     ),
@@ -156,7 +160,7 @@ RULES = (
         group=GROUP,
         kind="ResourceClaimTemplate",
         default=_set_claim_template_defaults,
-        check=template_errors,
+        check=validate_resource_claim_template,
         check_update=_validate_spec_unchanged,
         columns=parse_columns("Name", "Age"),
         row=build_name_age_row,
@@ -166,7 +170,7 @@ RULES = (
         kind="DeviceClass",
         namespaced=False,
         default=_ensure_spec,
-        check=class_errors,
+        check=validate_device_class,
         bumps_generation=spec_changed,
         columns=parse_columns("Name", "Age"),
         row=build_name_age_row,
@@ -175,15 +179,15 @@ RULES = (
         group=GROUP,
         kind="ResourceSlice",
         default=_set_slice_defaults,
-        create=_drop_disabled_fields,
-        update=_prepare_slice_for_update,
+        on_create=_drop_disabled_fields,
+        on_update=_prepare_slice_for_update,
         warn=_collect_slice_warnings,
         warn_update=lambda new, _old: _collect_slice_warnings(new),
         namespaced=False,
         bumps_generation=spec_changed,
-        index=("spec.nodeName",),
-        own_fields=_get_slice_selectable_fields,
-        check=slice_errors,
+        indexed_fields=("spec.nodeName",),
+        selectable_fields=_get_slice_selectable_fields,
+        check=validate_resource_slice,
         check_update=validate_slice_update,
         columns=parse_columns("Name", "Node", "Driver", "Pool", "Age"),
         row=_build_slice_row,
@@ -194,10 +198,10 @@ RULES = (
         namespaced=False,
         has_status=True,
         bumps_generation=spec_changed,
-        update=_inherit_taint_time,
+        on_update=_inherit_taint_time,
         unconditional_update=False,
         default=_ensure_spec,
-        check=taint_rule_errors,
+        check=validate_taint_rule,
         columns=parse_columns("Name", "Key", "Value", "Effect", "TimeAdded", "Age"),
         row=_build_taint_rule_row,
     ),

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from orchestrator.apimachinery.addresses import address_errors
+from orchestrator.apimachinery.addresses import validate_ip
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.field import FieldError, Path, duplicate, invalid, required
 from orchestrator.apimachinery.names import check_dns_label, check_dns_subdomain
@@ -26,7 +26,7 @@ def validate_dns(config: Object | None, policy: str | None, path: Path) -> list[
         text = f"must not have more than {MAX_NAMESERVERS} nameservers"
         errors.append(invalid(path.child("nameservers"), servers, text))
     for position, server in enumerate(servers):
-        errors.extend(address_errors(path.child("nameservers").index(position), server))
+        errors.extend(validate_ip(path.child("nameservers").index(position), server))
     errors.extend(_validate_dns_searches(config.get("searches") or [], path.child("searches")))
     errors.extend(
         required(path.child("options").index(position), "must not be empty")

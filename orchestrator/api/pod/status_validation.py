@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 from ipaddress import ip_address
 
-from orchestrator.apimachinery.addresses import address_errors
+from orchestrator.apimachinery.addresses import validate_ip
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.field import (
     FieldError,
@@ -102,7 +102,7 @@ def _validate_ip_list(status: Object, before: Object, key: str, primary_key: str
     errors = mismatch if primary_key == "hostIP" else []
     for position, address in enumerate(addresses):
         if address not in known:
-            errors = errors + address_errors(path.index(position), address)
+            errors = errors + validate_ip(path.index(position), address)
     if len(addresses) > 1 and not _is_dual_stack(addresses):
         errors = [*errors, invalid(path, status[key], _ONE_IP_PER_FAMILY)]
     return errors if primary_key == "hostIP" else errors + mismatch

@@ -56,7 +56,7 @@ def fractional_storage_warnings(claim: Object, path: Path) -> Iterator[str]:
     resources = (claim.get("spec") or {}).get("resources") or {}
     for key in ("requests", "limits"):
         if is_fraction(amount := (resources.get(key) or {}).get("storage")):
-            yield fraction_warning(path.child("resources", key).key("storage"), amount)
+            yield format_fractional_bytes_warning(path.child("resources", key).key("storage"), amount)
 
 
 def is_fraction(amount: Any) -> bool:
@@ -69,7 +69,7 @@ def is_fraction(amount: Any) -> bool:
         return False
 
 
-def fraction_warning(path: Path, amount: Any) -> str:
+def format_fractional_bytes_warning(path: Path, amount: Any) -> str:
     return f"{path}: fractional byte value {quote(str(amount))} is invalid, must be an integer"
 
 

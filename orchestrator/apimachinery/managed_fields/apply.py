@@ -184,7 +184,7 @@ def apply(
     except errors.StatusError as conflict:
         if force or manager != "kubectl" or conflict.reason != "Conflict":
             raise
-        return operation.run_migrating(own_entry, entries, conflict)
+        return operation.migrate_from_client_side_apply(own_entry, entries, conflict)
 
 
 def _build_empty_object(applied: Object) -> Object:
@@ -280,7 +280,9 @@ class _ApplyOperation:
             fields = difference(entry.fields, conflicts.get(identity, MEMBER))
             _set_entry_fields(entries, identity, entry, difference(fields, removed))
 
-    def run_migrating(self, own_entry: ManagedFieldsEntry, entries: _Entries, conflict: errors.StatusError) -> Object:
+    def migrate_from_client_side_apply(
+        self, own_entry: ManagedFieldsEntry, entries: _Entries, conflict: errors.StatusError
+    ) -> Object:
         """Apply for kubectl users who switch from client-side apply: fields that it had set do not conflict."""
         allowed = self._read_last_applied_fields()
         if allowed is None:

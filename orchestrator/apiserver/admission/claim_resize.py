@@ -10,7 +10,7 @@ from orchestrator.apiserver.mirror import ObjectMirror
 from orchestrator.apiserver.writes.write import Write
 
 
-def check_resize(mirror: ObjectMirror, write: Write) -> None:
+def check_claim_resize(mirror: ObjectMirror, write: Write) -> None:
     new, old = write.new, write.old
     if new is None or old is None or compare_quantities(_get_requested_storage(new), _get_requested_storage(old)) <= 0:
         return

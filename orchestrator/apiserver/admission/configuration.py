@@ -12,7 +12,7 @@ from orchestrator.apiserver.admission.pod_security.policy import (
     PREFIX,
     PodSecuritySettings,
     SecurityPolicy,
-    policy_of,
+    parse_namespace_policy,
 )
 from orchestrator.apiserver.config_files import raise_config_errors, read_config_file
 
@@ -46,7 +46,7 @@ class PodSecurityConfiguration(msgspec.Struct, frozen=True, forbid_unknown_field
     exemptions: Exemptions = Exemptions()
 
 
-def load_pod_security(path: Path) -> PodSecuritySettings:
+def load_pod_security_settings(path: Path) -> PodSecuritySettings:
     """The settings of PodSecurity. Raises ValueError, whose message names the file and the field."""
     configuration = read_config_file(path, AdmissionConfiguration, API_VERSION, "AdmissionConfiguration")
     raise_config_errors(
@@ -77,7 +77,7 @@ def _build_settings(path: Path, configuration: PodSecurityConfiguration) -> PodS
         path, [f"defaults: there is no {name!r}" for name in configuration.defaults if name not in builtin_defaults]
     )
     labels = {f"{PREFIX}{name}": value for name, value in (builtin_defaults | configuration.defaults).items()}
-    policy, errors = policy_of(labels, SecurityPolicy())
+    policy, errors = parse_namespace_policy(labels, SecurityPolicy())
     raise_config_errors(path, [f"defaults: {error.bad_value!r} {error.detail}" for error in errors])
     exempt = configuration.exemptions
     return PodSecuritySettings(

@@ -16,7 +16,7 @@ POD_LEVEL_PREFIXES = ("cpu", "memory", "hugepages-")
 ZERO = Quantity.from_units(0)
 
 
-def apply_limits(mirror: ObjectMirror, write: Write) -> None:
+def apply_limit_range_defaults(mirror: ObjectMirror, write: Write) -> None:
     """Fill in the requests and limits that a new pod leaves out."""
     obj = write.new
     assert obj is not None
@@ -74,7 +74,7 @@ def _find_violations(limit_range: Object, obj: Object, is_pod: bool) -> Iterator
         for container in containers:
             yield from _check_bounds(limit, container.get("resources") or {}, "Container")
     for limit in _iter_limits_of_type(limit_range, "Pod"):
-        yield from _check_bounds(limit, pod_resources(obj["spec"]), "Pod")
+        yield from _check_bounds(limit, sum_pod_resources(obj["spec"]), "Pod")
 
 
 def _check_bounds(limit: Object, resources: Object, kind: str, requests_only: bool = False) -> Iterator[str]:
@@ -120,7 +120,7 @@ def _is_less(left: str, right: str) -> bool:
     return Quantity.parse(left) < Quantity.parse(right)
 
 
-def pod_resources(spec: Object) -> Object:
+def sum_pod_resources(spec: Object) -> Object:
     """Requests and limits of a whole pod, with its overhead.
 
     A pod-level value takes precedence. Otherwise the value is the sum over all containers and sidecars or, if that is

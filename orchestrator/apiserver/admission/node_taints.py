@@ -8,7 +8,7 @@ from orchestrator.apiserver.writes.write import Write
 NOT_READY: Object = {"key": "node.kubernetes.io/not-ready", "effect": "NoSchedule"}
 
 
-def taint_node(write: Write) -> None:
+def add_not_ready_taint(write: Write) -> None:
     obj = write.new
     assert obj is not None
     spec = obj["spec"] = dict(obj.get("spec") or {})

@@ -10,11 +10,11 @@ import msgspec
 
 from orchestrator.api.custom.definition import CustomResource
 from orchestrator.api.schema import Resource
-from orchestrator.apiserver.admission.claim_resize import check_resize
+from orchestrator.apiserver.admission.claim_resize import check_claim_resize
 from orchestrator.apiserver.admission.ingress_class import set_ingress_class
-from orchestrator.apiserver.admission.limit_ranger import apply_limits, check_limits
+from orchestrator.apiserver.admission.limit_ranger import apply_limit_range_defaults, check_limits
 from orchestrator.apiserver.admission.namespace_lifecycle import check_namespace
-from orchestrator.apiserver.admission.node_taints import taint_node
+from orchestrator.apiserver.admission.node_taints import add_not_ready_taint
 from orchestrator.apiserver.admission.pod_security import plugin as pod_security
 from orchestrator.apiserver.admission.pod_security.plugin import PodSecurity
 from orchestrator.apiserver.admission.priority import set_priority
@@ -83,9 +83,9 @@ def build_builtin_plugins(
     security = PodSecurity(mirror, config.pod_security)
     rows: tuple[tuple[str, Callable[[Write], None], RequestFilter, bool], ...] = (
         ("NamespaceLifecycle", partial(check_namespace, mirror), _needs_namespace, True),
-        ("LimitRanger", partial(apply_limits, mirror), _make_kind_filter("Pod"), True),
+        ("LimitRanger", partial(apply_limit_range_defaults, mirror), _make_kind_filter("Pod"), True),
         ("ServiceAccount", partial(set_service_account, mirror), _make_kind_filter("Pod"), True),
-        ("TaintNodesByCondition", taint_node, _make_kind_filter("Node"), True),
+        ("TaintNodesByCondition", add_not_ready_taint, _make_kind_filter("Node"), True),
         ("Priority", partial(set_priority, mirror), _make_kind_filter("Pod"), True),
         ("DefaultTolerationSeconds", add_default_tolerations, _make_kind_filter("Pod"), True),
         ("DefaultStorageClass", partial(set_storage_class, mirror), _make_kind_filter("PersistentVolumeClaim"), True),
@@ -94,7 +94,7 @@ def build_builtin_plugins(
         ("DefaultIngressClass", partial(set_ingress_class, mirror), _make_kind_filter("Ingress"), True),
         (
             "PersistentVolumeClaimResize",
-            partial(check_resize, mirror),
+            partial(check_claim_resize, mirror),
             _make_kind_filter("PersistentVolumeClaim"),
             False,
         ),

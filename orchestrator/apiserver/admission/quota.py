@@ -12,7 +12,7 @@ from collections.abc import Awaitable, Callable, Sequence
 from orchestrator.apimachinery import errors
 from orchestrator.apimachinery.encoded import Object, encode_part
 from orchestrator.apimachinery.quantity import Quantity
-from orchestrator.apiserver.admission.usage import Usage, matches_scopes, usage_of
+from orchestrator.apiserver.admission.usage import Usage, compute_quota_usage, matches_scopes
 from orchestrator.apiserver.keys import object_key
 from orchestrator.apiserver.mirror import ObjectMirror
 from orchestrator.apiserver.writes.write import Write
@@ -97,10 +97,10 @@ def _compute_usage_delta(write: Write, quota: Object) -> Usage:
     assert write.new is not None
     if not matches_scopes(quota, write.new):
         return {}
-    added = usage_of(write.resource, write.new)
+    added = compute_quota_usage(write.resource, write.new)
     if write.old is None or not matches_scopes(quota, write.old):
         return added
-    return _subtract_usage(added, usage_of(write.resource, write.old))
+    return _subtract_usage(added, compute_quota_usage(write.resource, write.old))
 
 
 def _build_status_change(quota: Object, used: Usage) -> Change:
@@ -140,7 +140,7 @@ def _add_usage(used: Usage, added: Usage) -> bool:
 def _check_quota_exceeded(write: Write, quota: Object, used: Usage, added: Usage) -> errors.StatusError | None:
     assert write.new is not None
     hard = _get_hard_limits(quota)
-    usage = usage_of(write.resource, write.new)
+    usage = compute_quota_usage(write.resource, write.new)
     missing = sorted(item for item in hard if item not in usage and _is_required_resource(write, item))
     if missing:
         return write.build_forbidden_error(

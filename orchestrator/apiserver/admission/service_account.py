@@ -70,10 +70,10 @@ def _mount_token(spec: Object, namespace: str, account: str) -> None:
             finished.append(container | {"volumeMounts": [*mounts, mount]})
         spec[kind] = finished
     if needed and not name:
-        spec["volumes"] = [*volumes, token_volume(token_volume_name(namespace, account))]
+        spec["volumes"] = [*volumes, build_token_volume(token_volume_name(namespace, account))]
 
 
-def token_volume(name: str) -> Object:
+def build_token_volume(name: str) -> Object:
     namespace = {"path": "namespace", "fieldRef": {"apiVersion": "v1", "fieldPath": "metadata.namespace"}}
     return {
         "name": name,

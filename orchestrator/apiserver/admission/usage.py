@@ -2,12 +2,12 @@
 
 from __future__ import annotations
 
-from orchestrator.api.groups.devices.allocation import quota_usage
+from orchestrator.api.groups.devices.allocation import compute_device_quota_usage
 from orchestrator.api.quota_scopes import is_in_quota_scope
 from orchestrator.api.schema import Resource
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.quantity import Quantity
-from orchestrator.apiserver.admission.limit_ranger import pod_resources
+from orchestrator.apiserver.admission.limit_ranger import sum_pod_resources
 
 Usage = dict[str, Quantity]
 
@@ -25,13 +25,15 @@ COUNTED = frozenset(
 """Core resources that have a quota name of their own besides ``count/<plural>``."""
 
 
-def usage_of(resource: Resource, obj: Object) -> Usage:
+def compute_quota_usage(resource: Resource, obj: Object) -> Usage:
     """The usage of ``obj`` by quota name. A finished pod counts only as an object."""
     count = f"count/{resource.plural}.{resource.group}" if resource.group else f"count/{resource.plural}"
     usage = {count: Quantity.from_units(1)}
     if resource.group:
         if resource.group == "resource.k8s.io" and resource.kind == "ResourceClaim":
-            usage |= {name: Quantity.from_units(devices) for name, devices in quota_usage(obj["spec"]).items()}
+            usage |= {
+                name: Quantity.from_units(devices) for name, devices in compute_device_quota_usage(obj["spec"]).items()
+            }
         return usage
     if resource.plural in COUNTED:
         usage[resource.plural] = Quantity.from_units(1)
@@ -54,7 +56,7 @@ def is_pod_finished(pod: Object) -> bool:
 
 def _measure_pod_usage(spec: Object) -> Usage:
     usage: Usage = {}
-    resources = pod_resources(spec)
+    resources = sum_pod_resources(spec)
     for part, values in resources.items():
         for name, value in values.items():
             usage[f"{part}.{name}"] = Quantity.parse(value)

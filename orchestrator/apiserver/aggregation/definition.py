@@ -49,7 +49,7 @@ class AggregatedApi(msgspec.Struct, frozen=True, array_like=True):
     resources: list[dict[str, Any]]
 
 
-def server_of(api_service: Object) -> AggregatedServer | None:
+def parse_aggregated_server(api_service: Object) -> AggregatedServer | None:
     """The server of an APIService; None if this API server serves the group version itself."""
     spec = api_service.get("spec") or {}
     service = spec.get("service")

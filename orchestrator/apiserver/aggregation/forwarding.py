@@ -13,7 +13,7 @@ from orchestrator.apiserver.aggregation.front_proxy import FrontProxy
 from orchestrator.apiserver.frontend_messages import FoundServer
 from orchestrator.apiserver.http.paths import NAMESPACE_SUBRESOURCES
 from orchestrator.apiserver.streaming.forward import relay_request
-from orchestrator.apiserver.streaming.headers import request_headers
+from orchestrator.apiserver.streaming.headers import build_backend_headers
 from orchestrator.client.protocol import Identity, Target
 
 VERBS = {"POST": "create", "PUT": "update", "PATCH": "patch"}
@@ -55,7 +55,7 @@ async def forward_to_aggregated_server(
     host = f"[{location.host}]" if ":" in location.host else location.host
     url = URL(f"https://{host}:{location.port}{request.rel_url.raw_path_qs}", encoded=True)
     headers = set_identity_headers(
-        request_headers(request.headers, request.remote or "", {"Host": server.host}), identity
+        build_backend_headers(request.headers, request.remote or "", {"Host": server.host}), identity
     )
     try:
         tls = tls_context(server.authorities, server.insecure, proxy)

@@ -36,7 +36,7 @@ async def read_aggregated_document(
     if location.status is not None:
         raise errors.from_status(location.status)
     assert location.server is not None
-    path = path_of(target)
+    path = build_url_path(target)
     # A virtual clock must not advance while a server, which runs in real time, answers.
     outside: Callable[[], AbstractContextManager[None]] = getattr(clock, "outside", nullcontext)
     try:
@@ -60,7 +60,7 @@ async def read_aggregated_document(
     return document
 
 
-def path_of(target: Target) -> str:
+def build_url_path(target: Target) -> str:
     """The URL path of ``target``. The name ``*`` stands for all objects and is not escaped."""
     parts = ["apis", target.group, target.version]
     if target.namespace:

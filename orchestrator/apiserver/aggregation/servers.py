@@ -19,7 +19,7 @@ from orchestrator.apimachinery.timestamps import rfc3339
 from orchestrator.apiserver.admission.webhooks.denials import CallFailed
 from orchestrator.apiserver.admission.webhooks.endpoints import EndpointResolver
 from orchestrator.apiserver.aggregation.checks import CHECKER, AvailabilityResult, check_availability
-from orchestrator.apiserver.aggregation.definition import AggregatedApi, AggregatedServer, server_of
+from orchestrator.apiserver.aggregation.definition import AggregatedApi, AggregatedServer, parse_aggregated_server
 from orchestrator.apiserver.aggregation.front_proxy import FrontProxy
 from orchestrator.apiserver.authorization.authorizer import Authorizer
 from orchestrator.apiserver.authorization.rbac import RequestAttributes
@@ -68,7 +68,7 @@ class AggregatedServerRegistry:
         self._servers: dict[str, tuple[AggregatedServer, asyncio.Task[Any]]] = {}
         """The server of each APIService, by the APIService's name, with the task that checks the server."""
         self._check_results: dict[str, AvailabilityResult] = {}
-        mirror.listen(GROUP, "apiservices", self._on_api_service_changed)
+        mirror.add_listener(GROUP, "apiservices", self._on_api_service_changed)
 
     def list_apis(self) -> list[AggregatedApi]:
         apis = []
@@ -101,7 +101,7 @@ class AggregatedServerRegistry:
 
     def _on_api_service_changed(self, key: str, before: Object | None, after: Object | None) -> None:
         name = split_key(key)[3]
-        server = server_of(after) if after is not None else None
+        server = parse_aggregated_server(after) if after is not None else None
         tracked = self._servers.get(name)
         if server == (tracked and tracked[0]):
             return

@@ -81,12 +81,12 @@ class RequestAuditor:
     def finish_records(self, records: Sequence[AuditRecord | None], responses: Sequence[Response]) -> None:
         for record, response in zip(records, responses, strict=True):
             if record is not None:
-                self._annotate_authorization(record, record.who)
-                stage = STARTED if record.asked.verb == Verb.WATCH else COMPLETE
+                self._annotate_authorization(record, record.identity)
+                stage = STARTED if record.attributes.verb == Verb.WATCH else COMPLETE
                 self._emit_event(record, stage, self._build_outcome(record, response))
 
     def _build_outcome(self, record: AuditRecord, response: Response) -> AuditOutcome:
-        attributes = record.asked
+        attributes = record.attributes
         resource = self._kinds.resource(attributes.group, attributes.version, attributes.resource)
         if resource is None:
             return AuditOutcome(response.code, response=response)
@@ -96,12 +96,12 @@ class RequestAuditor:
         """Note why the request was allowed or forbidden."""
         if identity is None:
             return
-        reason = self._authorizer.allows(identity, record.asked)
-        reason_text = self._authorizer.get_denial_reason(identity, record.asked) if reason is None else reason
+        reason = self._authorizer.allows(identity, record.attributes)
+        reason_text = self._authorizer.get_denial_reason(identity, record.attributes) if reason is None else reason
         record.annotations |= {DECISION: "forbid" if reason is None else "allow", REASON: reason_text}
 
     @staticmethod
-    def annotate(write: Write, response: Response | None = None) -> None:
+    def add_admission_annotations(write: Write, response: Response | None = None) -> None:
         """Add the audit annotations of admission to the record of the write. This is an ``Auditor``."""
         record = write.call.record
         if record is not None and write.annotations:
@@ -128,7 +128,7 @@ class RequestAuditor:
         self._emit_event(record, message.stage, AuditOutcome(message.code, message.status))
 
     def _emit_event(self, record: AuditRecord, stage: str, outcome: AuditOutcome | None = None) -> None:
-        if stage not in record.wanted.omitted:
+        if stage not in record.decision.omitted_stages:
             event = make_event_encoder(record, stage, self._clock.time(), outcome)
             for put in self._sinks:
                 put(event)

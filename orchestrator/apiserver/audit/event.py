@@ -20,12 +20,12 @@ MAX_AGENT = 1024
 
 
 class AuditRecord(msgspec.Struct, eq=False):
-    """A request that is audited. ``wanted`` has the audit level that the policy demands for it."""
+    """A request that is audited. ``decision`` has the audit level that the policy demands for it."""
 
-    wanted: AuditDecision
-    who: Identity | None
+    decision: AuditDecision
+    identity: Identity | None
     """None: the caller is not authenticated."""
-    asked: RequestAttributes
+    attributes: RequestAttributes
     origin: RequestOrigin
     body: bytes = b""
     """The object or patch of the request, in MessagePack."""
@@ -52,7 +52,7 @@ def make_event_encoder(
 def _encode_event(
     record: AuditRecord, annotations: dict[str, str], stage: str, now: float, outcome: AuditOutcome | None
 ) -> bytes:
-    level, origin = record.wanted.level, record.origin
+    level, origin = record.decision.level, record.origin
     event: Object = {
         "kind": "Event",
         "apiVersion": "audit.k8s.io/v1",
@@ -60,21 +60,21 @@ def _encode_event(
         "auditID": origin.audit_id,
         "stage": stage,
         "requestURI": origin.uri,
-        "verb": record.asked.verb,
-        "user": _build_user_info(origin.impersonator or record.who),
+        "verb": record.attributes.verb,
+        "user": _build_user_info(origin.impersonator or record.identity),
     }
     if origin.impersonator is not None:
-        event["impersonatedUser"] = _build_user_info(record.who)
+        event["impersonatedUser"] = _build_user_info(record.identity)
     event |= {"sourceIPs": list(origin.addresses)} if origin.addresses else {}
     event |= {"userAgent": _truncate_user_agent(origin.agent)} if origin.agent else {}
-    if not record.asked.path:
-        event["objectRef"] = _build_object_reference(record.asked, outcome)
+    if not record.attributes.path:
+        event["objectRef"] = _build_object_reference(record.attributes, outcome)
     if outcome is not None:
         event["responseStatus"] = _build_response_status(outcome)
     if level >= AuditLevel.Request and record.body:
-        event["requestObject"] = _strip_managed_fields(msgspec.msgpack.decode(record.body), record.wanted)
+        event["requestObject"] = _strip_managed_fields(msgspec.msgpack.decode(record.body), record.decision)
     if level >= AuditLevel.RequestResponse and outcome is not None and _has_body(outcome.response):
-        event["responseObject"] = _strip_managed_fields(_build_response_object(outcome), record.wanted)
+        event["responseObject"] = _strip_managed_fields(_build_response_object(outcome), record.decision)
     event |= {
         "requestReceivedTimestamp": _format_micro_time(origin.received),
         "stageTimestamp": _format_micro_time(now),

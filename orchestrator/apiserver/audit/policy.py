@@ -33,7 +33,7 @@ class AuditDecision(msgspec.Struct, frozen=True):
     """What is recorded of a request."""
 
     level: AuditLevel
-    omitted: frozenset[str] = frozenset()
+    omitted_stages: frozenset[str] = frozenset()
     """The request stages for which no audit event is written."""
     managed_fields: bool = True
 
@@ -92,7 +92,7 @@ class AuditRule(msgspec.Struct, frozen=True, rename="camel"):
         return True
 
 
-class Policy(msgspec.Struct, frozen=True, rename="camel"):
+class AuditPolicy(msgspec.Struct, frozen=True, rename="camel"):
     """An audit policy, ready to decide."""
 
     rules: tuple[AuditRule, ...] = ()
@@ -112,14 +112,14 @@ def _path_matches(pattern: str, path: str) -> bool:
     return pattern in ("*", path) or (pattern.endswith("*") and path.startswith(pattern.rstrip("*")))
 
 
-def read_policy(path: Path) -> Policy:
+def read_policy(path: Path) -> AuditPolicy:
     """Read a policy file. Raises ValueError, whose message names the file and the field."""
-    policy = read_config_file(path, Policy, "audit.k8s.io/v1", "Policy")
+    policy = read_config_file(path, AuditPolicy, "audit.k8s.io/v1", "Policy")
     raise_config_errors(path, [*_validate_policy(policy)])
     return policy
 
 
-def _validate_policy(policy: Policy) -> Iterable[str]:
+def _validate_policy(policy: AuditPolicy) -> Iterable[str]:
     if not policy.rules:
         yield "rules: a policy needs at least one rule"
     yield from _validate_known_values("omitStages", policy.omit_stages, STAGES)

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from dataclasses import dataclass
 
-from orchestrator.apiserver.audit.policy import Policy
+from orchestrator.apiserver.audit.policy import AuditPolicy
 from orchestrator.apiserver.webhook_service import WebhookService
 
 
@@ -41,6 +41,6 @@ class WebhookSettings:
 class AuditSettings:
     """At least one of ``log`` and ``webhook`` gets the events."""
 
-    policy: Policy
+    policy: AuditPolicy
     log: LogSettings | None = None
     webhook: WebhookSettings | None = None

@@ -9,7 +9,7 @@ from typing import Any, Protocol
 from actors import Clock
 from orchestrator.apiserver.authentication.tokens import InvalidToken, TokenClaims, TokenSigner
 from orchestrator.apiserver.keys import object_key
-from orchestrator.apiserver.storage import StoreClient, encoded_of
+from orchestrator.apiserver.storage import StoreClient, to_encoded_object
 from orchestrator.client.protocol import Identity
 
 ANONYMOUS = Identity("system:anonymous", ("system:unauthenticated",))
@@ -23,7 +23,7 @@ class Unauthenticated(Exception):
     """The credentials are invalid. The message appears only in a TokenReview; other callers just get 401."""
 
 
-def certificate_identity(subject: Mapping[str, Any]) -> Identity | None:
+def read_certificate_identity(subject: Mapping[str, Any]) -> Identity | None:
     """The identity in a verified client certificate: CN is the user, O the groups.
 
     ``subject`` is the result of ``ssl.SSLObject.getpeercert``.
@@ -41,7 +41,7 @@ def certificate_identity(subject: Mapping[str, Any]) -> Identity | None:
     return Identity(user, (*groups, AUTHENTICATED), since=since)
 
 
-def account_identity(claims: TokenClaims) -> Identity:
+def build_service_account_identity(claims: TokenClaims) -> Identity:
     groups = (ACCOUNTS, f"{ACCOUNTS}:{claims.namespace}", AUTHENTICATED)
     extra = {"authentication.kubernetes.io/credential-id": [f"JTI={claims.id}"]}
     for key, value in (
@@ -109,7 +109,7 @@ class TokenAuthenticator:
         if self._tokens is None:
             raise Unauthenticated("this server reads no tokens")
         try:
-            claims = self._tokens.read(token, self._clock.time())
+            claims = self._tokens.verify_token(token, self._clock.time())
         except InvalidToken as error:
             is_jwt = token.count(".") == 2
             raise Unauthenticated(f"[invalid bearer token, {error}]" if is_jwt else "invalid bearer token") from error
@@ -120,7 +120,7 @@ class TokenAuthenticator:
                 f'audiences ["{" ".join(audiences)}"]]'
             )
         await self._check_bound_objects(claims)
-        return account_identity(claims), valid_audiences
+        return build_service_account_identity(claims), valid_audiences
 
     async def _check_bound_objects(self, claims: TokenClaims) -> None:
         """Check that the objects to which the token is bound still exist with the same uid. Raises
@@ -136,7 +136,7 @@ class TokenAuthenticator:
             bound.append((object_key("", "secrets", namespace, claims.secret), claims.secret_uid))
         reply = await self._storage.get([key for key, _ in bound])
         for (key, uid), value in zip(bound, reply.values, strict=True):
-            if value is None or encoded_of(value).decode_metadata().get("uid") != uid:
+            if value is None or to_encoded_object(value).decode_metadata().get("uid") != uid:
                 reason = f"service account token has been invalidated: {key} is gone"
                 raise Unauthenticated(f"[invalid bearer token, {reason}]")
 

@@ -12,7 +12,7 @@ from actors import Clock
 from orchestrator.apimachinery.timestamps import parse_time
 from orchestrator.apiserver.authentication.authenticator import AUTHENTICATED, Unauthenticated
 from orchestrator.apiserver.keys import object_key
-from orchestrator.apiserver.storage import StoreClient, encoded_of
+from orchestrator.apiserver.storage import StoreClient, to_encoded_object
 from orchestrator.client.protocol import Identity
 
 TYPE = "bootstrap.kubernetes.io/token"
@@ -33,9 +33,9 @@ class BootstrapTokenReader:
             return None
         key = object_key("", "secrets", "kube-system", f"bootstrap-token-{match[1]}")
         value = (await self._storage.get([key])).values[0]
-        if value is None or encoded_of(value).decode_metadata().get("deletionTimestamp"):
+        if value is None or to_encoded_object(value).decode_metadata().get("deletionTimestamp"):
             raise Unauthenticated("invalid bearer token")
-        secret = encoded_of(value).decode_rest()
+        secret = to_encoded_object(value).decode_rest()
         if secret.get("type") != TYPE:
             raise Unauthenticated("invalid bearer token")
         return verify_bootstrap_token(

@@ -73,8 +73,8 @@ class ClaimMapper:
 
     def _evaluate_expression(self, text: str, claims: Claims) -> Any:
         verdict = self._claim_programs[text].evaluate(dict(claims))
-        if verdict.problem:
-            raise Unauthenticated(f"oidc: error evaluating {text!r}: {verdict.problem}")
+        if verdict.error:
+            raise Unauthenticated(f"oidc: error evaluating {text!r}: {verdict.error}")
         return verdict.value
 
     def _check_claims(self, claims: Claims) -> None:
@@ -98,7 +98,7 @@ class ClaimMapper:
         for expression, rule in self._user_rules:
             verdict = expression.evaluate(user)
             if verdict.value is not True:
-                raise Unauthenticated(f"oidc: {verdict.problem or _format_rule_failure(rule.expression, rule.message)}")
+                raise Unauthenticated(f"oidc: {verdict.error or _format_rule_failure(rule.expression, rule.message)}")
 
 
 def _to_string_list(attribute: str, claim_value: Any) -> list[str]:

@@ -7,7 +7,7 @@ from collections.abc import Mapping
 from urllib.parse import unquote
 
 
-def websocket_token(headers: Mapping[str, str]) -> str:
+def read_websocket_token(headers: Mapping[str, str]) -> str:
     """The bearer token in ``Sec-WebSocket-Protocol``. Browsers can set no other header for a WebSocket."""
     marker = "base64url.bearer.authorization.k8s.io."
     for protocol in headers.get("Sec-WebSocket-Protocol", "").split(","):
@@ -18,7 +18,7 @@ def websocket_token(headers: Mapping[str, str]) -> str:
     return ""
 
 
-def impersonated_extra(headers: Mapping[str, str]) -> dict[str, list[str]]:
+def read_impersonated_extra(headers: Mapping[str, str]) -> dict[str, list[str]]:
     extra: dict[str, list[str]] = {}
     for name, value in headers.items():
         if name.lower().startswith("impersonate-extra-"):

@@ -7,7 +7,7 @@ from functools import cached_property
 from typing import Any
 
 from actors import Clock
-from orchestrator.apiserver.admission.webhooks.client import tls_context
+from orchestrator.apiserver.admission.webhooks.client import get_cached_tls_context
 from orchestrator.apiserver.authentication.authenticator import Unauthenticated
 from orchestrator.apiserver.authentication.claims import ClaimMapper
 from orchestrator.apiserver.authentication.configuration import JwtAuthenticatorConfig
@@ -93,7 +93,7 @@ class JwtIssuer:
     async def _fetch_keys(self) -> None:
         """Read the keys of the issuer. On failure the old ones stay."""
         url = self._issuer.discovery_url or f"{self._issuer.url.rstrip('/')}/.well-known/openid-configuration"
-        tls = tls_context(self._issuer.certificate_authority.encode())
+        tls = get_cached_tls_context(self._issuer.certificate_authority.encode())
         try:
             document = await self._outbound.request_json(url, tls, FETCH_SECONDS)
             if document.get("issuer") != self._issuer.url:

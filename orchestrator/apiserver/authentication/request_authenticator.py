@@ -64,7 +64,7 @@ class RequestAuthenticator:
             return Authenticated(identity, seconds=TOKEN_SECONDS if cacheable else 0.0)
         identity = msgspec.structs.replace(identity, remote=True)
         for attributes in _list_impersonation_attributes(message):
-            if await self._authorizer.decide(identity, attributes) is None:
+            if await self._authorizer.prefetch_and_decide(identity, attributes) is None:
                 return Authenticated(
                     None, self._authorizer.build_forbidden_error(identity, attributes).status, identity
                 )
@@ -84,16 +84,16 @@ class RequestAuthenticator:
         is_open = not self._open_paths or message.path in self._open_paths
         return ANONYMOUS if self._anonymous and is_open else None
 
-    def make_link(self, message: MakeLink) -> LinkMade:
+    def issue_login_link(self, message: MakeLink) -> LinkMade:
         return LinkMade(self._sessions.issue_login_code(message.identity, self._clock.time()))
 
     def open_session(self, message: OpenSession) -> SessionOpened:
-        opened = self._sessions.open(message.code, self._clock.time(), message.tab)
+        opened = self._sessions.redeem_login_code(message.code, self._clock.time(), message.tab)
         return SessionOpened() if opened is None else SessionOpened(opened.token, opened.user, opened.expires)
 
     async def authorize_path(self, message: Authorize) -> Authorized:
         attributes = RequestAttributes(message.verb, path=message.path)
-        if await self._authorizer.decide(message.identity, attributes) is not None:
+        if await self._authorizer.prefetch_and_decide(message.identity, attributes) is not None:
             return Authorized(None)
         return Authorized(self._authorizer.build_forbidden_error(message.identity, attributes).status)
 

@@ -41,7 +41,7 @@ class SessionIssuer:
         """For each one-time login code, oldest first: its user, when it expires, and the tab that used it."""
 
     def issue_login_code(self, identity: Identity, now: float) -> str:
-        """Issues a one-time login code for ``identity``, which ``open`` exchanges for a session."""
+        """Issues a one-time login code for ``identity``, which ``redeem_login_code`` exchanges for a session."""
         for code in [code for code, (_, end, _) in self._links.items() if end <= now]:
             del self._links[code]
         while len(self._links) >= MAX_LINKS:
@@ -50,7 +50,7 @@ class SessionIssuer:
         self._links[new_code] = identity, now + LINK_SECONDS, ""
         return new_code
 
-    def open(self, code: str, now: float, tab: str = "") -> OpenedSession | None:
+    def redeem_login_code(self, code: str, now: float, tab: str = "") -> OpenedSession | None:
         """Exchange a code for a session. None: it is unknown, used or too old.
 
         ``tab`` is a secret of the browser's tab, which may ask again: browsers drop responses when the network changes.

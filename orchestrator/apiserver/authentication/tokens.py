@@ -63,7 +63,7 @@ class TokenSigner:
             raise ValueError(f"expected an ECDSA or RSA key, found {type(key).__name__}")
         return key
 
-    def derived_secret(self, purpose: str) -> bytes:
+    def derive_secret(self, purpose: str) -> bytes:
         """A secret for another purpose. Each server of the cluster derives the same one."""
         return hashlib.sha256(f"{purpose}\n".encode() + self._pem).digest()
 
@@ -111,7 +111,7 @@ class TokenSigner:
         }
         return jwt.encode(body, self._private_key, algorithm=self._public_jwk["alg"], headers={"kid": self.key_id})
 
-    def read(self, token: str, now: float) -> TokenClaims:
+    def verify_token(self, token: str, now: float) -> TokenClaims:
         """Verify signature, issuer and lifetime of a token and return its claims. Raises ``InvalidToken``.
 
         The signature of a token is verified once: clients send the same one with every request.

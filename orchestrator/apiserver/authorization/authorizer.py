@@ -13,7 +13,7 @@ from orchestrator.apimachinery.field_selectors import parse_field_selector
 from orchestrator.apimachinery.quoting import quote
 from orchestrator.apimachinery.selectors import SelectorError
 from orchestrator.apiserver.authorization.nodes.feed import NodeRelationsWatcher
-from orchestrator.apiserver.authorization.nodes.rules import any_node_may, authorize_node_request
+from orchestrator.apiserver.authorization.nodes.rules import authorize_node_request, is_allowed_for_all_nodes
 from orchestrator.apiserver.authorization.rbac import SUPERUSERS, RbacAuthorizer, RequestAttributes, strip_object_name
 from orchestrator.apiserver.call import Call
 from orchestrator.client.nodes.joining import NODE_REMOVED_MESSAGE
@@ -45,8 +45,8 @@ class Authorizer:
         """The configured authorizers for callers over HTTPS; None means the node authorizer and RBAC."""
 
     def allows(self, identity: Identity, attributes: RequestAttributes) -> str | None:
-        """The reason why the request is allowed, or None. If ``needs_prepare(identity)`` is true, call ``prepare``
-        first."""
+        """The reason why the request is allowed, or None. If ``needs_prefetch(identity)`` is true, call
+        ``prefetch_decisions`` first."""
         if not self.enabled:
             return ""
         if self._is_removed_node(identity):
@@ -54,7 +54,7 @@ class Authorizer:
         if self.chain is not None and identity.remote:
             opinion = self.chain.decide(identity, attributes)
             return opinion.reason if opinion.allowed else None
-        if NODES in identity.groups and self.node_allows(identity, attributes) is not None:
+        if NODES in identity.groups and self.decide_as_node_authorizer(identity, attributes) is not None:
             return ""
         return self.rbac.allows(identity, attributes)
 
@@ -62,23 +62,23 @@ class Authorizer:
         """Whether ``identity`` is a node that somebody has deleted. Neither RBAC nor a webhook allows it anything
         then."""
         node = node_name_of(identity) if identity.remote and self._feed is not None else ""
-        return bool(node) and self._feed is not None and self._feed.relations.is_removed(node, identity.since)
+        return bool(node) and self._feed is not None and self._feed.relations.was_node_removed(node, identity.since)
 
-    def node_allows(self, identity: Identity, attributes: RequestAttributes) -> str | None:
+    def decide_as_node_authorizer(self, identity: Identity, attributes: RequestAttributes) -> str | None:
         """The decision of the node authorizer."""
         return "" if node_name_of(identity) and self._get_node_denial_reason(identity, attributes) is None else None
 
     def _get_node_denial_reason(self, identity: Identity, attributes: RequestAttributes) -> str | None:
         """The reason why the node authorizer does not allow a node's request, or None."""
         if not identity.remote:
-            return None if trusted_node_may(identity, attributes) else ""
+            return None if is_allowed_for_trusted_node(identity, attributes) else ""
         return (
             ""
             if self._feed is None
             else authorize_node_request(self._feed.relations, node_name_of(identity), attributes)
         )
 
-    def needs_prepare(self, identity: Identity) -> bool:
+    def needs_prefetch(self, identity: Identity) -> bool:
         """Whether decisions about ``identity`` need data that has to be fetched first."""
         if not identity.remote or not self.enabled:
             return False
@@ -86,22 +86,22 @@ class Authorizer:
             self._feed is not None and bool(node_name_of(identity))
         )
 
-    async def prepare(self, identity: Identity, requests: Sequence[RequestAttributes]) -> None:
+    async def prefetch_decisions(self, identity: Identity, requests: Sequence[RequestAttributes]) -> None:
         """Fetch what ``allows`` needs to decide about these requests of ``identity``."""
         if self._feed is not None and (node := node_name_of(identity)):
-            await self._feed.prepare(node, requests)
+            await self._feed.refresh_for_requests(node, requests)
         if self.chain is not None:
-            await self.chain.prepare(identity, requests)
+            await self.chain.prefetch_decisions(identity, requests)
 
-    async def decide(self, identity: Identity, attributes: RequestAttributes) -> str | None:
-        """Like ``allows``, but calls ``prepare`` first if necessary."""
-        if self.needs_prepare(identity):
-            await self.prepare(identity, [attributes])
+    async def prefetch_and_decide(self, identity: Identity, attributes: RequestAttributes) -> str | None:
+        """Like ``allows``, but calls ``prefetch_decisions`` first if necessary."""
+        if self.needs_prefetch(identity):
+            await self.prefetch_decisions(identity, [attributes])
         return self.allows(identity, attributes)
 
     async def require_allowed(self, identity: Identity, attributes: RequestAttributes) -> None:
         """Authorizes a request, after fetching the data that the decision needs. Raises Forbidden if it is denied."""
-        if await self.decide(identity, attributes) is None:
+        if await self.prefetch_and_decide(identity, attributes) is None:
             raise self.build_forbidden_error(identity, attributes)
 
     def authorize_call(self, call: Call) -> None:
@@ -136,7 +136,7 @@ class Authorizer:
         False: each name has to be authorized by itself.
         """
         target = request.target
-        if target.resource == "namespaces" or self.needs_prepare(identity):
+        if target.resource == "namespaces" or self.needs_prefetch(identity):
             return False
         if NODES in identity.groups and (identity.remote or target.resource in OWNED_BY_NODES):
             return False
@@ -156,7 +156,7 @@ def node_name_of(identity: Identity) -> str:
     )
 
 
-def is_restricted(identity: Identity) -> bool:
+def is_node_restricted(identity: Identity) -> bool:
     """Whether NodeRestriction applies: to kubelets that connect over HTTPS."""
     return identity.remote and NODES in identity.groups
 
@@ -186,13 +186,13 @@ def add_field_selector(attributes: RequestAttributes, text: str) -> RequestAttri
     return change(name=name) if name and not attributes.name and attributes.verb in ("list", "watch") else change()
 
 
-def trusted_node_may(identity: Identity, attributes: RequestAttributes) -> bool:
+def is_allowed_for_trusted_node(identity: Identity, attributes: RequestAttributes) -> bool:
     """The permissions of Podium's own nodes: those of every node, without writes to another node's Node, Lease or
     CSINode."""
     own = attributes.resource not in OWNED_BY_NODES or attributes.verb in ("get", "list", "watch")
     if not own and attributes.name and attributes.name != identity.user.removeprefix(NODE_USER):
         return False
-    return any_node_may(attributes.verb, attributes.group, attributes.resource, attributes.subresource)
+    return is_allowed_for_all_nodes(attributes.verb, attributes.group, attributes.resource, attributes.subresource)
 
 
 def format_forbidden_message(identity: Identity, attributes: RequestAttributes) -> str:

@@ -35,7 +35,7 @@ class AuthorizerChain:
         return any(isinstance(step, WebhookAuthorizer) for step in self._steps)
 
     def decide(self, identity: Identity, attributes: RequestAttributes) -> AuthorizerDecision:
-        """The decision, from the responses that ``prepare`` has fetched."""
+        """The decision, from the responses that ``prefetch_decisions`` has fetched."""
         if SUPERUSERS in identity.groups:
             return AuthorizerDecision(True)
         reasons = []
@@ -50,7 +50,7 @@ class AuthorizerChain:
             reasons.append(opinion.reason)
         return AuthorizerDecision(None, "\n".join(filter(None, reasons)))
 
-    async def prepare(self, identity: Identity, requests: Sequence[RequestAttributes]) -> None:
+    async def prefetch_decisions(self, identity: Identity, requests: Sequence[RequestAttributes]) -> None:
         """Ask the webhooks, unless an authorizer before them decides."""
         for attributes in requests if SUPERUSERS not in identity.groups else ():
             for step in self._steps:

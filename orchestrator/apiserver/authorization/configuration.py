@@ -16,7 +16,7 @@ from orchestrator.api.cel.errors import CelError
 from orchestrator.apimachinery.durations import parse_go_duration
 from orchestrator.apimachinery.names import check_dns_subdomain
 from orchestrator.apiserver.config_files import raise_config_errors, read_config_file
-from orchestrator.apiserver.webhook_service import WebhookService, read_service
+from orchestrator.apiserver.webhook_service import WebhookService, load_webhook_kubeconfig
 
 if TYPE_CHECKING:
     from orchestrator.api.cel.program import Program
@@ -98,7 +98,7 @@ def load_authorization_config(path: Path) -> Authorizers:
 def build_webhook_settings(webhook: Webhook) -> WebhookAuthorizerSettings:
     """Build the settings of a webhook authorizer, and read its kubeconfig. Raises ValueError."""
     return WebhookAuthorizerSettings(
-        read_service(Path(webhook.connection_info.kube_config_file)),
+        load_webhook_kubeconfig(Path(webhook.connection_info.kube_config_file)),
         tuple(compile_match_condition(condition.expression) for condition in webhook.match_conditions),
         parse_go_duration(webhook.timeout),
         webhook.failure_policy == DENY,

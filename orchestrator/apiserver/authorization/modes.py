@@ -5,7 +5,7 @@ from __future__ import annotations
 from pathlib import Path
 
 from orchestrator.apiserver.authorization.configuration import MODES, WEBHOOK, Authorizers, WebhookAuthorizerSettings
-from orchestrator.apiserver.webhook_service import read_service
+from orchestrator.apiserver.webhook_service import load_webhook_kubeconfig
 
 TIMEOUT_SECONDS = 30.0
 
@@ -21,5 +21,5 @@ def parse_authorization_modes(text: str, webhook: str, allowed_seconds: float, r
     if not webhook:
         return Authorizers(tuple(modes))
     times = {"timeout_seconds": TIMEOUT_SECONDS, "allowed_seconds": allowed_seconds, "refused_seconds": refused_seconds}
-    settings = WebhookAuthorizerSettings(read_service(Path(webhook)), (), denies_on_failure=False, **times)
+    settings = WebhookAuthorizerSettings(load_webhook_kubeconfig(Path(webhook)), (), denies_on_failure=False, **times)
     return Authorizers(tuple(settings if mode == WEBHOOK else mode for mode in modes))

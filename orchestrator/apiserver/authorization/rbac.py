@@ -39,7 +39,7 @@ class RequestAttributes(msgspec.Struct, frozen=True, gc=False):
     def full_resource(self) -> str:
         return f"{self.resource}/{self.subresource}" if self.subresource else self.resource
 
-    def selected_value(self, field: str) -> str:
+    def get_field_selector_value(self, field: str) -> str:
         """The value that the field selector demands of ``field``; "" if there is none."""
         return next((value for name, value in self.fields if name == field), "")
 

@@ -74,9 +74,9 @@ class WebhookAuthorizer:
         settings = self._settings
         failed = 0.0, AuthorizerDecision(False if settings.denies_on_failure else None)
         verdicts = [condition.evaluate(spec) for condition in settings.conditions]
-        if any(not verdict.problem and verdict.value is not True for verdict in verdicts):
+        if any(not verdict.error and verdict.value is not True for verdict in verdicts):
             return 0.0, NO_OPINION
-        condition_error = next((verdict.problem for verdict in verdicts if verdict.problem), "")
+        condition_error = next((verdict.error for verdict in verdicts if verdict.error), "")
         review = {"apiVersion": "authorization.k8s.io/v1", "kind": "SubjectAccessReview", "spec": spec}
         try:
             if condition_error:

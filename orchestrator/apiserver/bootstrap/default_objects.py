@@ -20,7 +20,7 @@ from orchestrator.apiserver.cause import encode_cause
 from orchestrator.apiserver.config import ServerConfig
 from orchestrator.apiserver.flowcontrol.control import GROUP as FLOW_GROUP
 from orchestrator.apiserver.keys import object_key
-from orchestrator.apiserver.storage import StoreClient, encoded_of
+from orchestrator.apiserver.storage import StoreClient, to_encoded_object
 from orchestrator.store.protocol import Change, ChangeOutcome, Value
 
 API_SERVICE = object_key("", "services", NAMESPACE, NAME)
@@ -90,11 +90,11 @@ class DefaultObjectReconciler:
         """What replaces the stored ``value`` of the default object ``obj``; None if it stays."""
         match obj["kind"]:
             case "ConfigMap":
-                return merge_auth_config(encoded_of(value).decode(), obj["data"])
+                return merge_auth_config(to_encoded_object(value).decode(), obj["data"])
             case "ServiceCIDR":
-                return add_second_ip_family(encoded_of(value).decode(), obj)
+                return add_second_ip_family(to_encoded_object(value).decode(), obj)
             case "ClusterRole" | "ClusterRoleBinding" | "Role" | "RoleBinding":
-                stored = encoded_of(value).decode()
+                stored = to_encoded_object(value).decode()
                 return (
                     self._prepare_new_object(obj, timestamp)
                     if binds_another_role(stored, obj)

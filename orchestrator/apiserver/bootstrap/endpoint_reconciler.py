@@ -16,7 +16,7 @@ from orchestrator.apimachinery.meta import rfc3339
 from orchestrator.apiserver.bootstrap.endpoints import NAME, NAMESPACE, ServerAddress, build_api_endpoints
 from orchestrator.apiserver.cause import encode_cause
 from orchestrator.apiserver.keys import object_key
-from orchestrator.apiserver.storage import StoreClient, encoded_of
+from orchestrator.apiserver.storage import StoreClient, to_encoded_object
 from orchestrator.store.protocol import Change, Value
 
 MASTER_LEASES = "masterleases/"
@@ -53,7 +53,7 @@ class EndpointReconciler:
             await self._storage.commit([Change(_build_lease_key(self._own_address), (b"",), lease=self._lease)])
         await self._write_endpoints(sorted({self._own_address, *servers}))
 
-    async def withdraw(self) -> None:
+    async def withdraw_own_address(self) -> None:
         """Remove this server's address when it stops, unless it is the last one. Raises ``StatusError``."""
         lease, self._lease = self._lease, 0
         if lease:
@@ -89,7 +89,7 @@ def plan_endpoint_changes(
             metadata = obj["metadata"] | {"uid": uid(), "creationTimestamp": timestamp}
             changes.append(Change(key, encode(obj | {"metadata": metadata}).parts(), expect=0, cause=cause))
             continue
-        stored = encoded_of(value)
+        stored = to_encoded_object(value)
         if stored.decode_rest() != {name: part for name, part in obj.items() if name != "metadata"}:
             metadata = stored.decode_metadata()
             if "generation" in metadata:

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterable
 
 from orchestrator.apimachinery.encoded import Object, encode
-from orchestrator.apiserver.storage import encoded_of
+from orchestrator.apiserver.storage import to_encoded_object
 from orchestrator.store.protocol import Change, Value
 
 FLOW = "flowcontrol.apiserver.k8s.io/v1"
@@ -72,7 +72,7 @@ OBSOLETE = ("endpoint-controller", "workload-leader-election")
 def build_flow_control_objects() -> list[Object]:
     return [
         *(build_limited_level(*row) for row in LEVELS),
-        *build_special_levels(),
+        *build_mandatory_levels(),
         *(build_flow_schema(*row) for row in SCHEMAS),
     ]
 
@@ -84,7 +84,7 @@ def build_limited_level(name: str, shares: int, lendable: int, queues: int, hand
     return build_priority_level(name, {"type": "Limited", "limited": limited})
 
 
-def build_special_levels() -> list[Object]:
+def build_mandatory_levels() -> list[Object]:
     exempt = {"type": "Exempt", "exempt": {"nominalConcurrencyShares": 0, "lendablePercent": 0}}
     limited = {"nominalConcurrencyShares": 5, "lendablePercent": 0, "limitResponse": {"type": "Reject"}}
     return [
@@ -136,7 +136,7 @@ def plan_flow_control_updates(stored_values: Iterable[Value]) -> list[Change]:
     wanted = {(obj["kind"], obj["metadata"]["name"]): obj["spec"] for obj in build_flow_control_objects()}
     changes = []
     for value in stored_values:
-        stored = encoded_of(value).decode()
+        stored = to_encoded_object(value).decode()
         if not is_auto_updated(stored):
             continue
         name = stored["metadata"]["name"]

@@ -16,7 +16,7 @@ NAMESPACES = ("default", "kube-system", "kube-public", "kube-node-lease")
 AUTH_CONFIG = "extension-apiserver-authentication"
 
 
-def bootstrap_objects(config: ServerConfig, client_ca: str = "") -> list[Object]:
+def build_bootstrap_objects(config: ServerConfig, client_ca: str = "") -> list[Object]:
     """All bootstrap objects, namespaces first. ``client_ca``: the CA for client certificates, as PEM."""
     return [
         *(build_namespace(name) for name in NAMESPACES),
@@ -64,7 +64,7 @@ def build_priority_classes() -> list[Object]:
     ]
 
 
-def service_address(config: ServerConfig) -> str:
+def get_api_service_ip(config: ServerConfig) -> str:
     """The ClusterIP of the Service ``default/kubernetes``: the first address of the service range."""
     return str(parse_networks(config.service_cidr)[0][1])
 
@@ -74,7 +74,7 @@ def build_api_service(config: ServerConfig) -> list[Object]:
 
     ``EndpointReconciler`` adds the addresses of other API servers.
     """
-    address = service_address(config)
+    address = get_api_service_ip(config)
     meta: Object = {"name": NAME, "namespace": NAMESPACE}
     service = {
         "apiVersion": "v1",

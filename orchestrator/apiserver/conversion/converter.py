@@ -23,7 +23,7 @@ from orchestrator.apiserver.conversion.review import (
     format_group_version_kind,
     parse_conversion_response,
 )
-from orchestrator.apiserver.storage import encoded_of
+from orchestrator.apiserver.storage import to_encoded_object
 from orchestrator.apiserver.uids import new_uid
 from orchestrator.store.protocol import Value
 
@@ -68,16 +68,16 @@ class WebhookConverter:
         return results
 
     async def _call_webhook(
-        self, resource: CustomResource, objects: Sequence[Object], texts: Sequence[bytes]
+        self, resource: CustomResource, objects: Sequence[Object], json_objects: Sequence[bytes]
     ) -> list[Object]:
-        """Convert ``objects`` with one call of the webhook. ``texts`` are the same objects as JSON."""
+        """Convert ``objects`` with one call of the webhook. ``json_objects`` are the same objects as JSON."""
         webhook = resource.webhook
         assert webhook is not None
         uid = new_uid(self._random)
         try:
             if not webhook.version:
                 raise ConversionFailed(f"failed: {UNKNOWN_VERSION}")
-            body = encode_conversion_request(webhook.version, uid, resource.api_version, texts)
+            body = encode_conversion_request(webhook.version, uid, resource.api_version, json_objects)
             reply = await self._client.post(_get_webhook_address(webhook), TIMEOUT_SECONDS, body)
             return parse_conversion_response(reply, webhook.version, uid, resource.api_version, objects)
         except CallFailed as failure:
@@ -92,13 +92,13 @@ class WebhookConverter:
         cached = self._get_current_cache().get((value.key, value.mod_revision, resource.api_version))
         if cached is not None:
             return cached.decode()
-        obj = resource.normalize_stored(encoded_of(value).decode())
+        obj = resource.normalize_stored(to_encoded_object(value).decode())
         return obj if obj["apiVersion"] == resource.api_version else None
 
     async def convert_value(self, resource: CustomResource, value: Value) -> Object:
         """The object of one stored value, in the version of ``resource``."""
         converted = await self.convert_values(resource, [value])
-        return encoded_of(converted[0]).decode()
+        return to_encoded_object(converted[0]).decode()
 
     async def convert_values(self, resource: CustomResource, values: Sequence[Value]) -> list[Value]:
         """Stored values with their objects in the version of ``resource``. Those that need the webhook share a call."""
@@ -108,7 +108,7 @@ class WebhookConverter:
         for place, value in enumerate(values):
             result = cache.get((value.key, value.mod_revision, api_version))
             if result is None:
-                obj = resource.normalize_stored(encoded_of(value).decode())
+                obj = resource.normalize_stored(to_encoded_object(value).decode())
                 if obj["apiVersion"] == api_version:
                     result = encode(obj, value.mod_revision)
                 else:

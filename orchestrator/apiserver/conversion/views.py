@@ -28,7 +28,7 @@ def needs_webhook_conversion(obj: Object | None, resource: Resource) -> bool:
 
 def find_unprepared_versions(write: Write, resources: Iterable[Resource]) -> dict[str, Resource]:
     """The resources into whose version ``prepare_views`` has to convert an object of the write first, by apiVersion."""
-    views = write.views or {}
+    views = write.converted_objects or {}
     return {
         resource.api_version: resource
         for resource in resources
@@ -43,7 +43,7 @@ async def prepare_views(converter: WebhookConverter, write: Write, resources: It
         assert isinstance(resource, CustomResource)
         foreign = [obj for obj in (write.new, write.old) if obj is not None and needs_webhook_conversion(obj, resource)]
         converted = await converter.convert(resource, foreign)
-        views = write.views = write.views or {}
+        views = write.converted_objects = write.converted_objects or {}
         views.update({(id(obj), version): (obj, view) for obj, view in zip(foreign, converted, strict=True)})
 
 
@@ -51,7 +51,7 @@ def get_prepared_view(write: Write, obj: Object | None, resource: Resource) -> O
     """The object, converted if ``resource`` needs that. Raises ``StatusError`` if it is not prepared."""
     if not needs_webhook_conversion(obj, resource):
         return obj
-    entry = (write.views or {}).get((id(obj), resource.api_version))
+    entry = (write.converted_objects or {}).get((id(obj), resource.api_version))
     if entry is None:
         raise errors.internal(f"the object cannot be converted to {resource.api_version} at this stage")
     return entry[1]

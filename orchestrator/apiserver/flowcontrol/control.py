@@ -84,7 +84,7 @@ class FlowControl:
             if not self.ready:
                 for plural in (SCHEMAS, LEVELS):
                     self._mirror.add_resource(GROUP, plural)
-                    self._mirror.listen(GROUP, plural, self._on_configuration_changed)
+                    self._mirror.add_listener(GROUP, plural, self._on_configuration_changed)
                 await self._follow()
                 self.ready = True
 

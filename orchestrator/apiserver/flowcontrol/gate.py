@@ -36,7 +36,7 @@ class FlowControlGate:
         """Whether the message has to wait, because the FlowSchemas and priority levels are not loaded yet."""
         return message.identity.remote and not self._flows.ready
 
-    async def start_and_submit(self, message: ApiRequest) -> Response:
+    async def load_config_and_submit(self, message: ApiRequest) -> Response:
         try:
             await self._flows.start()
         except errors.StatusError as error:

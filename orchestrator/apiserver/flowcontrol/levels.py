@@ -92,7 +92,10 @@ class PriorityLevel:
 
     def enqueue(self, flow: str, waiter: SeatFuture) -> bool:
         """Let a request wait. False: the queues of its flow are full, or the level has none."""
-        hand = [self.queues[number] for number in deal_hand(f"{self.name}/{flow}", len(self.queues), self.hand_size)]
+        hand = [
+            self.queues[number]
+            for number in choose_shuffle_shard(f"{self.name}/{flow}", len(self.queues), self.hand_size)
+        ]
         if not hand:
             return False
         queue = min(hand, key=lambda candidate: len(candidate.waiting))
@@ -210,7 +213,7 @@ def _get_nominal_shares(obj: Object) -> int:
     return settings.get("nominalConcurrencyShares") or 0
 
 
-def deal_hand(flow: str, queues: int, hand: int) -> list[int]:
+def choose_shuffle_shard(flow: str, queues: int, hand: int) -> list[int]:
     """The queues of a flow (shuffle sharding): ``hand`` distinct numbers below ``queues``, the same at every call."""
     rest = int.from_bytes(hashlib.blake2b(flow.encode(), digest_size=16).digest(), "big")
     deck = list(range(queues))

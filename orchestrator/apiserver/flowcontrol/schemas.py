@@ -38,18 +38,18 @@ class FlowRule(NamedTuple):
 
 
 class FlowSchema(NamedTuple):
-    """A FlowSchema. ``by``: what tells its flows apart, ``ByUser``, ``ByNamespace`` or "" for a single flow."""
+    """A FlowSchema. ``distinguisher`` separates its flows: ``ByUser``, ``ByNamespace`` or "" for a single flow."""
 
     precedence: int
     name: str
     uid: str
     level: str
-    by: str
+    distinguisher: str
     rules: tuple[FlowRule, ...]
 
     def get_flow_name(self, identity: Identity, attributes: RequestAttributes) -> str:
         """The name of the flow that a request belongs to."""
-        return {"ByUser": identity.user, "ByNamespace": attributes.namespace}.get(self.by, "")
+        return {"ByUser": identity.user, "ByNamespace": attributes.namespace}.get(self.distinguisher, "")
 
 
 def read_schema(obj: Object) -> FlowSchema:

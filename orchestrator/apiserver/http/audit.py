@@ -19,7 +19,7 @@ from orchestrator.apiserver.frontend_messages import ReportAuditStage, ServerReq
 from orchestrator.apiserver.http.encoding.negotiation import JSON
 from orchestrator.apiserver.http.paths import parse_resource_path
 from orchestrator.client.protocol import ApiRequest, Identity, Request, RequestOrigin, Target, Verb
-from orchestrator.http.headers import upgrade_protocol
+from orchestrator.http.headers import get_upgrade_protocol
 
 CURRENT: ContextVar[RequestAuditState | None] = ContextVar("visit", default=None)
 """The audit state of the request that the running task handles."""
@@ -43,7 +43,7 @@ class RequestAuditState:
         self.verb = "get" if request.method == "HEAD" else request.method.lower()
         if parsed_path is not None:
             watches = parsed_path.watch or request.query.get("watch") in ("1", "true")
-            self.verb = resource_verb(self.verb, named=bool(parsed_path.target.name), watches=watches)
+            self.verb = derive_audit_verb(self.verb, named=bool(parsed_path.target.name), watches=watches)
         self.code = 0
         """The status code that was sent to the client; 0 before the response begins."""
         self.received = False
@@ -109,10 +109,10 @@ def audit_request_received(api: Ref[ServerRequest]) -> None:
 def audit_response_started(api: Ref[ServerRequest], headers: Mapping[str, str]) -> None:
     """Record the start of a streaming response that the API server's actor does not send itself."""
     if (audit_state := CURRENT.get()) is not None:
-        audit_state.report_started(api, 101 if upgrade_protocol(headers) else OK)
+        audit_state.report_started(api, 101 if get_upgrade_protocol(headers) else OK)
 
 
-def resource_verb(method: str, *, named: bool, watches: bool) -> str:
+def derive_audit_verb(method: str, *, named: bool, watches: bool) -> str:
     """The verb of a request for a resource, whether or not the resource has it."""
     if method == "get":
         return "watch" if watches else "get" if named else "list"

@@ -27,11 +27,11 @@ class CatalogReplica:
         self._context = context
         self._api = api
         self._following = False
-        """Whether ``_follow_changes`` runs."""
+        """Whether ``_poll_definition_changes`` runs."""
         self.catalog = ResourceCatalog(load_schema())
         self.apis: dict[tuple[str, str], AggregatedApi] = {}
         """The aggregated APIs by group and version. They are updated together with the catalog."""
-        self.streams = OpenStreams(self._start_following)
+        self.streams = OpenStreams(self._start_definition_polling)
         """The requests that are open. Watches of a custom kind end when its definition changes."""
 
     async def find_resource(self, target: Target) -> Resource | None:
@@ -54,14 +54,14 @@ class CatalogReplica:
             }
             # Delayed, as in Kubernetes: kopf exits if its watch of a deleted kind ends before it learns of the
             # deletion.
-            self._context.clock.call_later(LINGER_SECONDS, lambda: self.streams.end_outdated(self.catalog))
+            self._context.clock.call_later(LINGER_SECONDS, lambda: self.streams.end_outdated_watches(self.catalog))
 
-    def _start_following(self) -> None:
+    def _start_definition_polling(self) -> None:
         if not self._following:
             self._following = True
-            self._context.task(self._follow_changes(), "definitions")
+            self._context.task(self._poll_definition_changes(), "definitions")
 
-    async def _follow_changes(self) -> None:
+    async def _poll_definition_changes(self) -> None:
         """Learn of changed definitions while custom kinds are watched, because these watches have to end then."""
         while True:
             await self._context.clock.sleep(FOLLOW_SECONDS)

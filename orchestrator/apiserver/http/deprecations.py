@@ -11,8 +11,8 @@ DEPRECATED = {
 }
 
 
-def deprecation_of(resource: Resource) -> str:
+def get_deprecation_warning(resource: Resource) -> str:
     """The warning; "" if the resource is not deprecated."""
     if isinstance(resource, CustomResource):
-        return resource.deprecation
+        return resource.deprecation_warning
     return DEPRECATED.get((resource.group, resource.plural), "")

@@ -31,7 +31,7 @@ MEASURED = "metrics.k8s.io"
 ResourceHandler = Callable[[Exchange, ResourcePath, FoundRevision], Awaitable[web.StreamResponse]]
 
 
-async def serve_past(
+async def serve_historical_read(
     serve_resource: ResourceHandler, serve_document: Handler, exchange: Exchange
 ) -> web.StreamResponse:
     """Serve a read at an earlier time. It is authorized by the user's current permissions."""
@@ -54,7 +54,7 @@ async def serve_past(
     return await serve_resource(exchange, path, past)
 
 
-def require_readable_in_past(verb: Verb, group: str, subresource: str) -> None:
+def require_historical_read(verb: Verb, group: str, subresource: str) -> None:
     """Check that a request reads stored objects, since nothing else can be read at an earlier time. Raises
     BadRequest."""
     if verb not in READ or subresource:

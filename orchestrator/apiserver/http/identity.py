@@ -9,8 +9,8 @@ from aiohttp import web
 
 from actors import Clock, Ref
 from orchestrator.apimachinery import errors
-from orchestrator.apiserver.authentication.authenticator import certificate_identity
-from orchestrator.apiserver.authentication.credentials import impersonated_extra, websocket_token
+from orchestrator.apiserver.authentication.authenticator import read_certificate_identity
+from orchestrator.apiserver.authentication.credentials import read_impersonated_extra, read_websocket_token
 from orchestrator.apiserver.frontend_messages import Authenticate, ServerRequest
 from orchestrator.apiserver.http.audit import CURRENT
 from orchestrator.client.protocol import Identity
@@ -32,7 +32,7 @@ class CallerAuthenticator:
         """Returns the identity of the caller, or the impersonated one. Raises Unauthorized or Forbidden."""
         headers = request.headers
         certificate = request.transport.get_extra_info("peercert") if request.transport else None
-        identity = certificate_identity(certificate) if certificate else None
+        identity = read_certificate_identity(certificate) if certificate else None
         token = "" if identity is not None else _read_bearer_token(headers)
         impersonates = "Impersonate-User" in headers
         if token and not impersonates:
@@ -45,7 +45,7 @@ class CallerAuthenticator:
                 headers.get("Impersonate-User", ""),
                 tuple(headers.getall("Impersonate-Group", ())),
                 headers.get("Impersonate-Uid", ""),
-                impersonated_extra(headers),
+                read_impersonated_extra(headers),
                 request.path,
             )
             reply = await self._api.ask(message, seconds)
@@ -81,4 +81,4 @@ class CallerAuthenticator:
 
 def _read_bearer_token(headers: Mapping[str, str]) -> str:
     scheme, _, token = headers.get("Authorization", "").partition(" ")
-    return token.strip() if scheme.lower() == "bearer" else websocket_token(headers)
+    return token.strip() if scheme.lower() == "bearer" else read_websocket_token(headers)

@@ -24,10 +24,10 @@ from orchestrator.apiserver.http.routing import Exchange, ServerState
 from orchestrator.apiserver.http.server_documents import (
     METRICS_TEXT,
     Document,
+    collect_process_metrics,
     find_api_document,
     health_document,
     health_metrics,
-    process_metrics,
     respond_with_document,
 )
 
@@ -60,7 +60,7 @@ async def serve_metrics(requests: RequestMetrics, exchange: Exchange) -> web.Res
         *collect_actor_metrics(context.system.tree()),
     ]
     body = await context.blocking(encode_metrics, families)  # thousands of samples would block the event loop
-    return _respond_with_document(exchange.request, Document(process_metrics() + body, METRICS_TEXT))
+    return _respond_with_document(exchange.request, Document(collect_process_metrics() + body, METRICS_TEXT))
 
 
 async def serve_status_report(make_report: Callable[[], Awaitable[Object]], exchange: Exchange) -> web.Response:

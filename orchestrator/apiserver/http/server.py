@@ -31,20 +31,20 @@ from orchestrator.apiserver.http.closing import StoppableWebServer, abort_idle_c
 from orchestrator.apiserver.http.cluster_info import serve_cluster_info
 from orchestrator.apiserver.http.deadline import parse_timeout
 from orchestrator.apiserver.http.definitions import CatalogReplica
-from orchestrator.apiserver.http.deprecations import deprecation_of
+from orchestrator.apiserver.http.deprecations import get_deprecation_warning
 from orchestrator.apiserver.http.encoding.bodies import (
     MAX_BODY_BYTES,
     EncodedBody,
-    encode_body,
-    encode_patch,
+    body_to_msgpack,
     parse_patch_type,
+    patch_to_msgpack,
 )
 from orchestrator.apiserver.http.encoding.json_cache import JsonCache
 from orchestrator.apiserver.http.encoding.list_cache import ListCache, ListCacheEntry
 from orchestrator.apiserver.http.encoding.negotiation import JSON, PROTOBUF, YAML, negotiate_media_type
 from orchestrator.apiserver.http.encoding.protobuf import has_protobuf
 from orchestrator.apiserver.http.encoding.responses import ResponseFormat, build_http_response
-from orchestrator.apiserver.http.history import AT, require_readable_in_past, serve_past
+from orchestrator.apiserver.http.history import AT, require_historical_read, serve_historical_read
 from orchestrator.apiserver.http.identity import CallerAuthenticator
 from orchestrator.apiserver.http.metrics import RequestMetrics
 from orchestrator.apiserver.http.middleware import (
@@ -184,7 +184,9 @@ class HttpServer(Actor):
         """The routing table. The table is also available before the actor starts."""
         public, authenticated, authorized = Access.PUBLIC, Access.AUTHENTICATED, Access.PATH_AUTHORIZED
         serve_document = self._documents.serve_document
-        serve_earlier_state = partial(serve_past, self.serve_resource, partial(authorize_path, serve_document))
+        serve_earlier_state = partial(
+            serve_historical_read, self.serve_resource, partial(authorize_path, serve_document)
+        )
         report_handlers = [] if self._report is None else [partial(serve_status_report, self._report)]
         return [
             *self._extra_routes,
@@ -249,14 +251,14 @@ class HttpServer(Actor):
                 return make_not_found_response()
             raise errors.no_such_route()
         if moment is not None:
-            require_readable_in_past(verb_of(request, path, resource), target.group, target.subresource)
+            require_historical_read(verb_of(request, path, resource), target.group, target.subresource)
         verb = verb_of(request, path, resource)
         view = self._negotiate_format(request)
         if view.media.type == PROTOBUF and not has_protobuf(resource, view.media):
             raise errors.not_acceptable((JSON, YAML))
         api_request = await self._decode_request(request, verb, path, resource)
         if moment is not None:
-            api_request = at_revision(api_request, moment.revision)
+            api_request = with_past_revision(api_request, moment.revision)
         audit_state, entry = CURRENT.get(), None
         # The list cache is bypassed when auditing, because the audit log may record the items.
         if verb is Verb.LIST and audit_state is None and not view.media.as_kind:
@@ -275,7 +277,7 @@ class HttpServer(Actor):
         response = await self.call_api_server(request, message, seconds)
         key = (verb.value, target.group, target.version, target.resource, target.subresource, response.code)
         self._request_metrics.observe(key, self.context.clock.monotonic() - began)
-        if deprecated := deprecation_of(resource):
+        if deprecated := get_deprecation_warning(resource):
             response = msgspec.structs.replace(response, warnings=(deprecated, *response.warnings))
         return await self._encode_response(response, view, resource, None if moment is None else moment.at, entry)
 
@@ -323,10 +325,10 @@ class HttpServer(Actor):
         if verb not in (Verb.GET, Verb.LIST, Verb.WATCH):
             raw = await read_body(request)
             if kind is not None:
-                body = encode_patch(raw, kind)
+                body = patch_to_msgpack(raw, kind)
             else:
                 content_type = request.headers.get("Content-Type", "")
-                body = encode_body(raw, content_type, body_kind(request.method, path, resource))
+                body = body_to_msgpack(raw, content_type, body_kind(request.method, path, resource))
         encoded, problems, order = body
         return Request(verb, path.target, encoded, kind, options, problems=problems, order=order)
 
@@ -335,7 +337,7 @@ def with_field_manager(options: Options, manager: str) -> Options:
     return msgspec.structs.replace(options, field_manager=manager)
 
 
-def at_revision(request: Request, revision: int) -> Request:
+def with_past_revision(request: Request, revision: int) -> Request:
     return msgspec.structs.replace(request, options=msgspec.structs.replace(request.options, at=revision))
 
 

@@ -84,7 +84,7 @@ def find_api_document(
 
 def discovery_document(path: str, accept: str, address: str, catalog: ResourceCatalog) -> Document | None:
     """Aggregated discovery if the client accepts it, else the legacy document."""
-    if wants_aggregated(accept):
+    if accepts_aggregated_discovery(accept):
         return get_cached_document(
             catalog, f"aggregated {path}", lambda: _build_aggregated_discovery(catalog, core=path == "/api")
         )
@@ -92,7 +92,7 @@ def discovery_document(path: str, accept: str, address: str, catalog: ResourceCa
     return Document(orjson.dumps(legacy), vary=True)
 
 
-def wants_aggregated(accept: str) -> bool:
+def accepts_aggregated_discovery(accept: str) -> bool:
     for clause in parse_accept(accept) if accept else ():
         if clause.as_kind == "APIGroupDiscoveryList":
             if clause.parameters.get("v") == "v2":
@@ -192,7 +192,7 @@ def version_document(config: ServerConfig, catalog: ResourceCatalog) -> Document
 GO_MACHINES = {"x86_64": "amd64", "aarch64": "arm64"}
 
 
-def process_metrics() -> bytes:
+def collect_process_metrics() -> bytes:
     from prometheus_client import REGISTRY, generate_latest  # deferred: the import takes 25 ms
 
     return generate_latest(REGISTRY)

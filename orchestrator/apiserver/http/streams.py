@@ -51,7 +51,7 @@ class OpenStreams:
             if frames is not None:
                 self.custom_watches.pop(frames, None)
 
-    def end_outdated(self, catalog: ResourceCatalog) -> None:
+    def end_outdated_watches(self, catalog: ResourceCatalog) -> None:
         """End the watches of custom kinds whose definition was changed or removed: their objects look different now."""
         for frames, resource in self.custom_watches.items():
             current = catalog.resource(resource.group, resource.version, resource.plural)

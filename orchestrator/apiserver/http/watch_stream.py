@@ -16,8 +16,14 @@ from orchestrator.apiserver.http.encoding.negotiation import JSON, PROTOBUF
 from orchestrator.apiserver.http.encoding.protobuf import WATCH_TYPE, ProtobufFrameWriter
 from orchestrator.apiserver.http.encoding.responses import FLOW_HEADERS, ResponseFormat
 from orchestrator.apiserver.http.streams import OpenStreams
-from orchestrator.apiserver.http.watching import CREDIT_FRAMES, Stream, WatchEventEncoder, WatchWriter, status_line
-from orchestrator.apiserver.http.websocket_streams import is_websocket, send_lines
+from orchestrator.apiserver.http.watching import (
+    CREDIT_FRAMES,
+    Stream,
+    WatchEventEncoder,
+    WatchWriter,
+    encode_error_event,
+)
+from orchestrator.apiserver.http.websocket_streams import is_websocket, serve_websocket_watch
 from orchestrator.client.client import decode_status
 from orchestrator.client.protocol import ApiRequest, Response
 
@@ -65,7 +71,7 @@ async def stream_watch(
                 LoopClock(),  # the client waits in real time, even if the cluster's clock is virtual
             )
             if is_websocket(request.headers):
-                return await send_lines(request, writer.run)
+                return await serve_websocket_watch(request, writer.run)
             stream = await open_event_stream(request, encoder.view, audit_id, response.flow)
             await writer.run(_wrap_for_format(stream, encoder.view))
             await stream.write_eof()
@@ -92,9 +98,9 @@ async def send_watch_error(
 ) -> web.StreamResponse:
     """The whole response to a watch that fails with one of ``SENT_AS_EVENT``."""
     if is_websocket(request.headers):
-        return await send_lines(request, lambda lines: lines.write(status_line(status)))
+        return await serve_websocket_watch(request, lambda lines: lines.write(encode_error_event(status)))
     stream = await open_event_stream(request, view, audit_id)
-    await _wrap_for_format(stream, view).write(status_line(status))
+    await _wrap_for_format(stream, view).write(encode_error_event(status))
     await stream.write_eof()
     return stream
 

@@ -20,7 +20,7 @@ from orchestrator.apimachinery.encoded import EncodedObject, Object
 from orchestrator.apiserver.frontend_messages import ServerRequest
 from orchestrator.apiserver.http.encoding.json_cache import JsonCache
 from orchestrator.apiserver.http.encoding.responses import ResponseFormat
-from orchestrator.apiserver.http.encoding.tables import partial_of, table_of
+from orchestrator.apiserver.http.encoding.tables import build_partial_metadata, build_table
 from orchestrator.client.protocol import Response
 from orchestrator.store.protocol import Event, Refusal, Unwatch, WatchCredit, WatchEnded, WatchFrame
 
@@ -70,7 +70,7 @@ class WatchEventEncoder:
         version = self.view.media.parameters.get("v", "v1")
         match self.view.media.as_kind:
             case "Table":
-                table = table_of(
+                table = build_table(
                     self.resource,
                     [encoded],
                     self.now(),
@@ -84,7 +84,7 @@ class WatchEventEncoder:
                 table["metadata"] = {"resourceVersion": str(encoded.revision)}
                 return orjson.dumps(table)
             case "PartialObjectMetadata" | "PartialObjectMetadataList":
-                return orjson.dumps(partial_of(encoded, version))
+                return orjson.dumps(build_partial_metadata(encoded, version))
         return self.cache.get(encoded, self.resource.api_version)
 
     def encode_bookmark(self, revision: int, *, initial_end: bool = False) -> bytes:
@@ -95,7 +95,7 @@ class WatchEventEncoder:
         match self.view.media.as_kind:
             case "Table":
                 obj: Object = {"kind": "Table", "apiVersion": f"meta.k8s.io/{version}", "metadata": metadata}
-                marked = partial_of(EncodedObject(b"\x80", b"", b"\x80")) | {"metadata": metadata}
+                marked = build_partial_metadata(EncodedObject(b"\x80", b"", b"\x80")) | {"metadata": metadata}
                 obj |= {"columnDefinitions": [], "rows": [{"cells": [], "object": marked}]}
             case "PartialObjectMetadata" | "PartialObjectMetadataList":
                 obj = {"kind": "PartialObjectMetadata", "apiVersion": f"meta.k8s.io/{version}", "metadata": metadata}
@@ -118,16 +118,16 @@ def _get_event_object(event: Event) -> EncodedObject:
     return EncodedObject(metadata, status, rest, event.value.mod_revision)
 
 
-def error_line(ended: WatchEnded) -> bytes:
+def encode_watch_ended_event(ended: WatchEnded) -> bytes:
     """The ERROR event for a watch that the store ended."""
     if ended.reason in (Refusal.COMPACTED, Refusal.SLOW):
         error = errors.expired("The resourceVersion for the provided watch is too old.")
     else:
         error = errors.internal(f"the watch ended: {ended.message}")
-    return status_line(error.status)
+    return encode_error_event(error.status)
 
 
-def status_line(status: Object) -> bytes:
+def encode_error_event(status: Object) -> bytes:
     """The ERROR event with this ``Status``."""
     return orjson.dumps({"type": "ERROR", "object": status}) + b"\n"
 
@@ -141,9 +141,9 @@ class WatchWriter:
     frames: asyncio.Queue[Any]
     api: Ref[ServerRequest]
     bookmarks: bool
-    initial: bool
+    sends_initial_events: bool
     """The client requested initial events and expects a bookmark after them."""
-    seconds: float
+    timeout_seconds: float
     clock: Any
 
     async def run(self, stream: Stream) -> None:
@@ -151,7 +151,7 @@ class WatchWriter:
         for item in self.response.items or ():
             await stream.write(self.encoder.encode_event(b"ADDED", item))
         revision = self.response.revision
-        if self.initial:
+        if self.sends_initial_events:
             await stream.write(self.encoder.encode_bookmark(revision, initial_end=True))
         try:
             await self._write_live_events(stream, revision)
@@ -159,7 +159,7 @@ class WatchWriter:
             self.api.tell_nowait(Unwatch(self.response.watch))
 
     async def _write_live_events(self, stream: Stream, revision: int) -> None:
-        end = self.clock.monotonic() + self.seconds
+        end = self.clock.monotonic() + self.timeout_seconds
         last_bookmark_time = self.clock.monotonic()
         while (remaining := end - self.clock.monotonic()) > 0:
             try:
@@ -170,7 +170,7 @@ class WatchWriter:
             if isinstance(frame, FinishWatch):
                 break
             if isinstance(frame, WatchEnded):
-                await stream.write(error_line(frame))
+                await stream.write(encode_watch_ended_event(frame))
                 return
             revision = frame.revision
             self.api.tell_nowait(WatchCredit(frame.watch, 1))
@@ -180,5 +180,5 @@ class WatchWriter:
             if self.bookmarks and self.clock.monotonic() - last_bookmark_time >= BOOKMARK_SECONDS:
                 last_bookmark_time = self.clock.monotonic()
                 await stream.write(self.encoder.encode_bookmark(revision))
-        if self.bookmarks and self.seconds > LAST_BOOKMARK_SECONDS:
+        if self.bookmarks and self.timeout_seconds > LAST_BOOKMARK_SECONDS:
             await stream.write(self.encoder.encode_bookmark(revision))

@@ -49,14 +49,18 @@ class WebSocketChunkWriter:
             await self._socket.send_bytes(data)
 
 
-async def send_lines(request: web.BaseRequest, run: Callable[[Stream], Awaitable[None]]) -> web.WebSocketResponse:
+async def serve_websocket_watch(
+    request: web.BaseRequest, run: Callable[[Stream], Awaitable[None]]
+) -> web.WebSocketResponse:
     """Serve a watch. Like Kubernetes, accept any subprotocol that the client offers: browsers require a response."""
     return await _serve_websocket(
         request, offered_subprotocols(request.headers)[:1], lambda socket: run(WebSocketLineWriter(socket))
     )
 
 
-async def send_chunks(request: web.BaseRequest, run: Callable[[Stream], Awaitable[None]]) -> web.WebSocketResponse:
+async def serve_websocket_log(
+    request: web.BaseRequest, run: Callable[[Stream], Awaitable[None]]
+) -> web.WebSocketResponse:
     """Serve a log over a WebSocket."""
     return await _serve_websocket(request, (BYTES, BASE64), lambda socket: run(WebSocketChunkWriter(socket)))
 

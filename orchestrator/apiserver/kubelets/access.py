@@ -9,7 +9,7 @@ from __future__ import annotations
 from aiohttp import web
 
 from orchestrator.apimachinery.encoded import Object
-from orchestrator.apiserver.authentication.authenticator import certificate_identity
+from orchestrator.apiserver.authentication.authenticator import read_certificate_identity
 from orchestrator.client.client import Client
 from orchestrator.client.kinds import Kind
 
@@ -43,7 +43,7 @@ async def check_kubelet_access(client: Client, node: str, request: web.BaseReque
 async def _authenticate_user(client: Client, request: web.BaseRequest) -> Object | None:
     """The verified user of a request; None if it has no valid credentials."""
     certificate = request.transport.get_extra_info("peercert") if request.transport else None
-    identity = certificate_identity(certificate) if certificate else None
+    identity = read_certificate_identity(certificate) if certificate else None
     if identity is not None:
         return {"username": identity.user, "groups": list(identity.groups)}
     scheme, _, token = request.headers.get("Authorization", "").partition(" ")

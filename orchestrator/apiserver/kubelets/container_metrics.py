@@ -39,7 +39,7 @@ class _MeasuredContainer(NamedTuple):
     limits: Mapping[str, str]
 
 
-def container_metrics(usage: NodeUsage, pods: Iterable[Object]) -> bytes:
+def build_cadvisor_metrics(usage: NodeUsage, pods: Iterable[Object]) -> bytes:
     pods_by_uid = {pod["metadata"]["uid"]: pod for pod in pods}
     containers = [
         container

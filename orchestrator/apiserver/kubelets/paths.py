@@ -17,10 +17,10 @@ from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.quoting import quote
 from orchestrator.apiserver.authorization.rbac import SUPERUSERS
 from orchestrator.apiserver.frontend_messages import Backend, PodLocation
-from orchestrator.apiserver.http.server_documents import METRICS_TEXT, process_metrics
+from orchestrator.apiserver.http.server_documents import METRICS_TEXT, collect_process_metrics
 from orchestrator.apiserver.kubelets import images
-from orchestrator.apiserver.kubelets.container_metrics import container_metrics
-from orchestrator.apiserver.kubelets.pod_metrics import kubelet_metrics, resource_metrics
+from orchestrator.apiserver.kubelets.container_metrics import build_cadvisor_metrics
+from orchestrator.apiserver.kubelets.pod_metrics import build_kubelet_metrics, build_resource_metrics
 from orchestrator.apiserver.kubelets.sessions import serve_session
 from orchestrator.apiserver.kubelets.summary import build_summary
 from orchestrator.apiserver.streaming.logs import stream_log
@@ -168,16 +168,19 @@ async def _serve_summary(kubelet: KubeletRequestContext) -> web.Response:
 
 async def _serve_kubelet_metrics(kubelet: KubeletRequestContext) -> web.Response:
     return _build_metrics_response(
-        process_metrics() + kubelet_metrics(await kubelet.read_usage(volumes=True), await kubelet.list_pods())
+        collect_process_metrics()
+        + build_kubelet_metrics(await kubelet.read_usage(volumes=True), await kubelet.list_pods())
     )
 
 
 async def _serve_resource_metrics(kubelet: KubeletRequestContext) -> web.Response:
-    return _build_metrics_response(resource_metrics(await kubelet.read_usage()))
+    return _build_metrics_response(build_resource_metrics(await kubelet.read_usage()))
 
 
 async def _serve_container_metrics(kubelet: KubeletRequestContext) -> web.Response:
-    return _build_metrics_response(container_metrics(await kubelet.read_usage(traffic=True), await kubelet.list_pods()))
+    return _build_metrics_response(
+        build_cadvisor_metrics(await kubelet.read_usage(traffic=True), await kubelet.list_pods())
+    )
 
 
 async def _serve_probe_metrics(kubelet: KubeletRequestContext) -> web.Response:

@@ -18,7 +18,7 @@ ENDED = "Number of containers that have ended since the kubelet started"
 ERROR = "1 if the metrics could not be read"
 
 
-def kubelet_metrics(usage: NodeUsage, pods: Iterable[Object]) -> bytes:
+def build_kubelet_metrics(usage: NodeUsage, pods: Iterable[Object]) -> bytes:
     """Metrics for the node's name, running pods, containers by state, container terminations, and volume usage."""
     running, states = 0, Counter[str]()
     for pod in pods:
@@ -64,7 +64,7 @@ def _build_volume_metrics(usage: NodeUsage) -> Iterator[MetricFamily]:
         yield MetricFamily(f"kubelet_volume_stats_{name}", text, ("namespace", "persistentvolumeclaim"), rows)
 
 
-def resource_metrics(usage: NodeUsage) -> bytes:
+def build_resource_metrics(usage: NodeUsage) -> bytes:
     """What metrics-server reads."""
     node_usage = usage.machine or usage
     containers = [

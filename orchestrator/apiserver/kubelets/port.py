@@ -22,7 +22,7 @@ from orchestrator.apiserver.kubelets.paths import serve_kubelet
 from orchestrator.client.client import Client
 from orchestrator.client.errors import TransportError
 from orchestrator.client.protocol import ApiRequest
-from orchestrator.http.http import ignore_disconnects
+from orchestrator.http.proxying import ignore_disconnects
 
 STOP_SECONDS = 1.0
 """How long open requests may still run when the actor stops."""

@@ -11,7 +11,7 @@ from typing import Any, assert_never
 from actors import Actor, Down, Exit, Ref
 from orchestrator.apimachinery import errors
 from orchestrator.apiserver.reads.selection import RequestSelectors
-from orchestrator.apiserver.storage import StoreClient, encoded_of
+from orchestrator.apiserver.storage import StoreClient, to_encoded_object
 from orchestrator.apiserver.versions import VersionConversion, convert_stored_object
 from orchestrator.store.protocol import (
     Changes,
@@ -124,7 +124,7 @@ def filter_event(selection: RequestSelectors, event: Event) -> Event | None:
 
 def convert_event(conversion: VersionConversion, event: Event) -> Event:
     value = event.value
-    encoded = convert_stored_object(conversion, encoded_of(value))
+    encoded = convert_stored_object(conversion, to_encoded_object(value))
     served = Value(value.key, encoded.parts(), value.mod_revision, value.create_revision, value.version)
     return Event(event.deleted, event.created, served)
 
@@ -132,4 +132,4 @@ def convert_event(conversion: VersionConversion, event: Event) -> Event:
 def _matches_selection(selection: RequestSelectors, value: Value) -> bool:
     if selection.name and value.key.rpartition("/")[2] != selection.name:
         return False
-    return selection.matches(encoded_of(value))
+    return selection.matches(to_encoded_object(value))

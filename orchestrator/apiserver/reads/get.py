@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from orchestrator.apiserver.call import Call, stored_object_response
-from orchestrator.apiserver.storage import StoreClient, encoded_of
+from orchestrator.apiserver.storage import StoreClient, to_encoded_object
 from orchestrator.client.protocol import Response
 
 
@@ -12,4 +12,4 @@ async def get_object(storage: StoreClient, call: Call) -> Response:
     value = reply.values[0]
     if value is None:
         raise call.not_found()
-    return stored_object_response(encoded_of(value))
+    return stored_object_response(to_encoded_object(value))

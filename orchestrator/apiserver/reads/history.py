@@ -126,7 +126,7 @@ async def query_history(
     return changes
 
 
-def origin_of(change: CommittedChange) -> tuple[str, int]:
+def get_writer_and_cause(change: CommittedChange) -> tuple[str, int]:
     """Who wrote the change, and the revision to which they reacted."""
     actor, _, revision = _decode_cause(change.cause) if change.cause else ("", "", 0)
     return actor, revision
@@ -137,6 +137,6 @@ def _build_past_version(resource: Resource, version: CommittedChange) -> PastVer
     obj = convert_stored_object(
         get_conversion(resource), EncodedObject(metadata, status, rest, version.revision)
     ).decode()
-    by, cause = origin_of(version)
+    by, cause = get_writer_and_cause(version)
     created = version.value.create_revision
     return PastVersion(version.revision, by, obj, version.at / 1000, version.deleted, cause, created)

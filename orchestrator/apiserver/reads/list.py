@@ -7,9 +7,9 @@ from orchestrator.apimachinery.encoded import EncodedObject
 from orchestrator.apimachinery.quoting import quote
 from orchestrator.apiserver.call import Call
 from orchestrator.apiserver.keys import object_key
-from orchestrator.apiserver.reads.paging import PagePosition, decode_token, encode_token
+from orchestrator.apiserver.reads.paging import PagePosition, decode_continue_token, encode_continue_token
 from orchestrator.apiserver.reads.selection import RequestSelectors, parse_selectors
-from orchestrator.apiserver.storage import COMPACTED_LIST, INEXACT, StoreClient, encoded_of
+from orchestrator.apiserver.storage import COMPACTED_LIST, INEXACT, StoreClient, to_encoded_object
 from orchestrator.client.protocol import Response
 from orchestrator.store.protocol import Value, fingerprint_values
 
@@ -81,7 +81,7 @@ def _get_start_page(call: Call) -> PagePosition:
     if options.continue_token:
         if options.resource_version not in ("", "0"):
             raise errors.bad_request("specifying resource version is not allowed when using continue")
-        page = decode_token(options.continue_token, call.prefix)
+        page = decode_continue_token(options.continue_token, call.prefix)
         return PagePosition(max(page.revision, 0), page.after)
     exact = options.resource_version_match == "Exact" or (
         options.limit and options.resource_version_match != "NotOlderThan"
@@ -105,12 +105,12 @@ async def _list_page(storage: StoreClient, call: Call, selectors: RequestSelecto
         fields=selectors.indexed,
     )
     _require_not_older(call, reply.revision)
-    items = [encoded_of(value) for value in reply.values]
+    items = [to_encoded_object(value) for value in reply.values]
     if not selectors.matches_everything:
         items = [item for item in items if selectors.matches(item)]
     if not reply.more:
         return Response(200, reply.revision, items=items, stamp=fingerprint_values(reply.values) if from_now else None)
-    token = encode_token(reply.revision, reply.values[-1].key, call.prefix)
+    token = encode_continue_token(reply.revision, reply.values[-1].key, call.prefix)
     remaining = None if selectors.indexed or not reply.count else reply.count - len(reply.values)
     return Response(200, reply.revision, items=items, continue_token=token, remaining=remaining)
 
@@ -136,10 +136,10 @@ async def _list_filtered_page(
         _require_not_older(call, reply.revision)
         revision = reply.revision
         for value in reply.values:
-            item = encoded_of(value)
+            item = to_encoded_object(value)
             if selectors.matches(item):
                 if len(items) == limit:
-                    token = encode_token(revision, matched_values[-1].key, call.prefix)
+                    token = encode_continue_token(revision, matched_values[-1].key, call.prefix)
                     return Response(200, revision, items=items, continue_token=token)
                 items.append(item)
                 matched_values.append(value)
@@ -153,12 +153,12 @@ async def list_by_name(storage: StoreClient, call: Call, selectors: RequestSelec
     if call.resource.namespaced and not call.namespace:
         reply = await storage.range(call.prefix, fields=selectors.indexed)
         suffix = f"/{selectors.name}"
-        items = [encoded_of(value) for value in reply.values if value.key.endswith(suffix)]
+        items = [to_encoded_object(value) for value in reply.values if value.key.endswith(suffix)]
         return Response(200, reply.revision, items=[item for item in items if selectors.matches(item)])
     key = object_key(call.resource.group, call.resource.plural, call.namespace, selectors.name)
     get_reply = await storage.get([key])
     value = get_reply.values[0]
-    items = [] if value is None else [encoded_of(value)]
+    items = [] if value is None else [to_encoded_object(value)]
     if value is not None and any(value.fields.get(name) != expected for name, expected in selectors.indexed.items()):
         items = []
     return Response(200, get_reply.revision, items=[item for item in items if selectors.matches(item)])
@@ -167,6 +167,6 @@ async def list_by_name(storage: StoreClient, call: Call, selectors: RequestSelec
 def _build_expired_error(call: Call, page: PagePosition) -> errors.StatusError:
     """The error 410 with a token that continues after the same key at the current revision."""
     error = errors.expired(INEXACT)
-    token = encode_token(-1, page.after.removesuffix("\0"), call.prefix)
+    token = encode_continue_token(-1, page.after.removesuffix("\0"), call.prefix)
     error.status["metadata"] = {"continue": token}
     return error

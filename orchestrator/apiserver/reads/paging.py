@@ -31,14 +31,14 @@ class PagePosition:
     after: str
 
 
-def encode_token(revision: int, last_key: str, prefix: str) -> str:
+def encode_continue_token(revision: int, last_key: str, prefix: str) -> str:
     """The continue token for the keys after ``last_key``."""
     start = last_key.removeprefix(prefix) + "\0"
     text = orjson.dumps({"v": TOKEN_VERSION, "rv": revision, "start": start})
     return base64.urlsafe_b64encode(text).rstrip(b"=").decode()
 
 
-def decode_token(token: str, prefix: str) -> PagePosition:
+def decode_continue_token(token: str, prefix: str) -> PagePosition:
     """Decode a continue token. Raises a BadRequest ``StatusError`` if it is invalid."""
     try:
         fields = orjson.loads(base64.urlsafe_b64decode(token + "=" * (-len(token) % 4)))

@@ -89,7 +89,7 @@ class RequestSelectors:
             and self.resource.webhook is None
         ):
             # Convert first: selectable fields differ between versions, and the schema may have new defaults.
-            obj = self.resource.read(obj)
+            obj = self.resource.convert_stored(obj)
         metadata = obj["metadata"]
         name_fields = {NAME: metadata["name"], NAMESPACE: metadata.get("namespace", "")}
         return rules_of(self.resource).fields(obj) | name_fields
@@ -125,7 +125,7 @@ def translate_event_fields(resource: Resource, fields: FieldSelector | None) -> 
 
 
 def _split_field_terms(resource: Resource, labels: Selector | None, fields: FieldSelector) -> RequestSelectors:
-    index = rules_of(resource).index
+    index = rules_of(resource).indexed_fields
     name, indexed, rest = "", {}, []
     for term in fields.terms:
         if term.equal and term.field == NAME and not name:

@@ -7,7 +7,7 @@ from orchestrator.api.custom.catalog import ResourceCatalog
 from orchestrator.apiserver.authorization.authorizer import Authorizer, attributes_of_target
 from orchestrator.apiserver.frontend_messages import PastChange, ReadTimeline, Timeline
 from orchestrator.apiserver.keys import resource_prefix, split_key
-from orchestrator.apiserver.reads.history import origin_of, query_history
+from orchestrator.apiserver.reads.history import get_writer_and_cause, query_history
 from orchestrator.apiserver.storage import StoreClient
 from orchestrator.client.protocol import Target, Verb
 from orchestrator.store.archive.protocol import RecorderRequest
@@ -63,8 +63,11 @@ async def read_timeline(
             if resource is None:  # the kind's CustomResourceDefinition was deleted
                 continue
             target = Target(group, resource.version, plural, namespace, name)
-            if await authorizer.decide(request.identity, attributes_of_target(Verb.GET, target)) is not None:
-                by, _ = origin_of(change)
+            if (
+                await authorizer.prefetch_and_decide(request.identity, attributes_of_target(Verb.GET, target))
+                is not None
+            ):
+                by, _ = get_writer_and_cause(change)
                 changes.append(
                     PastChange(change.revision, change.at / 1000, by, _get_change_verb(change), resource.kind, target)
                 )
@@ -77,7 +80,7 @@ def _matches_timeline_request(change: CommittedChange, request: ReadTimeline) ->
         return False
     if request.namespace and split_key(key)[2] != request.namespace:
         return False
-    by, _ = origin_of(change)
+    by, _ = get_writer_and_cause(change)
     return request.components or not (by in SERVER or by.startswith(COMPONENTS))
 
 

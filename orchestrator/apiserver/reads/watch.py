@@ -15,7 +15,7 @@ from orchestrator.apiserver.keys import object_key
 from orchestrator.apiserver.reads.filtering import FilteredWatch
 from orchestrator.apiserver.reads.list import format_unparsable_version, invalid_options_error, list_by_name
 from orchestrator.apiserver.reads.selection import RequestSelectors, parse_selectors
-from orchestrator.apiserver.storage import StoreClient, encoded_of
+from orchestrator.apiserver.storage import StoreClient, to_encoded_object
 from orchestrator.apiserver.versions import get_conversion
 from orchestrator.client.protocol import Response
 from orchestrator.store.protocol import Watch, WatchFrame
@@ -61,7 +61,7 @@ async def _watch_with_initial_state(
         revision, items = named_response.revision, named_response.items or []
     else:
         reply = await storage.range(call.prefix, fields=selectors.indexed)
-        revision, items = reply.revision, [encoded_of(value) for value in reply.values]
+        revision, items = reply.revision, [to_encoded_object(value) for value in reply.values]
         if not selectors.matches_everything:
             items = [item for item in items if selectors.matches(item)]
     requested = int(call.options.resource_version or 0)

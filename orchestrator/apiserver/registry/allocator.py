@@ -47,13 +47,13 @@ class ServiceAllocator:
 
     def on_service_changed(self, key: str, before: Object | None, after: Object | None) -> None:
         """Called by the mirror when a Service changes."""
-        for address in addresses_of(before or {}):
+        for address in list_cluster_ips(before or {}):
             self.release_address(address, key)
-        for port in ports_of(before or {}):
+        for port in list_node_ports(before or {}):
             self.release_port(port, key)
-        for address in addresses_of(after or {}):
+        for address in list_cluster_ips(after or {}):
             self._addresses[address] = key
-        for port in ports_of(after or {}):
+        for port in list_node_ports(after or {}):
             self._taken_ports[port] = key
 
     def on_service_cidr_changed(self, key: str, before: Object | None, after: Object | None) -> None:
@@ -83,7 +83,7 @@ class ServiceAllocator:
         )
         return dict.fromkeys((primary, *extra))
 
-    def take_address(self, key: str, wanted: str = "", family: str = "", *, fresh: bool = False) -> str:
+    def reserve_address(self, key: str, wanted: str = "", family: str = "", *, fresh: bool = False) -> str:
         """Reserve the address ``wanted`` for the Service ``key``, or any free address of ``family`` ("": the default
         family). With ``fresh``, an address that this Service already holds is refused too. Raises
         ``AllocationError``."""
@@ -104,7 +104,7 @@ class ServiceAllocator:
         self._addresses[free] = key
         return free
 
-    def take_port(self, key: str, wanted: int = 0, *, fresh: bool = False) -> int:
+    def reserve_port(self, key: str, wanted: int = 0, *, fresh: bool = False) -> int:
         """Reserve the port ``wanted`` for the Service ``key``, or any free port. With ``fresh``, a port that this
         Service already holds is refused too. Raises ``AllocationError``."""
         if wanted:
@@ -152,13 +152,13 @@ def _is_ready(service_cidr: Object) -> bool:
     return not service_cidr["metadata"].get("deletionTimestamp") and conditions.is_true(status_conditions, "Ready")
 
 
-def addresses_of(service: Object) -> list[str]:
+def list_cluster_ips(service: Object) -> list[str]:
     spec = service.get("spec") or {}
     addresses = spec.get("clusterIPs") or [spec.get("clusterIP") or "None"]
     return [address for address in addresses if address and address != "None"]
 
 
-def ports_of(service: Object) -> list[int]:
+def list_node_ports(service: Object) -> list[int]:
     spec = service.get("spec") or {}
     node_ports = [port["nodePort"] for port in spec.get("ports") or () if port.get("nodePort")]
     health = spec.get("healthCheckNodePort")

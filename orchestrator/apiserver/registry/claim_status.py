@@ -33,13 +33,13 @@ OWN_NODE, ANY_NODE = "associated-node", "arbitrary-node"
 """The prefixes of the verbs for ``resourceclaims/driver``."""
 
 
-class Permission(NamedTuple):
+class RequiredPermission(NamedTuple):
     """What one change of the status requires."""
 
     field: str
     """The field of the status that the error names."""
-    text: str
-    choices: tuple[RequestAttributes, ...]
+    message: str
+    alternatives: tuple[RequestAttributes, ...]
     """It is enough that one is allowed. The error explains why the first is denied."""
 
 
@@ -56,13 +56,13 @@ class ClaimStatusAuthorizer:
     def needs_fetch(self, write: Write) -> bool:
         """Whether ``fetch_decisions`` has to run before ``find_missing_permissions``, as it has if a webhook authorizes
         the caller."""
-        return self._authorizer.needs_prepare(write.call.identity) and any(_iter_required_permissions(write))
+        return self._authorizer.needs_prefetch(write.call.identity) and any(_iter_required_permissions(write))
 
     async def fetch_decisions(self, write: Write) -> None:
         """Fetch the decisions that ``find_missing_permissions`` reads."""
         for permission in _iter_required_permissions(write):
-            for attributes in permission.choices:
-                if await self._authorizer.decide(write.call.identity, attributes) is not None:
+            for attributes in permission.alternatives:
+                if await self._authorizer.prefetch_and_decide(write.call.identity, attributes) is not None:
                     break
 
     def find_missing_permissions(self, write: Write) -> list[FieldError]:
@@ -78,7 +78,7 @@ class ClaimStatusAuthorizer:
         ]
 
 
-def _iter_required_permissions(write: Write) -> Iterator[Permission]:
+def _iter_required_permissions(write: Write) -> Iterator[RequiredPermission]:
     assert write.new is not None
     call, new, old = write.call, write.new.get("status") or {}, (write.old or {}).get("status") or {}
     make_attributes = partial(
@@ -87,7 +87,7 @@ def _iter_required_permissions(write: Write) -> Iterator[Permission]:
     allocation = new.get("allocation")
     if allocation != old.get("allocation") or (new.get("reservedFor") or []) != (old.get("reservedFor") or []):
         text = _format_requirement("status.allocation or status.reservedFor", "binding", call.verb)
-        yield Permission("allocation", text, (make_attributes(str(call.verb), subresource="binding"),))
+        yield RequiredPermission("allocation", text, (make_attributes(str(call.verb), subresource="binding"),))
     if allocation is None:
         return  # whoever may deallocate a claim also removes what the drivers reported
     prefixes = (OWN_NODE, ANY_NODE) if _is_on_node(call.identity, allocation) else (ANY_NODE,)
@@ -95,7 +95,7 @@ def _iter_required_permissions(write: Write) -> Iterator[Permission]:
     text = _format_requirement("status.devices", "driver", f"[{' '.join(verbs)}]")
     for driver in _list_changed_drivers(new, old):
         choices = (make_attributes(verb, subresource="driver", namespace=call.namespace, name=driver) for verb in verbs)
-        yield Permission("devices", text, tuple(choices))
+        yield RequiredPermission("devices", text, tuple(choices))
 
 
 def _format_requirement(fields: str, subresource: str, verb: str) -> str:

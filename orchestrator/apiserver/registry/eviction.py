@@ -19,7 +19,7 @@ from orchestrator.apiserver.call import Call, body_response
 from orchestrator.apiserver.keys import list_prefix
 from orchestrator.apiserver.objects import decode_typed_body
 from orchestrator.apiserver.registry.binding import CREATED
-from orchestrator.apiserver.storage import StoreClient, encoded_of
+from orchestrator.apiserver.storage import StoreClient, to_encoded_object
 from orchestrator.apiserver.writes.delete import check_preconditions, plan_deletion
 from orchestrator.apiserver.writes.delete_options import merge_body_options
 from orchestrator.apiserver.writes.write import Admit, Operation, Submit, Write, WriteAction
@@ -58,7 +58,7 @@ async def evict_pod(storage: StoreClient, kinds: ResourceCatalog, admit: Admit, 
     value = (await storage.get([call.key])).values[0]
     if value is None:
         raise call.not_found()
-    pod = encoded_of(value).decode()
+    pod = to_encoded_object(value).decode()
     check_preconditions(call, options, pod)
     if not _needs_no_budget(pod):
         budget = await _find_disruption_budget(storage, call, pod)
@@ -77,7 +77,7 @@ def _without_subresource(target: Target) -> Target:
     return msgspec.structs.replace(target, subresource="")
 
 
-def _delete_evicted(write: Write, kinds: ResourceCatalog) -> None:
+def _plan_evicted_pod_deletion(write: Write, kinds: ResourceCatalog) -> None:
     """Delete an evicted pod. If the pod has a grace period, it gets the condition ``DisruptionTarget``."""
     plan_deletion(write, kinds)
     change, encoded = write.change, write.result
@@ -93,7 +93,9 @@ def _delete_evicted(write: Write, kinds: ResourceCatalog) -> None:
     write.change = msgspec.structs.replace(change, parts=(change.parts[0], part, change.parts[2]))
 
 
-EVICTED = WriteAction(Operation.DELETE, fold=_delete_evicted, prepares=False, encodes=False, glances=True)
+EVICTED = WriteAction(
+    Operation.DELETE, apply_to_stored=_plan_evicted_pod_deletion, prepares=False, encodes=False, decodes_partially=True
+)
 
 
 def _needs_no_budget(pod: Object) -> bool:
@@ -115,7 +117,7 @@ async def _find_disruption_budget(storage: StoreClient, call: Call, pod: Object)
 
 
 def _budget_selects(value: Value, labels: dict[str, str]) -> bool:
-    selector = encoded_of(value).decode_rest()["spec"].get("selector")
+    selector = to_encoded_object(value).decode_rest()["spec"].get("selector")
     return selector is not None and from_label_selector(selector).matches(labels)
 
 

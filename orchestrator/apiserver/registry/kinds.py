@@ -15,7 +15,7 @@ from orchestrator.apiserver.registry.devices import admit_device_write
 from orchestrator.apiserver.registry.ephemeral import forbid_ephemeral_on_create
 from orchestrator.apiserver.registry.escalation import check_binding_escalation, check_role_escalation
 from orchestrator.apiserver.registry.pod_certificates import check_pod_certificate
-from orchestrator.apiserver.registry.services import reserve_service
+from orchestrator.apiserver.registry.services import reserve_addresses_and_ports
 from orchestrator.apiserver.registry.signing_requests import GROUP as CERTIFICATES
 from orchestrator.apiserver.registry.signing_requests import check_signing_request, check_trust_bundle
 from orchestrator.apiserver.writes.write import Write
@@ -64,7 +64,7 @@ class KindChecks:
         resource = write.resource
         if resource.kind == "Service" and not resource.group and not write.call.subresource:
             assert write.new is not None
-            return reserve_service(self._allocator, write.key, write.new, write.old)
+            return reserve_addresses_and_ports(self._allocator, write.key, write.new, write.old)
         return None
 
 

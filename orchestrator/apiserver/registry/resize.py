@@ -10,9 +10,9 @@ from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.field import FieldError, Path, forbidden, invalid
 from orchestrator.apimachinery.meta import MIRROR
 from orchestrator.apimachinery.quantity import Quantity
-from orchestrator.apiserver.admission.limit_ranger import pod_resources
+from orchestrator.apiserver.admission.limit_ranger import sum_pod_resources
 from orchestrator.apiserver.keys import object_key
-from orchestrator.apiserver.storage import StoreClient, encoded_of
+from orchestrator.apiserver.storage import StoreClient, to_encoded_object
 from orchestrator.apiserver.writes.write import Write
 
 KINDS = ("containers", "initContainers")
@@ -117,8 +117,8 @@ async def check_resize_fits_node(storage: StoreClient, write: Write) -> None:
     value = (await storage.get([object_key("", "nodes", "", name)])).values[0]
     if value is None:
         raise write.build_forbidden_error(f'node "{name}" not found')
-    allocatable = (encoded_of(value).decode_status().get("allocatable")) or {}
-    requests = pod_resources(new["spec"])["requests"]
+    allocatable = (to_encoded_object(value).decode_status().get("allocatable")) or {}
+    requests = sum_pod_resources(new["spec"])["requests"]
     lacking = [
         _format_shortage(item, requests[item], allocatable.get(item, "0"))
         for item in COMPUTE

@@ -11,7 +11,7 @@ from orchestrator.apiserver.authentication.authenticator import TokenAuthenticat
 from orchestrator.apiserver.authorization.authorizer import Authorizer, add_field_selector
 from orchestrator.apiserver.authorization.rbac import RequestAttributes
 from orchestrator.apiserver.call import Call, body_response
-from orchestrator.apiserver.managed import track_update_ownership
+from orchestrator.apiserver.managed_fields import track_update_ownership
 from orchestrator.apiserver.objects import decode_typed_body
 from orchestrator.apiserver.writes.write import Admit, Operation, WriteAction
 from orchestrator.client.protocol import Identity, Response
@@ -52,7 +52,7 @@ class ReviewHandler:
             case "SelfSubjectRulesReview":
                 status = self._review_rules(call.identity, spec)
             case "SelfSubjectReview":
-                status = {"userInfo": user_info(call.identity)}
+                status = {"userInfo": build_user_info(call.identity)}
             case _:
                 status = await self._review_token(spec)
         result: Object = {
@@ -75,7 +75,7 @@ class ReviewHandler:
                 "exactly one of nonResourceAttributes or resourceAttributes must be specified",
             )
         attributes = _read_review_attributes(spec)
-        reason = await self._authorizer.decide(identity, attributes)
+        reason = await self._authorizer.prefetch_and_decide(identity, attributes)
         if reason is None:
             denial_reason = self._authorizer.get_denial_reason(identity, attributes)
             return {"allowed": False, "reason": denial_reason} if denial_reason else {"allowed": False}
@@ -99,7 +99,7 @@ class ReviewHandler:
         return {
             "resourceRules": resource,
             "nonResourceRules": path,
-            "incomplete": self._authorizer.needs_prepare(identity),
+            "incomplete": self._authorizer.needs_prefetch(identity),
         }
 
     async def _review_token(self, spec: Object) -> Object:
@@ -111,7 +111,7 @@ class ReviewHandler:
             identity, audiences = await self._authenticator.authenticate(text, wanted)
         except Unauthenticated as error:
             return {"error": str(error), "user": {}}
-        return {"authenticated": True, "user": user_info(identity), "audiences": list(audiences)}
+        return {"authenticated": True, "user": build_user_info(identity), "audiences": list(audiences)}
 
 
 def _read_subject_identity(call: Call, spec: Object) -> Identity:
@@ -161,7 +161,7 @@ def _build_invalid_error(call: Call, text: str) -> errors.StatusError:
     return errors.status(422, "Invalid", f'.{call.resource.group} "" is invalid: {text}', details)
 
 
-def user_info(identity: Identity) -> Object:
+def build_user_info(identity: Identity) -> Object:
     info: Object = {"username": identity.user}
     if identity.uid:
         info["uid"] = identity.uid

@@ -15,9 +15,9 @@ from orchestrator.apimachinery.encoded import EncodedObject, Object
 from orchestrator.apimachinery.field import Path, invalid
 from orchestrator.apimachinery.selectors import format_selector
 from orchestrator.apiserver.call import Call, body_response
-from orchestrator.apiserver.managed import track_update_ownership
+from orchestrator.apiserver.managed_fields import track_update_ownership
 from orchestrator.apiserver.objects import check_kind
-from orchestrator.apiserver.storage import StoreClient, encoded_of
+from orchestrator.apiserver.storage import StoreClient, to_encoded_object
 from orchestrator.apiserver.writes.patch import apply_patch_document, build_invalid_patch_error
 from orchestrator.apiserver.writes.write import Write
 from orchestrator.client.protocol import Response, Verb
@@ -26,7 +26,7 @@ SCALE = ("autoscaling", "v1", "Scale")
 SCALE_METADATA = ("name", "namespace", "uid", "resourceVersion", "creationTimestamp")
 
 
-def scale_of(obj: Object, paths: ScalePaths | None = None) -> Object:
+def build_scale(obj: Object, paths: ScalePaths | None = None) -> Object:
     """The Scale of a workload. ``paths`` are the fields of a custom kind."""
     metadata, spec, status = obj["metadata"], obj.get("spec") or {}, obj.get("status") or {}
     if paths is not None:
@@ -77,7 +77,7 @@ async def get_scale(storage: StoreClient, call: Call) -> Response:
     value = (await storage.get([call.key])).values[0]
     if value is None:
         raise call.not_found()
-    return body_response(scale_of(encoded_of(value).decode(), _get_scale_paths(call)))
+    return body_response(build_scale(to_encoded_object(value).decode(), _get_scale_paths(call)))
 
 
 def decode_scale(call: Call, old: Object | None, kinds: ResourceCatalog) -> Object:
@@ -86,7 +86,7 @@ def decode_scale(call: Call, old: Object | None, kinds: ResourceCatalog) -> Obje
         raise call.not_found()
     body = call.decode_body()
     if call.verb == Verb.PATCH:
-        body = apply_patch_document(call, scale_of(old, _get_scale_paths(call)), body, kinds, SCALE)
+        body = apply_patch_document(call, build_scale(old, _get_scale_paths(call)), body, kinds, SCALE)
     if not isinstance(body, dict):
         raise errors.bad_request("the body of the request is no Scale")
     check_kind(kinds, "autoscaling/v1", "Scale", body)
@@ -133,4 +133,4 @@ def _drop_scale_managers(metadata: Object) -> None:
 
 
 def build_scale_response(write: Write, encoded: EncodedObject) -> Response:
-    return body_response(scale_of(encoded.decode(), _get_scale_paths(write.call)), 200, write.call.warnings)
+    return body_response(build_scale(encoded.decode(), _get_scale_paths(write.call)), 200, write.call.warnings)

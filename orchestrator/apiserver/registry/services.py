@@ -8,7 +8,12 @@ from collections.abc import Callable
 from orchestrator.apimachinery import errors
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.field import FieldError, Path, invalid
-from orchestrator.apiserver.registry.allocator import AllocationError, ServiceAllocator, addresses_of, ports_of
+from orchestrator.apiserver.registry.allocator import (
+    AllocationError,
+    ServiceAllocator,
+    list_cluster_ips,
+    list_node_ports,
+)
 from orchestrator.apiserver.registry.families import resolve_ip_families
 
 SPEC = Path("spec")
@@ -16,7 +21,7 @@ WITH_PORTS = ("NodePort", "LoadBalancer")
 HEALTH = "healthCheckNodePort"
 
 
-def reserve_service(
+def reserve_addresses_and_ports(
     allocator: ServiceAllocator, key: str, obj: Object, old: Object | None
 ) -> Callable[[], None] | None:
     """Set the cluster addresses, IP families and node ports of a Service.
@@ -45,14 +50,14 @@ class _Reservations:
         self.ports: list[int] = []
 
     def take_address(self, wanted: str, family: str) -> str:
-        address = self._allocator.take_address(self._key, wanted, family, fresh=self._old is None)
-        if address not in addresses_of(self._old or {}):
+        address = self._allocator.reserve_address(self._key, wanted, family, fresh=self._old is None)
+        if address not in list_cluster_ips(self._old or {}):
             self.addresses.append(address)
         return address
 
     def take_port(self, wanted: int) -> int:
-        port = self._allocator.take_port(self._key, wanted, fresh=self._old is None)
-        if port not in ports_of(self._old or {}):
+        port = self._allocator.reserve_port(self._key, wanted, fresh=self._old is None)
+        if port not in list_node_ports(self._old or {}):
             self.ports.append(port)
         return port
 
@@ -70,17 +75,17 @@ def _assign_cluster_ips(reservations: _Reservations, spec: Object, old: Object |
         for name in ("clusterIP", "clusterIPs"):
             if name in old["spec"] and not spec.get(name):
                 spec[name] = old["spec"][name]
-    if not all(map(_is_address, addresses_of({"spec": spec}))):
+    if not all(map(_is_address, list_cluster_ips({"spec": spec}))):
         return []  # validation reports the invalid address later
     first, cluster_ips = spec.get("clusterIP") or "", spec.get("clusterIPs") or []
     if cluster_ips and cluster_ips[0] != first:
         text = "first value must match `clusterIP`" if first else "must be empty when `clusterIP` is not specified"
         return [invalid(SPEC.child("clusterIPs"), cluster_ips, text)]
     field_errors = resolve_ip_families(spec, (old or {}).get("spec") or {}, reservations.families)
-    return field_errors or _take_addresses(reservations, spec)
+    return field_errors or _reserve_cluster_ips(reservations, spec)
 
 
-def _take_addresses(reservations: _Reservations, spec: Object) -> list[FieldError]:
+def _reserve_cluster_ips(reservations: _Reservations, spec: Object) -> list[FieldError]:
     """Reserve a cluster IP for each IP family of the Service: the address that its spec names, else a free one."""
     addresses = list(spec.get("clusterIPs") or filter(None, [spec.get("clusterIP")]))
     if addresses != ["None"]:
@@ -107,7 +112,7 @@ def _is_address(text: str) -> bool:
 def _assign_node_ports(reservations: _Reservations, spec: Object, old: Object | None) -> list[FieldError]:
     if spec.get("type") not in WITH_PORTS:
         if old is not None and (old.get("spec") or {}).get("type") in WITH_PORTS:
-            _drop_old_node_ports(spec, ports_of(old))
+            _drop_old_node_ports(spec, list_node_ports(old))
         return []
     old_ports = _index_old_node_ports(old)
     needed = spec.get("type") == "NodePort" or spec.get("allocateLoadBalancerNodePorts", True)

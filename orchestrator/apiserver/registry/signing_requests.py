@@ -14,7 +14,7 @@ from orchestrator.apiserver.authorization.authorizer import Authorizer
 from orchestrator.apiserver.authorization.rbac import SUPERUSERS, RequestAttributes
 from orchestrator.apiserver.writes.write import Write
 from orchestrator.client.protocol import Identity
-from orchestrator.pki.signing import CLIENT, read_request, subject_organizations
+from orchestrator.pki.signing import CLIENT, parse_signing_request, subject_organizations
 
 GROUP = "certificates.k8s.io"
 DECISIONS = ("Approved", "Denied")
@@ -56,7 +56,7 @@ def _prepare_new_request(write: Write, obj: Object) -> None:
             spec[key] = value
     text = spec.get("request") or ""
     try:
-        groups = subject_organizations(read_request(base64.b64decode(text)))
+        groups = subject_organizations(parse_signing_request(base64.b64decode(text)))
     except (ValueError, binascii.Error) as error:
         field_error = invalid(Path("spec").child("request"), text, str(error))
         raise errors.invalid(GROUP, write.resource.kind, write.name, [field_error]) from error

@@ -13,9 +13,9 @@ from orchestrator.apimachinery.meta import rfc3339
 from orchestrator.apiserver.authentication.tokens import TokenClaims, TokenSigner
 from orchestrator.apiserver.call import Call, body_response
 from orchestrator.apiserver.keys import object_key
-from orchestrator.apiserver.managed import track_update_ownership
+from orchestrator.apiserver.managed_fields import track_update_ownership
 from orchestrator.apiserver.objects import decode_typed_body
-from orchestrator.apiserver.storage import StoreClient, encoded_of
+from orchestrator.apiserver.storage import StoreClient, to_encoded_object
 from orchestrator.apiserver.writes.write import Admit, Operation, WriteAction
 from orchestrator.client.protocol import Response
 
@@ -61,7 +61,7 @@ class TokenIssuer:
         if account is None:
             raise call.not_found()
         audiences = tuple(spec.get("audiences") or self._audiences)
-        account_uid = encoded_of(account).decode_metadata()["uid"]
+        account_uid = to_encoded_object(account).decode_metadata()["uid"]
         claims = TokenClaims(call.namespace, call.name, account_uid, audiences=audiences, id=new_uid())
         reference = spec.get("boundObjectRef")
         if reference:
@@ -118,7 +118,7 @@ async def _bind_claims_to_object(
     value = (await storage.get([object_key(group, plural, namespace, name)])).values[0]
     if value is None:
         raise errors.not_found(group, plural, name)
-    bound_object = encoded_of(value)
+    bound_object = to_encoded_object(value)
     stored_uid = bound_object.decode_metadata()["uid"]
     if uid and uid != stored_uid:
         reason = (
@@ -136,6 +136,6 @@ async def _bind_claims_to_object(
             raise errors.bad_request(reason)
         if node := spec.get("nodeName"):
             node_value = (await storage.get([object_key("", "nodes", "", node)])).values[0]
-            node_uid = "" if node_value is None else encoded_of(node_value).decode_metadata()["uid"]
+            node_uid = "" if node_value is None else to_encoded_object(node_value).decode_metadata()["uid"]
             changes |= {"node": node, "node_uid": node_uid}
     return TokenClaims(**({field: getattr(claims, field) for field in TokenClaims.__slots__} | changes))

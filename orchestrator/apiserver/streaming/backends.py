@@ -19,7 +19,7 @@ from orchestrator.apiserver.authorization.rbac import RequestAttributes
 from orchestrator.apiserver.call import Call
 from orchestrator.apiserver.frontend_messages import Backend, FindBackend
 from orchestrator.apiserver.keys import list_prefix, object_key
-from orchestrator.apiserver.storage import StoreClient, encoded_of
+from orchestrator.apiserver.storage import StoreClient, to_encoded_object
 from orchestrator.apiserver.streaming.addresses import (
     NOT_ALLOWED,
     UNREACHABLE,
@@ -96,7 +96,7 @@ class ProxyBackendResolver:
             port = find_service_port_name(service, target)
         reply = await self._storage.range(list_prefix("discovery.k8s.io", "endpointslices", namespace))
         endpoints = list(
-            iter_endpoint_candidates([encoded_of(value).decode() for value in reply.values], target.name, port)
+            iter_endpoint_candidates([to_encoded_object(value).decode() for value in reply.values], target.name, port)
         )
         self._random.shuffle(endpoints)
         for endpoint in endpoints:
@@ -130,7 +130,7 @@ class ProxyBackendResolver:
 
     async def _get_object(self, resource: str, namespace: str, name: str) -> Object | None:
         value = (await self._storage.get([object_key("", resource, namespace, name)])).values[0]
-        return None if value is None else encoded_of(value).decode()
+        return None if value is None else to_encoded_object(value).decode()
 
 
 def _build_connect_call(message: FindBackend) -> Call:

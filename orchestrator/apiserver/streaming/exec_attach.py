@@ -19,7 +19,7 @@ NAMES = dict(zip(FLAGS, FLAGS, strict=True))
 """The query parameter for each flag of exec and attach. The kubelet's API uses other names."""
 
 
-def connect_options(query: MultiMapping[str], kind: str) -> Object:
+def parse_connect_options(query: MultiMapping[str], kind: str) -> Object:
     """The options object of a CONNECT request for admission, such as ``PodExecOptions``. It has only the fields that
     are set, and no ``container``."""
     if kind == "portforward":

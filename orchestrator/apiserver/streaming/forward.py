@@ -20,10 +20,14 @@ from orchestrator.apimachinery import errors
 from orchestrator.apiserver.admission.webhooks.client import describe_call_error
 from orchestrator.apiserver.frontend_messages import Backend
 from orchestrator.apiserver.streaming.addresses import UNREACHABLE
-from orchestrator.apiserver.streaming.headers import request_headers, response_headers, switching_headers
+from orchestrator.apiserver.streaming.headers import (
+    build_backend_headers,
+    build_upgrade_headers,
+    filter_response_headers,
+)
 from orchestrator.apiserver.streaming.links import MAX_HTML_BYTES, LinkRewriter
-from orchestrator.http.headers import upgrade_protocol
-from orchestrator.http.http import AUTO_HEADERS, make_session, send_100_continue, tunnel_upgrade
+from orchestrator.http.headers import get_upgrade_protocol
+from orchestrator.http.proxying import AUTO_HEADERS, make_proxy_session, send_100_continue, tunnel_upgrade
 
 CONNECT_SECONDS = 30.0
 UNESCAPED = "/$&+,:;=@~"
@@ -44,7 +48,7 @@ async def forward_to_backend(
     path = normalize_path(rest)
     query = request.rel_url.raw_query_string
     url = URL(f"{backend.scheme}://{authority}{quote(path, UNESCAPED)}{'?' if query else ''}{query}", encoded=True)
-    headers = request_headers(request.headers, request.remote or "", {"X-Forwarded-Uri": quote(prefix + path)})
+    headers = build_backend_headers(request.headers, request.remote or "", {"X-Forwarded-Uri": quote(prefix + path)})
     return await relay_request(actor, request, url, headers, LinkRewriter(prefix, authority, request.host))
 
 
@@ -64,7 +68,7 @@ async def relay_request(
     reached.
     """
     await send_100_continue(request)
-    async with make_session(CONNECT_SECONDS, force_close=True) as session:
+    async with make_proxy_session(CONNECT_SECONDS, force_close=True) as session:
         try:
             response = await session.request(
                 request.method,
@@ -79,7 +83,7 @@ async def relay_request(
         except (aiohttp.ClientError, OSError) as error:
             raise errors.service_unavailable(UNREACHABLE + describe_call_error(error)) from error
         async with response:
-            if upgrade_protocol(request.headers) and response.status < 400:
+            if get_upgrade_protocol(request.headers) and response.status < 400:
                 return await _switch_protocols(request, response)
             return await _stream_response(actor, request, response, rewriter)
 
@@ -94,13 +98,13 @@ async def _switch_protocols(request: web.BaseRequest, response: aiohttp.ClientRe
     """Connect the client with the backend, which has accepted the upgrade. Raises a Status with code 500 if not."""
     if response.status != SWITCHING_PROTOCOLS or response.connection is None:
         raise errors.status(500, "", f"invalid upgrade response: status code {response.status}")
-    return await tunnel_upgrade(request, response, switching_headers(response.headers))
+    return await tunnel_upgrade(request, response, build_upgrade_headers(response.headers))
 
 
 async def _stream_response(
     actor: Actor, request: web.BaseRequest, response: aiohttp.ClientResponse, rewriter: LinkRewriter | None
 ) -> web.StreamResponse:
-    headers = response_headers(response.headers)
+    headers = filter_response_headers(response.headers)
     location = headers.get("Location", "")
     if location and rewriter is not None:
         headers["Location"] = rewriter.rewrite_url(location)

@@ -6,7 +6,7 @@ from collections.abc import Mapping
 
 from multidict import CIMultiDict, CIMultiDictProxy
 
-from orchestrator.http.headers import add_upgrade_headers, extend_forwarded_for, strip_hop_by_hop, upgrade_protocol
+from orchestrator.http.headers import add_upgrade_headers, extend_forwarded_for, get_upgrade_protocol, strip_hop_by_hop
 
 CREDENTIALS = "Authorization"
 TOKEN_PROTOCOL = "base64url.bearer.authorization.k8s.io."
@@ -15,7 +15,9 @@ CROSS_ORIGIN = tuple(f"Access-Control-Allow-{name}" for name in ("Credentials", 
 """A backend must not open the API server to other origins."""
 
 
-def request_headers(headers: CIMultiDictProxy[str], client: str, forwarded: Mapping[str, str]) -> CIMultiDict[str]:
+def build_backend_headers(
+    headers: CIMultiDictProxy[str], client: str, forwarded: Mapping[str, str]
+) -> CIMultiDict[str]:
     """The headers for the backend: without credentials, with the client's address and those in ``forwarded``."""
     outgoing = strip_hop_by_hop(headers)
     for name in {name for name in outgoing if name.lower().startswith("impersonate-")} | {CREDENTIALS, "Expect"}:
@@ -27,16 +29,16 @@ def request_headers(headers: CIMultiDictProxy[str], client: str, forwarded: Mapp
         outgoing["Sec-WebSocket-Protocol"] = ", ".join(names)
     outgoing["X-Forwarded-For"] = extend_forwarded_for(outgoing, client)
     outgoing.update(forwarded)
-    return add_upgrade_headers(outgoing, upgrade_protocol(headers))
+    return add_upgrade_headers(outgoing, get_upgrade_protocol(headers))
 
 
-def response_headers(headers: CIMultiDictProxy[str]) -> CIMultiDict[str]:
+def filter_response_headers(headers: CIMultiDictProxy[str]) -> CIMultiDict[str]:
     outgoing = strip_hop_by_hop(headers)
     for name in CROSS_ORIGIN:
         outgoing.popall(name, None)
     return outgoing
 
 
-def switching_headers(headers: CIMultiDictProxy[str]) -> CIMultiDict[str]:
+def build_upgrade_headers(headers: CIMultiDictProxy[str]) -> CIMultiDict[str]:
     """The headers of a response that switches protocols."""
-    return add_upgrade_headers(strip_hop_by_hop(headers), upgrade_protocol(headers))
+    return add_upgrade_headers(strip_hop_by_hop(headers), get_upgrade_protocol(headers))

@@ -14,7 +14,7 @@ from orchestrator.apiserver.authorization.rbac import RequestAttributes
 from orchestrator.apiserver.call import Call
 from orchestrator.apiserver.frontend_messages import LocatePod, PodLocation
 from orchestrator.apiserver.keys import object_key
-from orchestrator.apiserver.storage import StoreClient, encoded_of
+from orchestrator.apiserver.storage import StoreClient, to_encoded_object
 from orchestrator.apiserver.writes.write import Admit, Operation, WriteAction
 from orchestrator.client.node_requests import NodeRequest
 from orchestrator.client.protocol import Request, Target, Verb
@@ -66,7 +66,7 @@ class PodLocator:
         value = (await self._storage.get([object_key("", "pods", message.namespace, message.name)])).values[0]
         if value is None:
             raise errors.not_found("", "pods", message.name)
-        pod = encoded_of(value).decode()
+        pod = to_encoded_object(value).decode()
         container = "" if message.subresource == "portforward" else select_container(pod, message.container)
         node = pod["spec"].get("nodeName")
         if not node:

@@ -12,7 +12,7 @@ from orchestrator.apimachinery.meta import parse_time
 from orchestrator.apiserver.frontend_messages import PodLocation
 from orchestrator.apiserver.http.query import parse_boolean, parse_integer
 from orchestrator.apiserver.http.watching import Stream
-from orchestrator.apiserver.http.websocket_streams import is_websocket, send_chunks
+from orchestrator.apiserver.http.websocket_streams import is_websocket, serve_websocket_log
 from orchestrator.apiserver.streaming.sink import KubeletSession
 from orchestrator.client.nodes.sessions import OpenLog, SessionFinished
 
@@ -73,7 +73,7 @@ async def stream_log(actor: Actor, request: web.BaseRequest, located: PodLocatio
                 await stream.write(frame.data)
 
         if is_websocket(request.headers):
-            return await send_chunks(request, copy_output)
+            return await serve_websocket_log(request, copy_output)
         response = web.StreamResponse(headers={"Cache-Control": "no-cache, private"})
         response.content_type = "text/plain"
         response.enable_chunked_encoding()

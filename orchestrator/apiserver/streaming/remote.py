@@ -19,7 +19,7 @@ from orchestrator.apimachinery import errors
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apiserver.frontend_messages import PodLocation
 from orchestrator.apiserver.streaming.exec_attach import NAMES, build_exit_status, build_open_message
-from orchestrator.apiserver.streaming.remote_spdy import stream_spdy
+from orchestrator.apiserver.streaming.remote_spdy import stream_command_over_spdy
 from orchestrator.apiserver.streaming.sink import KubeletSession
 from orchestrator.apiserver.streaming.upgraded import UPGRADE_REQUIRED, is_spdy
 from orchestrator.client.nodes.sessions import SessionFinished
@@ -34,7 +34,7 @@ async def stream_remote_command(
 ) -> web.StreamResponse:
     """Forward input and output until the program ends or the client disconnects."""
     if is_spdy(request):
-        return await stream_spdy(actor, request, located, kind, names)
+        return await stream_command_over_spdy(actor, request, located, kind, names)
     if request.headers.get("Upgrade", "").lower() != "websocket":
         raise errors.bad_request(UPGRADE_REQUIRED)
     assert located.node is not None

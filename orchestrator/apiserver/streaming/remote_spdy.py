@@ -31,7 +31,7 @@ OUTPUTS = {1: "stdout", 2: "stderr"}
 """The name of the SPDY stream for each output channel of the kubelet."""
 
 
-async def stream_spdy(
+async def stream_command_over_spdy(
     actor: Actor, request: web.BaseRequest, located: PodLocation, kind: str, names: Mapping[str, str] = NAMES
 ) -> web.StreamResponse:
     """Forward input and output until the program ends or the client disconnects."""

@@ -14,12 +14,12 @@ from orchestrator.apiserver.http.paths import parse_resource_path
 from orchestrator.apiserver.http.routing import ANY_METHOD, Access, Exchange, Route
 from orchestrator.apiserver.http.verbs import PROXIED
 from orchestrator.apiserver.kubelets.paths import serve_kubelet
-from orchestrator.apiserver.streaming.exec_attach import connect_options
+from orchestrator.apiserver.streaming.exec_attach import parse_connect_options
 from orchestrator.apiserver.streaming.forward import forward_to_backend
 from orchestrator.apiserver.streaming.logs import stream_log
 from orchestrator.apiserver.streaming.ports import stream_port_forward
 from orchestrator.apiserver.streaming.remote import stream_remote_command
-from orchestrator.http.headers import upgrade_protocol
+from orchestrator.http.headers import get_upgrade_protocol
 
 
 async def serve_log(exchange: Exchange) -> web.StreamResponse:
@@ -59,7 +59,7 @@ async def _locate_container(exchange: Exchange) -> PodLocation:
     verb = "create" if request.method == "POST" else "get"
     container = request.query.get("container", "")
     audit_request_received(api)
-    options = connect_options(request.query, target.subresource)
+    options = parse_connect_options(request.query, target.subresource)
     message = LocatePod(exchange.user, verb, target.namespace, target.name, target.subresource, container, options)
     location: PodLocation = await api.ask(message, REQUEST_SECONDS)
     if location.status is not None:
@@ -84,7 +84,7 @@ async def _forward_to_backend(exchange: Exchange) -> web.StreamResponse:
     audit_response_started(server.api, request.headers)
     namespace = f"/namespaces/{target.namespace}" if target.namespace else ""
     prefix = f"/api/v1{namespace}/{target.resource}/{target.name}/proxy"
-    if not path.rest and request.method in ("GET", "HEAD") and not upgrade_protocol(request.headers):
+    if not path.rest and request.method in ("GET", "HEAD") and not get_upgrade_protocol(request.headers):
         # Relative links of a page need the trailing slash.
         query = request.rel_url.raw_query_string
         location = f"{url_quote(prefix)}/{'?' if query else ''}{query}"

@@ -8,7 +8,7 @@ from typing import Any, Self, cast
 from aiohttp import web
 
 from orchestrator.apimachinery import errors
-from orchestrator.http.headers import upgrade_protocol
+from orchestrator.http.headers import get_upgrade_protocol
 from orchestrator.http.tunnel import BUFFER_BYTES, EarlyDataCollector, HijackedConnection
 
 SPDY = "SPDY/3.1"
@@ -18,7 +18,7 @@ VERSIONS = "X-Stream-Protocol-Version"
 
 
 def is_spdy(request: web.BaseRequest) -> bool:
-    return upgrade_protocol(request.headers).upper() == SPDY
+    return get_upgrade_protocol(request.headers).upper() == SPDY
 
 
 def negotiate_protocol(request: web.BaseRequest, supported: tuple[str, ...]) -> str:

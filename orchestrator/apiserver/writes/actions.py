@@ -28,12 +28,22 @@ ANY_KIND = ""
 UPDATE = WriteAction(Operation.UPDATE, build_updated_object)
 PATCH = WriteAction(Operation.UPDATE, build_patched_object)
 DELETE = WriteAction(
-    Operation.DELETE, fold=plan_deletion, respond=build_delete_response, prepares=False, encodes=False, glances=True
+    Operation.DELETE,
+    apply_to_stored=plan_deletion,
+    build_response=build_delete_response,
+    prepares=False,
+    encodes=False,
+    decodes_partially=True,
 )
 BINDING = WriteAction(
-    Operation.CREATE, decode_binding, fold=bind_pod, respond=build_created_response, prepares=False, encodes=False
+    Operation.CREATE,
+    decode_binding,
+    apply_to_stored=bind_pod,
+    build_response=build_created_response,
+    prepares=False,
+    encodes=False,
 )
-SCALE = WriteAction(Operation.UPDATE, decode_scale, fold=apply_scale, respond=build_scale_response)
+SCALE = WriteAction(Operation.UPDATE, decode_scale, apply_to_stored=apply_scale, build_response=build_scale_response)
 
 ACTIONS: dict[tuple[str, str, Verb], WriteAction] = {
     (ANY_KIND, "", Verb.CREATE): WriteAction(Operation.CREATE, build_new_object, creates=True),

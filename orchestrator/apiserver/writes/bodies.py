@@ -1,7 +1,7 @@
 """Fast functions for the two most frequent request bodies of equal writes. They give the same result as
 ``msgpack_template.extract_placeholders`` in a third of the time.
 
-The structs here declare the fields that hold per-object strings (``TemplateSpec.texts``); all other fields stay
+The structs here declare the fields that hold per-object strings (``TemplateSpec.request_paths``); all other fields stay
 unchanged. A body that has other fields, or lacks such a string, is left to ``extract_placeholders``.
 """
 
@@ -14,7 +14,7 @@ from msgspec import UNSET, Raw, UnsetType
 
 BodySplitter = Callable[[bytes], tuple[bytes, list[str]] | None]
 """Splits a body into the part that equal writes share, and its per-object strings in the order of
-``TemplateSpec.texts``."""
+``TemplateSpec.request_paths``."""
 Other = Raw | UnsetType
 METADATA_STRING_COUNT = 2
 """The number of per-object strings of a status patch that precede those in the status: uid and resourceVersion."""
@@ -22,39 +22,39 @@ METADATA_STRING_COUNT = 2
 _encode = msgspec.msgpack.Encoder().encode
 
 
-class _Fields(msgspec.Struct, forbid_unknown_fields=True, omit_defaults=True, gc=False):
+class _StrictStruct(msgspec.Struct, forbid_unknown_fields=True, omit_defaults=True, gc=False):
     pass
 
 
-class _BoundPod(_Fields):
+class _BoundPod(_StrictStruct):
     name: str
     uid: str
     namespace: Other = UNSET
 
 
-class _Node(_Fields):
+class _Node(_StrictStruct):
     name: str
     apiVersion: Other = UNSET
     kind: Other = UNSET
 
 
-class _Binding(_Fields):
+class _Binding(_StrictStruct):
     metadata: _BoundPod
     target: _Node
     apiVersion: Other = UNSET
     kind: Other = UNSET
 
 
-class _Pod(_Fields):
+class _Pod(_StrictStruct):
     uid: str
     resourceVersion: str
 
 
-class _Address(_Fields):
+class _Address(_StrictStruct):
     ip: str
 
 
-class _Terminated(_Fields):
+class _Terminated(_StrictStruct):
     containerID: str | UnsetType = UNSET
     exitCode: Other = UNSET
     signal: Other = UNSET
@@ -64,13 +64,13 @@ class _Terminated(_Fields):
     finishedAt: Other = UNSET
 
 
-class _State(_Fields):
+class _State(_StrictStruct):
     waiting: Other = UNSET
     running: Other = UNSET
     terminated: _Terminated | UnsetType = UNSET
 
 
-class _Container(_Fields):
+class _Container(_StrictStruct):
     containerID: str
     name: Other = UNSET
     state: _State | UnsetType = UNSET
@@ -84,7 +84,7 @@ class _Container(_Fields):
     allocatedResources: Other = UNSET
 
 
-class _Status(_Fields):
+class _Status(_StrictStruct):
     hostIP: str
     hostIPs: list[_Address]
     podIP: str
@@ -97,7 +97,7 @@ class _Status(_Fields):
     qosClass: Other = UNSET
 
 
-class _StatusPatch(_Fields):
+class _StatusPatch(_StrictStruct):
     metadata: _Pod
     status: _Status
 

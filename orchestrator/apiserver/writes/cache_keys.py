@@ -24,32 +24,37 @@ class MetadataFields(msgspec.Struct):
 class TemplateSpec(msgspec.Struct, frozen=True, eq=False):
     """What differs between equal writes of one kind."""
 
-    texts: tuple[str, ...] = ()
+    request_paths: tuple[str, ...] = ()
     """Paths of the per-object strings (name, uid, address) in the request: dotted field names, ``*`` for each element
-    of a list. The stored object has them at the same paths, unless ``moved`` names another."""
-    moved: tuple[tuple[str, str], ...] = ()
-    """Pairs of a path in ``texts`` and the different path at which the stored object has that string."""
-    kept: tuple[str, ...] = ()
+    of a list. The stored object has them at the same paths, unless ``moved_paths`` names another."""
+    moved_paths: tuple[tuple[str, str], ...] = ()
+    """Pairs of a path in ``request_paths`` and the different path at which the stored object has that string."""
+    current_paths: tuple[str, ...] = ()
     """Paths of per-object strings in the current object, outside its metadata and status. The result keeps them at the
-    same paths, unless ``texts`` replaces them. If this is set, the time of the write and the uid of the object's owner
-    also count as per-object strings."""
-    keys: tuple[tuple[str, str], ...] = ()
-    """Pairs of a path in ``texts`` and the format of the managed fields key for the list element that has that
+    same paths, unless ``request_paths`` replaces them. If this is set, the time of the write and the uid of the
+    object's owner also count as per-object strings."""
+    managed_field_keys: tuple[tuple[str, str], ...] = ()
+    """Pairs of a path in ``request_paths`` and the format of the managed fields key for the list element that has that
     string."""
     creates: bool = False
-    """Whether the object is new. Its name is generated, unless it is among the per-object strings (``texts``). Of an
-    existing object only status, spec and managed fields can change, and the labels if it ``adds_labels``."""
+    """Whether the object is new. Its name is generated, unless it is among the per-object strings (``request_paths``).
+    Of an existing object only status, spec and managed fields can change, and the labels if it ``adds_labels``."""
     adds_labels: bool = False
     """Whether the labels of the request are added to those of the current object."""
-    looks_at_spec: bool = False
+    depends_on_spec: bool = False
     """Whether the result depends on the current spec."""
-    allows: Callable[[Call, Value | None, MetadataFields, list[str]], bool] = lambda call, current, marks, texts: True
+    check_preconditions: Callable[[Call, Value | None, MetadataFields, list[str]], bool] = (
+        lambda call, current, metadata, placeholders: True
+    )
     """Whether the request's preconditions hold, such as a matching uid. The arguments are the request, the current
-    object and its ``MetadataFields``, and the strings at ``texts`` followed by the strings at ``kept``."""
-    read: bodies.BodySplitter = lambda body: None
-    """A faster function that takes ``texts`` out of common bodies. If it returns None, ``extract_placeholders`` is
-    used."""
-    repeated: Callable[[bytes, list[str]], tuple[bytes, list[str]] | None] = lambda status, texts: None
+    object and its ``MetadataFields``, and the strings at ``request_paths`` followed by the strings at
+    ``current_paths``."""
+    split_body: bodies.BodySplitter = lambda body: None
+    """A faster function that takes ``request_paths`` out of common bodies. If it returns None, ``extract_placeholders``
+    is used."""
+    split_current_status: Callable[[bytes, list[str]], tuple[bytes, list[str]] | None] = lambda status, placeholders: (
+        None
+    )
     """Removes from the current status the per-object strings that the request repeats. Returns the remaining status,
     and the removed strings that occur in managed fields. If it returns None, writes are equal only if their objects
     have identical statuses."""
@@ -59,8 +64,8 @@ class CacheKey(msgspec.Struct, frozen=True, eq=False):
     """The cache key and the per-object strings of one write."""
 
     key: Hashable
-    texts: list[str]
-    managed: bytes = b""
+    placeholders: list[str]
+    managed_fields: bytes = b""
     """The current managed fields."""
     labels: bytes = b""
     """The current labels, if the request adds some."""

@@ -5,8 +5,8 @@ from __future__ import annotations
 from orchestrator.api.schema import Resource
 from orchestrator.apimachinery import errors
 from orchestrator.apimachinery.encoded import EncodedObject, Object, encode, encode_part
-from orchestrator.apiserver.objects import index_fields, rules_of
-from orchestrator.apiserver.storage import encoded_of
+from orchestrator.apiserver.objects import extract_indexed_fields, rules_of
+from orchestrator.apiserver.storage import to_encoded_object
 from orchestrator.apiserver.writes.equality import is_equal_ignoring_times
 from orchestrator.apiserver.writes.write import Write, diff_parts
 from orchestrator.store.protocol import Change, Value
@@ -14,7 +14,7 @@ from orchestrator.store.protocol import Change, Value
 
 def set_store_change(write: Write) -> None:
     """Decide what the store has to do: put the object, delete it when its last finalizer is gone, or nothing."""
-    new, old, current, stored_resource = write.new, write.old, write.current, write.plan.stored
+    new, old, current, stored_resource = write.new, write.old, write.current, write.plan.stored_resource
     assert new is not None
     if old is None or current is None:
         version = new["metadata"].get("resourceVersion")
@@ -23,12 +23,12 @@ def set_store_change(write: Write) -> None:
         if current is not None:
             raise errors.already_exists(write.resource.group, write.resource.plural, new["metadata"]["name"])
         write.result = encode(new)
-        write.change = Change(write.key, write.result.parts(), 0, index_fields(stored_resource, new))
+        write.change = Change(write.key, write.result.parts(), 0, extract_indexed_fields(stored_resource, new))
     elif is_ready_for_removal(new):
-        write.result = encoded_of(current) if write.call.subresource else encode(new)
+        write.result = to_encoded_object(current) if write.call.subresource else encode(new)
         write.change = Change(current.key, None, current.mod_revision)
     elif is_equal_ignoring_times(new, old):
-        write.result = encoded_of(current)
+        write.result = to_encoded_object(current)
     else:
         write.result = encoded = _encode_reusing_spec(new, old, current)
         fields = _compute_indexed_fields(write, stored_resource, new)
@@ -45,10 +45,10 @@ def _compute_indexed_fields(write: Write, stored_resource: Resource, new: Object
     """The fields that the store indexes. None keeps the current values, for a status write that changes none of
     them."""
     if write.call.subresource == "status" and not any(
-        name.startswith("status.") for name in rules_of(stored_resource).index
+        name.startswith("status.") for name in rules_of(stored_resource).indexed_fields
     ):
         return None
-    return index_fields(stored_resource, new)
+    return extract_indexed_fields(stored_resource, new)
 
 
 def _encode_reusing_spec(new: Object, old: Object, current: Value) -> EncodedObject:

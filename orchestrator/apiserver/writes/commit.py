@@ -73,9 +73,9 @@ class WriteCommitter:
         for write in writes:
             if write.change is None or write.call.options.dry_run:
                 write.respond(_build_response(write, _get_uncommitted_result(write)))
-            elif write.before is not None and write.before is not _find_last_write(independent, write.key):
+            elif write.predecessor is not None and write.predecessor is not _find_last_write(independent, write.key):
                 retries.append(write)  # the write that it builds on was refused, or is committed separately
-            elif write.release is None:
+            elif write.release_allocations is None:
                 independent.append(write)
             else:
                 allocating.append(write)
@@ -115,7 +115,7 @@ class WriteCommitter:
         return [
             write
             for write, change, result in zip(writes, changes, results, strict=True)
-            if not self._resolve_write(write, change, result)
+            if not self._handle_commit_result(write, change, result)
         ]
 
     async def _commit_independently(self, writes: list[Write], changes: list[Change]) -> Sequence[ChangeResult | None]:
@@ -124,23 +124,23 @@ class WriteCommitter:
         return await self._storage.commit(changes)
 
     async def _commit_allocations(self, writes: list[Write], changes: list[Change]) -> Sequence[ChangeResult | None]:
-        return await self._addresses.commit([write.view for write in writes], changes)
+        return await self._addresses.commit([write.allocation_epoch for write in writes], changes)
 
-    def _resolve_write(self, write: Write, change: Change, result: ChangeResult | None) -> bool:
+    def _handle_commit_result(self, write: Write, change: Change, result: ChangeResult | None) -> bool:
         """Respond to the write according to the store's result. Returns False if the write has to start again. A
         ``result`` of None means that the change was not tried, or was rolled back."""
         if result is not None and result.outcome == ChangeOutcome.DONE:
-            if write.marked is not None and change.parts is not None:
+            if write.marked_for_deletion is not None and change.parts is not None:
                 self._last_values.drop(change.key)
                 return False  # the deletionTimestamp is stored; the next attempt removes the pod
-            write.release = None  # the stored object now owns the reserved addresses and ports
+            write.release_allocations = None  # the stored object now owns the reserved addresses and ports
             self._complete_write(write, change, result.revision)
             return True
         if result is not None and result.outcome == ChangeOutcome.NO_SPACE:
             write.reject(errors.service_unavailable("the store is out of space: only deletes are taken"))
             return True
         self._last_values.drop(change.key)
-        if write.generated and write.names + 1 >= MAX_NAME_ATTEMPTS:
+        if write.name_generated and write.discarded_names + 1 >= MAX_NAME_ATTEMPTS:
             name = change.key.rpartition("/")[2]
             write.reject(errors.generate_name_conflict(write.resource.group, write.resource.plural, name))
         elif self._clock.time() - write.call.now > RETRY_SECONDS:
@@ -172,14 +172,14 @@ def _find_last_write(writes: Sequence[Write], key: str) -> Write | None:
 
 def _build_response(write: Write, encoded: EncodedObject | None) -> Response:
     assert encoded is not None
-    if write.shown is not None:
-        encoded = EncodedObject(*write.shown.parts(), encoded.revision)
+    if write.converted_result is not None:
+        encoded = EncodedObject(*write.converted_result.parts(), encoded.revision)
     code = 201 if write.change is not None and (write.change.expect == 0 or write.action.creates) else 200
     if write.call.request.want is ResponseDetail.REVISION:
         return Response(code, encoded.revision, warnings=tuple(write.call.warnings))
-    response = None if write.action.respond is None else write.action.respond(write, encoded)
+    response = None if write.action.build_response is None else write.action.build_response(write, encoded)
     return response or stored_object_response(
-        convert_stored_object(write.plan.form, encoded), code, write.call.warnings
+        convert_stored_object(write.plan.conversion, encoded), code, write.call.warnings
     )
 
 
@@ -195,8 +195,8 @@ def _attach_cause(write: Write) -> Change:
     """The change with its cause, which the store keeps beside the revision."""
     assert write.change is not None
     change, call = write.change, write.call
-    assert write.answers is not None
-    cause = encode_cause(write.answers.trace, write.actor or call.identity.user, call.request.cause)
+    assert write.collector is not None
+    cause = encode_cause(write.collector.trace, write.actor or call.identity.user, call.request.cause)
     return Change(change.key, change.parts, change.expect, change.fields, change.lease, cause)
 
 

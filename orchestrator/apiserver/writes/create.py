@@ -5,7 +5,7 @@ from __future__ import annotations
 from orchestrator.api.custom.catalog import ResourceCatalog
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apiserver.call import Call
-from orchestrator.apiserver.managed import track_update_ownership
+from orchestrator.apiserver.managed_fields import track_update_ownership
 from orchestrator.apiserver.objects import SYSTEM_METADATA, decode_object, set_name_from_path
 
 

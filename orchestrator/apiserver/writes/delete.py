@@ -10,7 +10,7 @@ from orchestrator.apimachinery import errors
 from orchestrator.apimachinery.encoded import EncodedObject, Object, encode, encode_part
 from orchestrator.apimachinery.meta import parse_time, rfc3339
 from orchestrator.apiserver.call import Call, body_response
-from orchestrator.apiserver.storage import encoded_of
+from orchestrator.apiserver.storage import to_encoded_object
 from orchestrator.apiserver.writes.delete_options import FINALIZER_BY_POLICY, FOREGROUND, ORPHAN
 from orchestrator.apiserver.writes.validation import EVENTS_GROUP
 from orchestrator.apiserver.writes.write import Write, diff_parts
@@ -29,11 +29,11 @@ def plan_deletion(write: Write, kinds: ResourceCatalog) -> None:
     options = write.call.options
     warn_of_orphans(write.call, options)
     if write.old is None:
-        if write.marked is None:
+        if write.marked_for_deletion is None:
             raise write.call.not_found()
-        write.result = write.marked  # a kubelet removed the marked pod first
+        write.result = write.marked_for_deletion  # a kubelet removed the marked pod first
         return
-    if write.marked is not None:
+    if write.marked_for_deletion is not None:
         options = msgspec.structs.replace(options, precondition_resource_version="")
     check_preconditions(write.call, options, write.old)
     _mark_or_remove(write, write.old)
@@ -97,7 +97,7 @@ def _mark_or_remove(write: Write, obj: Object) -> None:
     if not has_finalizers and grace == 0:
         _plan_removal(write, obj, current)
         return
-    write.result = encoded_of(current)
+    write.result = to_encoded_object(current)
     if not mark_for_deletion(marked, metadata, grace, call.now):
         return
     encoded = _replace_metadata(current, metadata)
@@ -154,13 +154,13 @@ def mark_for_deletion(marked: Object, metadata: Object, grace: int, now: float) 
 
 def _plan_removal(write: Write, obj: Object, current: Value) -> None:
     write.change = Change(current.key, None, current.mod_revision)
-    write.result = encoded_of(current)
+    write.result = to_encoded_object(current)
     if _get_built_in_kind(write.call) == "Pod" and write.call.request.want is not ResponseDetail.REVISION:
         final_object = obj | {"metadata": dict(obj["metadata"])}
         mark_for_deletion(final_object, final_object["metadata"], 0, write.call.now)
         write.result = _replace_metadata(current, final_object["metadata"])
         if not obj["metadata"].get("deletionTimestamp"):
-            write.marked = write.result
+            write.marked_for_deletion = write.result
             write.change = Change(current.key, diff_parts(write.result, current), current.mod_revision)
 
 

@@ -13,7 +13,7 @@ from orchestrator.apiserver.call import Call, body_response
 from orchestrator.apiserver.keys import split_key
 from orchestrator.apiserver.reads.list import validate_list_options
 from orchestrator.apiserver.reads.selection import parse_selectors
-from orchestrator.apiserver.storage import StoreClient, encoded_of
+from orchestrator.apiserver.storage import StoreClient, to_encoded_object
 from orchestrator.apiserver.versions import get_conversion
 from orchestrator.apiserver.writes.delete import warn_of_orphans
 from orchestrator.apiserver.writes.delete_options import parse_delete_options
@@ -33,7 +33,7 @@ async def delete_collection(storage: StoreClient, submit: SubmitAll, call: Call)
     deletes: list[Call] = []
     matched_objects: list[EncodedObject] = []
     for value in reply.values:
-        encoded = encoded_of(value)
+        encoded = to_encoded_object(value)
         namespace, name = split_key(value.key)[2:]
         if (not selector.name or selector.name == name) and selector.matches(encoded):
             deletes.append(_build_delete_call(call, namespace, name, options))
@@ -62,7 +62,7 @@ def _decode_list_item(encoded: EncodedObject, resource: Resource) -> Object:
     """A stored object in the requested version. Only the items of custom kinds have a kind and an apiVersion."""
     obj = encoded.decode()
     if (form := get_conversion(resource)) is not None:
-        obj = form.read(obj)
+        obj = form.from_stored(obj)
     if not isinstance(resource, CustomResource):
         obj.pop("kind", None)
         obj.pop("apiVersion", None)

@@ -16,17 +16,17 @@ from actors import ActorError, AskTimeout, Context, Refused
 from orchestrator.api.custom.catalog import ResourceCatalog
 from orchestrator.api.schema import Resource
 from orchestrator.apimachinery import errors
-from orchestrator.apiserver.authorization.authorizer import Authorizer, attributes_of, is_restricted
+from orchestrator.apiserver.authorization.authorizer import Authorizer, attributes_of, is_node_restricted
 from orchestrator.apiserver.call import Call, error_response
-from orchestrator.apiserver.dispatch import HandlerTable
 from orchestrator.apiserver.flowcontrol.fairness import ConcurrencyLimiter, ConcurrencySlot
+from orchestrator.apiserver.handler_table import HandlerTable
 from orchestrator.apiserver.resource_lookup import resolve_resource
 from orchestrator.apiserver.versions import convert_response
 from orchestrator.apiserver.writes.actions import compute_write_key, find_action
 from orchestrator.apiserver.writes.delete_options import parse_delete_options
 from orchestrator.apiserver.writes.queue import WriteQueue
 from orchestrator.apiserver.writes.stages import WritePipeline
-from orchestrator.apiserver.writes.write import Answers, Plan, Write, WriteAction
+from orchestrator.apiserver.writes.write import ReplyBuilder, Write, WriteAction, WritePlan
 from orchestrator.client.protocol import (
     MAX_BATCH_REQUESTS,
     ApiRequest,
@@ -50,18 +50,18 @@ progress."""
 T = TypeVar("T")
 
 
-class Route(NamedTuple):
+class RequestRoute(NamedTuple):
     """The routing information that is the same for all requests of a client that differ only in the object's name."""
 
     resource: Resource
     action: WriteAction | None
     """How the requests change the stored object; None if they write no object."""
-    plan: Plan | None
+    plan: WritePlan | None
     allows_any_name: bool
     """Whether the client may do this to every object; else each name has to be authorized."""
 
 
-Routes = dict[tuple[str, ...], Route]
+Routes = dict[tuple[str, ...], RequestRoute]
 
 
 class RequestDispatcher:
@@ -126,9 +126,9 @@ class RequestDispatcher:
         return await self._enqueue_and_wait([self._build_write(call) for call in calls], single=False) if calls else []
 
     async def _enqueue_and_wait(self, writes: list[Write], *, single: bool) -> list[Response]:
-        collector = Answers(len(writes), list, self._context.cause)
+        collector = ReplyBuilder(len(writes), list, self._context.cause)
         for position, write in enumerate(writes):
-            write.answers, write.position, write.single = collector, position, single
+            write.collector, write.position, write.single = collector, position, single
         self._queue.put(writes, single=single)
         return await collector.done
 
@@ -161,11 +161,11 @@ class RequestDispatcher:
             return build_result(responses)
 
         count = sum([len(batch.requests) for batch in batches])
-        collector = Answers(count, finish_message, self._context.cause, seat.release)
+        collector = ReplyBuilder(count, finish_message, self._context.cause, seat.release)
         collector.records = records
         if not count:
             collector.done.set_result(build_result([]))
-        elif single_message is not None and self._authorizer.needs_prepare(single_message.identity):
+        elif single_message is not None and self._authorizer.needs_prefetch(single_message.identity):
             self._context.task(
                 self._authorize_then_dispatch(seat, batches, collector, single_message), "waits for a decision"
             )
@@ -178,10 +178,10 @@ class RequestDispatcher:
         return collector.done
 
     async def _authorize_then_dispatch(
-        self, seat: ConcurrencySlot, batches: Sequence[Batch], collector: Answers[Any], single_message: ApiRequest
+        self, seat: ConcurrencySlot, batches: Sequence[Batch], collector: ReplyBuilder[Any], single_message: ApiRequest
     ) -> None:
         try:
-            await self._authorizer.prepare(single_message.identity, [attributes_of(single_message.request)])
+            await self._authorizer.prefetch_decisions(single_message.identity, [attributes_of(single_message.request)])
         except errors.StatusError as error:
             collector.put(0, error_response(error))
         except Exception as bug:
@@ -194,7 +194,7 @@ class RequestDispatcher:
         self,
         seat: ConcurrencySlot,
         batches: Sequence[Batch],
-        collector: Answers[Any],
+        collector: ReplyBuilder[Any],
         single_message: ApiRequest | None,
     ) -> None:
         try:
@@ -206,7 +206,7 @@ class RequestDispatcher:
             self._dispatch_requests(batches, collector, single_message)
 
     def _dispatch_requests(
-        self, batches: Sequence[Batch], collector: Answers[Any], single_message: ApiRequest | None
+        self, batches: Sequence[Batch], collector: ReplyBuilder[Any], single_message: ApiRequest | None
     ) -> None:
         now = self._context.clock.time()
         writes: list[Write] = []
@@ -248,12 +248,14 @@ class RequestDispatcher:
 
             for index, write in enumerate(writes):
                 write.position = index
-            self._enqueue_writes(writes, Answers(len(writes), on_writes_done, collector.trace), single_message)
+            self._enqueue_writes(writes, ReplyBuilder(len(writes), on_writes_done, collector.trace), single_message)
 
-    def _enqueue_writes(self, writes: list[Write], collector: Answers[Any], single_message: ApiRequest | None) -> None:
+    def _enqueue_writes(
+        self, writes: list[Write], collector: ReplyBuilder[Any], single_message: ApiRequest | None
+    ) -> None:
         single = single_message is not None
         for write in writes:
-            write.answers, write.single = collector, single
+            write.collector, write.single = collector, single
         self._queue.put(writes, single=single)
 
     def _route_request(
@@ -278,20 +280,20 @@ class RequestDispatcher:
                 call.replace_options(options)
         return Write(call, route.action, route.plan, compute_write_key(call, route.action))
 
-    def _resolve_route(self, identity: Identity, request: Request) -> Route:
+    def _resolve_route(self, identity: Identity, request: Request) -> RequestRoute:
         resource = resolve_resource(self._kinds, request)
         subresource, verb = request.target.subresource, request.verb
         action = find_action(resource, subresource, verb)
         plan = None
         if action is not None:
-            plan = self._stages.get_plan(action, resource, subresource, verb, restricted=is_restricted(identity))
-        return Route(resource, action, plan, self._authorizer.allows_any_name(identity, request))
+            plan = self._stages.get_plan(action, resource, subresource, verb, restricted=is_node_restricted(identity))
+        return RequestRoute(resource, action, plan, self._authorizer.allows_any_name(identity, request))
 
-    def _start_handlers(self, handler_calls: Sequence[tuple[int, Call]], collector: Answers[Any]) -> None:
+    def _start_handlers(self, handler_calls: Sequence[tuple[int, Call]], collector: ReplyBuilder[Any]) -> None:
         for position, call in handler_calls:
             self._context.task(self._run_handler(position, call, collector), "request")
 
-    async def _run_handler(self, position: int, call: Call, collector: Answers[Any]) -> None:
+    async def _run_handler(self, position: int, call: Call, collector: ReplyBuilder[Any]) -> None:
         try:
             response = convert_response(call.resource, await self.handlers.select_handler(call)(call))
         except errors.StatusError as error:

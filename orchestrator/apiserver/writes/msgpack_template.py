@@ -55,11 +55,11 @@ class PathStep(msgspec.Struct, frozen=True):
     """One field on the path to the strings that ``extract_placeholders`` extracts."""
 
     name: str
-    below: tuple[PathStep, ...]
+    children: tuple[PathStep, ...]
     """The nested fields to follow within this field's value; empty if the value itself is the string to extract."""
     in_list: bool
-    """Whether the field is a list, so that ``below`` applies to each of its elements."""
-    paths: int
+    """Whether the field is a list, so that ``children`` applies to each of its elements."""
+    path_count: int
     """The number of paths given to ``compile_paths`` that pass through this field. If the field is absent,
     ``extract_placeholders`` appends that many empty strings."""
 
@@ -91,20 +91,20 @@ def extract_placeholders(value: Any, steps: tuple[PathStep, ...], placeholders: 
         if child is None:
             if step.name in value:
                 return False
-            placeholders.extend(("",) * step.paths)
-        elif not step.below:
+            placeholders.extend(("",) * step.path_count)
+        elif not step.children:
             if child.__class__ is not str or not child:
                 return False
             placeholders.append(child)
             value[step.name] = ""
         elif not step.in_list:
-            if not extract_placeholders(child, step.below, placeholders):
+            if not extract_placeholders(child, step.children, placeholders):
                 return False
         elif child.__class__ is not list:
             return False
         else:
             for item in child:
-                if not extract_placeholders(item, step.below, placeholders):
+                if not extract_placeholders(item, step.children, placeholders):
                     return False
     return True
 

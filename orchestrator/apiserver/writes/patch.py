@@ -20,20 +20,20 @@ from orchestrator.apimachinery.patch.json_patch import PatchError, PatchFormatEr
 from orchestrator.apimachinery.quoting import quote
 from orchestrator.apiserver.call import Call
 from orchestrator.apiserver.go_types import go_type_name
-from orchestrator.apiserver.managed import server_side_apply, track_update_ownership
+from orchestrator.apiserver.managed_fields import server_side_apply, track_update_ownership
 from orchestrator.apiserver.objects import (
     STRICT,
     SYSTEM_METADATA,
     check_kind,
+    get_schema_type,
     missing_name_error,
     report_unknown_fields,
     rules_of,
     set_name_from_path,
     sort_unknown_field_errors,
-    type_of,
 )
 from orchestrator.apiserver.writes.status import replace_status
-from orchestrator.apiserver.writes.update import build_missing_version_error, keep_server_metadata
+from orchestrator.apiserver.writes.update import build_missing_version_error, copy_server_owned_metadata
 from orchestrator.client.protocol import PatchType
 
 NOT_AN_OBJECT_MESSAGE = (
@@ -80,7 +80,7 @@ def _try_status_only_patch(call: Call, old: Object, document: Any, kinds: Resour
     check_kind(kinds, call.resource.api_version, call.resource.kind, document)
     merged = merge_patch.apply({key: old[key] for key in ("metadata", "status") if key in old}, document)
     result = check_and_prune(
-        {key: merged[key] for key in ("metadata", "status") if key in merged}, type_of(kinds, call.resource)
+        {key: merged[key] for key in ("metadata", "status") if key in merged}, get_schema_type(kinds, call.resource)
     )
     if result.errors or result.unknown or "metadata" not in result.obj:
         return None
@@ -98,7 +98,7 @@ def _reconcile_server_metadata(call: Call, obj: Object, old: Object) -> None:
     if not _has_current_revision(call, obj["metadata"], old) and not rules_of(call.resource).unconditional_update:
         raise build_missing_version_error(call)
     uid = obj["metadata"].get("uid")
-    keep_server_metadata(obj, old)
+    copy_server_owned_metadata(obj, old)
     if uid:
         obj["metadata"]["uid"] = uid
 
@@ -130,7 +130,7 @@ def validate_patched_object(
     strategic = call.request.patch_type is PatchType.STRATEGIC
     untouched = _find_untouched_parts(resource, patched, old)
     result = check_and_prune(
-        {key: value for key, value in patched.items() if key not in untouched}, type_of(kinds, resource)
+        {key: value for key, value in patched.items() if key not in untouched}, get_schema_type(kinds, resource)
     )
     field_errors = [*call.request.problems, *sort_unknown_field_errors(resource, result.unknown)]
     message = ""
@@ -226,7 +226,7 @@ def _server_side_apply(call: Call, old: Object | None, kinds: ResourceCatalog) -
     _report_duplicates(call)
     set_name_from_path(call, merged["metadata"])
     rules_of(call.resource).default(merged)
-    _restore_nulls(merged, merged_with_owners, type_of(kinds, call.resource))
+    _restore_nulls(merged, merged_with_owners, get_schema_type(kinds, call.resource))
     if old is None:
         for key in SYSTEM_METADATA:
             merged["metadata"].pop(key, None)
@@ -235,7 +235,7 @@ def _server_side_apply(call: Call, old: Object | None, kinds: ResourceCatalog) -
         emptied = not _has_current_revision(call, metadata, old) and "resourceVersion" in metadata
         if emptied and not rules_of(call.resource).unconditional_update:
             raise build_missing_version_error(call)
-        keep_server_metadata(merged, old)
+        copy_server_owned_metadata(merged, old)
         if metadata.get("uid"):  # A changed uid is left for the validation to refuse.
             merged["metadata"]["uid"] = metadata["uid"]
     return merged
@@ -285,7 +285,7 @@ def _parse_apply_configuration(call: Call, kinds: ResourceCatalog) -> Object:
 
 def _check_configuration_types(call: Call, body: Object, kinds: ResourceCatalog) -> Object:
     """The configuration as it was sent, with its types checked: a manager owns the empty values that it names."""
-    if mismatch := describe_type_mismatches(body, type_of(kinds, call.resource)):
+    if mismatch := describe_type_mismatches(body, get_schema_type(kinds, call.resource)):
         object_name, kind = _describe_object(call, body)
         raise errors.bad_request(f"failed to create typed patch object ({object_name}; {kind}): {mismatch}")
     return body
@@ -302,7 +302,7 @@ def _describe_object(call: Call, body: Object) -> tuple[str, str]:
 def _convert_merged_object(call: Call, applied: Object, merged: Object, kinds: ResourceCatalog) -> Object:
     """The merged object as Go's decoder would return it. Raises BadRequest for a value that only its decoder
     refuses."""
-    result = check_and_prune(merged, type_of(kinds, call.resource))
+    result = check_and_prune(merged, get_schema_type(kinds, call.resource))
     if result.errors:
         object_name, kind = _describe_object(call, applied)
         reason = _format_converter_error(result.conversion_error or result.errors[0])

@@ -51,7 +51,7 @@ class WriteProfile(NamedTuple):
         return not isinstance(self.resource, CustomResource) and get_conversion(self.resource) is not None
 
     @property
-    def is_rewritten(self) -> bool:
+    def needs_storage_conversion(self) -> bool:
         """Whether a custom kind has several versions, or a schema that changed."""
         return isinstance(self.resource, CustomResource) and self.resource.needs_conversion
 
@@ -60,7 +60,7 @@ class WriteProfile(NamedTuple):
         return any(plugin.again is not None for plugin in self.plugins)
 
 
-def is_any_plugin_concerned(plugins: Sequence[Plugin], write: Write) -> bool:
+def needs_external_plugin(plugins: Sequence[Plugin], write: Write) -> bool:
     return any(plugin.concerns(write) for plugin in plugins)
 
 
@@ -72,9 +72,9 @@ def should_run_again(plugin: Plugin, write: Write) -> bool:
     return plugin.again is not None and plugin.again(write)
 
 
-def has_conversion_webhook(case: WriteProfile) -> bool:
+def has_conversion_webhook(profile: WriteProfile) -> bool:
     """Whether a webhook converts the objects of the kind."""
-    return isinstance(case.resource, CustomResource) and case.resource.webhook is not None
+    return isinstance(profile.resource, CustomResource) and profile.resource.webhook is not None
 
 
 def needs_old_object_converted(write: Write) -> bool:
@@ -83,7 +83,7 @@ def needs_old_object_converted(write: Write) -> bool:
 
 def needs_new_object_converted(write: Write) -> bool:
     assert write.new is not None
-    return write.new["apiVersion"] != write.plan.stored.api_version and not is_ready_for_removal(write.new)
+    return write.new["apiVersion"] != write.plan.stored_resource.api_version and not is_ready_for_removal(write.new)
 
 
 def needs_policy_versions_converted(plugins: Sequence[Plugin], write: Write) -> bool:

@@ -93,7 +93,7 @@ class WriteQueue:
         self._external_waits = 0
 
     def put(self, writes: Iterable[Write], *, single: bool) -> None:
-        """Enqueue the writes. The response to each write goes to its ``answers``."""
+        """Enqueue the writes. The response to each write goes to its ``collector``."""
         lane = self._single_lane if single else self._bulk_lane
         lane.waiting.extend(writes)
         self._schedule_dispatch(lane)
@@ -123,7 +123,7 @@ class WriteQueue:
             batch.append(ready.popleft())
         while waiting and len(batch) < MAX_BATCH_WRITES:
             write = waiting.popleft()
-            key = write.held = write.key
+            key = write.queue_key = write.key
             if key[-1] == "/":  # the object's name is yet to be generated
                 batch.append(write)
             elif key not in keys:
@@ -152,7 +152,7 @@ class WriteQueue:
         next_write = waiters.popleft()
         lane = self._single_lane if next_write.single else self._bulk_lane
         lane.ready.append(next_write)
-        if self._coalesces_updates and waiters and next_write.plan.follows:
+        if self._coalesces_updates and waiters and next_write.plan.can_chain:
             self._coalesce_waiting_updates(key, next_write, waiters, lane)
         self._schedule_dispatch(lane)
 
@@ -160,7 +160,10 @@ class WriteQueue:
         """Let the updates that wait for the key start together with the first one."""
         count = 0
         while (
-            waiters and waiters[0].plan.follows and waiters[0].single is first.single and count < MAX_COALESCED_UPDATES
+            waiters
+            and waiters[0].plan.can_chain
+            and waiters[0].single is first.single
+            and count < MAX_COALESCED_UPDATES
         ):
             lane.ready.append(waiters.popleft())
             count += 1
@@ -179,7 +182,7 @@ class WriteQueue:
     async def _prepare_and_commit(self, lane: Lane, batch: list[Write]) -> list[Write]:
         """Prepare and commit. Returns the writes that have to start again."""
         # copied now: a write that leaves the queue may re-enter it with another key before this round ends
-        keys = [write.held for write in batch]
+        keys = [write.queue_key for write in batch]
         retries: list[Write] = []
         suspended: list[Write] = []
         try:
@@ -243,20 +246,20 @@ class WriteQueue:
         prepared: list[Write] = []
         last_prepared: dict[str, Write] = {}  # for each key that several updates share, the last one prepared
         shared_keys = (
-            {write.held for write in batch} & self._extra_key_holders.keys() if self._extra_key_holders else None
+            {write.queue_key for write in batch} & self._extra_key_holders.keys() if self._extra_key_holders else None
         )
         monotonic = self._clock.monotonic
         async with lane.prepare_lock:
             slice_start = monotonic()
             for write in batch:
-                if shared_keys and write.held in last_prepared:
-                    write.build_on(last_prepared[write.held])
+                if shared_keys and write.queue_key in last_prepared:
+                    write.chain_after(last_prepared[write.queue_key])
                 try:
-                    template_spec = write.plan.alike
+                    template_spec = write.plan.template_spec
                     if template_spec is not None and self._templates.apply_template(write):
                         prepared.append(write)
-                    elif not self._stages.advance(write):
-                        if write.before is not None:
+                    elif not self._stages.run_inline_stages(write):
+                        if write.predecessor is not None:
                             retries.append(write)  # an external service must not see an uncommitted object
                         elif self._suspend_for_external_call(write):
                             suspended.append(write)
@@ -274,8 +277,8 @@ class WriteQueue:
                 except Exception as bug:
                     self._log.exception("a write handler failed", verb=str(write.call.verb), key=write.key)
                     write.reject(errors.internal(str(bug)))
-                if shared_keys and write.held in shared_keys and prepared and prepared[-1] is write:
-                    last_prepared[write.held] = write
+                if shared_keys and write.queue_key in shared_keys and prepared and prepared[-1] is write:
+                    last_prepared[write.queue_key] = write
                 if monotonic() - slice_start >= PREPARE_SECONDS:
                     await asyncio.sleep(0)
                     slice_start = monotonic()
@@ -295,8 +298,8 @@ class WriteQueue:
             write.reject(errors.timeout("request did not complete within the allotted timeout"))
             return False
         self._external_waits += 1
-        assert write.answers is not None
-        write.answers.release_slot()
+        assert write.collector is not None
+        write.collector.release_slot()
         self._start_task(self._run_external_stage(write), "admission")
         return True
 

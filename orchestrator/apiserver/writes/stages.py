@@ -2,8 +2,8 @@
 
 After these stages, ``charge_and_commit`` charges quotas and commits, once for all writes of a turn, and
 ``Write.respond`` calls the auditors. Requests that store nothing (reviews, tokens, evictions, CONNECT) pass only the
-admission stages, by ``WritePipeline.admit_without_storing``. What each kind of write does in the stages ``verb`` and
-``fold`` is in ``actions``.
+admission stages, by ``WritePipeline.admit_without_storing``. What each kind of write does in the stages
+``_build_requested_object`` and ``_apply_to_stored_object`` is in ``actions``.
 """
 
 from __future__ import annotations
@@ -21,7 +21,7 @@ from orchestrator.apimachinery.encoded import Object, encode
 from orchestrator.apimachinery.meta import generate_name, rfc3339
 from orchestrator.apiserver.admission.plugins import Plugin
 from orchestrator.apiserver.admission.quota import QuotaAdmission
-from orchestrator.apiserver.authorization.authorizer import is_restricted
+from orchestrator.apiserver.authorization.authorizer import is_node_restricted
 from orchestrator.apiserver.call import Call
 from orchestrator.apiserver.conversion.converter import WebhookConverter
 from orchestrator.apiserver.conversion.views import prepare_views
@@ -42,8 +42,8 @@ from orchestrator.apiserver.writes.plan import (
     WriteProfile,
     WriteStage,
     has_conversion_webhook,
-    is_any_plugin_concerned,
     list_validated_resources,
+    needs_external_plugin,
     needs_new_object_converted,
     needs_old_object_converted,
     needs_policy_versions_converted,
@@ -51,8 +51,8 @@ from orchestrator.apiserver.writes.plan import (
     should_run_again,
 )
 from orchestrator.apiserver.writes.template_cache import TEMPLATE_SPECS
-from orchestrator.apiserver.writes.validation import needs_sliced_validation, validate_in_slices, validate_write
-from orchestrator.apiserver.writes.write import Auditor, Operation, Plan, Write, WriteAction
+from orchestrator.apiserver.writes.validation import needs_sliced_validation, validate_in_time_slices, validate_write
+from orchestrator.apiserver.writes.write import Auditor, Operation, Write, WriteAction, WritePlan
 from orchestrator.client.protocol import Verb
 
 
@@ -64,7 +64,7 @@ class WritePipeline:
         kinds: ResourceCatalog,
         last_values: LastValueCache,
         plugins: Sequence[Plugin],
-        guards: KindChecks,
+        kind_checks: KindChecks,
         quotas: QuotaAdmission | None,
         committer: WriteCommitter,
         rng: random.Random,
@@ -74,7 +74,7 @@ class WritePipeline:
         self._kinds = kinds
         self._last_values = last_values
         self._plugins = plugins
-        self._guards = guards
+        self._kind_checks = kind_checks
         self._quotas = quotas
         self._committer = committer
         self._random = rng
@@ -83,12 +83,13 @@ class WritePipeline:
         self._slow_validation_lock = asyncio.Lock()
         """Held while an object with slow validation rules is validated, so that only one such validation runs at a
         time."""
-        self._plans: dict[tuple[str, str, str, str, Verb, bool], Plan] = {}
+        self._plans: dict[tuple[str, str, str, str, Verb, bool], WritePlan] = {}
 
     def get_plan(
         self, action: WriteAction, resource: Resource, subresource: str, verb: Verb, *, restricted: bool = False
-    ) -> Plan:
-        """The cached ``Plan`` for a kind of write. ``restricted`` is true for a kubelet that connects over HTTPS."""
+    ) -> WritePlan:
+        """The cached ``WritePlan`` for a kind of write. ``restricted`` is true for a kubelet that connects over
+        HTTPS."""
         key = resource.group, resource.version, resource.plural, subresource, verb, restricted
         plan = self._plans.get(key)
         if plan is None or plan.resource is not resource:  # a definition may have changed
@@ -101,7 +102,7 @@ class WritePipeline:
 
     def _build_plan(
         self, action: WriteAction, resource: Resource, subresource: str, verb: Verb, *, restricted: bool
-    ) -> Plan:
+    ) -> WritePlan:
         plugins = tuple(
             plugin
             for plugin in self._plugins
@@ -115,13 +116,17 @@ class WritePipeline:
         template_spec = (
             TEMPLATE_SPECS.get((resource.api_version, resource.plural, subresource, verb)) if reusable else None
         )
-        request_paths = compile_paths([path.split(".") for path in template_spec.texts]) if template_spec else ()
-        current_paths = compile_paths([path.split(".") for path in template_spec.kept]) if template_spec else ()
+        request_paths = (
+            compile_paths([path.split(".") for path in template_spec.request_paths]) if template_spec else ()
+        )
+        current_paths = (
+            compile_paths([path.split(".") for path in template_spec.current_paths]) if template_spec else ()
+        )
         stored, form = stored_resource(self._kinds, resource), get_conversion(resource)
         mirrored = self._committer.is_mirrored(stored)
         validated = resource if isinstance(resource, CustomResource) else stored
         follows = action.operation is Operation.UPDATE and not has_conversion_webhook(profile)
-        return Plan(
+        return WritePlan(
             resource,
             stored,
             form,
@@ -136,40 +141,40 @@ class WritePipeline:
             follows,
         )
 
-    def _list_stages(self, case: WriteProfile) -> tuple[WriteStage, ...]:
-        """All stages in their order, each with whether it applies to the writes of ``case``."""
-        action, plugins = case.action, case.plugins
-        mutators = case.select_plugins(mutates=True, outside=False)
-        external_mutators = case.select_plugins(mutates=True, outside=True)
-        validators = case.select_plugins(mutates=False, outside=False)
-        external_validators = case.select_plugins(mutates=False, outside=True)
-        is_custom, is_converted = isinstance(case.resource, CustomResource), has_conversion_webhook(case)
-        is_claim = is_claim_status(case.resource, case.subresource)
+    def _list_stages(self, profile: WriteProfile) -> tuple[WriteStage, ...]:
+        """All stages in their order, each with whether it applies to the writes of ``profile``."""
+        action, plugins = profile.action, profile.plugins
+        mutators = profile.select_plugins(mutates=True, outside=False)
+        external_mutators = profile.select_plugins(mutates=True, outside=True)
+        validators = profile.select_plugins(mutates=False, outside=False)
+        external_validators = profile.select_plugins(mutates=False, outside=True)
+        is_custom, is_converted = isinstance(profile.resource, CustomResource), has_conversion_webhook(profile)
+        is_claim = is_claim_status(profile.resource, profile.subresource)
         return (
-            WriteStage(self.requested_version),
-            WriteStage(self.requested_version_outside, is_converted, needs_old_object_converted),
-            WriteStage(self.verb, action.verb is not None),
+            WriteStage(self._decode_old_object),
+            WriteStage(self._convert_old_by_webhook, is_converted, needs_old_object_converted),
+            WriteStage(self._build_requested_object, action.verb is not None),
             WriteStage(partial(_run_plugins, mutators), bool(mutators)),
             WriteStage(
-                partial(self.mutating_outside, external_mutators),
+                partial(self._run_external_mutators, external_mutators),
                 bool(external_mutators),
-                partial(is_any_plugin_concerned, external_mutators),
+                partial(needs_external_plugin, external_mutators),
             ),
-            WriteStage(partial(self.mutating_plugins_again, mutators), case.repeats_mutation),
+            WriteStage(partial(self._rerun_builtin_mutators, mutators), profile.repeats_mutation),
             WriteStage(
-                partial(self.mutating_outside_again, plugins),
-                case.reinvokes_webhooks,
+                partial(self._rerun_external_mutators, plugins),
+                profile.reinvokes_webhooks,
                 partial(needs_reinvocation, plugins),
             ),
-            WriteStage(self.fold, action.fold is not None),
-            WriteStage(self.prepare, action.prepares),
-            WriteStage(self.stored_version, action.encodes and case.has_other_stored_version),
-            WriteStage(self.claim_permissions_outside, is_claim, self.claim_permissions_wait),
-            WriteStage(self.claim_permissions, is_claim),
+            WriteStage(self._apply_to_stored_object, action.apply_to_stored is not None),
+            WriteStage(self._prepare_for_storage, action.prepares),
+            WriteStage(self._convert_to_stored_version, action.encodes and profile.has_other_stored_version),
+            WriteStage(self._fetch_claim_permissions, is_claim, self._needs_claim_permission_fetch),
+            WriteStage(self._check_claim_permissions, is_claim),
             WriteStage(validate_write, action.prepares and not is_custom),
-            WriteStage(self.schema_in_slices, action.prepares and is_custom, needs_sliced_validation),
+            WriteStage(self._validate_in_time_slices, action.prepares and is_custom, needs_sliced_validation),
             WriteStage(
-                partial(self.validated_versions, plugins),
+                partial(self._convert_for_validators, plugins),
                 is_converted,
                 partial(needs_policy_versions_converted, plugins),
             ),
@@ -177,16 +182,16 @@ class WritePipeline:
             WriteStage(
                 partial(_run_external_plugins, external_validators),
                 bool(external_validators),
-                partial(is_any_plugin_concerned, external_validators),
+                partial(needs_external_plugin, external_validators),
             ),
-            WriteStage(self.stored_custom, action.encodes and case.is_rewritten),
-            WriteStage(self.stored_version_outside, action.encodes and is_converted, needs_new_object_converted),
+            WriteStage(self._convert_custom_to_stored, action.encodes and profile.needs_storage_conversion),
+            WriteStage(self._convert_new_by_webhook, action.encodes and is_converted, needs_new_object_converted),
             WriteStage(set_store_change, action.encodes),
         )
 
     # How a write is led through its stages
 
-    def advance(self, write: Write) -> bool:
+    def run_inline_stages(self, write: Write) -> bool:
         """Run the write's next stages. Returns False at a stage that has to wait for an external service.
 
         Raises ``StatusError``.
@@ -202,7 +207,7 @@ class WritePipeline:
         return True
 
     async def run_external_stage(self, write: Write) -> None:
-        """Run the stage that waits outside, at which ``advance`` stopped. Raises ``StatusError``."""
+        """Run the stage that waits outside, at which ``run_inline_stages`` stopped. Raises ``StatusError``."""
         _, run = write.plan.steps[write.stage]
         pending = run(write)
         assert pending is not None, "a stage with a wait condition is a coroutine function"
@@ -211,11 +216,11 @@ class WritePipeline:
 
     async def admit_without_storing(self, call: Call, action: WriteAction) -> Object:
         """The object of a request that stores nothing, after all its stages. Raises ``StatusError``."""
-        restricted = is_restricted(call.identity)
+        restricted = is_node_restricted(call.identity)
         plan = self.get_plan(action, call.resource, call.subresource, call.verb, restricted=restricted)
         write = Write(call, action, plan, call.key)
         try:
-            while not self.advance(write):
+            while not self.run_inline_stages(write):
                 await self.run_external_stage(write)
         finally:
             if call.record is not None and write.annotations:
@@ -230,62 +235,62 @@ class WritePipeline:
 
     # The stages
 
-    def requested_version(self, write: Write) -> None:
+    def _decode_old_object(self, write: Write) -> None:
         current, plan, action = write.current, write.plan, write.action
         if current is None or action.creates:
             return
         if isinstance(plan.resource, CustomResource) and plan.resource.webhook is not None:
             write.old = self._converter.get_without_webhook(plan.resource, current)
             return
-        if action.glances and not plan.has_plugins:
+        if action.decodes_partially and not plan.has_plugins:
             write.old = self._last_values.decode_partially(current)
             return
         write.old = self._last_values.decode(current)
-        if plan.form is not None:
-            write.old = plan.form.read(deep_copy(write.old))
+        if plan.conversion is not None:
+            write.old = plan.conversion.from_stored(deep_copy(write.old))
 
-    async def requested_version_outside(self, write: Write) -> None:
+    async def _convert_old_by_webhook(self, write: Write) -> None:
         assert isinstance(write.resource, CustomResource)
         assert write.current is not None
         write.old = await self._converter.convert_value(write.resource, write.current)
 
-    def verb(self, write: Write) -> None:
+    def _build_requested_object(self, write: Write) -> None:
         assert write.action.verb is not None
         write.new = write.action.verb(write.call, write.old, self._kinds)
 
-    async def mutating_outside(self, plugins: Sequence[Plugin], write: Write) -> None:
+    async def _run_external_mutators(self, plugins: Sequence[Plugin], write: Write) -> None:
         before = deep_copy(write.new)
         await _run_external_plugins(plugins, write)
         write.reinvokes = write.reinvokes or write.new != before
 
-    def mutating_plugins_again(self, plugins: Sequence[Plugin], write: Write) -> None:
+    def _rerun_builtin_mutators(self, plugins: Sequence[Plugin], write: Write) -> None:
         """Apply defaults to what a webhook or a policy changed, and run the built-in mutating plugins again."""
         if write.reinvokes:
             if write.new is not None and not write.call.subresource:
                 rules_of(write.resource).default(write.new)
             _run_plugins(plugins, write)
 
-    async def mutating_outside_again(self, plugins: Sequence[Plugin], write: Write) -> None:
+    async def _rerun_external_mutators(self, plugins: Sequence[Plugin], write: Write) -> None:
         for plugin in plugins:
             if should_run_again(plugin, write):
                 await plugin.run(write)
 
-    def fold(self, write: Write) -> None:
-        assert write.action.fold is not None
+    def _apply_to_stored_object(self, write: Write) -> None:
+        assert write.action.apply_to_stored is not None
         converted_old, current = write.old, write.current
         if write.action.encodes or converted_old is None or current is None or not _is_converted_by_webhook(write):
-            write.action.fold(write, self._kinds)
+            write.action.apply_to_stored(write, self._kinds)
             return
         write.old = self._last_values.decode(current)  # a delete changes metadata alone, in the version that is stored
-        write.action.fold(write, self._kinds)
+        write.action.apply_to_stored(write, self._kinds)
         write.old = converted_old
         if write.result is not None:
             metadata = write.result.decode_metadata()
             metadata |= {name: converted_old["metadata"].get(name) for name in ("labels", "annotations")}
             present_metadata = {name: value for name, value in metadata.items() if value is not None}
-            write.shown = encode({**converted_old, "metadata": present_metadata})
+            write.converted_result = encode({**converted_old, "metadata": present_metadata})
 
-    def prepare(self, write: Write) -> None:
+    def _prepare_for_storage(self, write: Write) -> None:
         """Set the fields that only the server may set, and reserve addresses and ports."""
         obj, old = write.new, write.old
         assert obj is not None
@@ -301,30 +306,30 @@ class WritePipeline:
             elif write.call.subresource == "resize":
                 keep_only_resize_changes(obj, old)
             rules.prepare_update(obj, old)
-        self._guards.check_write(write)
-        write.view = self._committer.allocation_epoch
-        write.release = self._guards.reserve_allocations(write)
+        self._kind_checks.check_write(write)
+        write.allocation_epoch = self._committer.allocation_epoch
+        write.release_allocations = self._kind_checks.reserve_allocations(write)
 
     def _assign_name_and_uid(self, write: Write, obj: Object) -> None:
         """Give a new object its name, where the caller left that to the server, and its uid."""
         metadata, resource = obj["metadata"], write.resource
         if not metadata.get("name") and metadata.get("generateName"):
             metadata["name"] = generate_name(metadata["generateName"], self._random)
-            write.generated = True
+            write.name_generated = True
         elif not metadata.get("name") and resource.kind == "LimitRange" and not resource.group:
             metadata["name"] = new_uid(self._random)
-            write.generated = True
+            write.name_generated = True
         metadata["uid"] = new_uid(self._random)
         metadata["creationTimestamp"] = rfc3339(write.call.now)
         write.key = object_key(resource.group, resource.plural, write.call.namespace, metadata.get("name") or "")
 
-    def stored_version(self, write: Write) -> None:
+    def _convert_to_stored_version(self, write: Write) -> None:
         """Convert ``old`` and ``new`` to the storage version, in which all later stages see them."""
         plan = write.plan
         assert write.new is not None
-        assert plan.form is not None
-        write.new = plan.form.write(write.new)
-        rules = rules_of(plan.stored)
+        assert plan.conversion is not None
+        write.new = plan.conversion.to_stored(write.new)
+        rules = rules_of(plan.stored_resource)
         if write.old is None and rules.has_status:
             status = rules.initial_status(write.new)
             write.new.pop("status", None)
@@ -334,43 +339,43 @@ class WritePipeline:
         if write.current is not None and write.old is not None:
             write.old = self._last_values.decode(write.current)
 
-    def claim_permissions_wait(self, write: Write) -> bool:
-        return self._guards.claim_status.needs_fetch(write)
+    def _needs_claim_permission_fetch(self, write: Write) -> bool:
+        return self._kind_checks.claim_status.needs_fetch(write)
 
-    async def claim_permissions_outside(self, write: Write) -> None:
-        await self._guards.claim_status.fetch_decisions(write)
+    async def _fetch_claim_permissions(self, write: Write) -> None:
+        await self._kind_checks.claim_status.fetch_decisions(write)
 
-    def claim_permissions(self, write: Write) -> None:
+    def _check_claim_permissions(self, write: Write) -> None:
         """Refuse the changes of a ResourceClaim's status that the caller may not make, with its other errors."""
-        if field_errors := self._guards.claim_status.find_missing_permissions(write):
+        if field_errors := self._kind_checks.claim_status.find_missing_permissions(write):
             validate_write(write, field_errors)
 
-    async def schema_in_slices(self, write: Write) -> None:
+    async def _validate_in_time_slices(self, write: Write) -> None:
         async with self._slow_validation_lock:
-            await validate_in_slices(write)
+            await validate_in_time_slices(write)
 
-    def stored_custom(self, write: Write) -> None:
+    def _convert_custom_to_stored(self, write: Write) -> None:
         """Convert ``old`` and ``new`` of a custom kind to their stored form, unless a webhook has yet to convert
         ``new``."""
         new, plan = write.new, write.plan
         assert new is not None
         current = None if write.old is None or write.current is None else self._last_values.decode(write.current)
-        if plan.form is not None:
-            write.new = plan.form.write(new)
+        if plan.conversion is not None:
+            write.new = plan.conversion.to_stored(new)
         else:
-            write.shown = encode(new)
-            in_storage_version = current is not None and current["apiVersion"] == plan.stored.api_version
+            write.converted_result = encode(new)
+            in_storage_version = current is not None and current["apiVersion"] == plan.stored_resource.api_version
             if in_storage_version and write.old is not None and is_equal_ignoring_times(new, write.old):
                 write.new = current
         write.old = current
 
-    async def stored_version_outside(self, write: Write) -> None:
-        stored = write.plan.stored
+    async def _convert_new_by_webhook(self, write: Write) -> None:
+        stored = write.plan.stored_resource
         assert isinstance(stored, CustomResource)
         assert write.new is not None
         write.new = (await self._converter.convert(stored, [write.new]))[0]
 
-    async def validated_versions(self, plugins: Sequence[Plugin], write: Write) -> None:
+    async def _convert_for_validators(self, plugins: Sequence[Plugin], write: Write) -> None:
         await prepare_views(self._converter, write, list_validated_resources(plugins, write))
 
 

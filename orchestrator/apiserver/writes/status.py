@@ -15,9 +15,13 @@ from orchestrator.api.custom.definition import CustomResource
 from orchestrator.apimachinery import errors
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apiserver.call import Call
-from orchestrator.apiserver.managed import track_update_ownership
+from orchestrator.apiserver.managed_fields import track_update_ownership
 from orchestrator.apiserver.objects import check_kind, rules_of, set_name_from_path, validate_body_types
-from orchestrator.apiserver.writes.update import build_missing_version_error, check_preconditions, keep_server_metadata
+from orchestrator.apiserver.writes.update import (
+    build_missing_version_error,
+    check_preconditions,
+    copy_server_owned_metadata,
+)
 
 
 class _StatusBody(msgspec.Struct):
@@ -50,7 +54,7 @@ def update_status(call: Call, old: Object | None, kinds: ResourceCatalog) -> Obj
         raise call.not_found()
     if not check_preconditions(call, sent, old) and not rules_of(resource).unconditional_update:
         raise build_missing_version_error(call)
-    keep_server_metadata(sent, old)
+    copy_server_owned_metadata(sent, old)
     return replace_status(call, old, sent, kinds)
 
 

@@ -72,18 +72,22 @@ _OWNER_KEY_FORMAT = 'k:{"uid":"%s"}'
 _decode_metadata_fields = msgspec.msgpack.Decoder(MetadataFields).decode
 
 
-def _allows_binding(call: Call, current: Value | None, metadata: MetadataFields, placeholders: list[str]) -> bool:
+def _meets_binding_preconditions(
+    call: Call, current: Value | None, metadata: MetadataFields, placeholders: list[str]
+) -> bool:
     name, uid, node = placeholders
     return name == call.name and uid in ("", metadata.uid) and bool(node)
 
 
-def _allows_status_patch(call: Call, current: Value | None, metadata: MetadataFields, placeholders: list[str]) -> bool:
+def _meets_status_preconditions(
+    call: Call, current: Value | None, metadata: MetadataFields, placeholders: list[str]
+) -> bool:
     uid, revision, *_ = placeholders
     assert current is not None
     return uid in ("", metadata.uid) and revision in ("", str(current.mod_revision))
 
 
-def _allows_lease_renewal(
+def _meets_lease_preconditions(
     call: Call, current: Value | None, _metadata: MetadataFields, placeholders: list[str]
 ) -> bool:
     """Whether the patch only sets ``renewTime``, to a new value within the current second."""
@@ -92,7 +96,9 @@ def _allows_lease_renewal(
     return is_now and timestamp != previous_timestamp and call.request.body.startswith(_RENEWAL_PREFIX)
 
 
-def _allows_event(call: Call, current: Value | None, _metadata: MetadataFields, placeholders: list[str]) -> bool:
+def _meets_event_preconditions(
+    call: Call, current: Value | None, _metadata: MetadataFields, placeholders: list[str]
+) -> bool:
     return not check_path_segment(placeholders[0])
 
 
@@ -107,15 +113,15 @@ TEMPLATE_SPECS: dict[tuple[str, str, str, Verb], TemplateSpec] = {
             "involvedObject.resourceVersion",
         ),
         creates=True,
-        allows=_allows_event,
+        check_preconditions=_meets_event_preconditions,
     ),
     ("v1", "pods", "binding", Verb.CREATE): TemplateSpec(
         ("metadata.name", "metadata.uid", "target.name"),
-        moved=(("target.name", "spec.nodeName"),),
+        moved_paths=(("target.name", "spec.nodeName"),),
         adds_labels=True,
-        looks_at_spec=True,
-        allows=_allows_binding,
-        read=bodies.split_binding,
+        depends_on_spec=True,
+        check_preconditions=_meets_binding_preconditions,
+        split_body=bodies.split_binding,
     ),
     ("v1", "pods", "status", Verb.PATCH): TemplateSpec(
         (
@@ -128,15 +134,15 @@ TEMPLATE_SPECS: dict[tuple[str, str, str, Verb], TemplateSpec] = {
             "status.containerStatuses.*.containerID",
             "status.containerStatuses.*.state.terminated.containerID",
         ),
-        keys=(("status.podIPs.*.ip", 'k:{"ip":"%s"}'),),
-        allows=_allows_status_patch,
-        read=bodies.split_status_patch,
-        repeated=bodies.split_current_status,
+        managed_field_keys=(("status.podIPs.*.ip", 'k:{"ip":"%s"}'),),
+        check_preconditions=_meets_status_preconditions,
+        split_body=bodies.split_status_patch,
+        split_current_status=bodies.split_current_status,
     ),
     ("coordination.k8s.io/v1", "leases", "", Verb.PATCH): TemplateSpec(
         ("spec.renewTime",),
-        kept=("spec.holderIdentity", "spec.renewTime"),
-        allows=_allows_lease_renewal,
+        current_paths=("spec.holderIdentity", "spec.renewTime"),
+        check_preconditions=_meets_lease_preconditions,
     ),
 }
 """The fields in which equal writes differ, by apiVersion, resource, subresource and verb."""
@@ -151,12 +157,12 @@ class WriteTemplate(msgspec.Struct, frozen=True, eq=False):
     rest: MsgpackTemplate | None
     fields: dict[str, str] | None
     """The field values that the store indexes."""
-    own_fields: tuple[tuple[str, int], ...]
+    placeholder_fields: tuple[tuple[str, int], ...]
     """The indexed fields whose value is a per-object string, each with the position of that string in
-    ``CacheKey.texts``."""
-    base: str
+    ``CacheKey.placeholders``."""
+    generate_name: str
     """The ``generateName`` of objects that the server names."""
-    new: Object | None
+    sample_object: Object | None
     """The object of the write that the template was made from. Quotas charge later equal writes by this object."""
     warnings: tuple[str, ...]
     labels: bytes = b""
@@ -176,13 +182,13 @@ class WriteTemplateCache:
 
     def apply_template(self, write: Write) -> bool:
         """Give the write its result from the template of an equal write. Returns whether there was a template."""
-        spec = write.plan.alike
+        spec = write.plan.template_spec
         if spec is None or not self._enabled:
             return False
         if write.stage:  # a webhook was called, whose response is valid for this object alone
-            write.seen = None
+            write.cache_key = None
             return False
-        write.seen = cache_key = self._build_cache_key(write, spec)
+        write.cache_key = cache_key = self._build_cache_key(write, spec)
         template = None if cache_key is None else self._templates.get(cache_key.key)
         if cache_key is None or template is None:
             return False
@@ -195,12 +201,12 @@ class WriteTemplateCache:
 
     def record_template(self, write: Write) -> None:
         """Keep the result of a write that passed all stages as a template, if an equal write was seen before."""
-        cache_key, change = write.seen, write.change
+        cache_key, change = write.cache_key, write.change
         if cache_key is None or change is None or change.parts is None or write.result is None:
             return
-        spec = write.plan.alike
+        spec = write.plan.template_spec
         assert spec is not None
-        if spec.creates and not write.generated and not spec.texts:
+        if spec.creates and not write.name_generated and not spec.request_paths:
             return  # the client chose the name, so no other create is equal
         key_hash = hash(cache_key.key)
         if key_hash not in self._seen_key_hashes:
@@ -224,8 +230,8 @@ class WriteTemplateCache:
             return None
         body = request.body
         placeholders: list[str] = []
-        if spec.texts:
-            extracted = spec.read(body) or _extract_body_placeholders(write, body)
+        if spec.request_paths:
+            extracted = spec.split_body(body) or _extract_body_placeholders(write, body)
             if extracted is None:
                 return None
             body, placeholders = extracted
@@ -235,7 +241,7 @@ class WriteTemplateCache:
             create_key = id(spec), call.manager, validation, second, generation, body, call.namespace
             return (
                 CacheKey(create_key, placeholders)
-                if spec.allows(call, current, NO_METADATA_FIELDS, placeholders)
+                if spec.check_preconditions(call, current, NO_METADATA_FIELDS, placeholders)
                 else None
             )
         metadata = _decode_metadata_fields(current.parts[0])
@@ -243,10 +249,10 @@ class WriteTemplateCache:
         if not managed:
             return None
         _, status, rest = current.parts
-        part = rest if spec.looks_at_spec else managed
-        if spec.kept:
+        part = rest if spec.depends_on_spec else managed
+        if spec.current_paths:
             decoded = _decode(rest)
-            if not extract_placeholders(decoded, write.plan.kept, placeholders):
+            if not extract_placeholders(decoded, write.plan.current_paths, placeholders):
                 return None
             owners, times = _decode_owners(current.parts[0]).ownerReferences, _FIND_TIMESTAMPS(managed)
             now = rfc3339(call.now)
@@ -254,11 +260,11 @@ class WriteTemplateCache:
             part = managed.replace(placeholders[-1].encode(), b"") + _encode(decoded)
             if len(times) == 1 and times[0] != now.encode():
                 part, second = part.replace(times[0], b""), 0
-        elif (extracted := spec.repeated(status, placeholders)) is not None:
+        elif (extracted := spec.split_current_status(status, placeholders)) is not None:
             status, repeated_values = extracted
             for value in repeated_values:
                 part = part.replace(f'"{value}"'.encode(), b"")
-        if not spec.allows(call, current, metadata, placeholders):
+        if not spec.check_preconditions(call, current, metadata, placeholders):
             return None
         deleting = metadata.deletionTimestamp is not None
         labels = b""
@@ -269,16 +275,16 @@ class WriteTemplateCache:
         return CacheKey(key, placeholders, managed, labels)
 
     def _create_from_template(self, write: Write, template: WriteTemplate, cache_key: CacheKey) -> None:
-        placeholders, fields = cache_key.texts, template.fields
+        placeholders, fields = cache_key.placeholders, template.fields
         if not placeholders:
-            write.generated = True
-            placeholders.append(generate_name(template.base, self._random))
+            write.name_generated = True
+            placeholders.append(generate_name(template.generate_name, self._random))
         name = placeholders[0]
         placeholders.append(new_uid(self._random))
         write.result = encoded = _render_new_object(template, placeholders)
         resource = write.resource
         write.key = object_key(resource.group, resource.plural, write.call.namespace, name)
-        write.new = template.new
+        write.new = template.sample_object
         write.change = Change(write.key, encoded.parts(), 0, _fill_indexed_fields(fields, template, placeholders))
 
 
@@ -286,7 +292,11 @@ def _extract_body_placeholders(write: Write, body: bytes) -> tuple[bytes, list[s
     """Returns the body with its per-object strings blanked, and those strings."""
     decoded = _decode(body)
     placeholders: list[str] = []
-    return (_encode(decoded), placeholders) if extract_placeholders(decoded, write.plan.own, placeholders) else None
+    return (
+        (_encode(decoded), placeholders)
+        if extract_placeholders(decoded, write.plan.request_paths, placeholders)
+        else None
+    )
 
 
 def _render_new_object(template: WriteTemplate, placeholders: list[str]) -> EncodedObject:
@@ -301,9 +311,9 @@ def _fill_indexed_fields(
     fields: dict[str, str] | None, template: WriteTemplate, placeholders: list[str]
 ) -> dict[str, str] | None:
     """The indexed fields of the template, with this write's per-object strings filled in."""
-    if fields is None or not template.own_fields:
+    if fields is None or not template.placeholder_fields:
         return fields
-    return fields | {name: placeholders[index] for name, index in template.own_fields}
+    return fields | {name: placeholders[index] for name, index in template.placeholder_fields}
 
 
 def _update_from_template(write: Write, template: WriteTemplate, cache_key: CacheKey) -> None:
@@ -311,15 +321,15 @@ def _update_from_template(write: Write, template: WriteTemplate, cache_key: Cach
     assert current is not None
     encoded = _render_updated_object(current, template, cache_key)
     write.result = encoded
-    fields = _fill_indexed_fields(template.fields, template, cache_key.texts)
+    fields = _fill_indexed_fields(template.fields, template, cache_key.placeholders)
     write.change = Change(current.key, diff_parts(encoded, current), current.mod_revision, fields)
 
 
 def _render_updated_object(current: Value, template: WriteTemplate, cache_key: CacheKey) -> EncodedObject:
     metadata, status, rest = current.parts
-    placeholders = cache_key.texts
+    placeholders = cache_key.placeholders
     if template.metadata is not None:
-        before, after = split_around_entry(metadata, _MANAGED_FIELDS_KEY, cache_key.managed)
+        before, after = split_around_entry(metadata, _MANAGED_FIELDS_KEY, cache_key.managed_fields)
         metadata = b"".join((before, _MANAGED_FIELDS_KEY, template.metadata.fill(placeholders), after))
     if template.labels:
         before, after = split_around_entry(metadata, _LABELS_KEY, cache_key.labels)
@@ -344,8 +354,8 @@ def _build_template(write: Write, spec: TemplateSpec, cache_key: CacheKey) -> Wr
     managed, status, rest = extract_managed_fields(result.metadata), result.status, result.rest
     template = WriteTemplate(
         None
-        if managed == cache_key.managed
-        else _build_managed_fields_template(_decode(managed), spec, keys, cache_key.texts),
+        if managed == cache_key.managed_fields
+        else _build_managed_fields_template(_decode(managed), spec, keys, cache_key.placeholders),
         None
         if status == current.parts[1]
         else compile_template(decode_part(status), _select_paths_under(placeholder_paths, "status")),
@@ -369,7 +379,7 @@ def _build_managed_fields_template(
     time_positions = [
         position
         for position, entry in enumerate(entries)
-        if spec.kept and entry.get("time") == placeholders[time_index]
+        if spec.current_paths and entry.get("time") == placeholders[time_index]
     ]
     return compile_template(
         entries, {(position, "time"): time_index for position in time_positions}, keys, len(placeholders)
@@ -381,12 +391,12 @@ def _build_create_template(write: Write, spec: TemplateSpec) -> WriteTemplate | 
     assert result is not None
     assert change is not None
     assert new is not None
-    assert write.seen is not None
+    assert write.cache_key is not None
     metadata = decode_part(result.metadata)
     placeholder_paths: dict[Path, int] = (
-        _locate_placeholders(write, spec)[0] if spec.texts else {("metadata", "name"): 0}
+        _locate_placeholders(write, spec)[0] if spec.request_paths else {("metadata", "name"): 0}
     )
-    placeholders = write.seen.texts if spec.texts else [metadata["name"]]
+    placeholders = write.cache_key.placeholders if spec.request_paths else [metadata["name"]]
     template = WriteTemplate(
         compile_template(metadata, _select_paths_under(placeholder_paths, "metadata") | {("uid",): len(placeholders)}),
         compile_template(decode_part(result.status), {}) if result.status else None,
@@ -415,22 +425,27 @@ def _find_indexed_placeholders(
 
 def _locate_placeholders(write: Write, spec: TemplateSpec) -> tuple[dict[Path, int], dict[str, tuple[int, str]]]:
     """The paths of the per-object strings in the stored object, and the managed fields keys that contain such a string.
-    Each maps to the position of its string in ``CacheKey.texts``."""
-    assert write.seen is not None
+    Each maps to the position of its string in ``CacheKey.placeholders``."""
+    assert write.cache_key is not None
     placeholder_paths: dict[Path, int] = {}
     keys: dict[str, tuple[int, str]] = {}
-    body, formats, moved, placeholders = write.call.decode_body(), dict(spec.keys), dict(spec.moved), write.seen.texts
+    body, formats, moved, placeholders = (
+        write.call.decode_body(),
+        dict(spec.managed_field_keys),
+        dict(spec.moved_paths),
+        write.cache_key.placeholders,
+    )
     index = -1
-    for name in spec.texts:
+    for name in spec.request_paths:
         for path in expand_path(body, name.split(".")):
             index += 1
             placeholder_paths[tuple(moved[name].split(".")) if name in moved else path] = index
             if name in formats and placeholders[index]:
                 keys[formats[name] % placeholders[index]] = index, formats[name]
-    for name in spec.kept:
+    for name in spec.current_paths:
         index += 1
         placeholder_paths.setdefault(tuple(name.split(".")), index)
-    if spec.kept and placeholders[-1]:
+    if spec.current_paths and placeholders[-1]:
         keys[_OWNER_KEY_FORMAT % placeholders[-1]] = len(placeholders) - 1, _OWNER_KEY_FORMAT
     return placeholder_paths, keys
 

@@ -7,7 +7,7 @@ from orchestrator.apimachinery import errors
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.field import Path, invalid
 from orchestrator.apiserver.call import Call
-from orchestrator.apiserver.managed import track_update_ownership
+from orchestrator.apiserver.managed_fields import track_update_ownership
 from orchestrator.apiserver.objects import decode_object, parse_resource_version, rules_of, set_name_from_path
 from orchestrator.apiserver.writes.create import assign_field_ownership
 
@@ -22,7 +22,7 @@ def build_updated_object(call: Call, old: Object | None, kinds: ResourceCatalog)
         return _create_on_update(call, obj, kinds)
     if not check_preconditions(call, obj, old) and not rules_of(call.resource).unconditional_update:
         raise build_missing_version_error(call)
-    keep_server_metadata(obj, old)
+    copy_server_owned_metadata(obj, old)
     track_update_ownership(kinds, call, old, obj)
     return obj
 
@@ -47,7 +47,7 @@ def check_preconditions(call: Call, obj: Object, old: Object) -> int:
     return expected
 
 
-def keep_server_metadata(obj: Object, old: Object) -> None:
+def copy_server_owned_metadata(obj: Object, old: Object) -> None:
     metadata = obj["metadata"] = obj["metadata"] | {"resourceVersion": old["metadata"]["resourceVersion"]}
     grace, deleted = metadata.get("deletionGracePeriodSeconds"), metadata.get("deletionTimestamp")
     for key in SERVER_METADATA:

@@ -24,11 +24,11 @@ def validate_write(write: Write, earlier_errors: Sequence[FieldError] = ()) -> N
     assert write.new is not None
     field_errors = _collect_field_errors(write, write.new, write.old)
     if field_errors or earlier_errors:
-        resource = write.plan.stored
+        resource = write.plan.stored_resource
         raise errors.invalid(
             resource.group, resource.kind, write.new["metadata"].get("name", ""), [*earlier_errors, *field_errors]
         )
-    rules = rules_of(write.plan.checked)
+    rules = rules_of(write.plan.validated_resource)
     if rules.warn is not None and write.call.subresource in ("", "scale"):
         write.call.warnings.extend(rules.warnings(write.new, write.old))
     elif rules.warn_status is not None and write.call.subresource == "status":
@@ -38,7 +38,7 @@ def validate_write(write: Write, earlier_errors: Sequence[FieldError] = ()) -> N
 def _collect_field_errors(write: Write, new: Object, old: Object | None) -> list[FieldError]:
     if old is None:
         return rules_of(write.resource).validate(new)
-    rules = rules_of(write.plan.checked)
+    rules = rules_of(write.plan.validated_resource)
     match write.call.subresource:
         case "status" | "approval":
             return rules.validate_status(new, old)
@@ -52,7 +52,8 @@ def _collect_field_errors(write: Write, new: Object, old: Object | None) -> list
 
 
 def needs_sliced_validation(write: Write) -> bool:
-    """Try to validate a custom object in one slice. Returns True if it needs ``validate_in_slices``. Raises Invalid."""
+    """Try to validate a custom object in one slice. Returns True if it needs ``validate_in_time_slices``. Raises
+    Invalid."""
     try:
         with SlicedEvaluation():
             validate_write(write)
@@ -61,7 +62,7 @@ def needs_sliced_validation(write: Write) -> bool:
     return False
 
 
-async def validate_in_slices(write: Write) -> None:
+async def validate_in_time_slices(write: Write) -> None:
     """Run ``validate_write`` in time slices, and let other requests run after each slice."""
     slices = SlicedEvaluation()
     while True:

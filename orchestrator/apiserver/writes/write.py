@@ -1,4 +1,4 @@
-"""``Write``, the state of a write from its request to its commit; ``WriteAction`` and ``Plan`` describe a kind of
+"""``Write``, the state of a write from its request to its commit; ``WriteAction`` and ``WritePlan`` describe a kind of
 write."""
 
 from __future__ import annotations
@@ -47,49 +47,50 @@ class WriteAction(msgspec.Struct, frozen=True, gc=False):
     operation: Operation
     verb: VerbFunction | None = None
     """Builds the requested object; None if the request has no object, as for a delete."""
-    fold: Callable[[Write, ResourceCatalog], None] | None = None
+    apply_to_stored: Callable[[Write, ResourceCatalog], None] | None = None
     """Applies the admitted object to the stored object, if the two are of different kinds (a Binding, a Scale)."""
     creates: bool = False
     """Whether the request is a POST of a new object, which is refused if the object exists."""
     prepares: bool = True
     """Whether the object is prepared and validated by the rules of its kind."""
     encodes: bool = True
-    """Whether the object has to be encoded; False if ``fold`` has made the change, or if nothing is stored."""
-    respond: Callable[[Write, EncodedObject], Response | None] | None = None
+    """Whether the object has to be encoded; False if ``apply_to_stored`` has made the change, or if nothing is
+    stored."""
+    build_response: Callable[[Write, EncodedObject], Response | None] | None = None
     """Makes the response from the committed object. None, or a result of None: the response is the object itself."""
-    glances: bool = False
-    """``fold`` needs only what ``LastValueCache.decode_partially`` decodes of the current object."""
+    decodes_partially: bool = False
+    """``apply_to_stored`` needs only what ``LastValueCache.decode_partially`` decodes of the current object."""
 
 
-class Plan(msgspec.Struct, frozen=True, eq=False):
+class WritePlan(msgspec.Struct, frozen=True, eq=False):
     """The stages that apply to one verb of one resource."""
 
     resource: Resource
-    stored: Resource
+    stored_resource: Resource
     """The resource in the version in which its objects are stored."""
-    form: VersionConversion | None
+    conversion: VersionConversion | None
     """Converts between the requested and the stored version; None if they are the same, or if a webhook converts."""
-    checked: Resource
+    validated_resource: Resource
     """The resource whose rules validate the object: a custom kind's in the requested version, else the stored one."""
     has_plugins: bool
     """Whether any admission plugin handles these writes."""
     steps: tuple[tuple[WaitCondition | None, StageFunction], ...]
     """The stages before quota and commit, in order: each stage's wait condition (None: never waits) and function."""
-    alike: TemplateSpec | None
+    template_spec: TemplateSpec | None
     """The fields in which equal writes differ (``template_cache.TEMPLATE_SPECS``); None if results are not reused."""
-    own: tuple[PathStep, ...]
-    """The paths in ``alike.texts``, compiled for ``extract_placeholders``."""
-    kept: tuple[PathStep, ...]
-    """The paths in ``alike.kept``, compiled for ``extract_placeholders``."""
+    request_paths: tuple[PathStep, ...]
+    """The paths in ``template_spec.request_paths``, compiled for ``extract_placeholders``."""
+    current_paths: tuple[PathStep, ...]
+    """The paths in ``template_spec.current_paths``, compiled for ``extract_placeholders``."""
     auditors: tuple[Auditor, ...]
     mirrored: bool
     """Whether the server keeps decoded copies of the kind (``ObjectMirror``)."""
-    follows: bool
+    can_chain: bool
     """Whether a write may be made from the result of another one that is committed with it."""
 
 
 class ResponseCollector(Protocol):
-    """The part of ``Answers`` that a write uses, which does not depend on the type of the reply."""
+    """The part of ``ReplyBuilder`` that a write uses, which does not depend on the type of the reply."""
 
     responses: list[Response]
     trace: Trace | None
@@ -107,14 +108,14 @@ class Write(msgspec.Struct, gc=False, eq=False):
 
     call: Call
     action: WriteAction
-    plan: Plan
+    plan: WritePlan
     """The stages that apply to this write."""
     key: str
     """Its key in the store; it ends with a slash while the name is yet to be generated."""
-    held: str = ""
+    queue_key: str = ""
     """The key that the write holds in the queue: the value of ``key`` when the write entered it."""
-    answers: ResponseCollector | None = None
-    """The ``Answers`` that its response goes to, at ``position``. None until the write enters the queue."""
+    collector: ResponseCollector | None = None
+    """The ``ReplyBuilder`` that its response goes to, at ``position``. None until the write enters the queue."""
     position: int = 0
     actor: str = ""
     """The path of the actor that asks, where the trace of the message does not name it."""
@@ -127,42 +128,42 @@ class Write(msgspec.Struct, gc=False, eq=False):
     """The stored object that the write is made from. Its ``mod_revision`` must hold at the commit."""
     fresh: bool = False
     """Whether ``current`` was read from the store for this attempt, not taken from the last known values."""
-    before: Write | None = None
+    predecessor: Write | None = None
     """The earlier write whose result is ``current``. Both are committed together."""
     old: Object | None = None
     """``current`` decoded, in the version that the request names. Never changed."""
     new: Object | None = None
-    """The object that admission sees; from the stage ``stored_version`` on, the object as it is stored."""
+    """The object that admission sees; after the conversion to the stored version, the object as it is stored."""
     reinvokes: bool = False
     """Whether a mutating webhook or policy changed ``new``, so that the mutating plugins run a second time."""
-    invoked: ReinvocationState | None = None
+    invoked_webhooks: ReinvocationState | None = None
     """The mutating webhooks that were called."""
-    policies: ReinvocationState | None = None
+    invoked_policies: ReinvocationState | None = None
     """The mutating policies that were run."""
     annotations: dict[str, str] | None = None
     """What admission adds to the audit record of the request."""
-    generated: bool = False
+    name_generated: bool = False
     """Whether the server generated the name."""
-    names: int = 0
+    discarded_names: int = 0
     """The number of generated names that were discarded when the write restarted."""
-    release: Callable[[], None] | None = None
+    release_allocations: Callable[[], None] | None = None
     """Gives back the addresses and ports that were reserved for the object."""
-    view: int = 0
+    allocation_epoch: int = 0
     """The value of the counter ``AllocationGuard.epoch`` when the Service's addresses and ports were reserved. If the
     counter has changed by the commit, the write starts again."""
     result: EncodedObject | None = None
     """The object as it is stored."""
-    shown: EncodedObject | None = None
+    converted_result: EncodedObject | None = None
     """The object in the requested version, if a webhook converts it. None: the response is made from ``result``."""
-    views: dict[tuple[int, str], tuple[Object, Object]] | None = None
+    converted_objects: dict[tuple[int, str], tuple[Object, Object]] | None = None
     """Objects converted to another API version for admission webhooks, each paired with its unconverted source. The key
     is the ``id()`` of the source and the target apiVersion."""
     change: Change | None = None
     """What is committed; None: nothing changes."""
-    marked: EncodedObject | None = None
+    marked_for_deletion: EncodedObject | None = None
     """For a pod that is removed immediately: the pod with a deletionTimestamp, which is committed first so that
     watchers see it. The write then starts again to remove the pod."""
-    seen: CacheKey | None = None
+    cache_key: CacheKey | None = None
     """The write's key and per-object strings for the ``WriteTemplateCache``; None if the cache does not apply."""
 
     @property
@@ -188,8 +189,8 @@ class Write(msgspec.Struct, gc=False, eq=False):
 
     @property
     def is_pending(self) -> bool:
-        assert self.answers is not None
-        return self.answers.responses[self.position] is None
+        assert self.collector is not None
+        return self.collector.responses[self.position] is None
 
     @property
     def is_result_reliable(self) -> bool:
@@ -204,7 +205,7 @@ class Write(msgspec.Struct, gc=False, eq=False):
             self.restart()
         self.current, self.fresh = value, True
 
-    def build_on(self, predecessor: Write) -> None:
+    def chain_after(self, predecessor: Write) -> None:
         """Base this write on the uncommitted result of ``predecessor``, if that write updates the object."""
         current, change, result = predecessor.current, predecessor.change, predecessor.result
         if current is None or change is None or change.parts is None or result is None:
@@ -215,33 +216,33 @@ class Write(msgspec.Struct, gc=False, eq=False):
         self.current = Value(
             current.key, result.parts(), AFTER, current.create_revision, current.version + 1, fields, change.lease
         )
-        self.fresh, self.before = False, predecessor
+        self.fresh, self.predecessor = False, predecessor
 
     def restart(self) -> None:
         """Begin again with the first stage."""
         self.release_reservations()
-        if self.generated:
-            self.names += 1
+        if self.name_generated:
+            self.discarded_names += 1
             self.key = self.key[: self.key.rindex("/") + 1]
-        self.stage, self.generated, self.fresh, self.reinvokes = 0, False, False, False
-        self.invoked = self.policies = self.annotations = None
-        self.current = self.before = self.old = self.new = self.result = self.change = None
-        self.seen = self.shown = self.views = None
+        self.stage, self.name_generated, self.fresh, self.reinvokes = 0, False, False, False
+        self.invoked_webhooks = self.invoked_policies = self.annotations = None
+        self.current = self.predecessor = self.old = self.new = self.result = self.change = None
+        self.cache_key = self.converted_result = self.converted_objects = None
         self.call.warnings.clear()
 
     def release_reservations(self) -> None:
         """Release the addresses and ports that were reserved for the object. The second call does nothing."""
-        release, self.release = self.release, None
+        release, self.release_allocations = self.release_allocations, None
         if release is not None:
             release()
 
     def respond(self, response: Response) -> None:
-        if self.release is not None:
+        if self.release_allocations is not None:
             self.release_reservations()
         for auditor in self.plan.auditors:
             auditor(self, response)
-        assert self.answers is not None
-        self.answers.put(self.position, response)
+        assert self.collector is not None
+        self.collector.put(self.position, response)
 
     def reject(self, error: errors.StatusError) -> None:
         self.respond(error_response(error, self.call.warnings))
@@ -261,7 +262,7 @@ Auditor = Callable[[Write, Response], None]
 """Called with each write when it is answered, refused ones included."""
 
 
-class Answers(Generic[T]):
+class ReplyBuilder(Generic[T]):
     """Collects the responses to the requests of one message. When the last response arrives, ``done`` gets what
     ``build_result`` returns."""
 

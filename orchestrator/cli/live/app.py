@@ -100,7 +100,7 @@ class TopApp(App[None]):
                 new_row = next((number for number, row in enumerate(rows) if row.key == selected_key), cursor_row)
                 table.move_cursor(row=new_row, scroll=False)
                 table.scroll_to(y=scroll, animate=False)
-        missing = {name: page.missing for name, page in self._snapshot.pages.items() if page.missing}
+        missing = {name: page.omitted_rows for name, page in self._snapshot.pages.items() if page.omitted_rows}
         self._set_note(
             " · ".join(f"{count} more {name.lower()}: choose a namespace" for name, count in missing.items())
         )

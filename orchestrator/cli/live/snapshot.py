@@ -26,7 +26,7 @@ class Row(NamedTuple):
 class TablePage(NamedTuple):
     columns: tuple[str, ...]
     rows: tuple[Row, ...]
-    missing: int = 0
+    omitted_rows: int = 0
     """Objects beyond ``MAX_ROWS``."""
 
 
@@ -44,7 +44,7 @@ def read_snapshot(session: CommandSession) -> ClusterSnapshot:
     except ApiError as error:
         if error.code not in (403, 404):
             raise
-        rows = len(pages[PODS].rows) + pages[PODS].missing
+        rows = len(pages[PODS].rows) + pages[PODS].omitted_rows
         return ClusterSnapshot(f"{session.connection.access.server} · {format_count(rows, 'pod')}", pages)
     pages[ACTORS] = build_actor_page(status["tree"])
     return ClusterSnapshot(format_summary(status), pages)

@@ -21,7 +21,7 @@ def load_access(path: str | None, context: str | None, environment: Mapping[str,
         searched = ", ".join(str(file) for file in files)
         raise CommandError(f"there is no kubeconfig at {searched}; `podium up` makes one, --kubeconfig selects another")
     try:
-        return kubeconfig.load_merged(existing, context=context or "")
+        return kubeconfig.load_merged_kubeconfigs(existing, context=context or "")
     except KubeconfigError as error:
         raise CommandError(str(error)) from error
 

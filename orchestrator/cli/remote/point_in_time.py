@@ -16,7 +16,7 @@ AT_PATH = "/podium/v1/at/"
 _TIME_OF_DAY = re.compile(r"\d{1,2}:\d{2}(:\d{2})?")
 
 
-def to_server_format(text: str, now: datetime) -> str:
+def format_point_in_time(text: str, now: datetime) -> str:
     """Converts the value of ``--at`` to the server's format. A time without a zone gets the zone of ``now``."""
     text = text.strip().removesuffix("ago").strip()
     if text.isdecimal():
@@ -35,10 +35,10 @@ def to_server_format(text: str, now: datetime) -> str:
     return text
 
 
-def pin_connection(connection: ApiConnection, at: str) -> float:
+def pin_connection_to_time(connection: ApiConnection, at: str) -> float:
     """Make ``connection`` read the cluster as it was at ``at``. Returns that time in Unix seconds."""
     try:
-        resolved = connection.get(AT_PATH + quote(to_server_format(at, datetime.now().astimezone())))
+        resolved = connection.get(AT_PATH + quote(format_point_in_time(at, datetime.now().astimezone())))
     except ApiError as error:
         if error.code == 404:
             server = connection.access.server

@@ -62,7 +62,7 @@ class CommandSession:
         if getattr(options, "at", None):
             from orchestrator.cli.remote import point_in_time
 
-            now = point_in_time.pin_connection(connection, options.at)
+            now = point_in_time.pin_connection_to_time(connection, options.at)
         return cls(connection, api_discovery, namespace, now)
 
     def __enter__(self) -> CommandSession:
@@ -80,7 +80,7 @@ class CommandSession:
         return ((obj or {}).get("metadata") or {}).get("namespace") or self.own_namespace
 
     def get(self, resource: DiscoveredResource, name: str, namespace: str | None = None) -> Object:
-        return self.connection.get(resource.build_path(self._default_namespace(resource, namespace), name))
+        return self.connection.get(resource.build_path(self._choose_request_namespace(resource, namespace), name))
 
     def list(
         self, resource: DiscoveredResource, namespace: str | None = None, *, labels: str = "", fields: str = ""
@@ -117,13 +117,13 @@ class CommandSession:
         dry_run: bool = False,
     ) -> Object:
         query = {"fieldManager": FIELD_MANAGER, "dryRun": "All" if dry_run else ""}
-        path = resource.build_path(self._default_namespace(resource, namespace), name, subresource)
+        path = resource.build_path(self._choose_request_namespace(resource, namespace), name, subresource)
         return self.connection.request("PATCH", path, query, body, accept=JSON, content=kind)[1]
 
     def find_resource(self, name: str) -> DiscoveredResource:
         return self.discovery.find_resource(name)
 
-    def _default_namespace(self, resource: DiscoveredResource, namespace: str | None) -> str:
+    def _choose_request_namespace(self, resource: DiscoveredResource, namespace: str | None) -> str:
         if not resource.namespaced:
             return ""
         return self.own_namespace if namespace is None else namespace

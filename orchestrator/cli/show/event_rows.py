@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterable
 from typing import Any
 
-from orchestrator.apimachinery.timestamps import parse_time, short_duration
+from orchestrator.apimachinery.timestamps import format_short_duration, parse_time
 
 Object = dict[str, Any]
 
@@ -42,10 +42,10 @@ def format_event_age(event: Object, now: float) -> str:
     last, first = get_last_timestamp(event), get_first_timestamp(event)
     if last is None:
         return "<unknown>"
-    age_text = short_duration(max(0.0, now - last))
+    age_text = format_short_duration(max(0.0, now - last))
     count = (event.get("series") or {}).get("count") or event.get("count") or 1
     if count > 1 and first is not None:
-        return f"{age_text} (x{count} over {short_duration(max(0.0, now - first))})"
+        return f"{age_text} (x{count} over {format_short_duration(max(0.0, now - first))})"
     return age_text
 
 

@@ -7,7 +7,7 @@ from typing import Any
 
 import msgspec
 
-from orchestrator.apimachinery.timestamps import parse_time, short_duration
+from orchestrator.apimachinery.timestamps import format_short_duration, parse_time
 
 Object = dict[str, Any]
 
@@ -60,7 +60,7 @@ def format_cell(cell: Any) -> str:
     return str(cell).replace("\n", "\\n")
 
 
-def as_table(document: Object, now: float) -> Object:
+def convert_to_table(document: Object, now: float) -> Object:
     """Convert a list or a single object to a Table of name and age; a Table is returned unchanged."""
     if document.get("kind") == "Table":
         return document
@@ -76,4 +76,4 @@ def as_table(document: Object, now: float) -> Object:
 
 def format_age(metadata: Object, now: float) -> str:
     stamp = metadata.get("creationTimestamp")
-    return short_duration(now - parse_time(stamp)) if stamp else "<unknown>"
+    return format_short_duration(now - parse_time(stamp)) if stamp else "<unknown>"

@@ -23,8 +23,8 @@ def run(options: argparse.Namespace) -> int:
         report = asyncio.run(check_log(str(path), load_keyring(options)))
     except LogError as error:
         raise CommandError(f"podium store check: {error}") from error
-    if report.cut:
-        print(f"ignored an unfinished append at the end: {report.cut}")
+    if report.torn_tail:
+        print(f"ignored an unfinished append at the end: {report.torn_tail}")
     if report.damage:
         for line in report.damage:
             print(line)
@@ -33,6 +33,6 @@ def run(options: argparse.Namespace) -> int:
     upgrade = "" if report.format == FORMAT else f"; the next start of the store upgrades it to {FORMAT}"
     print(f"format {report.format}{upgrade}")
     snapshot = f"snapshot at entry {report.snapshot.index}" if report.snapshot.index else "no snapshot"
-    print(f"{path} is sound: {snapshot}, {report.entries} entries up to {report.last}", end="")
+    print(f"{path} is sound: {snapshot}, {report.entries} entries up to {report.last_index}", end="")
     print(f", revision {report.revision}, {report.keys} keys")
     return 0

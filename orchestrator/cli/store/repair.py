@@ -33,8 +33,11 @@ def run(options: argparse.Namespace) -> int:
         report = asyncio.run(repair_log(path))
     except LogError as error:
         raise CommandError(f"podium store repair: {error}") from error
-    print(f"kept {report.kept} entries up to {report.last}, dropped {report.dropped} batches after them")
+    print(
+        f"kept {report.kept_entries} entries up to {report.last_index}, "
+        f"dropped {report.dropped_rows} batches after them"
+    )
     if report.reason:
         print(f"the first damage: {report.reason}")
-    print(f"the damaged files are kept as {report.saved}*")
+    print(f"the damaged files are kept as {report.backup_path}*")
     return 0

@@ -16,7 +16,7 @@ from actors.errors import StartFailed
 from orchestrator.cli.errors import CommandError
 from orchestrator.cluster.config import ClusterConfig, parse_listen
 from orchestrator.cluster.errors import ConfigError
-from orchestrator.cluster.host.loop import new_loop
+from orchestrator.cluster.host.loop import create_event_loop
 from orchestrator.daemon.memory.housekeeper import MemoryHousekeeper
 from orchestrator.daemon.process import configure_logging, tune_process
 
@@ -46,7 +46,7 @@ def run(options: argparse.Namespace) -> int:
         raise CommandError(f"podium store serve: {error}", code=2) from error
     tune_process()
     try:
-        with asyncio.Runner(loop_factory=new_loop) as runner:
+        with asyncio.Runner(loop_factory=create_event_loop) as runner:
             runner.run(serve_store(config, options.quota_bytes))
     except (StartFailed, OSError) as error:
         raise CommandError(f"podium store serve: {_find_root_cause(error)}") from error

@@ -38,7 +38,7 @@ def run(options: argparse.Namespace) -> int:
     """Print the differences. As with kubectl, exit code 1 means that something differs."""
     if bool(options.filename) == bool(options.at):
         raise CommandError("expected --at REVISION|TIME with objects, or -f FILE", code=2)
-    before, after = dry_run_manifests(options) if options.filename else read_both_versions(options)
+    before, after = read_current_and_dry_run_objects(options) if options.filename else read_both_versions(options)
     diff_lines = list(format_diff(before, after, status=options.status))
     print(*diff_lines, sep="\n", end="\n" if diff_lines else "")
     return 1 if diff_lines else 0
@@ -67,7 +67,7 @@ def read_objects_at(options: argparse.Namespace, at: str | None) -> ObjectsByTit
     return objects
 
 
-def dry_run_manifests(options: argparse.Namespace) -> tuple[ObjectsByTitle, ObjectsByTitle]:
+def read_current_and_dry_run_objects(options: argparse.Namespace) -> tuple[ObjectsByTitle, ObjectsByTitle]:
     """The objects of the manifests as they are, and as they would be."""
     from orchestrator.cli.verb.apply import apply_manifest
 

@@ -175,7 +175,7 @@ def fetch_table_lines(
     table_rows: list[Object] = []
     include = "Object" if options.sort_by else ""
     for document in fetch_documents(session, selection, options, TABLE, include):
-        page = rows.as_table(document, session.now)
+        page = rows.convert_to_table(document, session.now)
         definitions = definitions or page.get("columnDefinitions") or []
         table_rows += page.get("rows") or []
     if options.sort_by:
@@ -246,7 +246,7 @@ class WatchPrinter:
             for item in document.get("items") or ():
                 self._print_object(item)
         else:
-            self._print_rows(rows.as_table(document, self._session.now))
+            self._print_rows(rows.convert_to_table(document, self._session.now))
 
     def print_event(self, event: Object) -> str | None:
         """Print one event and return its resourceVersion."""
@@ -258,7 +258,7 @@ class WatchPrinter:
         if self._full_objects:
             self._print_object(obj)
             return revision
-        table = rows.as_table(obj, self._session.now)
+        table = rows.convert_to_table(obj, self._session.now)
         self._print_rows(table)
         for row in table.get("rows") or ():
             revision = ((row.get("object") or {}).get("metadata") or {}).get("resourceVersion") or revision

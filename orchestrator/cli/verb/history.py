@@ -8,7 +8,7 @@ from collections.abc import Iterator
 from typing import Any
 
 from orchestrator.apimachinery.differences import describe_differences
-from orchestrator.apimachinery.timestamps import parse_time, short_duration
+from orchestrator.apimachinery.timestamps import format_short_duration, parse_time
 from orchestrator.cli.errors import CommandError
 from orchestrator.cli.remote import arguments as words
 from orchestrator.cli.remote import point_in_time
@@ -37,7 +37,7 @@ def run(options: argparse.Namespace) -> int:
     with CommandSession.from_options(options) as session:
         resource, name = words.select_one_object(session, options.what)
         if options.revision:
-            point_in_time.pin_connection(session.connection, str(options.revision))
+            point_in_time.pin_connection_to_time(session.connection, str(options.revision))
             document = {"apiVersion": resource.api_version, "kind": resource.kind, **session.get(resource, name)}
             print(
                 json.dumps(document, indent=2) if options.output else format_yaml(strip_managed_fields(document)),
@@ -95,7 +95,7 @@ def format_history(versions: list[Object], now: float, *, status: bool = False) 
         if not changed and not first and not deleted:
             continue
         timestamp = version.get("time") or get_write_time(obj)
-        age_text = f"{short_duration(now - parse_time(timestamp))} ago" if timestamp else ""
+        age_text = f"{format_short_duration(now - parse_time(timestamp))} ago" if timestamp else ""
         author = version["by"].rpartition("/")[2] or "unknown"
         yield f"revision {version['revision']}  {age_text}  {'deleted ' if deleted else ''}by {author}"
         yield from (f"  {line}" for line in changed[:MAX_FIELDS_PER_CHANGE])

@@ -14,7 +14,7 @@ from orchestrator.cli.remote.session import CommandSession
 from orchestrator.client.kinds import PODS, Kind
 from orchestrator.diagnostics.diagnosis import explain_object
 from orchestrator.diagnostics.report import format_chain
-from orchestrator.diagnostics.search import CheckMissing, ReadLog, ReadObjects, ReadQuery, ReadVersions, Reason
+from orchestrator.diagnostics.search import CheckMissing, ReadLog, ReadObjects, ReadQuery, ReadVersions, RootCause
 from orchestrator.diagnostics.search import run_search as search
 
 HISTORY_PATH = "/podium/v1/history"
@@ -44,7 +44,7 @@ def run(options: argparse.Namespace) -> int:
             )
         cause_chain = NO_CHAIN if options.short else _fetch_cause_chain(session, resource.build_path(namespace, name))
         if options.json:
-            reason = root_cause or Reason("")
+            reason = root_cause or RootCause("")
             print(
                 json.dumps({"sentence": reason.sentence, "next": reason.next, "path": list(reason.path), **cause_chain})
             )

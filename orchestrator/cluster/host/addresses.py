@@ -17,7 +17,7 @@ TRANSIENT_FLAGS = 0x01 | 0x08 | 0x20
 """Flags of IPv6 addresses that are temporary, in use by another machine, or no longer preferred (linux/if_addr.h)."""
 
 
-def host_names_and_addresses() -> list[str]:
+def list_host_names_and_addresses() -> list[str]:
     """The host name, and the address of each interface that leads outside."""
     return [socket.gethostname(), *_list_ipv4_addresses(), *_list_ipv6_addresses()]
 
@@ -27,7 +27,7 @@ def external_address() -> str:
     return next(iter((*_list_ipv4_addresses(), *_list_ipv6_addresses())), "")
 
 
-def ipv6_address() -> str:
+def find_external_ipv6_address() -> str:
     """An IPv6 address at which other machines may reach this one, preferably a global one; "" if there is none."""
     stable = [ipaddress.IPv6Address(address) for address in _list_ipv6_addresses(include_transient=False)]
     return str(min(stable, key=lambda candidate: not candidate.is_global)) if stable else ""

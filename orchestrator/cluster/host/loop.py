@@ -5,7 +5,7 @@ from __future__ import annotations
 import asyncio
 
 
-def new_loop() -> asyncio.AbstractEventLoop:
+def create_event_loop() -> asyncio.AbstractEventLoop:
     """A uvloop if it is installed."""
     try:
         import uvloop

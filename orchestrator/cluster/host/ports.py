@@ -13,12 +13,12 @@ PORTS = range(10_000, 30_000)
 MAX_CANDIDATES = 100
 
 
-def free_port(host: str = "127.0.0.1") -> int:
+def find_free_port(host: str = "127.0.0.1") -> int:
     """A port that is free now and is outside the ephemeral range, so the system does not assign it to others."""
-    return free_ports(1, host)[0]
+    return find_free_ports(1, host)[0]
 
 
-def free_ports(count: int, host: str = "127.0.0.1", exclude: Collection[int] = ()) -> list[int]:
+def find_free_ports(count: int, host: str = "127.0.0.1", exclude: Collection[int] = ()) -> list[int]:
     """Find ``count`` distinct ports that are free now, outside the ephemeral range, and not in ``exclude``."""
     candidates = random.SystemRandom().sample(PORTS, MAX_CANDIDATES)
     ports = list(islice((port for port in candidates if port not in exclude and _is_port_free(host, port)), count))

@@ -29,7 +29,13 @@ from orchestrator.cluster.network.dual_stack import (
     enable_ipv6_forwarding,
     get_node_ipv6_range,
 )
-from orchestrator.cluster.network.nftables_rules import POLICY_RULES, SERVICE_RULES, LazyRulesWriter, release_rules
+from orchestrator.cluster.network.nftables_rules import (
+    POLICY_RULES,
+    SERVICE_RULES,
+    LazyRulesWriter,
+    RulesWriter,
+    release_rules,
+)
 from orchestrator.cluster.network.service_range import uses_network_container
 from orchestrator.cluster.owner_labels import compute_owner_hash
 from orchestrator.kubelet.runtime.docker.address import find_address
@@ -168,7 +174,7 @@ class ClusterNetwork:
         return str(self.node_ipv6_network[list_node_names(self._config).index(name) + 1])
 
     @property
-    def reachable(self) -> bool:
+    def services_reachable(self) -> bool:
         """Whether programs and pods on this machine reach Service addresses. Known after ``prepare``."""
         return self._reachable
 
@@ -177,7 +183,7 @@ class ClusterNetwork:
         """Whether load balancers need loopback addresses, because only pods can reach the ClusterIPs."""
         return self.contained is not None and not self.contained.gateway
 
-    def read_lowest_port(self) -> int:
+    def read_lowest_bindable_port(self) -> int:
         """The lowest port at which this process may listen."""
         if not self._has_real_nodes or self._is_root:
             return 0
@@ -242,7 +248,7 @@ class ClusterNetwork:
 
         return create_proxy
 
-    def _create_rules_writer(self, name: str, make: Callable[[NftablesTable], Any]) -> LazyRulesWriter | None:
+    def _create_rules_writer(self, name: str, make: Callable[[NftablesTable], RulesWriter]) -> LazyRulesWriter | None:
         """A lazily created writer for an nftables table; None if nftables cannot be used, or pods have no interface."""
         data_dir = self._config.data_dir
         allowed = self._has_real_nodes and self._config.kernel and self.pod_interfaces
@@ -318,7 +324,7 @@ class ClusterNetwork:
         """The IPv6 counterpart of ``list_external_addresses``, for dual-stack clusters."""
         if self._config.service_ipv6 is None:
             return ()
-        machine_address = addresses.ipv6_address() if listens_on_all_addresses(self._config) else ""
+        machine_address = addresses.find_external_ipv6_address() if listens_on_all_addresses(self._config) else ""
         nodes = (self.get_node_ipv6(name) for name in list_node_names(self._config))
         return tuple(dict.fromkeys(filter(None, (IPV6_LOOPBACK, machine_address, *nodes))))
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable
 from pathlib import Path
-from typing import Any
+from typing import Any, Protocol
 
 from actors.log import Log
 
@@ -18,20 +18,26 @@ SERVICE_RULES = "podium-services-"
 log = Log(name="orchestrator.network")
 
 
+class RulesWriter(Protocol):
+    """Installs the rules of one nftables table: those of Services, or those of NetworkPolicies."""
+
+    async def install_rules(self, wanted: Any, pods: Any, /) -> None: ...
+
+
 class LazyRulesWriter:
     """Creates the writer of kernel rules lazily: when the first rules are needed, or a killed daemon left some."""
 
-    def __init__(self, data_dir: Path, make: Callable[[], Any]) -> None:
+    def __init__(self, data_dir: Path, create_writer: Callable[[], RulesWriter]) -> None:
         self._folder = data_dir / RULES_DIRECTORY
-        self._create_writer = make
-        self._writer: Any = None
+        self._create_writer = create_writer
+        self._writer: RulesWriter | None = None
 
-    async def install_rules(self, wanted: Any, *extra: Any) -> None:
+    async def install_rules(self, wanted: Any, pods: Any) -> None:
         if self._writer is None:
             if not wanted and not self._folder.exists():
                 return
             self._writer = self._create_writer()
-        await self._writer.put(wanted, *extra)
+        await self._writer.install_rules(wanted, pods)
 
 
 async def release_rules(data_dir: Path, *, keep: bool = False) -> None:

@@ -15,16 +15,18 @@ from orchestrator.network.routes.kernel import KernelRoutes
 
 
 def build_router_specs(
-    components: ComponentFactory, config: ClusterConfig, own: Collection[str], server: str
+    components: ComponentFactory, config: ClusterConfig, own_nodes: Collection[str], server: str
 ) -> list[ChildSpec]:
-    """The spec of the ``NodeRouter`` actor, to which ``own`` and ``server`` are passed.
+    """The spec of the ``NodeRouter`` actor, to which ``own_nodes`` and ``server`` are passed.
 
     The list is empty if the pods have no addresses that other machines could reach.
     """
     kernel = _create_kernel_routes(components, config)
     if kernel is None:
         return []
-    return [build_component_spec(partial(NodeRouter, components.informers, own, server, kernel.replace), "routes")]
+    return [
+        build_component_spec(partial(NodeRouter, components.informers, own_nodes, server, kernel.replace), "routes")
+    ]
 
 
 async def release_routes(components: ComponentFactory, config: ClusterConfig) -> None:

@@ -32,7 +32,7 @@ from orchestrator.kubelet.kubelet import Kubelet
 from orchestrator.kubelet.kwok_kubelet import KwokAwareKubelet
 from orchestrator.kubelet.messages import KubeletRequest
 from orchestrator.kubelet.node.heartbeats import HeartbeatScheduler
-from orchestrator.kubelet.node.objects import KUBELET_PORT, NodeConfig, heartbeat_slots
+from orchestrator.kubelet.node.objects import KUBELET_PORT, NodeConfig, count_heartbeat_slots
 from orchestrator.kubelet.node.registrations import RegistrationLimiter
 from orchestrator.kubelet.node.skewed_clock import SkewedClock
 from orchestrator.kubelet.probes.prober import Prober, SimulatedProber, SlowProber
@@ -86,7 +86,7 @@ class NodeFactory:
             normal_events=config.nodes <= MANY_NODES,
             cluster_dns=dns,
             cluster_domain=config.cluster_domain,
-            heartbeat_slots=heartbeat_slots(config.nodes),
+            heartbeat_slots=count_heartbeat_slots(config.nodes),
             settings=load_node_settings(config),
         )
         """The settings that all nodes share."""
@@ -154,13 +154,13 @@ class NodeFactory:
     async def prepare(self) -> None:
         """Prepare what the nodes of this machine share; call it before creating any node."""
         if self.runtime == "cri" and self._config.runtime == "auto":
-            await self._check_cri()
+            await self._fall_back_if_cri_unavailable()
         if self.runtime == "process":
             self.pod_network = await _create_pod_network(self._config)
         if self.runtime == "docker" and self._config.kernel and self._needs_docker_network():
             self._docker_network = await self._open_docker_network()
         if self._config.kernel and self._pod_interface:
-            await self._allow_services()
+            await self._allow_services_in_firewall()
 
     @property
     def _pod_interface(self) -> str:
@@ -171,14 +171,14 @@ class NodeFactory:
     def _service_ranges(self) -> list[str]:
         return [str(network) for network in parse_networks(self._config.service_cidr)]
 
-    async def _allow_services(self) -> None:
+    async def _allow_services_in_firewall(self) -> None:
         from orchestrator.kubelet.runtime.process.firewall import allow_services
 
         error = await asyncio.to_thread(allow_services, self._pod_interface, self._service_ranges)
         if error:
             log.warning("a firewall may keep pods from Services", reason=error)
 
-    async def _disallow_services(self) -> None:
+    async def _disallow_services_in_firewall(self) -> None:
         from orchestrator.kubelet.runtime.process.firewall import disallow_services
 
         await asyncio.to_thread(disallow_services, self._pod_interface, self._service_ranges)
@@ -202,7 +202,7 @@ class NodeFactory:
             engine, compute_owner_hash(config.data_dir), config.pod_ipv4, get_pod_ipv6_range(config)
         )
 
-    async def _check_cri(self) -> None:
+    async def _fall_back_if_cri_unavailable(self) -> None:
         """Fall back to the process runtime if the CRI socket does not answer. Docker's containerd serves no CRI."""
         from orchestrator.kubelet.runtime.cri.client import check_socket
 
@@ -233,7 +233,7 @@ class NodeFactory:
 
                 await remove_network(self._get_docker_engine(), compute_owner_hash(self._config.data_dir))
             if self._config.kernel and self._pod_interface:
-                await self._disallow_services()
+                await self._disallow_services_in_firewall()
         await self.pod_network.release(keep=self.keep_containers)
 
     @property
@@ -242,7 +242,7 @@ class NodeFactory:
         return (self._config.data_dir or Path("/var/lib/podium")).absolute() / "claims"
 
     @property
-    def remove_claim(self) -> Callable[[str], Awaitable[None]] | None:
+    def claim_remover(self) -> Callable[[str], Awaitable[None]] | None:
         """A function that deletes the directory of a released volume; None for simulated nodes."""
         return None if self.runtime == "simulated" else self._remove_claim
 
@@ -279,12 +279,12 @@ class NodeFactory:
         )
         if name in self._config.kubelet.get("nodes", ()):
             config = msgspec.structs.replace(config, settings=load_node_settings(self._config, name))
-        if not self.is_configured(name):
+        if not self.is_configured_node(name):
             simulated_count = len(self.simulated)
             config = msgspec.structs.replace(
                 config,
                 adopted=True,
-                heartbeat_slots=heartbeat_slots(simulated_count),
+                heartbeat_slots=count_heartbeat_slots(simulated_count),
                 normal_events=simulated_count < MANY_NODES,
             )
         builders = {
@@ -317,7 +317,7 @@ class NodeFactory:
         runtime = SimulatedRuntime(self._world, self._world.machine, clock)
         return runtime, SimulatedProber(runtime)
 
-    def is_configured(self, name: str) -> bool:
+    def is_configured_node(self, name: str) -> bool:
         """Whether the node is one of this machine's own. Any other node runs because its Node object was created."""
         return name in self._configured
 

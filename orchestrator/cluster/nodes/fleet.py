@@ -21,20 +21,20 @@ class SimulatedNodeManager(Actor):
 
     ``names`` maps each running node to the uid of its Node object, or to "" if this actor did not start the node.
 
-    ``begin`` starts the kubelet of a node and ``end`` stops it; both update ``names``.
+    ``start_node`` starts the kubelet of a node and ``stop_node`` stops it; both update ``names``.
     """
 
     def __init__(
         self,
         informers: Informers,
         names: dict[str, str],
-        begin: Callable[[str, str], Awaitable[None]],
-        end: Callable[[str], Awaitable[None]],
+        start_node: Callable[[str, str], Awaitable[None]],
+        stop_node: Callable[[str], Awaitable[None]],
     ) -> None:
         self._informers = informers
         self._uids_by_node = names
-        self._start_node = begin
-        self._stop_node = end
+        self._start_node = start_node
+        self._stop_node = stop_node
         self._cache: Cache
 
     async def start(self) -> None:

@@ -27,29 +27,30 @@ class SyncJoinRecord(Tell, wire_name="orchestrator.composition.machines.Note"):
 class JoinedNodeManager(Actor):
     """Keeps a proxy actor running for the kubelet of each node on another machine.
 
-    ``joined`` are the nodes that have such an actor. ``begin`` and ``end`` start and stop one, and update ``joined``.
+    ``joined`` are the nodes that have such an actor. ``add_node`` and ``remove_node`` start and stop one, and update
+    ``joined``.
 
     ``networks`` returns the address ranges of this machine. As soon as another machine joins, they are written to this
-    machine's nodes (``own``).
+    machine's nodes (``own_nodes``).
     """
 
     def __init__(
         self,
         informers: Informers,
         client: Client,
-        own: Collection[str],
+        own_nodes: Collection[str],
         networks: Callable[[], str],
         joined: Collection[str],
-        begin: Callable[[str], Awaitable[None]],
-        end: Callable[[str], Awaitable[None]],
+        add_node: Callable[[str], Awaitable[None]],
+        remove_node: Callable[[str], Awaitable[None]],
     ) -> None:
         self._informers = informers
         self._client = client
-        self._local_nodes = own
+        self._local_nodes = own_nodes
         self._get_networks = networks
         self._joined = joined
-        self._start_proxy = begin
-        self._stop_proxy = end
+        self._start_proxy = add_node
+        self._stop_proxy = remove_node
         self._networks_published = False
         self._cache: Cache
 

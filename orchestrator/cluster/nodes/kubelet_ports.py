@@ -14,7 +14,7 @@ from orchestrator.apiserver.frontend_messages import Backend
 from orchestrator.client.client import Client
 from orchestrator.client.node_requests import NodeRequest
 from orchestrator.client.protocol import ApiRequest
-from orchestrator.cluster.host.ports import free_port
+from orchestrator.cluster.host.ports import find_free_port
 from orchestrator.cluster.specs import build_component_spec
 
 STANDARD_PORT = 10250
@@ -73,7 +73,7 @@ class KubeletPorts:
 def _listen_on_kubelet_port(address: str) -> socket.socket:
     with suppress(OSError):
         return _create_listener(address, STANDARD_PORT)
-    return _create_listener(address, free_port(address))
+    return _create_listener(address, find_free_port(address))
 
 
 def _create_listener(address: str, port: int) -> socket.socket:

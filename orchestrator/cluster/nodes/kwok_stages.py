@@ -21,14 +21,14 @@ def build_stage_controller_specs(
     """The specs of the actors that apply KWOK Stages; an empty list while the kind Stage is not defined."""
     if not any(kind.label == STAGE_RESOURCE for kind in kinds):
         return []
-    from orchestrator.controllers.stages.controllers import NodeStages, PodStages
+    from orchestrator.controllers.stages.controllers import NodeStageController, PodStageController
 
     claims, address = nodes.claims, nodes.world.allocate_address
     return [
         build_component_spec(
-            lambda: PodStages(client, informers, recorder, claims=claims, address=address), "pod-stages"
+            lambda: PodStageController(client, informers, recorder, claims=claims, address=address), "pod-stages"
         ),
         build_component_spec(
-            lambda: NodeStages(client, informers, recorder, claims=claims, address=address), "node-stages"
+            lambda: NodeStageController(client, informers, recorder, claims=claims, address=address), "node-stages"
         ),
     ]

@@ -18,7 +18,7 @@ from orchestrator.client.protocol import Request
 from orchestrator.client.requests import delete, update, update_status
 from orchestrator.client.view import View
 from orchestrator.controllers.framework.controller import Controller
-from orchestrator.controllers.framework.keys import Watched, own_keys
+from orchestrator.controllers.framework.keys import WatchedKind, own_keys
 from orchestrator.controllers.framework.outcome import DONE, Outcome, list_failed_writes, requeue_after, retry
 
 DECIDED_SECONDS = 3600.0
@@ -78,7 +78,7 @@ def build_approved_condition(message: str) -> Object:
     return {"type": "Approved", "status": "True", "reason": "AutoApproved", "message": message}
 
 
-class CertificateSigning(Controller, kind=CERTIFICATESIGNINGREQUESTS):
+class CertificateSigningController(Controller, kind=CERTIFICATESIGNINGREQUESTS):
     """Approves, signs and deletes CertificateSigningRequests.
 
     ``sign`` is None if the cluster has no certificate authority. If ``kubelet_of`` is None, no request is approved
@@ -92,8 +92,8 @@ class CertificateSigning(Controller, kind=CERTIFICATESIGNINGREQUESTS):
         self._sign = sign
         self._kubelet_of = kubelet_of
 
-    def watches(self) -> list[Watched]:
-        return [Watched(CERTIFICATESIGNINGREQUESTS, own_keys)]
+    def watches(self) -> list[WatchedKind]:
+        return [WatchedKind(CERTIFICATESIGNINGREQUESTS, own_keys)]
 
     async def reconcile(self, key: str) -> Outcome:
         request = self.cache(CERTIFICATESIGNINGREQUESTS).get_key(key)

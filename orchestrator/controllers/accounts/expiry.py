@@ -10,7 +10,7 @@ from orchestrator.client.kinds import PODCERTIFICATEREQUESTS, SECRETS
 from orchestrator.client.requests import delete
 from orchestrator.client.view import View
 from orchestrator.controllers.framework.controller import Controller
-from orchestrator.controllers.framework.keys import Watched, own_keys
+from orchestrator.controllers.framework.keys import WatchedKind, own_keys
 from orchestrator.controllers.framework.outcome import DONE, Outcome, list_failed_writes, requeue_after, retry
 
 TOKEN_TYPE = "bootstrap.kubernetes.io/token"
@@ -22,8 +22,8 @@ REQUEST_SECONDS = 900.0
 class ExpiryController(Controller):
     """Deletes each object of its kind at the time that ``get_expiry_time`` returns."""
 
-    def watches(self) -> list[Watched]:
-        return [Watched(self.kind, own_keys)]
+    def watches(self) -> list[WatchedKind]:
+        return [WatchedKind(self.kind, own_keys)]
 
     def get_expiry_time(self, obj: View) -> float | None:
         """When to delete the object, in Unix seconds; None if it never expires."""
@@ -41,7 +41,7 @@ class ExpiryController(Controller):
         return retry(failures[0][2]) if failures and failures[0][1] != "NotFound" else DONE
 
 
-class BootstrapTokens(ExpiryController, kind=SECRETS):
+class BootstrapTokenCleaner(ExpiryController, kind=SECRETS):
     """Deletes expired Secrets of the type ``bootstrap.kubernetes.io/token``.
 
     The API server refuses an expired token even before it is deleted.
@@ -57,6 +57,6 @@ class BootstrapTokens(ExpiryController, kind=SECRETS):
             return None
 
 
-class PodCertificateRequests(ExpiryController, kind=PODCERTIFICATEREQUESTS):
+class PodCertificateRequestCleaner(ExpiryController, kind=PODCERTIFICATEREQUESTS):
     def get_expiry_time(self, obj: View) -> float | None:
         return parse_time(obj.metadata["creationTimestamp"]) + REQUEST_SECONDS

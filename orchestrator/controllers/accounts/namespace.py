@@ -21,7 +21,7 @@ from orchestrator.client.requests import update, update_status
 from orchestrator.client.served_kinds import list_built_in_kinds, list_custom_kinds
 from orchestrator.client.view import View, decode_metadata
 from orchestrator.controllers.framework.controller import Controller
-from orchestrator.controllers.framework.keys import Watched, own_keys
+from orchestrator.controllers.framework.keys import WatchedKind, own_keys
 from orchestrator.controllers.framework.outcome import DONE, Outcome, list_failed_writes, requeue_after, retry
 
 MIN_RECHECK_SECONDS = 0.25
@@ -105,13 +105,13 @@ def _build_finalizers_condition(finalizers: dict[str, int]) -> ConditionFields:
     )
 
 
-class Namespaces(Controller, kind=NAMESPACES):
+class NamespaceController(Controller, kind=NAMESPACES):
     """Empties namespaces that are being deleted."""
 
     workers: ClassVar[int] = 10
 
-    def watches(self) -> list[Watched]:
-        return [Watched(NAMESPACES, own_keys)]
+    def watches(self) -> list[WatchedKind]:
+        return [WatchedKind(NAMESPACES, own_keys)]
 
     def reads(self) -> Mapping[Kind, Mapping[str, Index]]:
         return {CUSTOMRESOURCEDEFINITIONS: {}}

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Mapping
 
-from orchestrator.api.groups.devices.allocation import PER_CLASS, quota_usage
+from orchestrator.api.groups.devices.allocation import PER_CLASS, compute_device_quota_usage
 from orchestrator.api.quota_scopes import is_in_quota_scope
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.quantity import Quantity
@@ -65,7 +65,7 @@ def compute_object_usage(name: str, view: View, spec: Object) -> Quantity:
     if resource == "pods":
         return _ZERO if _is_finished_pod(view) else _compute_pod_usage(name, view)
     if name.endswith(PER_CLASS):
-        return Quantity.from_units(quota_usage(view.spec)[name])
+        return Quantity.from_units(compute_device_quota_usage(view.spec)[name])
     if name in SERVICE_TYPES:
         return Quantity.from_units(1) if view.spec.get("type") in SERVICE_TYPES[name] else _ZERO
     if resource == "persistentvolumeclaims" and name != "persistentvolumeclaims":

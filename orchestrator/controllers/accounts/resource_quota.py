@@ -25,11 +25,11 @@ from orchestrator.client.kinds import (
 )
 from orchestrator.client.requests import update_status
 from orchestrator.client.served_kinds import list_built_in_kinds
-from orchestrator.client.subscription import KeysUnlessIdle
+from orchestrator.client.subscription import IdleFilteredKeys
 from orchestrator.client.view import View
 from orchestrator.controllers.accounts.quota_usage import compute_usage, get_counted_resource
 from orchestrator.controllers.framework.controller import Controller
-from orchestrator.controllers.framework.keys import Watched, own_keys
+from orchestrator.controllers.framework.keys import WatchedKind, own_keys
 from orchestrator.controllers.framework.outcome import Outcome, list_failed_writes, requeue_after, retry
 from orchestrator.controllers.framework.pods import get_pod_info
 
@@ -40,7 +40,7 @@ SETTLE_SECONDS = 1.0
 COUNTED_KINDS = (PODS, SERVICES, REPLICATIONCONTROLLERS, SECRETS, CONFIGMAPS, PERSISTENTVOLUMECLAIMS)
 
 
-class ResourceQuotas(Controller, kind=RESOURCEQUOTAS):
+class ResourceQuotaController(Controller, kind=RESOURCEQUOTAS):
     """Keeps the usage in the status of quotas up to date."""
 
     pace_seconds: ClassVar[float] = 0.25
@@ -53,11 +53,12 @@ class ResourceQuotas(Controller, kind=RESOURCEQUOTAS):
         """For each quota's key: its last revision, and the monotonic time at which to bring the caches up to date (0:
         already done)."""
 
-    def watches(self) -> list[Watched]:
+    def watches(self) -> list[WatchedKind]:
         counted = [
-            Watched(kind, KeysUnlessIdle(self._has_no_quotas, self._keys_for_freed_usage)) for kind in COUNTED_KINDS
+            WatchedKind(kind, IdleFilteredKeys(self._has_no_quotas, self._keys_for_freed_usage))
+            for kind in COUNTED_KINDS
         ]
-        return [Watched(RESOURCEQUOTAS, self._keys_for_quota, {"namespace": _index_by_namespace}), *counted]
+        return [WatchedKind(RESOURCEQUOTAS, self._keys_for_quota, {"namespace": _index_by_namespace}), *counted]
 
     def _keys_for_quota(self, old: View | None, new: View | None) -> Iterable[str]:
         return own_keys(old, new)

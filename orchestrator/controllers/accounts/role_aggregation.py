@@ -6,13 +6,13 @@ from collections.abc import Iterable, Sequence
 
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.selectors import Selector, from_label_selector
-from orchestrator.client.cache import index_of_spec
+from orchestrator.client.cache import mark_spec_index
 from orchestrator.client.kinds import Kind
 from orchestrator.client.protocol import ResponseDetail
 from orchestrator.client.requests import patch
 from orchestrator.client.view import View
 from orchestrator.controllers.framework.controller import Controller
-from orchestrator.controllers.framework.keys import Watched
+from orchestrator.controllers.framework.keys import WatchedKind
 from orchestrator.controllers.framework.outcome import DONE, Outcome, list_failed_writes, retry
 
 CLUSTERROLES = Kind("rbac.authorization.k8s.io", "v1", "clusterroles", "ClusterRole", namespaced=False)
@@ -25,7 +25,7 @@ def parse_aggregation_selectors(role: View) -> tuple[Selector, ...]:
     return tuple(from_label_selector(label_selector) for label_selector in label_selectors)
 
 
-@index_of_spec
+@mark_spec_index
 def index_aggregated_roles(role: View) -> Iterable[str]:
     """Index: the aggregated roles."""
     return (AGGREGATED,) if role.memoize(parse_aggregation_selectors) else ()
@@ -42,11 +42,11 @@ def collect_aggregated_rules(role: View, roles: Iterable[View]) -> list[Object]:
     return rules
 
 
-class RoleAggregation(Controller, kind=CLUSTERROLES):
+class RoleAggregationController(Controller, kind=CLUSTERROLES):
     """Keeps the rules of aggregated ClusterRoles up to date."""
 
-    def watches(self) -> list[Watched]:
-        return [Watched(CLUSTERROLES, self._keys_for_role, {AGGREGATED: index_aggregated_roles})]
+    def watches(self) -> list[WatchedKind]:
+        return [WatchedKind(CLUSTERROLES, self._keys_for_role, {AGGREGATED: index_aggregated_roles})]
 
     def _keys_for_role(self, old: View | None, new: View | None) -> Sequence[str]:
         """The keys of all aggregated roles, because each of them may select the changed role."""

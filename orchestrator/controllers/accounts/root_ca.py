@@ -11,7 +11,7 @@ from orchestrator.client.protocol import Request, ResponseDetail
 from orchestrator.client.requests import create, patch
 from orchestrator.client.view import View
 from orchestrator.controllers.framework.controller import Controller
-from orchestrator.controllers.framework.keys import Watched, own_keys
+from orchestrator.controllers.framework.keys import WatchedKind, own_keys
 from orchestrator.controllers.framework.outcome import DONE, Outcome, list_failed_writes, retry
 
 CONFIGMAP_NAME = "kube-root-ca.crt"
@@ -36,15 +36,15 @@ def plan_configmap_write(namespace: str, existing: View | None, certificate: str
     return patch(CONFIGMAPS, CONFIGMAP_NAME, namespace, {"data": {**stale, **data}}, want=ResponseDetail.REVISION)
 
 
-class RootCertificates(Controller, kind=NAMESPACES):
+class RootCaPublisher(Controller, kind=NAMESPACES):
     """Publishes ``certificate`` (PEM) in every namespace."""
 
     def __init__(self, *args: Any, certificate: str = "", **options: Any) -> None:
         super().__init__(*args, **options)
         self._certificate = certificate
 
-    def watches(self) -> list[Watched]:
-        return [Watched(NAMESPACES, own_keys), Watched(CONFIGMAPS, self._keys_for_configmap)]
+    def watches(self) -> list[WatchedKind]:
+        return [WatchedKind(NAMESPACES, own_keys), WatchedKind(CONFIGMAPS, self._keys_for_configmap)]
 
     def _keys_for_configmap(self, old: View | None, new: View | None) -> Iterable[str]:
         view = new or old

@@ -9,17 +9,17 @@ from orchestrator.client.protocol import ResponseDetail
 from orchestrator.client.requests import create
 from orchestrator.client.view import View
 from orchestrator.controllers.framework.controller import Controller
-from orchestrator.controllers.framework.keys import Watched, own_keys
+from orchestrator.controllers.framework.keys import WatchedKind, own_keys
 from orchestrator.controllers.framework.outcome import DONE, Outcome, list_failed_writes, retry
 
 DEFAULT_ACCOUNT = "default"
 
 
-class ServiceAccounts(Controller, kind=NAMESPACES):
+class ServiceAccountController(Controller, kind=NAMESPACES):
     """Creates missing accounts; existing ones are not changed."""
 
-    def watches(self) -> list[Watched]:
-        return [Watched(NAMESPACES, own_keys), Watched(SERVICEACCOUNTS, self._keys_for_account)]
+    def watches(self) -> list[WatchedKind]:
+        return [WatchedKind(NAMESPACES, own_keys), WatchedKind(SERVICEACCOUNTS, self._keys_for_account)]
 
     def _keys_for_account(self, old: View | None, new: View | None) -> Iterable[str]:
         return (old.namespace,) if old is not None and new is None and old.name == DEFAULT_ACCOUNT else ()

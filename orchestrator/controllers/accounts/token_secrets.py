@@ -17,7 +17,7 @@ from orchestrator.client.protocol import Request, ResponseDetail
 from orchestrator.client.requests import delete, patch
 from orchestrator.client.view import View
 from orchestrator.controllers.framework.controller import Controller
-from orchestrator.controllers.framework.keys import Watched
+from orchestrator.controllers.framework.keys import WatchedKind
 from orchestrator.controllers.framework.outcome import DONE, Outcome, list_failed_writes, retry
 
 SECRET_TYPE = "kubernetes.io/service-account-token"
@@ -55,17 +55,17 @@ def _encode_base64(text: str) -> str:
     return base64.b64encode(text.encode()).decode()
 
 
-class TokenSecrets(Controller, kind=SECRETS):
+class TokenSecretController(Controller, kind=SECRETS):
     """Fills token Secrets. ``certificate`` is the cluster's CA certificate (PEM)."""
 
     def __init__(self, *args: Any, certificate: str = "", **options: Any) -> None:
         super().__init__(*args, **options)
         self._certificate = certificate
 
-    def watches(self) -> list[Watched]:
+    def watches(self) -> list[WatchedKind]:
         return [
-            Watched(SECRETS, self._keys_for_secret, {BY_ACCOUNT: index_by_account}),
-            Watched(SERVICEACCOUNTS, self._keys_for_account),
+            WatchedKind(SECRETS, self._keys_for_secret, {BY_ACCOUNT: index_by_account}),
+            WatchedKind(SERVICEACCOUNTS, self._keys_for_account),
         ]
 
     def _keys_for_secret(self, old: View | None, new: View | None) -> Iterable[str]:

@@ -11,7 +11,7 @@ from orchestrator.client.protocol import Request, ResponseDetail
 from orchestrator.client.requests import create, delete, patch
 from orchestrator.client.view import View
 from orchestrator.controllers.framework.controller import Controller
-from orchestrator.controllers.framework.keys import Watched
+from orchestrator.controllers.framework.keys import WatchedKind
 from orchestrator.controllers.framework.outcome import DONE, Outcome, list_failed_writes, retry
 
 SIGNER = "kubernetes.io/kube-apiserver-serving"
@@ -45,15 +45,18 @@ def plan_bundle_writes(existing: Sequence[View], certificate: str) -> list[Reque
     return requests
 
 
-class TrustBundles(Controller, kind=CLUSTERTRUSTBUNDLES):
+class TrustBundlePublisher(Controller, kind=CLUSTERTRUSTBUNDLES):
     """Publishes ``certificate`` (PEM)."""
 
     def __init__(self, *args: Any, certificate: str = "", **options: Any) -> None:
         super().__init__(*args, **options)
         self._certificate = certificate
 
-    def watches(self) -> list[Watched]:
-        return [Watched(CLUSTERTRUSTBUNDLES, self._keys_for_bundle), Watched(NAMESPACES, self._keys_for_namespace)]
+    def watches(self) -> list[WatchedKind]:
+        return [
+            WatchedKind(CLUSTERTRUSTBUNDLES, self._keys_for_bundle),
+            WatchedKind(NAMESPACES, self._keys_for_namespace),
+        ]
 
     def _keys_for_bundle(self, old: View | None, new: View | None) -> Iterable[str]:
         view = new or old

@@ -22,7 +22,7 @@ from orchestrator.client.protocol import ResponseDetail
 from orchestrator.client.requests import create, delete
 from orchestrator.client.view import View
 from orchestrator.controllers.framework.controller import Controller
-from orchestrator.controllers.framework.keys import Watched, own_keys
+from orchestrator.controllers.framework.keys import WatchedKind, own_keys
 from orchestrator.controllers.framework.outcome import DONE, Outcome, list_failed_writes, retry
 
 
@@ -37,11 +37,11 @@ def list_api_service_names(definition: View) -> Iterable[str]:
 BY_SERVICE = "served-as"
 
 
-class ApiServices(Controller, kind=APISERVICES):
-    def watches(self) -> list[Watched]:
+class ApiServiceController(Controller, kind=APISERVICES):
+    def watches(self) -> list[WatchedKind]:
         return [
-            Watched(APISERVICES, own_keys),
-            Watched(CUSTOMRESOURCEDEFINITIONS, self._keys_for_definition, {BY_SERVICE: list_api_service_names}),
+            WatchedKind(APISERVICES, own_keys),
+            WatchedKind(CUSTOMRESOURCEDEFINITIONS, self._keys_for_definition, {BY_SERVICE: list_api_service_names}),
         ]
 
     def _keys_for_definition(self, old: View | None, new: View | None) -> Iterable[str]:

@@ -20,7 +20,7 @@ from orchestrator.client.protocol import Options, Request, ResponseDetail
 from orchestrator.client.requests import delete_collection, list_, patch, update_status
 from orchestrator.client.view import View
 from orchestrator.controllers.framework.controller import Controller
-from orchestrator.controllers.framework.keys import Watched
+from orchestrator.controllers.framework.keys import WatchedKind
 from orchestrator.controllers.framework.outcome import DONE, Outcome, list_failed_writes, requeue_after, retry
 
 CLEANUP_FINALIZER = "customresourcecleanup.apiextensions.k8s.io"
@@ -111,7 +111,7 @@ def index_by_group(definition: View) -> Iterable[str]:
     return (get_definition_summary(definition).group,)
 
 
-class Definitions(Controller, kind=CUSTOMRESOURCEDEFINITIONS):
+class CrdController(Controller, kind=CUSTOMRESOURCEDEFINITIONS):
     """Establishes definitions, or reports name conflicts; deletes the objects of a definition that is being deleted."""
 
     workers: ClassVar[int] = 1
@@ -122,8 +122,8 @@ class Definitions(Controller, kind=CUSTOMRESOURCEDEFINITIONS):
         self._poll_seconds: dict[str, float] = {}
         """By key: the next delay before the remaining objects are deleted again."""
 
-    def watches(self) -> list[Watched]:
-        return [Watched(CUSTOMRESOURCEDEFINITIONS, self._keys_for_definition, {BY_GROUP: index_by_group})]
+    def watches(self) -> list[WatchedKind]:
+        return [WatchedKind(CUSTOMRESOURCEDEFINITIONS, self._keys_for_definition, {BY_GROUP: index_by_group})]
 
     def _keys_for_definition(self, old: View | None, new: View | None) -> Iterable[str]:
         """The key of the changed CRD. If it was removed, the keys of all CRDs in its group, which may wait for its
@@ -170,7 +170,7 @@ class Definitions(Controller, kind=CUSTOMRESOURCEDEFINITIONS):
                     )
                 ],
             )
-        if conditions.is_true(old_conditions, "Established") and await self._delete_remaining(
+        if conditions.is_true(old_conditions, "Established") and await self._delete_all_of_kind(
             get_definition_summary(definition).kind
         ):
             seconds = self._poll_seconds.get(key, MIN_RECHECK_SECONDS)
@@ -183,7 +183,7 @@ class Definitions(Controller, kind=CUSTOMRESOURCEDEFINITIONS):
             key, [patch(CUSTOMRESOURCEDEFINITIONS, definition.name, "", change, want=ResponseDetail.REVISION)]
         )
 
-    async def _delete_remaining(self, kind: Kind) -> bool:
+    async def _delete_all_of_kind(self, kind: Kind) -> bool:
         """Delete all objects of the kind. Returns whether some may remain, as when their conversion fails."""
         [listed] = await self.client.batch([list_(kind, "", Options())])
         if listed.code >= 400:

@@ -14,7 +14,7 @@ from typing import Any, ClassVar
 import msgspec
 
 from orchestrator.apimachinery.errors import StatusError
-from orchestrator.client.cache import index_of_metadata
+from orchestrator.client.cache import mark_metadata_index
 from orchestrator.client.definitions import get_definition_summary
 from orchestrator.client.kinds import CUSTOMRESOURCEDEFINITIONS, Kind
 from orchestrator.client.protocol import MAX_BATCH_REQUESTS, Request, ResponseDetail
@@ -23,7 +23,7 @@ from orchestrator.client.served_kinds import list_built_in_kinds
 from orchestrator.client.subscription import Keys
 from orchestrator.client.view import Owner, View
 from orchestrator.controllers.framework.controller import Controller
-from orchestrator.controllers.framework.keys import Watched
+from orchestrator.controllers.framework.keys import WatchedKind
 from orchestrator.controllers.framework.outcome import DONE, Outcome, requeue_after, retry
 
 FOREGROUND = "foregroundDeletion"
@@ -47,7 +47,7 @@ class ClassifiedOwners(msgspec.Struct, frozen=True):
     waiting: list[Owner]
 
 
-@index_of_metadata
+@mark_metadata_index
 def index_by_owner_uids(view: View) -> Iterable[str]:
     """Index: all owners of an object, not only its controller."""
     return [reference.uid for reference in view.meta.ownerReferences]
@@ -103,7 +103,7 @@ class GarbageCollector(Controller, kind=CUSTOMRESOURCEDEFINITIONS):
         """The index ``BY_OWNER_UID`` of each kind; rebuilt when another kind is added."""
         self._indexed_caches = 0
 
-    def watches(self) -> list[Watched]:
+    def watches(self) -> list[WatchedKind]:
         for kind in list_built_in_kinds():
             self._add_kind(kind)
         kind_watches = [self._build_watch(kind) for kind in self._kinds.values() if kind != CUSTOMRESOURCEDEFINITIONS]
@@ -113,17 +113,17 @@ class GarbageCollector(Controller, kind=CUSTOMRESOURCEDEFINITIONS):
         self._kinds[kind.label] = kind
         self._kinds_by_name[(kind.group, kind.kind)] = kind
 
-    def _build_watch(self, kind: Kind) -> Watched:
-        return Watched(kind, self._build_keys_function(kind), {BY_OWNER_UID: index_by_owner_uids})
+    def _build_watch(self, kind: Kind) -> WatchedKind:
+        return WatchedKind(kind, self._build_keys_function(kind), {BY_OWNER_UID: index_by_owner_uids})
 
-    def _build_definitions_watch(self) -> Watched:
+    def _build_definitions_watch(self) -> WatchedKind:
         """Watch CustomResourceDefinitions: they add kinds to collect, and may have owners (as with Gatekeeper)."""
         watched = self._build_watch(CUSTOMRESOURCEDEFINITIONS)
 
         def keys_for_definition(old: View | None, new: View | None) -> Iterable[str]:
             return [*watched.keys(old, new), *((DEFINITIONS_KEY,) if new is not None else ())]
 
-        return Watched(CUSTOMRESOURCEDEFINITIONS, keys_for_definition, watched.indexes)
+        return WatchedKind(CUSTOMRESOURCEDEFINITIONS, keys_for_definition, watched.indexes)
 
     def _build_keys_function(self, kind: Kind) -> Keys:
         label = kind.label

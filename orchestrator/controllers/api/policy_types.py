@@ -10,15 +10,15 @@ from orchestrator.api.custom.catalog import ResourceCatalog
 from orchestrator.api.schema import load_schema
 from orchestrator.client.kinds import CUSTOMRESOURCEDEFINITIONS, VALIDATINGADMISSIONPOLICIES
 from orchestrator.controllers.framework.controller import Controller
-from orchestrator.controllers.framework.keys import Watched, own_keys
+from orchestrator.controllers.framework.keys import WatchedKind, own_keys
 from orchestrator.controllers.framework.outcome import DONE, Outcome
 
 
-class PolicyTypes(Controller, kind=VALIDATINGADMISSIONPOLICIES):
-    def watches(self) -> list[Watched]:
+class PolicyTypeCheckController(Controller, kind=VALIDATINGADMISSIONPOLICIES):
+    def watches(self) -> list[WatchedKind]:
         return [
-            Watched(VALIDATINGADMISSIONPOLICIES, own_keys),
-            Watched(CUSTOMRESOURCEDEFINITIONS, lambda old, new: ()),
+            WatchedKind(VALIDATINGADMISSIONPOLICIES, own_keys),
+            WatchedKind(CUSTOMRESOURCEDEFINITIONS, lambda old, new: ()),
         ]
 
     async def reconcile(self, key: str) -> Outcome:

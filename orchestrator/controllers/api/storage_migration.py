@@ -22,7 +22,7 @@ from orchestrator.client.requests import list_, patch, update_status
 from orchestrator.client.served_kinds import list_built_in_kinds, list_custom_kinds
 from orchestrator.client.view import View
 from orchestrator.controllers.framework.controller import Controller
-from orchestrator.controllers.framework.keys import Watched
+from orchestrator.controllers.framework.keys import WatchedKind
 from orchestrator.controllers.framework.outcome import DONE, Outcome, list_failed_writes, requeue_after, retry
 
 PAGE_OBJECTS = 200
@@ -68,13 +68,13 @@ class MigrationInterrupted(Exception):
     """The server is busy, or a webhook does not answer: go on later."""
 
 
-class StorageMigrations(Controller, kind=STORAGEVERSIONMIGRATIONS):
+class StorageMigrationController(Controller, kind=STORAGEVERSIONMIGRATIONS):
     workers: ClassVar[int] = 2
 
-    def watches(self) -> list[Watched]:
+    def watches(self) -> list[WatchedKind]:
         return [
-            Watched(STORAGEVERSIONMIGRATIONS, self._keys_for_migration, {BY_RESOURCE: index_by_resource}),
-            Watched(CUSTOMRESOURCEDEFINITIONS, lambda old, new: ()),
+            WatchedKind(STORAGEVERSIONMIGRATIONS, self._keys_for_migration, {BY_RESOURCE: index_by_resource}),
+            WatchedKind(CUSTOMRESOURCEDEFINITIONS, lambda old, new: ()),
         ]
 
     def _keys_for_migration(self, old: View | None, new: View | None) -> Iterable[str]:

@@ -9,16 +9,22 @@ from __future__ import annotations
 from collections.abc import Iterable
 from typing import ClassVar
 
-from orchestrator.api.groups.devices.allocation import FINALIZER, MAX_CONSUMERS, POD_CLAIM, pod_consumer, pod_owner
+from orchestrator.api.groups.devices.allocation import (
+    FINALIZER,
+    MAX_CONSUMERS,
+    POD_CLAIM,
+    build_consumer_reference,
+    build_pod_owner_reference,
+)
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.errors import StatusError
 from orchestrator.client.kinds import PODS, RESOURCECLAIMS, RESOURCECLAIMTEMPLATES, Kind
 from orchestrator.client.protocol import Request, ResponseDetail
 from orchestrator.client.requests import create, delete, get, patch, update_status
-from orchestrator.client.subscription import KeysUnlessIdle
+from orchestrator.client.subscription import IdleFilteredKeys
 from orchestrator.client.view import PartDecoder, View
 from orchestrator.controllers.framework.controller import Controller
-from orchestrator.controllers.framework.keys import Watched
+from orchestrator.controllers.framework.keys import WatchedKind
 from orchestrator.controllers.framework.outcome import DONE, Outcome, list_failed_writes, retry
 from orchestrator.controllers.framework.pods import get_pod_info
 from orchestrator.controllers.framework.reconciler import get_committed_revision
@@ -68,7 +74,7 @@ def build_claim_from_template(view: View, entry: str, template: View) -> Object:
         "namespace": view.namespace,
         "labels": template_metadata.get("labels") or {},
         "annotations": {**(template_metadata.get("annotations") or {}), POD_CLAIM: entry},
-        "ownerReferences": [pod_owner(view.name, view.uid)],
+        "ownerReferences": [build_pod_owner_reference(view.name, view.uid)],
     }
     spec = template.spec.get("spec") or {}
     return {"apiVersion": "resource.k8s.io/v1", "kind": RESOURCECLAIMS.kind, "metadata": metadata, "spec": spec}
@@ -78,14 +84,14 @@ class ClaimCreationError(Exception):
     """A claim could not be made from its template. The message says why."""
 
 
-class ResourceClaims(Controller, kind=RESOURCECLAIMS):
+class ResourceClaimController(Controller, kind=RESOURCECLAIMS):
     workers: ClassVar[int] = 64
 
-    def watches(self) -> list[Watched]:
+    def watches(self) -> list[WatchedKind]:
         return [
-            Watched(RESOURCECLAIMS, _keys_for_claim),
-            Watched(RESOURCECLAIMTEMPLATES, _keys_for_template),
-            Watched(PODS, KeysUnlessIdle(self._has_no_claims, self._keys_for_pod)),
+            WatchedKind(RESOURCECLAIMS, _keys_for_claim),
+            WatchedKind(RESOURCECLAIMTEMPLATES, _keys_for_template),
+            WatchedKind(PODS, IdleFilteredKeys(self._has_no_claims, self._keys_for_pod)),
         ]
 
     def _has_no_claims(self) -> bool:
@@ -203,7 +209,7 @@ class ResourceClaims(Controller, kind=RESOURCECLAIMS):
                 continue
             consumers = claim.status.get("reservedFor") or []
             if len(consumers) < MAX_CONSUMERS and all(consumer["uid"] != view.uid for consumer in consumers):
-                status = {**claim.status, "reservedFor": [*consumers, pod_consumer(view.name, view.uid)]}
+                status = {**claim.status, "reservedFor": [*consumers, build_consumer_reference(view.name, view.uid)]}
                 outcome = await self._write_or_retry(key, RESOURCECLAIMS, update_status(RESOURCECLAIMS, claim, status))
                 if outcome.retry:
                     return outcome

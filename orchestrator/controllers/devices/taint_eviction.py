@@ -9,7 +9,13 @@ from collections import Counter
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from typing import Any
 
-from orchestrator.api.groups.devices.allocation import DeviceId, allocation_results, device_id, rule_selects, tolerates
+from orchestrator.api.groups.devices.allocation import (
+    DeviceId,
+    allocation_results,
+    device_id,
+    taint_rule_selects,
+    tolerates,
+)
 from orchestrator.apimachinery import conditions
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.timestamps import parse_time
@@ -18,7 +24,7 @@ from orchestrator.client.kinds import DEVICETAINTRULES, PODS, RESOURCECLAIMS, RE
 from orchestrator.client.requests import delete, update_status
 from orchestrator.client.view import View
 from orchestrator.controllers.framework.controller import Controller
-from orchestrator.controllers.framework.keys import Watched, own_keys
+from orchestrator.controllers.framework.keys import WatchedKind, own_keys
 from orchestrator.controllers.framework.outcome import DONE, Outcome, list_failed_writes, requeue_after, retry
 from orchestrator.controllers.framework.pods import get_pod_info
 from orchestrator.controllers.nodes.disruption_target import build_disruption_patch
@@ -58,7 +64,7 @@ def compute_eviction_time(taint: Object, result: Object) -> float | None:
     return added + max(0.0, float(min(limits, default=0)))
 
 
-class DeviceTaintEviction(Controller, kind=RESOURCECLAIMS):
+class DeviceTaintEvictionController(Controller, kind=RESOURCECLAIMS):
     """A queue key is either a claim's ``namespace/name`` or the name of a DeviceTaintRule."""
 
     def __init__(self, *args: Any, **options: Any) -> None:
@@ -66,11 +72,11 @@ class DeviceTaintEviction(Controller, kind=RESOURCECLAIMS):
         self._evicted: Counter[str] = Counter()
         """The number of pods that each DeviceTaintRule has evicted, by the rule's name."""
 
-    def watches(self) -> list[Watched]:
+    def watches(self) -> list[WatchedKind]:
         return [
-            Watched(RESOURCECLAIMS, self._keys_for_claim, {BY_POOL: index_claim_by_pool}),
-            Watched(RESOURCESLICES, self._keys_for_slice, {BY_POOL: index_slice_by_pool}),
-            Watched(DEVICETAINTRULES, self._keys_for_rule),
+            WatchedKind(RESOURCECLAIMS, self._keys_for_claim, {BY_POOL: index_claim_by_pool}),
+            WatchedKind(RESOURCESLICES, self._keys_for_slice, {BY_POOL: index_slice_by_pool}),
+            WatchedKind(DEVICETAINTRULES, self._keys_for_rule),
         ]
 
     def reads(self) -> Mapping[Kind, Mapping[str, Index]]:
@@ -136,7 +142,7 @@ class DeviceTaintEviction(Controller, kind=RESOURCECLAIMS):
         rules = self.cache(DEVICETAINTRULES).list()
         for result in allocation_results(claim.status.get("allocation")):
             device = device_id(result)
-            taints = [(rule.spec["taint"], rule.name) for rule in rules if rule_selects(rule.spec, device)]
+            taints = [(rule.spec["taint"], rule.name) for rule in rules if taint_rule_selects(rule.spec, device)]
             taints += [(taint, "") for taint in self._list_published_taints(device)]
             yield from (
                 (evict_at, rule)
@@ -195,7 +201,7 @@ class DeviceTaintEviction(Controller, kind=RESOURCECLAIMS):
             verb = "needs" if len(pods) == 1 else "need"
             return "PodsPendingEviction", f"{_format_count(len(pods), 'pod')} {verb} to be evicted {scope_text}."
         published = sum(
-            rule_selects(rule.spec, (view.spec["driver"], view.spec["pool"]["name"], device["name"]))
+            taint_rule_selects(rule.spec, (view.spec["driver"], view.spec["pool"]["name"], device["name"]))
             for view in self.cache(RESOURCESLICES).list()
             for device in _get_devices(view.spec)
         )
@@ -213,7 +219,7 @@ class DeviceTaintEviction(Controller, kind=RESOURCECLAIMS):
             selected = [
                 result
                 for result in allocation_results(claim.status.get("allocation"))
-                if rule_selects(rule.spec, device_id(result))
+                if taint_rule_selects(rule.spec, device_id(result))
             ]
             allocated += len(selected)
             if any(compute_eviction_time(taint, result) is not None for result in selected):

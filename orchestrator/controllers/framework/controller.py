@@ -15,7 +15,7 @@ from orchestrator.client.kinds import Kind, find_kind, parse_kind
 from orchestrator.client.requests import delete, patch
 from orchestrator.client.view import View
 from orchestrator.controllers.framework import actions
-from orchestrator.controllers.framework.keys import Watched, own_keys, owner_keys
+from orchestrator.controllers.framework.keys import WatchedKind, own_keys, owner_keys
 from orchestrator.controllers.framework.outcome import DONE, Outcome, list_failed_writes, requeue_after, retry
 from orchestrator.controllers.framework.ownership import build_controller_reference
 from orchestrator.controllers.framework.reconciler import Reconciler
@@ -43,10 +43,10 @@ class Controller(Reconciler):
         if kind is not None:
             cls.kind = parse_kind(kind) if isinstance(kind, str) else kind
 
-    def watches(self) -> Sequence[Watched]:
+    def watches(self) -> Sequence[WatchedKind]:
         """The controller's own kind and the kinds in ``owns``."""
         owned = [parse_kind(kind) if isinstance(kind, str) else kind for kind in self.owns]
-        return [Watched(self.kind, own_keys), *(Watched(kind, owner_keys(self.kind)) for kind in owned)]
+        return [WatchedKind(self.kind, own_keys), *(WatchedKind(kind, owner_keys(self.kind)) for kind in owned)]
 
     def plan(self, obj: View, observed: Any, now: datetime) -> actions.Action | tuple[actions.Action, ...] | None:
         """Pure: the actions that bring the cluster to the state that ``obj`` describes."""

@@ -12,7 +12,7 @@ from orchestrator.client.subscription import Keys, OwnerKeys
 from orchestrator.client.view import View
 
 
-class Watched(msgspec.Struct, frozen=True):
+class WatchedKind(msgspec.Struct, frozen=True):
     """A kind whose changes trigger reconciles; ``keys`` (a pure function) maps each change to keys."""
 
     kind: Kind

@@ -17,7 +17,7 @@ from orchestrator.client.view import View
 
 
 class OwnershipClaim(msgspec.Struct, frozen=True):
-    mine: list[View]
+    owned: list[View]
     adopt: list[View]
     """Orphans that match the selector; they are owned once their reference is written."""
     release: list[View]
@@ -44,7 +44,7 @@ def claim_objects(owner: View, selector: Selector, owned: Iterable[View], orphan
     return OwnershipClaim(matching, adopt, release)
 
 
-async def still_exists(client: Client, kind: Kind, owner: View) -> bool:
+async def owner_still_exists(client: Client, kind: Kind, owner: View) -> bool:
     """Ask the server, not the cache, before adopting: a deleted owner must not adopt."""
     try:
         live = await client.get(kind, owner.name, owner.namespace)

@@ -8,7 +8,7 @@ from sys import intern
 import msgspec
 
 from orchestrator.apimachinery.timestamps import parse_time
-from orchestrator.client.cache import index_of_metadata, index_of_spec
+from orchestrator.client.cache import mark_metadata_index, mark_spec_index
 from orchestrator.client.view import View
 
 PENDING, RUNNING, SUCCEEDED, FAILED, UNKNOWN = "Pending", "Running", "Succeeded", "Failed", "Unknown"
@@ -141,7 +141,7 @@ def get_deletion_cost(view: View) -> int:
         return 0
 
 
-@index_of_spec
+@mark_spec_index
 def index_by_node(view: View) -> tuple[str, ...]:
     """Index: the pods of a node."""
     node = get_pod_info(view).node
@@ -151,7 +151,7 @@ def index_by_node(view: View) -> tuple[str, ...]:
 BY_NODE = "spec.nodeName"
 
 
-@index_of_metadata
+@mark_metadata_index
 def index_orphans(view: View) -> tuple[str, ...]:
     """Index: the pods of a namespace that no controller owns."""
     return (view.namespace,) if view.owner is None else ()

@@ -26,7 +26,7 @@ from orchestrator.client.subscription import no_keys
 from orchestrator.client.view import View
 from orchestrator.client.workqueue import QueueStatistics, WorkItem, WorkQueue
 from orchestrator.controllers.framework.freshness import STALE_SECONDS, FreshnessTracker
-from orchestrator.controllers.framework.keys import Watched
+from orchestrator.controllers.framework.keys import WatchedKind
 from orchestrator.controllers.framework.outcome import Outcome, retry
 
 MAX_PACED_KEYS = 4096
@@ -74,7 +74,7 @@ class Reconciler(Actor):
 
     # -- for subclasses to define ---------------------------------------------------------------------------------
 
-    def watches(self) -> Sequence[Watched]:
+    def watches(self) -> Sequence[WatchedKind]:
         """The kinds whose changes trigger reconciles."""
         raise NotImplementedError
 

@@ -45,15 +45,15 @@ class PodTally(msgspec.Struct, frozen=True):
     """Ended pods whose finalizer may be removed once this status is written."""
     newly_ended: list[tuple[View, FailureVerdict | None]]
     """Pods that are counted for the first time. A failed pod is paired with the verdict of the pod failure policy."""
-    fatal: str
+    fatal_reason: str
     """Why the failure of a pod fails the Job; "" if none does."""
-    waiting: bool
+    is_partial: bool
     """True if this tally omits some ended pods, because the status holds at most ``MAX_UNCOUNTED`` uids."""
 
     @property
     def has_uncounted_pods(self) -> bool:
         """Whether some ended pods are not in the counters yet."""
-        return bool(self.uncounted_succeeded or self.uncounted_failed or self.release or self.waiting)
+        return bool(self.uncounted_succeeded or self.uncounted_failed or self.release or self.is_partial)
 
 
 def tally_ended_pods(job: View, job_info: JobInfo, pods: Sequence[View]) -> PodTally:

@@ -28,11 +28,11 @@ class JobBackoff(msgspec.Struct, frozen=True):
     """The number of failures since the last success, and the time of the last one."""
 
     count: int = 0
-    last: float = 0.0
+    last_failure_at: float = 0.0
 
     @property
     def retry_at(self) -> float:
-        return self.last + compute_backoff(self.count) if self.count else 0.0
+        return self.last_failure_at + compute_backoff(self.count) if self.count else 0.0
 
 
 def compute_backoff(count: int) -> float:
@@ -41,7 +41,7 @@ def compute_backoff(count: int) -> float:
 
 def update_backoff(previous: JobBackoff, pod_tally: PodTally, now: float) -> JobBackoff:
     """The Job's consecutive failures, updated with the newly ended pods. A success resets the count."""
-    count, last = previous.count, previous.last
+    count, last = previous.count, previous.last_failure_at
     for view, _ in sorted(pod_tally.newly_ended, key=lambda entry: (get_end_time(entry[0], now), entry[0].name)):
         if has_pod_succeeded(view):
             count, last = 0, 0.0

@@ -17,7 +17,7 @@ from orchestrator.client.protocol import Request
 from orchestrator.client.requests import create, delete, update_status
 from orchestrator.client.view import View
 from orchestrator.controllers.framework.controller import Controller
-from orchestrator.controllers.framework.keys import Watched, own_keys, owner_keys
+from orchestrator.controllers.framework.keys import WatchedKind, own_keys, owner_keys
 from orchestrator.controllers.framework.outcome import DONE, Outcome, list_failed_writes, requeue_after, retry
 from orchestrator.controllers.framework.ownership import build_controller_reference
 from orchestrator.controllers.framework.reconciler import get_committed_revision
@@ -42,7 +42,7 @@ class _CronJobState(msgspec.Struct):
 
     uid: str
     timing: tuple[str, str]
-    changed: float = 0.0
+    schedule_changed_at: float = 0.0
     """When the controller noticed a change of the schedule."""
     reported: frozenset[PlannedEvent] = frozenset()
     revision: int = 0
@@ -53,7 +53,7 @@ class _CronJobState(msgspec.Struct):
     due: float = math.inf
 
 
-class CronJobs(Controller, kind=CRONJOBS):
+class CronJobController(Controller, kind=CRONJOBS):
     """Creates the Jobs of CronJobs and deletes old ones."""
 
     workers: ClassVar[int] = 16
@@ -63,8 +63,8 @@ class CronJobs(Controller, kind=CRONJOBS):
         self._states: dict[str, _CronJobState] = {}
         """What the controller remembers of each CronJob, by key."""
 
-    def watches(self) -> list[Watched]:
-        return [Watched(CRONJOBS, own_keys), Watched(JOBS, owner_keys(CRONJOBS, fingerprint_job))]
+    def watches(self) -> list[WatchedKind]:
+        return [WatchedKind(CRONJOBS, own_keys), WatchedKind(JOBS, owner_keys(CRONJOBS, fingerprint_job))]
 
     async def reconcile(self, key: str) -> Outcome:
         cron = self.cache(CRONJOBS).get_key(key)
@@ -83,12 +83,12 @@ class CronJobs(Controller, kind=CRONJOBS):
             cron,
             owned,
             lambda name: jobs.get(cron.namespace, name) is not None,
-            state.changed,
+            state.schedule_changed_at,
             now,
         )
         planned = plan_cronjob(snapshot, schedule if isinstance(schedule, CronSchedule) else None)
         if not isinstance(schedule, CronSchedule):
-            planned.states.append(
+            planned.state_events.append(
                 PlannedEvent("UnparseableSchedule", f"unparseable schedule: {schedule}", warning=True)
             )
         self._record_new_events(cron, planned, state)
@@ -101,11 +101,11 @@ class CronJobs(Controller, kind=CRONJOBS):
         if failure := await self._delete_jobs(key, cron, planned.expired):
             return retry(failure)
         state.revision = revision
-        if planned.again_seconds is None:
+        if planned.requeue_seconds is None:
             state.due = math.inf
             return DONE
-        state.due = now + planned.again_seconds
-        return requeue_after(planned.again_seconds)
+        state.due = now + planned.requeue_seconds
+        return requeue_after(planned.requeue_seconds)
 
     def _get_or_create_state(self, key: str, cron: View, now: float) -> _CronJobState:
         timing = (cron.spec.get("schedule", ""), cron.spec.get("timeZone") or "")
@@ -113,15 +113,15 @@ class CronJobs(Controller, kind=CRONJOBS):
         if state is None or state.uid != cron.uid:
             state = self._states[key] = _CronJobState(cron.uid, timing)
         elif state.timing != timing:
-            state.timing, state.changed = timing, now
+            state.timing, state.schedule_changed_at = timing, now
         return state
 
     def _record_new_events(self, cron: View, planned: CronJobPlan, state: _CronJobState) -> None:
         """Record the Events that the previous plan did not have."""
-        for event in planned.states:
+        for event in planned.state_events:
             if event not in state.reported:
                 self.event(CRONJOBS, cron, event.reason, event.message, warning=event.warning)
-        state.reported = frozenset(planned.states)
+        state.reported = frozenset(planned.state_events)
 
     async def _delete_jobs(self, key: str, cron: View, jobs: list[View]) -> str:
         """Delete Jobs and their pods. Returns the message of the first error, or ""."""
@@ -173,7 +173,7 @@ class CronJobs(Controller, kind=CRONJOBS):
         failures = list_failed_writes(responses)
         if failures:
             return failures[0][2] if failures[0][1] != "NotFound" else "", 0
-        for event in planned.changes:
+        for event in planned.change_events:
             self.event(CRONJOBS, cron, event.reason, event.message, warning=event.warning)
         return "", get_committed_revision(responses[0])
 

@@ -23,12 +23,12 @@ DELTA_SECONDS = 0.1
 
 
 class PlannedEvent(msgspec.Struct, frozen=True):
-    """A Kubernetes Event. ``moment`` distinguishes equal events about different scheduled times."""
+    """A Kubernetes Event. ``scheduled_time`` distinguishes equal events about different scheduled times."""
 
     reason: str
     message: str
     warning: bool = False
-    moment: float = 0.0
+    scheduled_time: float = 0.0
 
 
 class CronJobSnapshot(msgspec.Struct, frozen=True):
@@ -37,9 +37,9 @@ class CronJobSnapshot(msgspec.Struct, frozen=True):
     cron: View
     jobs: Sequence[View]
     """The Jobs that the CronJob owns."""
-    taken: Callable[[str], bool]
+    is_name_taken: Callable[[str], bool]
     """Whether any Job has this name."""
-    changed: float
+    schedule_changed_at: float
     """When the schedule was changed: earlier times of the new schedule do not count as missed."""
     now: float
 
@@ -54,12 +54,12 @@ class CronJobPlan(msgspec.Struct):
     """Finished Jobs beyond the history limits."""
     active: list[Object] = []
     last_success: str = ""
-    changes: list[PlannedEvent] = []
+    change_events: list[PlannedEvent] = []
     """Events about changes of the status, recorded after it is written."""
-    states: list[PlannedEvent] = []
+    state_events: list[PlannedEvent] = []
     """Events about a condition that can persist over several reconciles. Each is recorded only if the previous plan did
     not contain it, so that it is not repeated."""
-    again_seconds: float | None = None
+    requeue_seconds: float | None = None
 
 
 def get_finished_condition(job: View) -> str:
@@ -100,7 +100,7 @@ def plan_cronjob(snapshot: CronJobSnapshot, schedule: CronSchedule | None) -> Cr
     since = _compute_earliest_time(snapshot)
     scheduled_time, _ = schedule.find_latest_time(since, snapshot.now)
     upcoming = schedule.find_next_time(since if scheduled_time is None else scheduled_time)
-    planned.again_seconds = None if upcoming is None else upcoming - snapshot.now + DELTA_SECONDS
+    planned.requeue_seconds = None if upcoming is None else upcoming - snapshot.now + DELTA_SECONDS
     if scheduled_time is not None and _is_within_deadline(snapshot, schedule, since, scheduled_time, planned):
         _plan_job_start(snapshot, scheduled_time, planned)
     return planned
@@ -112,9 +112,11 @@ def _update_active_jobs(cron: View, jobs: Sequence[View], planned: CronJobPlan) 
     for reference in cron.status.get("active") or ():
         job = by_uid.pop(reference.get("uid", ""), None)
         if job is None:
-            planned.changes.append(PlannedEvent("MissingJob", f"Active job went missing: {reference.get('name')}"))
+            planned.change_events.append(
+                PlannedEvent("MissingJob", f"Active job went missing: {reference.get('name')}")
+            )
         elif final_condition := get_finished_condition(job):
-            planned.changes.append(
+            planned.change_events.append(
                 PlannedEvent("SawCompletedJob", f"Saw completed job: {job.name}, condition: {final_condition}")
             )
         else:
@@ -126,7 +128,7 @@ def _update_active_jobs(cron: View, jobs: Sequence[View], planned: CronJobPlan) 
             planned.active.append(build_job_reference(job))
         else:
             text = f"Saw a job that the controller did not create or forgot: {job.name}"
-            planned.states.append(PlannedEvent("UnexpectedJob", text, warning=True))
+            planned.state_events.append(PlannedEvent("UnexpectedJob", text, warning=True))
     completion_times = (
         job.status.get("completionTime") or "" for job in jobs if get_finished_condition(job) == "Complete"
     )
@@ -161,7 +163,7 @@ def _compute_earliest_time(snapshot: CronJobSnapshot) -> float:
     """The time after which scheduled times still need a Job, in Unix seconds."""
     cron = snapshot.cron
     last = cron.status.get("lastScheduleTime") or cron.meta.creationTimestamp or rfc3339(snapshot.now)
-    return max(parse_time(last), snapshot.changed)
+    return max(parse_time(last), snapshot.schedule_changed_at)
 
 
 def _is_within_deadline(
@@ -172,12 +174,12 @@ def _is_within_deadline(
     deadline = snapshot.cron.spec.get("startingDeadlineSeconds")
     if deadline is not None and scheduled_time + deadline < snapshot.now:
         text = f"Missed scheduled time to start a job: {format_datetime(datetime.fromtimestamp(scheduled_time, UTC))}"
-        planned.states.append(PlannedEvent("MissSchedule", text, warning=True, moment=scheduled_time))
+        planned.state_events.append(PlannedEvent("MissSchedule", text, warning=True, scheduled_time=scheduled_time))
         return False
     window_start = since if deadline is None else max(since, snapshot.now - deadline)
     if schedule.find_latest_time(window_start, snapshot.now)[1] >= MAX_MISSED_COUNT:
         text = "too many missed start times. Set or decrease .spec.startingDeadlineSeconds or check clock skew"
-        planned.states.append(PlannedEvent("TooManyMissedTimes", text, warning=True))
+        planned.state_events.append(PlannedEvent("TooManyMissedTimes", text, warning=True))
     return True
 
 
@@ -186,11 +188,11 @@ def _plan_job_start(snapshot: CronJobSnapshot, due: float, planned: CronJobPlan)
     policy, name = cron.spec.get("concurrencyPolicy", "Allow"), format_job_name(cron, due)
     if any(job.name == name for job in jobs):
         planned.started = due
-    elif snapshot.taken(name):
+    elif snapshot.is_name_taken(name):
         return
     elif planned.active and policy == "Forbid":
         text = "Not starting job because prior execution is running and concurrency policy is Forbid"
-        planned.states.append(PlannedEvent("JobAlreadyActive", text, moment=due))
+        planned.state_events.append(PlannedEvent("JobAlreadyActive", text, scheduled_time=due))
     else:
         if policy == "Replace":
             active = {reference["uid"] for reference in planned.active}

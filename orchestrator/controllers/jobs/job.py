@@ -11,19 +11,19 @@ from typing import Any, ClassVar
 
 from orchestrator.apimachinery import conditions
 from orchestrator.apimachinery.encoded import Object
-from orchestrator.client.cache import index_of_metadata
+from orchestrator.client.cache import mark_metadata_index
 from orchestrator.client.kinds import JOBS, PODS
 from orchestrator.client.protocol import Request, Response, ResponseDetail
 from orchestrator.client.requests import create, delete, patch, update_status
 from orchestrator.client.view import View
 from orchestrator.controllers.framework.controller import Controller
-from orchestrator.controllers.framework.keys import Watched, own_keys, owner_key, workload_keys
+from orchestrator.controllers.framework.keys import WatchedKind, own_keys, owner_key, workload_keys
 from orchestrator.controllers.framework.outcome import DONE, Outcome, list_failed_writes, requeue_after, retry
 from orchestrator.controllers.framework.ownership import (
     OwnershipClaim,
     build_controller_reference,
     claim_objects,
-    still_exists,
+    owner_still_exists,
 )
 from orchestrator.controllers.framework.pods import ORPHANS, index_orphans
 from orchestrator.controllers.jobs.accounting import tally_ended_pods
@@ -43,14 +43,14 @@ MAX_POD_EVENTS = 25
 """The most pods of one batch that get an Event each. The recorder would drop further Events about one object."""
 
 
-@index_of_metadata
+@mark_metadata_index
 def index_tracked_pods(view: View) -> Iterable[str]:
     """Index: pods with the Job finalizer, by the key of their Job."""
     key = owner_key(view, JOBS) if has_tracking_finalizer(view) else ""
     return (key,) if key else ()
 
 
-class Jobs(Controller, kind=JOBS):
+class JobController(Controller, kind=JOBS):
     """Creates and deletes the pods of Jobs."""
 
     workers: ClassVar[int] = 16
@@ -60,11 +60,11 @@ class Jobs(Controller, kind=JOBS):
         self._backoffs: dict[str, JobBackoff] = {}
         """The failures of each Job, by key; finished Jobs are removed."""
 
-    def watches(self) -> list[Watched]:
+    def watches(self) -> list[WatchedKind]:
         keys = workload_keys(JOBS, lambda: self.cache(JOBS), get_job_selector)
         return [
-            Watched(JOBS, own_keys),
-            Watched(PODS, keys, {ORPHANS: index_orphans, BY_TRACKING_JOB: index_tracked_pods}),
+            WatchedKind(JOBS, own_keys),
+            WatchedKind(PODS, keys, {ORPHANS: index_orphans, BY_TRACKING_JOB: index_tracked_pods}),
         ]
 
     async def reconcile(self, key: str) -> Outcome:
@@ -82,9 +82,9 @@ class Jobs(Controller, kind=JOBS):
         if claimed.adopt:
             return DONE  # continue when the cache shows the adopted pods with their owner
         now = self.now()
-        pod_tally = tally_ended_pods(job, job_info, claimed.mine)
+        pod_tally = tally_ended_pods(job, job_info, claimed.owned)
         backoff = update_backoff(self._backoffs.get(key, JobBackoff()), pod_tally, now)
-        snapshot = take_snapshot(job, job_info, claimed.mine, pod_tally, now)
+        snapshot = take_snapshot(job, job_info, claimed.owned, pod_tally, now)
         planned = plan_job(snapshot, backoff)
         failure = await self._create_and_delete_pods(key, job, snapshot, planned)
         status_error = await self._write_status(key, job, snapshot, planned, plan_failed=bool(failure))
@@ -94,9 +94,9 @@ class Jobs(Controller, kind=JOBS):
         outcome = await self._remove_finalizers(key, planned.release)
         if failure:
             return retry(failure)
-        if outcome.retry or planned.again_seconds is None:
+        if outcome.retry or planned.requeue_seconds is None:
             return outcome
-        return requeue_after(planned.again_seconds)
+        return requeue_after(planned.requeue_seconds)
 
     # -- ownership -------------------------------------------------------------------------------------------------
 
@@ -105,7 +105,7 @@ class Jobs(Controller, kind=JOBS):
         job_info = job.memoize(read_job_info)
         claimed = claim_objects(job, job_info.selector, pods.by_owner(job.uid), pods.by_index(ORPHANS, job.namespace))
         writes: list[Request] = []
-        if claimed.adopt and await still_exists(self.client, JOBS, job):
+        if claimed.adopt and await owner_still_exists(self.client, JOBS, job):
             writes += [_build_adopt_patch(view, build_controller_reference(job)) for view in claimed.adopt]
         writes += [_build_release_patch(view, job.uid) for view in claimed.release]
         if writes:
@@ -128,7 +128,7 @@ class Jobs(Controller, kind=JOBS):
         reference = build_controller_reference(job)
         writes: list[Request] = []
         for number, missing in enumerate(planned.create):
-            manifest = build_job_pod(job, snapshot.wanted, reference, missing.index, missing.failures)
+            manifest = build_job_pod(job, snapshot.job_info, reference, missing.index, missing.failures)
             want = ResponseDetail.OBJECT if number < MAX_POD_EVENTS else ResponseDetail.REVISION
             writes.append(create(PODS, manifest, job.namespace, want=want))
         writes += [_build_untrack_patch(view) for view in planned.discard if has_tracking_finalizer(view)]
@@ -166,7 +166,9 @@ class Jobs(Controller, kind=JOBS):
         """Write a changed status. Returns the message if it was refused, or ""."""
         if job.deleting:
             return ""
-        status = compute_job_status(snapshot, JobPlan(end=planned.end, over=planned.over) if plan_failed else planned)
+        status = compute_job_status(
+            snapshot, JobPlan(result=planned.result, can_finish=planned.can_finish) if plan_failed else planned
+        )
         if status == job.status:
             return ""
         failures = list_failed_writes(await self.write(key, JOBS, [update_status(JOBS, job, status)]))
@@ -180,8 +182,8 @@ class Jobs(Controller, kind=JOBS):
         suspended = conditions.is_true(new_conditions, "Suspended")
         if suspended != conditions.is_true(old_conditions, "Suspended"):
             self.event(JOBS, job, *(("Suspended", "Job suspended") if suspended else ("Resumed", "Job resumed")))
-        result = planned.end
-        if result is None or not planned.over:
+        result = planned.result
+        if result is None or not planned.can_finish:
             return
         if result.type == COMPLETE:
             self.event(JOBS, job, "Completed", "Job completed")

@@ -30,8 +30,8 @@ class MissingPod(msgspec.Struct, frozen=True):
 
 
 class JobPlan(msgspec.Struct):
-    """The changes that one reconcile of a Job makes. ``end`` is the Job's result, if there is one. ``over`` says that
-    the final condition can be written."""
+    """The changes that one reconcile of a Job makes. ``result`` is the Job's result, if there is one. ``can_finish``
+    says that the final condition can be written."""
 
     create: list[MissingPod] = []
     delete: list[View] = []
@@ -39,21 +39,21 @@ class JobPlan(msgspec.Struct):
     discard: list[View] = []
     """Surplus running pods: they are deleted and not counted."""
     release: list[View] = []
-    end: JobResult | None = None
-    over: bool = False
-    again_seconds: float | None = None
+    result: JobResult | None = None
+    can_finish: bool = False
+    requeue_seconds: float | None = None
 
     def requeue_within(self, seconds: float) -> None:
-        self.again_seconds = seconds if self.again_seconds is None else min(self.again_seconds, seconds)
+        self.requeue_seconds = seconds if self.requeue_seconds is None else min(self.requeue_seconds, seconds)
 
 
 class JobSnapshot(msgspec.Struct, frozen=True):
     job: View
-    wanted: JobInfo
+    job_info: JobInfo
     pods: list[View]
     live: list[View]
     terminating: list[View]
-    done: PodTally
+    tally: PodTally
     now: float
 
 
@@ -65,28 +65,28 @@ def take_snapshot(job: View, job_info: JobInfo, pods: list[View], pod_tally: Pod
 
 def plan_job(snapshot: JobSnapshot, failures: JobBackoff) -> JobPlan:
     planned = JobPlan([], [], [], [])
-    planned.end = decide_job_result(snapshot.job, snapshot.wanted, snapshot.done, snapshot.live, snapshot.now)
+    planned.result = decide_job_result(snapshot.job, snapshot.job_info, snapshot.tally, snapshot.live, snapshot.now)
     if snapshot.job.deleting:
         planned.release = [view for view in snapshot.pods if has_tracking_finalizer(view)]
         return planned
-    if planned.end is not None:
+    if planned.result is not None:
         planned.delete = snapshot.live
-        waits_for = snapshot.live or snapshot.terminating or snapshot.done.has_uncounted_pods
-        planned.over = not waits_for
-    elif snapshot.wanted.suspended:
+        waits_for = snapshot.live or snapshot.terminating or snapshot.tally.has_uncounted_pods
+        planned.can_finish = not waits_for
+    elif snapshot.job_info.suspended:
         planned.discard = snapshot.live
     else:
         _plan_pod_changes(snapshot, failures, planned)
     planned.release = _find_releasable_pods(snapshot, planned)
-    remaining = seconds_until_deadline(snapshot.job, snapshot.wanted, snapshot.now)
-    if remaining is not None and planned.end is None:
+    remaining = seconds_until_deadline(snapshot.job, snapshot.job_info, snapshot.now)
+    if remaining is not None and planned.result is None:
         planned.requeue_within(max(0.0, remaining))
     return planned
 
 
 def _plan_pod_changes(snapshot: JobSnapshot, failures: JobBackoff, planned: JobPlan) -> None:
     """Create or delete pods so that as many run as parallelism and the remaining completions allow."""
-    job_info, pod_tally = snapshot.wanted, snapshot.done
+    job_info, pod_tally = snapshot.job_info, snapshot.tally
     live = snapshot.live
     if job_info.indexed:
         planned.discard = _find_surplus_indexed_pods(snapshot)
@@ -113,11 +113,11 @@ def _plan_pod_changes(snapshot: JobSnapshot, failures: JobBackoff, planned: JobP
 
 def _find_surplus_indexed_pods(snapshot: JobSnapshot) -> list[View]:
     """Surplus pods: their index has another pod, is completed or is out of range."""
-    seen: set[int | None] = set(snapshot.done.completed) | {None}
+    seen: set[int | None] = set(snapshot.tally.completed) | {None}
     surplus = []
     for view in sorted(snapshot.live, key=lambda view: (get_creation_time(view), view.name)):
         index = get_completion_index(view)
-        if index in seen or (index or 0) >= (snapshot.wanted.completions or 0):
+        if index in seen or (index or 0) >= (snapshot.job_info.completions or 0):
             surplus.append(view)
         seen.add(index)
     return surplus
@@ -125,7 +125,7 @@ def _find_surplus_indexed_pods(snapshot: JobSnapshot) -> list[View]:
 
 def _find_missing_indexes(snapshot: JobSnapshot, count: int, planned: JobPlan) -> list[MissingPod]:
     """The lowest indexes without a pod. After a failure an index waits for its back-off."""
-    job_info, pod_tally = snapshot.wanted, snapshot.done
+    job_info, pod_tally = snapshot.job_info, snapshot.tally
     holders = [*snapshot.live, *snapshot.terminating] if job_info.only_failed else snapshot.live
     taken = {get_completion_index(view) for view in holders} | pod_tally.completed | pod_tally.failed_indexes
     index_failures = collect_index_failures(job_info, snapshot.pods) if job_info.index_limit is not None else {}
@@ -150,19 +150,21 @@ def _find_releasable_pods(snapshot: JobSnapshot, planned: JobPlan) -> list[View]
 
     With a back-off limit per index, the last failed pod of an index stays until a new pod carries its failure count.
     """
-    if snapshot.wanted.index_limit is None or planned.end is not None:
-        return snapshot.done.release
+    if snapshot.job_info.index_limit is None or planned.result is not None:
+        return snapshot.tally.release
     closed = (
-        snapshot.done.completed | snapshot.done.failed_indexes | {get_completion_index(view) for view in snapshot.live}
+        snapshot.tally.completed
+        | snapshot.tally.failed_indexes
+        | {get_completion_index(view) for view in snapshot.live}
     )
-    index_failures = collect_index_failures(snapshot.wanted, snapshot.pods)
+    index_failures = collect_index_failures(snapshot.job_info, snapshot.pods)
     retained_uids = {failures.last.uid for index, failures in index_failures.items() if index not in closed}
-    return [view for view in snapshot.done.release if view.uid not in retained_uids]
+    return [view for view in snapshot.tally.release if view.uid not in retained_uids]
 
 
 def compute_job_status(snapshot: JobSnapshot, planned: JobPlan) -> Object:
     """The Job's status as it will be after the plan ``planned`` is executed."""
-    pod_tally, old_status = snapshot.done, snapshot.job.status
+    pod_tally, old_status = snapshot.tally, snapshot.job.status
     removed_uids = {view.uid for view in (*planned.delete, *planned.discard)}
     staying = [view for view in snapshot.live if view.uid not in removed_uids]
     active = len(staying) + len(planned.create)
@@ -173,10 +175,10 @@ def compute_job_status(snapshot: JobSnapshot, planned: JobPlan) -> Object:
     }
     counts = {"active": active, "succeeded": pod_tally.counted_succeeded, "failed": pod_tally.counted_failed}
     status.update({name: count for name, count in counts.items() if count})
-    if snapshot.wanted.indexed:
+    if snapshot.job_info.indexed:
         if pod_tally.completed:
             status["completedIndexes"] = job_indexes.format_indexes(pod_tally.completed)
-        if snapshot.wanted.index_limit is not None:
+        if snapshot.job_info.index_limit is not None:
             status["failedIndexes"] = job_indexes.format_indexes(pod_tally.failed_indexes)
     status.update({name: old_status[name] for name in ("startTime", "completionTime") if old_status.get(name)})
     status["conditions"] = _compute_conditions(snapshot, planned, status)
@@ -193,14 +195,14 @@ def _build_uncounted_field(pod_tally: PodTally) -> Object:
 def _compute_conditions(snapshot: JobSnapshot, planned: JobPlan, status: Object) -> Sequence[Object]:
     """The Job's new conditions. Also sets ``startTime`` and ``completionTime`` in ``status`` when they are due."""
     now, job_conditions = snapshot.now, list(snapshot.job.status.get("conditions") or ())
-    if planned.end is None:
+    if planned.result is None:
         job_conditions = _update_suspended_condition(snapshot, job_conditions, status)
-    elif "startTime" not in status and not snapshot.wanted.suspended:
+    elif "startTime" not in status and not snapshot.job_info.suspended:
         status["startTime"] = rfc3339(now)
-    if planned.end is not None and not snapshot.job.deleting:
-        result = planned.end
+    if planned.result is not None and not snapshot.job.deleting:
+        result = planned.result
         job_conditions = conditions.put(job_conditions, _build_result_condition(result.interim_type, result, now))
-        if planned.over:
+        if planned.can_finish:
             job_conditions = conditions.put(job_conditions, _build_result_condition(result.type, result, now))
             if result.type == COMPLETE:
                 status["completionTime"] = rfc3339(now)
@@ -210,7 +212,7 @@ def _compute_conditions(snapshot: JobSnapshot, planned: JobPlan, status: Object)
 def _update_suspended_condition(snapshot: JobSnapshot, job_conditions: list[Object], status: Object) -> list[Object]:
     was_suspended = conditions.is_true(job_conditions, "Suspended")
     timestamp = rfc3339(snapshot.now)
-    if snapshot.wanted.suspended:
+    if snapshot.job_info.suspended:
         suspended_condition = conditions.make("Suspended", True, "JobSuspended", "Job suspended", snapshot.now)
         return (
             job_conditions

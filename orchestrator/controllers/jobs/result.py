@@ -61,8 +61,8 @@ def _read_announced_result(job_conditions: Sequence[Object]) -> JobResult | None
 def _check_failure(
     job: View, job_info: JobInfo, pod_tally: PodTally, live: Sequence[View], now: float
 ) -> JobResult | None:
-    if pod_tally.fatal:
-        return JobResult(FAILED, "PodFailurePolicy", pod_tally.fatal)
+    if pod_tally.fatal_reason:
+        return JobResult(FAILED, "PodFailurePolicy", pod_tally.fatal_reason)
     if pod_tally.failed > job_info.backoff_limit or _has_reached_restart_limit(job_info, live):
         return JobResult(FAILED, "BackoffLimitExceeded", "Job has reached the specified backoff limit")
     remaining = seconds_until_deadline(job, job_info, now)

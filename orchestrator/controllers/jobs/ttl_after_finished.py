@@ -9,7 +9,7 @@ from orchestrator.client.kinds import JOBS
 from orchestrator.client.requests import delete
 from orchestrator.client.view import View
 from orchestrator.controllers.framework.controller import Controller
-from orchestrator.controllers.framework.keys import Watched
+from orchestrator.controllers.framework.keys import WatchedKind
 from orchestrator.controllers.framework.outcome import DONE, Outcome, list_failed_writes, requeue_after, retry
 
 
@@ -30,11 +30,11 @@ def keys_if_has_ttl(old: View | None, new: View | None) -> Iterable[str]:
     return (new.key,) if new is not None and new.spec.get("ttlSecondsAfterFinished") is not None else ()
 
 
-class FinishedJobs(Controller, kind=JOBS):
+class TtlAfterFinishedController(Controller, kind=JOBS):
     """Deletes finished Jobs whose TTL has expired."""
 
-    def watches(self) -> list[Watched]:
-        return [Watched(JOBS, keys_if_has_ttl)]
+    def watches(self) -> list[WatchedKind]:
+        return [WatchedKind(JOBS, keys_if_has_ttl)]
 
     async def reconcile(self, key: str) -> Outcome:
         job = self.cache(JOBS).get_key(key)

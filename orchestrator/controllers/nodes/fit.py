@@ -7,15 +7,15 @@ from collections.abc import Iterable, Sequence
 import msgspec
 
 from orchestrator.apimachinery.encoded import Object
-from orchestrator.apimachinery.node_terms import matches_terms, required_terms
+from orchestrator.apimachinery.node_terms import get_required_node_terms, matches_terms
 from orchestrator.client.view import View
 from orchestrator.controllers.nodes.taints import NO_EXECUTE, NO_SCHEDULE, get_taints, tolerates
 
 
 class NodeFit(msgspec.Struct, frozen=True):
-    start: bool
+    may_start: bool
     """A new pod may be created on the node."""
-    stay: bool
+    may_stay: bool
     """A pod that runs on the node may stay."""
 
 
@@ -24,7 +24,7 @@ def check_node_fit(spec: Object, tolerations: Sequence[Object], node: View) -> N
     required_node = spec.get("nodeName") or node.name
     if required_node != node.name or not _matches_node_selector(spec, node):
         return NodeFit(False, False)
-    if not matches_terms(required_terms(spec), node.name, node.labels):
+    if not matches_terms(get_required_node_terms(spec), node.name, node.labels):
         return NodeFit(False, False)
     untolerated_effects = set(_iter_untolerated_effects(tolerations, node))
     return NodeFit(not untolerated_effects, NO_EXECUTE not in untolerated_effects)

@@ -23,7 +23,7 @@ from orchestrator.client.protocol import ResponseDetail
 from orchestrator.client.requests import patch
 from orchestrator.client.view import View
 from orchestrator.controllers.framework.controller import Controller
-from orchestrator.controllers.framework.keys import Watched, own_keys
+from orchestrator.controllers.framework.keys import WatchedKind, own_keys
 from orchestrator.controllers.framework.outcome import DONE, Outcome, list_failed_writes, retry
 from orchestrator.controllers.framework.pods import BY_NODE, index_by_node
 from orchestrator.controllers.nodes.health import (
@@ -55,7 +55,7 @@ class ObservedHeartbeat(msgspec.Struct):
     at: float
 
 
-class NodeLifecycle(Controller, kind=NODES):
+class NodeLifecycleController(Controller, kind=NODES):
     """Sets the conditions and taints of nodes."""
 
     def __init__(self, *args: Any, **options: Any) -> None:
@@ -70,8 +70,8 @@ class NodeLifecycle(Controller, kind=NODES):
         await super().start()
         self._start_check_timer()
 
-    def watches(self) -> list[Watched]:
-        return [Watched(NODES, own_keys)]
+    def watches(self) -> list[WatchedKind]:
+        return [WatchedKind(NODES, own_keys)]
 
     def reads(self) -> Mapping[Kind, Mapping[str, Index]]:
         return {LEASES: {}, PODS: {BY_NODE: index_by_node}}
@@ -96,7 +96,7 @@ class NodeLifecycle(Controller, kind=NODES):
             self._check_timer = None
             return
         now = self.context.clock.monotonic()
-        self._discount_stall(now)
+        self._extend_deadlines_after_stall(now)
         nodes = self.cache(NODES)
         before = set(self._silent_nodes)
         for node in nodes.list():
@@ -107,7 +107,7 @@ class NodeLifecycle(Controller, kind=NODES):
         for name in sorted(before ^ self._silent_nodes):
             self.queue.add(name)
 
-    def _discount_stall(self, now: float) -> None:
+    def _extend_deadlines_after_stall(self, now: float) -> None:
         """A late check means that this process was stalled and received nothing: extend the deadline of all nodes."""
         lateness, self._last_monitored = now - self._last_monitored - PERIOD_SECONDS, now
         if lateness > PERIOD_SECONDS:

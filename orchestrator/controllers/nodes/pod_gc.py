@@ -18,7 +18,7 @@ from orchestrator.client.protocol import Request, ResponseDetail
 from orchestrator.client.requests import delete
 from orchestrator.client.view import View
 from orchestrator.controllers.framework.controller import Controller
-from orchestrator.controllers.framework.keys import Watched
+from orchestrator.controllers.framework.keys import WatchedKind
 from orchestrator.controllers.framework.outcome import DONE, Outcome, retry
 from orchestrator.controllers.framework.pods import BY_NODE, FAILED, get_creation_time, get_pod_info, index_by_node
 from orchestrator.controllers.nodes.disruption_target import build_disruption_patch
@@ -73,7 +73,7 @@ def select_surplus_pods(pods: Sequence[View], limit: int = MAX_FINISHED_PODS) ->
     return sorted(pods, key=lambda view: (get_creation_time(view), view.name))[:excess] if excess > 0 else []
 
 
-class PodCollector(Controller, kind=PODS):
+class PodGarbageCollector(Controller, kind=PODS):
     """Deletes pods with a grace period of 0, which no kubelet has to confirm."""
 
     workers: ClassVar[int] = 64
@@ -95,10 +95,10 @@ class PodCollector(Controller, kind=PODS):
             return None
         return await super().receive(message)
 
-    def watches(self) -> list[Watched]:
+    def watches(self) -> list[WatchedKind]:
         return [
-            Watched(PODS, self._keys_for_pod, {BY_NODE: index_by_node, FINISHED: index_finished_pods}),
-            Watched(NODES, self._keys_for_node),
+            WatchedKind(PODS, self._keys_for_pod, {BY_NODE: index_by_node, FINISHED: index_finished_pods}),
+            WatchedKind(NODES, self._keys_for_node),
         ]
 
     def _keys_for_pod(self, old: View | None, new: View | None) -> Iterable[str]:

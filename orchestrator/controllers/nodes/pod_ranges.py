@@ -12,7 +12,7 @@ from orchestrator.client.nodes.joining import KUBELET_AUTHORITY_ANNOTATION, NETW
 from orchestrator.client.requests import patch
 from orchestrator.client.view import View
 from orchestrator.controllers.framework.controller import Controller
-from orchestrator.controllers.framework.keys import Watched
+from orchestrator.controllers.framework.keys import WatchedKind
 from orchestrator.controllers.framework.outcome import DONE, Outcome, list_failed_writes, requeue_after, retry
 
 Network = ipaddress.IPv4Network
@@ -51,14 +51,14 @@ def keys_if_needs_cidr(old: View | None, new: View | None) -> Iterable[str]:
     return RANGES_KEYS if new is not None and needs_pod_cidr(new) else ()
 
 
-class PodRanges(Controller, kind=NODES):
+class NodeIpamController(Controller, kind=NODES):
     def __init__(self, *args: Any, second_pool: ipaddress.IPv6Network | None = None, **options: Any) -> None:
         """Create the controller. ``second_pool`` has the IPv6 ranges; it is None in clusters with one IP family."""
         super().__init__(*args, **options)
         self._ipv6_pool = second_pool
 
-    def watches(self) -> list[Watched]:
-        return [Watched(NODES, keys_if_needs_cidr)]
+    def watches(self) -> list[WatchedKind]:
+        return [WatchedKind(NODES, keys_if_needs_cidr)]
 
     async def reconcile(self, key: str) -> Outcome:
         nodes = self.cache(NODES).list()

@@ -10,7 +10,7 @@ from orchestrator.client.kinds import NODES, PODS
 from orchestrator.client.requests import delete
 from orchestrator.client.view import View
 from orchestrator.controllers.framework.controller import Controller
-from orchestrator.controllers.framework.keys import Watched
+from orchestrator.controllers.framework.keys import WatchedKind
 from orchestrator.controllers.framework.outcome import DONE, Outcome, requeue_after, retry
 from orchestrator.controllers.framework.pods import BY_NODE, get_pod_info, index_by_node
 from orchestrator.controllers.nodes.disruption_target import build_disruption_patch
@@ -32,13 +32,16 @@ def compute_eviction_time(view: View, node: View, now: float) -> float | None:
     return since + seconds if seconds else now
 
 
-class TaintEviction(Controller, kind=PODS):
+class TaintEvictionController(Controller, kind=PODS):
     """Deletes pods that no longer tolerate their node's taints."""
 
     workers: ClassVar[int] = 64
 
-    def watches(self) -> list[Watched]:
-        return [Watched(PODS, self._keys_for_pod, {BY_NODE: index_by_node}), Watched(NODES, self._keys_for_node)]
+    def watches(self) -> list[WatchedKind]:
+        return [
+            WatchedKind(PODS, self._keys_for_pod, {BY_NODE: index_by_node}),
+            WatchedKind(NODES, self._keys_for_node),
+        ]
 
     def _keys_for_pod(self, old: View | None, new: View | None) -> Iterable[str]:
         if new is None or new.deleting or (old is not None and old.encoded.rest == new.encoded.rest):

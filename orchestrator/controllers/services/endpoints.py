@@ -9,10 +9,10 @@ from orchestrator.apimachinery.encoded import Object
 from orchestrator.client.kinds import ENDPOINTS, PODS, SERVICES
 from orchestrator.client.protocol import ResponseDetail
 from orchestrator.client.requests import create, delete, update
-from orchestrator.client.subscription import KeysUnlessIdle
+from orchestrator.client.subscription import IdleFilteredKeys
 from orchestrator.client.view import View
 from orchestrator.controllers.framework.controller import Controller
-from orchestrator.controllers.framework.keys import Watched, own_keys
+from orchestrator.controllers.framework.keys import WatchedKind, own_keys
 from orchestrator.controllers.framework.outcome import DONE, Outcome, list_failed_writes, retry
 from orchestrator.controllers.services.membership import (
     BY_LABEL,
@@ -99,18 +99,18 @@ def _build_port(port: tuple[str, int, str, str]) -> Object:
     return entry
 
 
-class EndpointsWriter(Controller, kind=SERVICES):
+class EndpointsController(Controller, kind=SERVICES):
     """Maintains the Endpoints of each Service with a selector; those of other Services belong to their authors."""
 
     pace_seconds: ClassVar[float] = 0.5
 
-    def watches(self) -> list[Watched]:
+    def watches(self) -> list[WatchedKind]:
         return [
-            Watched(SERVICES, own_keys, {BY_SELECTOR: index_by_selector}),
-            Watched(
-                PODS, KeysUnlessIdle(self._has_no_selector_services, self._keys_for_pod), {BY_LABEL: index_by_labels}
+            WatchedKind(SERVICES, own_keys, {BY_SELECTOR: index_by_selector}),
+            WatchedKind(
+                PODS, IdleFilteredKeys(self._has_no_selector_services, self._keys_for_pod), {BY_LABEL: index_by_labels}
             ),
-            Watched(ENDPOINTS, own_keys),
+            WatchedKind(ENDPOINTS, own_keys),
         ]
 
     def _has_no_selector_services(self) -> bool:

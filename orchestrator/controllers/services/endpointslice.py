@@ -16,10 +16,10 @@ from orchestrator.client.cache import Cache, Index
 from orchestrator.client.kinds import ENDPOINTSLICES, NODES, PODS, SERVICES, Kind
 from orchestrator.client.protocol import Request, ResponseDetail
 from orchestrator.client.requests import create, delete, update
-from orchestrator.client.subscription import KeysUnlessIdle
+from orchestrator.client.subscription import IdleFilteredKeys
 from orchestrator.client.view import View
 from orchestrator.controllers.framework.controller import Controller
-from orchestrator.controllers.framework.keys import Watched, own_keys
+from orchestrator.controllers.framework.keys import WatchedKind, own_keys
 from orchestrator.controllers.framework.outcome import DONE, Outcome, list_failed_writes, retry
 from orchestrator.controllers.framework.ownership import build_controller_reference
 from orchestrator.controllers.framework.pods import get_pod_info
@@ -256,18 +256,18 @@ def _read_slice_ports(view: View) -> Ports:
     )
 
 
-class EndpointSlices(Controller, kind=SERVICES):
+class EndpointSliceController(Controller, kind=SERVICES):
     """Maintains the slices of each Service with a selector."""
 
     pace_seconds: ClassVar[float] = 0.1
 
-    def watches(self) -> list[Watched]:
+    def watches(self) -> list[WatchedKind]:
         return [
-            Watched(SERVICES, own_keys, {BY_SELECTOR: index_by_selector}),
-            Watched(
-                PODS, KeysUnlessIdle(self._has_no_selector_services, self._keys_for_pod), {BY_LABEL: index_by_labels}
+            WatchedKind(SERVICES, own_keys, {BY_SELECTOR: index_by_selector}),
+            WatchedKind(
+                PODS, IdleFilteredKeys(self._has_no_selector_services, self._keys_for_pod), {BY_LABEL: index_by_labels}
             ),
-            Watched(ENDPOINTSLICES, self._keys_for_slice, {BY_SERVICE: index_by_service}),
+            WatchedKind(ENDPOINTSLICES, self._keys_for_slice, {BY_SERVICE: index_by_service}),
         ]
 
     def reads(self) -> Mapping[Kind, Mapping[str, Index]]:

@@ -16,7 +16,7 @@ from orchestrator.client.protocol import Request, ResponseDetail
 from orchestrator.client.requests import create, delete, update
 from orchestrator.client.view import View
 from orchestrator.controllers.framework.controller import Controller
-from orchestrator.controllers.framework.keys import Watched, own_keys
+from orchestrator.controllers.framework.keys import WatchedKind, own_keys
 from orchestrator.controllers.framework.outcome import DONE, Outcome, list_failed_writes, retry
 from orchestrator.controllers.framework.ownership import build_controller_reference
 from orchestrator.controllers.services.endpointslice import MANAGED_BY_LABEL, SERVICE_LABEL, EndpointSlicePlan
@@ -143,14 +143,14 @@ def _build_port(port: Object) -> Object:
     return entry
 
 
-class EndpointSliceMirror(Controller, kind=ENDPOINTS):
+class EndpointSliceMirroringController(Controller, kind=ENDPOINTS):
     """Mirrors Endpoints into EndpointSlices. A Service and its Endpoints have the same queue key."""
 
-    def watches(self) -> list[Watched]:
+    def watches(self) -> list[WatchedKind]:
         return [
-            Watched(ENDPOINTS, self._keys_for_endpoints),
-            Watched(SERVICES, own_keys),
-            Watched(ENDPOINTSLICES, self._keys_for_slice, {BY_SERVICE: index_by_service}),
+            WatchedKind(ENDPOINTS, self._keys_for_endpoints),
+            WatchedKind(SERVICES, own_keys),
+            WatchedKind(ENDPOINTSLICES, self._keys_for_slice, {BY_SERVICE: index_by_service}),
         ]
 
     def _keys_for_endpoints(self, old: View | None, new: View | None) -> Iterable[str]:

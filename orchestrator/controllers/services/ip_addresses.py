@@ -10,7 +10,7 @@ from orchestrator.client.protocol import ResponseDetail
 from orchestrator.client.requests import create, delete
 from orchestrator.client.view import View
 from orchestrator.controllers.framework.controller import Controller
-from orchestrator.controllers.framework.keys import Watched
+from orchestrator.controllers.framework.keys import WatchedKind
 from orchestrator.controllers.framework.outcome import DONE, Outcome, list_failed_writes, retry
 
 MANAGED_BY_LABELS = {"ipaddress.kubernetes.io/managed-by": "ipallocator.k8s.io"}
@@ -19,11 +19,11 @@ FAMILY_LABEL = "ipaddress.kubernetes.io/ip-family"
 BY_SERVICE = "service"
 
 
-class IpAddresses(Controller, kind=SERVICES):
-    def watches(self) -> list[Watched]:
+class IpAddressController(Controller, kind=SERVICES):
+    def watches(self) -> list[WatchedKind]:
         return [
-            Watched(SERVICES, _keys_for_service),
-            Watched(IPADDRESSES, _keys_for_deleted_address, {BY_SERVICE: index_by_service}),
+            WatchedKind(SERVICES, _keys_for_service),
+            WatchedKind(IPADDRESSES, _keys_for_deleted_address, {BY_SERVICE: index_by_service}),
         ]
 
     async def reconcile(self, key: str) -> Outcome:

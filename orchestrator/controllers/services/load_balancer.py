@@ -28,7 +28,7 @@ PORT_OFFSET = 8000
 """Added to a reserved port that has no node port: 80 becomes 8080, and 443 becomes 8443."""
 
 
-class LoadBalancers(Controller, kind=SERVICES):
+class LoadBalancerController(Controller, kind=SERVICES):
     def __init__(
         self,
         *args: Any,

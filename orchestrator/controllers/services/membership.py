@@ -8,7 +8,7 @@ from typing import Any
 import msgspec
 
 from orchestrator.apimachinery.encoded import Object
-from orchestrator.client.cache import Cache, index_of_metadata
+from orchestrator.client.cache import Cache, mark_metadata_index
 from orchestrator.client.view import View
 from orchestrator.controllers.framework.pods import PodInfo, get_pod_info
 
@@ -34,7 +34,7 @@ class ServiceMember(msgspec.Struct, frozen=True):
     hostname: str
 
 
-@index_of_metadata
+@mark_metadata_index
 def index_by_labels(view: View) -> Iterable[str]:
     """Index of pods: each label, within the namespace."""
     return view.memoize(_format_label_pairs)

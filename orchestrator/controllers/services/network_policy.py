@@ -17,7 +17,7 @@ from orchestrator.controllers.framework.controller import Controller
 NOT_ENFORCED_MESSAGE = "the policy is stored, but this cluster's network does not enforce it: all traffic stays allowed"
 
 
-class NetworkPolicies(Controller, kind=NETWORKPOLICIES):
+class NetworkPolicyWarningController(Controller, kind=NETWORKPOLICIES):
     def __init__(self, *args: Any, enforced: Callable[[], bool] = lambda: False, **options: Any) -> None:
         """Create the controller. ``enforced`` returns whether some component enforces policies. That component reports
         its own failures."""

@@ -12,11 +12,11 @@ from typing import Any
 
 from orchestrator.apimachinery import conditions
 from orchestrator.client.kinds import IPADDRESSES, SERVICECIDRS
-from orchestrator.client.subscription import KeysUnlessIdle
+from orchestrator.client.subscription import IdleFilteredKeys
 from orchestrator.client.view import View
 from orchestrator.controllers.framework.actions import Action, RequeueAfter, RequeueAt, SetCondition
 from orchestrator.controllers.framework.controller import Controller
-from orchestrator.controllers.framework.keys import Watched
+from orchestrator.controllers.framework.keys import WatchedKind
 from orchestrator.controllers.services.ip_addresses import MANAGED_BY_LABELS
 
 READY = "Ready"
@@ -30,13 +30,13 @@ IN_USE_MESSAGE = (
 Network = ipaddress.IPv4Network | ipaddress.IPv6Network
 
 
-class ServiceRanges(Controller, kind=SERVICECIDRS):
+class ServiceCidrController(Controller, kind=SERVICECIDRS):
     finalizer = "networking.k8s.io/service-cidr-finalizer"
 
-    def watches(self) -> list[Watched]:
+    def watches(self) -> list[WatchedKind]:
         return [
-            Watched(SERVICECIDRS, self._keys_for_range),
-            Watched(IPADDRESSES, KeysUnlessIdle(lambda: not self._list_deleting_keys(), self._keys_for_address)),
+            WatchedKind(SERVICECIDRS, self._keys_for_range),
+            WatchedKind(IPADDRESSES, IdleFilteredKeys(lambda: not self._list_deleting_keys(), self._keys_for_address)),
         ]
 
     def plan(self, obj: View, observed: Any, now: datetime) -> Action | None:
@@ -48,7 +48,7 @@ class ServiceRanges(Controller, kind=SERVICECIDRS):
         others = [
             network for view in self.cache(SERVICECIDRS).list() if view.key != obj.key for network in parse_cidrs(view)
         ]
-        allocated = [view.name for view in self.cache(IPADDRESSES).list() if is_allocated(view)]
+        allocated = [view.name for view in self.cache(IPADDRESSES).list() if is_service_address(view)]
         if is_range_needed(parse_cidrs(obj), others, allocated):
             return SetCondition(READY, False, "Terminating", IN_USE_MESSAGE), RequeueAfter(RECHECK_INTERVAL)
         remove_at = datetime.fromisoformat(obj.meta.deletionTimestamp or now.isoformat()) + GRACE
@@ -75,7 +75,7 @@ def parse_cidrs(view: View) -> list[Network]:
     return [ipaddress.ip_network(text) for text in view.spec.get("cidrs") or ()]
 
 
-def is_allocated(address: View) -> bool:
+def is_service_address(address: View) -> bool:
     """Whether an IPAddress belongs to a Service, and not to another program."""
     return all(address.labels.get(name) == value for name, value in MANAGED_BY_LABELS.items())
 

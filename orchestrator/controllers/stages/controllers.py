@@ -16,7 +16,7 @@ from orchestrator.client.recorder import build_involved_object
 from orchestrator.client.requests import delete
 from orchestrator.client.view import View
 from orchestrator.controllers.framework.controller import Controller
-from orchestrator.controllers.framework.keys import Watched, own_keys
+from orchestrator.controllers.framework.keys import WatchedKind, own_keys
 from orchestrator.controllers.framework.outcome import DONE, Outcome, list_failed_writes, requeue_after, retry
 from orchestrator.controllers.stages import steps
 from orchestrator.controllers.stages.claims import StageClaims
@@ -53,8 +53,8 @@ class StageController(Controller):
         self._current_view: View | None = None
         """The object for which templates are rendered."""
 
-    def watches(self) -> list[Watched]:
-        return [Watched(STAGES, _keys_for_stage), Watched(self.kind, own_keys)]
+    def watches(self) -> list[WatchedKind]:
+        return [WatchedKind(STAGES, _keys_for_stage), WatchedKind(self.kind, own_keys)]
 
     def reads(self) -> Mapping[Kind, Mapping[str, Index]]:
         return {kind: {} for kind in (PODS, NODES) if kind != self.kind}
@@ -158,7 +158,7 @@ class StageController(Controller):
         return await self.client.batch([request])
 
 
-class PodStages(StageController, kind=PODS):
+class PodStageController(StageController, kind=PODS):
     """Only pods on a node follow Stages."""
 
     def is_eligible(self, view: View) -> bool:
@@ -178,7 +178,7 @@ class PodStages(StageController, kind=PODS):
         return DONE
 
 
-class NodeStages(StageController, kind=NODES):
+class NodeStageController(StageController, kind=NODES):
     def on_stage_selected(self, view: View) -> None:
         self._claims.nodes.add(view.name)
 

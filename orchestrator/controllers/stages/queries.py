@@ -48,5 +48,5 @@ class StageQueries:
             results.update(zip(self._jq, self._program.input_value(obj).first(), strict=True))
         for expression, program in self._cel.items():
             outcome = program.evaluate(obj)
-            results[expression] = None if outcome.problem else [convert_to_json(outcome.value)]
+            results[expression] = None if outcome.error else [convert_to_json(outcome.value)]
         return results

@@ -23,10 +23,10 @@ from orchestrator.client.kinds import (
 )
 from orchestrator.client.protocol import Request, ResponseDetail
 from orchestrator.client.requests import create, delete
-from orchestrator.client.subscription import KeysUnlessIdle
+from orchestrator.client.subscription import IdleFilteredKeys
 from orchestrator.client.view import View
 from orchestrator.controllers.framework.controller import Controller
-from orchestrator.controllers.framework.keys import Watched, own_keys
+from orchestrator.controllers.framework.keys import WatchedKind, own_keys
 from orchestrator.controllers.framework.outcome import DONE, Outcome, list_failed_writes, requeue_after, retry
 from orchestrator.controllers.framework.pods import get_pod_info
 from orchestrator.controllers.volumes.matching import BY_CLAIM, index_by_claim_ref, list_pod_claim_keys
@@ -46,10 +46,10 @@ BY_VOLUME = "persistentVolumeName"
 
 
 class VolumeUse(msgspec.Struct, frozen=True):
-    """The nodes that need a volume (``wanted``), and those that may still have it mounted (``held``)."""
+    """The nodes that need a volume (``needed_on``), and those that may still have it mounted (``mounted_on``)."""
 
-    wanted: Collection[str]
-    held: Collection[str]
+    needed_on: Collection[str]
+    mounted_on: Collection[str]
 
 
 class AttachmentPlan(msgspec.Struct, frozen=True):
@@ -59,16 +59,16 @@ class AttachmentPlan(msgspec.Struct, frozen=True):
     attach: tuple[str, ...] = ()
     detach: tuple[View, ...] = ()
     waiting: tuple[str, ...] = ()
-    held: tuple[str, ...] = ()
+    mounted_on: tuple[str, ...] = ()
 
 
 def plan_attachments(modes: Collection[str], use: VolumeUse, attachments: Iterable[View]) -> AttachmentPlan:
     """Pure: the next changes for one volume. ``attachments`` are its own."""
     present = {view.spec["nodeName"]: view for view in attachments}
-    missing = sorted(set(use.wanted) - present.keys())
-    unused = [view for name, view in sorted(present.items()) if name not in use.wanted]
-    detach = tuple(view for view in unused if view.spec["nodeName"] not in use.held and not view.deleting)
-    still_mounted = tuple(view.spec["nodeName"] for view in unused if view.spec["nodeName"] in use.held)
+    missing = sorted(set(use.needed_on) - present.keys())
+    unused = [view for name, view in sorted(present.items()) if name not in use.needed_on]
+    detach = tuple(view for view in unused if view.spec["nodeName"] not in use.mounted_on and not view.deleting)
+    still_mounted = tuple(view.spec["nodeName"] for view in unused if view.spec["nodeName"] in use.mounted_on)
     if SINGLE_NODE_MODES.issuperset(modes):
         attachable = () if present else tuple(missing[:1])
         return AttachmentPlan(
@@ -99,17 +99,19 @@ def index_by_volume(view: View) -> tuple[str, ...]:
     return (name,) if name else ()
 
 
-class VolumeAttachments(Controller, kind=PERSISTENTVOLUMES):
+class AttachDetachController(Controller, kind=PERSISTENTVOLUMES):
     """A volume of a driver that attaches has one VolumeAttachment for each node that uses it."""
 
-    def watches(self) -> list[Watched]:
+    def watches(self) -> list[WatchedKind]:
         return [
-            Watched(PERSISTENTVOLUMES, own_keys),
-            Watched(PERSISTENTVOLUMECLAIMS, _keys_for_claim),
-            Watched(VOLUMEATTACHMENTS, _keys_for_attachment, {BY_VOLUME: index_by_volume}),
-            Watched(CSIDRIVERS, self._keys_for_driver),
-            Watched(PODS, KeysUnlessIdle(self._has_no_drivers, self._keys_for_pod), {BY_CLAIM: list_pod_claim_keys}),
-            Watched(NODES, KeysUnlessIdle(self._has_no_drivers, self._keys_for_node)),
+            WatchedKind(PERSISTENTVOLUMES, own_keys),
+            WatchedKind(PERSISTENTVOLUMECLAIMS, _keys_for_claim),
+            WatchedKind(VOLUMEATTACHMENTS, _keys_for_attachment, {BY_VOLUME: index_by_volume}),
+            WatchedKind(CSIDRIVERS, self._keys_for_driver),
+            WatchedKind(
+                PODS, IdleFilteredKeys(self._has_no_drivers, self._keys_for_pod), {BY_CLAIM: list_pod_claim_keys}
+            ),
+            WatchedKind(NODES, IdleFilteredKeys(self._has_no_drivers, self._keys_for_node)),
         ]
 
     def _has_no_drivers(self) -> bool:
@@ -169,7 +171,7 @@ class VolumeAttachments(Controller, kind=PERSISTENTVOLUMES):
                 self.event(PODS, view, "FailedAttachVolume", text, warning=True)
         requests = [create(VOLUMEATTACHMENTS, build_attachment(volume, node)) for node in plan.attach]
         outcome = await self._write_or_retry(key, [*requests, *map(_build_detach_request, plan.detach)])
-        return requeue_after(UNMOUNT_SECONDS) if outcome == DONE and plan.held else outcome
+        return requeue_after(UNMOUNT_SECONDS) if outcome == DONE and plan.mounted_on else outcome
 
     async def _write_or_retry(self, key: str, requests: list[Request]) -> Outcome:
         if not requests:

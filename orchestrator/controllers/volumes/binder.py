@@ -28,10 +28,10 @@ from orchestrator.client.cache import Index
 from orchestrator.client.kinds import NODES, PERSISTENTVOLUMECLAIMS, PERSISTENTVOLUMES, PODS, STORAGECLASSES, Kind
 from orchestrator.client.protocol import Request, ResponseDetail
 from orchestrator.client.requests import patch
-from orchestrator.client.subscription import KeysUnlessIdle
+from orchestrator.client.subscription import IdleFilteredKeys
 from orchestrator.client.view import View
 from orchestrator.controllers.framework.controller import Controller
-from orchestrator.controllers.framework.keys import Watched
+from orchestrator.controllers.framework.keys import WatchedKind
 from orchestrator.controllers.framework.outcome import DONE, Outcome, list_failed_writes, retry
 from orchestrator.controllers.framework.pods import get_pod_info
 from orchestrator.controllers.volumes.matching import (
@@ -74,7 +74,7 @@ class ClaimSnapshot(msgspec.Struct, frozen=True):
     """What the next step of a claim is decided from."""
 
     volumes: Iterable[View]
-    named: View | None
+    named_volume: View | None
     """The volume in the claim's ``volumeName``."""
     storage_class: View | None
     node: View | None
@@ -85,9 +85,9 @@ def plan_claim(claim: View, snapshot: ClaimSnapshot) -> BindingStep:
     """Pure: the next step of a claim."""
     name = claim.spec.get("volumeName")
     if BIND_COMPLETED in claim.annotations and name:
-        return _plan_bound_claim(claim, snapshot.named)
+        return _plan_bound_claim(claim, snapshot.named_volume)
     if name:
-        return _plan_prebound_claim(claim, snapshot.named)
+        return _plan_prebound_claim(claim, snapshot.named_volume)
     if _waits_for_consumer(snapshot) and not any(is_reserved_for(volume, claim) for volume in snapshot.volumes):
         return BindingStep(event=PlannedEvent(WAIT, "waiting for first consumer to be created before binding"))
     volume_match = choose_volume(claim, snapshot.volumes, snapshot.node)
@@ -272,16 +272,18 @@ class VolumeBinder(Controller, kind=PERSISTENTVOLUMECLAIMS):
 
     workers: ClassVar[int] = 4
 
-    def watches(self) -> list[Watched]:
+    def watches(self) -> list[WatchedKind]:
         return [
-            Watched(
+            WatchedKind(
                 PERSISTENTVOLUMECLAIMS,
                 _keys_for_claim,
                 {BY_PENDING_CLASS: index_pending_by_class, BY_VOLUME_NAME: index_by_volume_name},
             ),
-            Watched(PERSISTENTVOLUMES, self._keys_for_volume, {BY_CLAIM_REF: index_by_claim_ref}),
-            Watched(STORAGECLASSES, self._keys_for_storage_class),
-            Watched(PODS, KeysUnlessIdle(self._has_no_claims, self._keys_for_pod), {BY_CLAIM: list_pod_claim_keys}),
+            WatchedKind(PERSISTENTVOLUMES, self._keys_for_volume, {BY_CLAIM_REF: index_by_claim_ref}),
+            WatchedKind(STORAGECLASSES, self._keys_for_storage_class),
+            WatchedKind(
+                PODS, IdleFilteredKeys(self._has_no_claims, self._keys_for_pod), {BY_CLAIM: list_pod_claim_keys}
+            ),
         ]
 
     def reads(self) -> Mapping[Kind, Mapping[str, Index]]:

@@ -11,10 +11,10 @@ from orchestrator.apimachinery.encoded import Object
 from orchestrator.client.kinds import PERSISTENTVOLUMECLAIMS, PODS
 from orchestrator.client.protocol import ResponseDetail
 from orchestrator.client.requests import create
-from orchestrator.client.subscription import KeysUnlessIdle
+from orchestrator.client.subscription import IdleFilteredKeys
 from orchestrator.client.view import View
 from orchestrator.controllers.framework.controller import Controller
-from orchestrator.controllers.framework.keys import Watched
+from orchestrator.controllers.framework.keys import WatchedKind
 from orchestrator.controllers.framework.outcome import DONE, Outcome, list_failed_writes, retry
 from orchestrator.controllers.framework.ownership import build_controller_reference
 from orchestrator.controllers.volumes.matching import BY_CLAIM, list_pod_claim_keys
@@ -32,17 +32,17 @@ def build_ephemeral_claim(pod: View, volume: Object) -> Object:
     return {"apiVersion": "v1", "kind": PERSISTENTVOLUMECLAIMS.kind, "metadata": metadata, "spec": template["spec"]}
 
 
-class EphemeralVolumes(Controller, kind=PODS):
+class EphemeralVolumeController(Controller, kind=PODS):
     """Creates missing claims. One of the same name that belongs to something else is reported and left alone."""
 
-    def watches(self) -> list[Watched]:
+    def watches(self) -> list[WatchedKind]:
         return [
-            Watched(
+            WatchedKind(
                 PODS,
-                KeysUnlessIdle(lambda: self.cache(PODS).empty(BY_CLAIM), _keys_for_pod),
+                IdleFilteredKeys(lambda: self.cache(PODS).empty(BY_CLAIM), _keys_for_pod),
                 {BY_CLAIM: list_pod_claim_keys},
             ),
-            Watched(PERSISTENTVOLUMECLAIMS, self._keys_for_claim),
+            WatchedKind(PERSISTENTVOLUMECLAIMS, self._keys_for_claim),
         ]
 
     def _keys_for_claim(self, old: View | None, new: View | None) -> Iterable[str]:

@@ -10,7 +10,7 @@ from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.node_terms import matches_terms
 from orchestrator.apimachinery.quantity import Quantity
 from orchestrator.apimachinery.selectors import from_label_selector
-from orchestrator.client.cache import index_of_spec
+from orchestrator.client.cache import mark_spec_index
 from orchestrator.client.view import View
 
 MAX_CACHED_SPECS = 2048
@@ -31,7 +31,7 @@ def get_storage_class_name(view: View) -> str:
     return str(view.annotations.get(BETA_CLASS) or view.spec.get("storageClassName") or "")
 
 
-@index_of_spec
+@mark_spec_index
 def list_pod_claim_keys(pod: View) -> tuple[str, ...]:
     """The keys of the claims that a pod uses. Most pods use none, which a search of their encoded spec shows."""
     if not _may_use_claims(pod.encoded.rest):

@@ -18,10 +18,10 @@ from orchestrator.client.kinds import (
 )
 from orchestrator.client.protocol import Request, ResponseDetail
 from orchestrator.client.requests import patch
-from orchestrator.client.subscription import KeysUnlessIdle
+from orchestrator.client.subscription import IdleFilteredKeys
 from orchestrator.client.view import PartDecoder, View
 from orchestrator.controllers.framework.controller import Controller
-from orchestrator.controllers.framework.keys import Watched, own_keys
+from orchestrator.controllers.framework.keys import WatchedKind, own_keys
 from orchestrator.controllers.framework.outcome import DONE, Outcome, list_failed_writes, retry
 from orchestrator.controllers.framework.pods import get_pod_info
 from orchestrator.controllers.volumes.matching import BY_CLAIM, list_pod_claim_keys
@@ -58,15 +58,15 @@ class _ProtectionController(Controller):
         return retry(failures[0][2]) if failures and failures[0][1] != "NotFound" else DONE
 
 
-class ClaimProtection(_ProtectionController, kind=PERSISTENTVOLUMECLAIMS):
+class ClaimProtectionController(_ProtectionController, kind=PERSISTENTVOLUMECLAIMS):
     """Removes the finalizer of deleted claims that no pod uses."""
 
-    def watches(self) -> list[Watched]:
+    def watches(self) -> list[WatchedKind]:
         return [
-            Watched(self.kind, own_keys),
-            Watched(
+            WatchedKind(self.kind, own_keys),
+            WatchedKind(
                 PODS,
-                KeysUnlessIdle(lambda: not len(self.cache(self.kind)), _keys_for_freed_claims),
+                IdleFilteredKeys(lambda: not len(self.cache(self.kind)), _keys_for_freed_claims),
                 {BY_CLAIM: list_pod_claim_keys},
             ),
         ]
@@ -86,11 +86,11 @@ class ClaimProtection(_ProtectionController, kind=PERSISTENTVOLUMECLAIMS):
         return await self._remove_finalizer(key, claim, CLAIM_FINALIZER)
 
 
-class VolumeProtection(_ProtectionController, kind=PERSISTENTVOLUMES):
+class VolumeProtectionController(_ProtectionController, kind=PERSISTENTVOLUMES):
     """Removes the finalizer of deleted volumes that are not bound."""
 
-    def watches(self) -> list[Watched]:
-        return [Watched(self.kind, own_keys)]
+    def watches(self) -> list[WatchedKind]:
+        return [WatchedKind(self.kind, own_keys)]
 
     async def reconcile(self, key: str) -> Outcome:
         volume = self.cache(self.kind).get_key(key)
@@ -99,14 +99,17 @@ class VolumeProtection(_ProtectionController, kind=PERSISTENTVOLUMES):
         return await self._remove_finalizer(key, volume, VOLUME_FINALIZER)
 
 
-class AttributesProtection(_ProtectionController, kind=VOLUMEATTRIBUTESCLASSES):
+class AttributesClassProtectionController(_ProtectionController, kind=VOLUMEATTRIBUTESCLASSES):
     """Removes the finalizer of deleted VolumeAttributesClasses that no claim or volume names."""
 
-    def watches(self) -> list[Watched]:
-        released = KeysUnlessIdle(lambda: not len(self.cache(self.kind)), _keys_for_released_classes)
+    def watches(self) -> list[WatchedKind]:
+        released = IdleFilteredKeys(lambda: not len(self.cache(self.kind)), _keys_for_released_classes)
         return [
-            Watched(self.kind, own_keys),
-            *(Watched(kind, released, {BY_ATTRIBUTES_CLASS: index_by_attributes_class}) for kind in REFERRING_KINDS),
+            WatchedKind(self.kind, own_keys),
+            *(
+                WatchedKind(kind, released, {BY_ATTRIBUTES_CLASS: index_by_attributes_class})
+                for kind in REFERRING_KINDS
+            ),
         ]
 
     async def reconcile(self, key: str) -> Outcome:

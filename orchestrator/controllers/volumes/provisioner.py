@@ -18,7 +18,7 @@ from orchestrator.client.protocol import Options, ResponseDetail
 from orchestrator.client.requests import create, delete, list_, patch
 from orchestrator.client.view import View
 from orchestrator.controllers.framework.controller import Controller
-from orchestrator.controllers.framework.keys import Watched, own_keys
+from orchestrator.controllers.framework.keys import WatchedKind, own_keys
 from orchestrator.controllers.framework.outcome import DONE, Outcome, list_failed_writes, retry
 from orchestrator.controllers.framework.pods import get_pod_info
 from orchestrator.controllers.volumes.matching import (
@@ -116,8 +116,8 @@ class VolumeProvisioner(Controller, kind=PERSISTENTVOLUMECLAIMS):
         self._base_path = base_path.rstrip("/")
         self._remove_directory = remove_directory
 
-    def watches(self) -> list[Watched]:
-        return [Watched(PERSISTENTVOLUMECLAIMS, _keys_for_claim), Watched(PERSISTENTVOLUMES, own_keys)]
+    def watches(self) -> list[WatchedKind]:
+        return [WatchedKind(PERSISTENTVOLUMECLAIMS, _keys_for_claim), WatchedKind(PERSISTENTVOLUMES, own_keys)]
 
     def reads(self) -> Mapping[Kind, Mapping[str, Index]]:
         return {STORAGECLASSES: {}, PODS: {BY_CLAIM: list_pod_claim_keys}}

@@ -25,7 +25,7 @@ from orchestrator.client.kinds import HORIZONTALPODAUTOSCALERS, PODS, Kind
 from orchestrator.client.requests import update, update_status
 from orchestrator.client.view import View
 from orchestrator.controllers.framework.controller import Controller
-from orchestrator.controllers.framework.keys import Watched
+from orchestrator.controllers.framework.keys import WatchedKind
 from orchestrator.controllers.framework.outcome import DONE, Outcome, list_failed_writes, requeue_after, retry
 from orchestrator.controllers.workloads.autoscaler_behavior import (
     TOO_FEW,
@@ -79,10 +79,10 @@ class ReplicaRecommendation(msgspec.Struct, frozen=True):
     """What the metrics ask for. ``replicas`` None: no metric could be read, or too few to scale safely."""
 
     replicas: int | None
-    why: str
+    rescale_reason: str
     """The explanation for the Event about a rescale, such as "All metrics below target"."""
     metrics: Sequence[Object]
-    active: tuple[bool, str, str]
+    active_condition: tuple[bool, str, str]
     """Status, reason and message of the ScalingActive condition."""
 
 
@@ -92,7 +92,7 @@ class AutoscalerPlan(msgspec.Struct, frozen=True):
     replicas: int | None
     recommended: int | None
     """The recommended replica count, which is added to the history for later stabilization."""
-    why: str
+    rescale_reason: str
     metrics: Sequence[Object]
     conditions: Sequence[tuple[str, bool, str, str]]
 
@@ -128,7 +128,7 @@ def plan_scale(
     if 0 < target.replicas < min_replicas:
         return AutoscalerPlan(min_replicas, None, "Current number of replicas below Spec.MinReplicas", (), [able])
     recommendation = recommend_replicas(spec, target, pods, measured, now, readings)
-    active = (ACTIVE, *recommendation.active)
+    active = (ACTIVE, *recommendation.active_condition)
     if recommendation.replicas is None:
         return AutoscalerPlan(None, None, "", recommendation.metrics, [able, active])
     stable = stabilize_recommendation(spec, target.replicas, recommendation.replicas, history.recommendations, now)
@@ -139,7 +139,7 @@ def plan_scale(
     bound = (LIMITED, True, verdict.reason, verdict.message) if verdict.reason else within
     replicas = max(verdict.replicas, min_replicas) if target.replicas == 0 else verdict.replicas
     return AutoscalerPlan(
-        replicas, recommendation.replicas, recommendation.why, recommendation.metrics, [able, active, bound]
+        replicas, recommendation.replicas, recommendation.rescale_reason, recommendation.metrics, [able, active, bound]
     )
 
 
@@ -205,7 +205,7 @@ class SteadyInputs(msgspec.Struct, frozen=True, eq=False):
     amounts: Sequence[Mapping[str, ResourceAmount] | None]
 
 
-class Autoscalers(Controller, kind=HORIZONTALPODAUTOSCALERS):
+class AutoscalerController(Controller, kind=HORIZONTALPODAUTOSCALERS):
     """The controller of HorizontalPodAutoscalers.
 
     ``measure`` returns the resource usage of all pods. ``read_metrics`` reads custom and external metrics; it is None
@@ -232,15 +232,15 @@ class Autoscalers(Controller, kind=HORIZONTALPODAUTOSCALERS):
         """The history of each autoscaler, by uid. After a restart the current scale replaces the lost
         recommendations."""
 
-    def watches(self) -> list[Watched]:
-        return [Watched(self.kind, _keys_if_spec_changed)]
+    def watches(self) -> list[WatchedKind]:
+        return [WatchedKind(self.kind, _keys_if_spec_changed)]
 
     def reads(self) -> Mapping[Kind, Mapping[str, Index]]:
         return {PODS: {}, self.kind: {BY_TARGET: _index_by_target}} | {kind: {} for kind in CACHED_TARGET_KINDS}
 
     async def reconcile(self, key: str) -> Outcome:
         if key == STEADY_CHECK_KEY:
-            return await self._check_steady()
+            return await self._requeue_changed_autoscalers()
         view = self.cache(self.kind).get_key(key)
         if view is None or view.deleting:
             live_uids = {autoscaler.uid for autoscaler in self.cache(self.kind).list()}
@@ -293,10 +293,10 @@ class Autoscalers(Controller, kind=HORIZONTALPODAUTOSCALERS):
                 return status
             self._unchanged[view.uid] = view, target, planned
         if planned.recommended is not None and planned.is_stable_at(target.replicas) and not readings:
-            self._remember_steady(view, kind, target, planned.recommended, pods, measured)
+            self._record_steady_inputs(view, kind, target, planned.recommended, pods, measured)
         return status
 
-    async def _check_steady(self) -> Outcome:
+    async def _requeue_changed_autoscalers(self) -> Outcome:
         """Reconcile the steady autoscalers whose inputs changed since their last evaluation."""
         measured = await self._get_pod_usage()
         before, self._compared_cache_states = (
@@ -319,7 +319,7 @@ class Autoscalers(Controller, kind=HORIZONTALPODAUTOSCALERS):
         same = self.cache(inputs.kind).get_key(workload.key) is workload
         return same and self._select_pods(inputs.selector, view.namespace) == inputs.pods
 
-    def _remember_steady(
+    def _record_steady_inputs(
         self,
         view: View,
         kind: Kind,
@@ -348,7 +348,7 @@ class Autoscalers(Controller, kind=HORIZONTALPODAUTOSCALERS):
                 self.event(self.kind, view, reason, message, warning=True)
         replicas = target.replicas if planned.replicas is None else planned.replicas
         if replicas != target.replicas:
-            new_conditions[0] = await self._write_scale(view, kind, target, replicas, planned.why)
+            new_conditions[0] = await self._write_scale(view, kind, target, replicas, planned.rescale_reason)
             if new_conditions[0][1]:
                 history.changes.append(TimedReplicas(now, replicas - target.replicas))
                 new_conditions.append(_build_scaled_to_zero_condition(replicas))

@@ -171,11 +171,11 @@ def group_pods(
 
 
 class _PodReadiness(msgspec.Struct, frozen=True):
-    """A pod's readiness, when it last ``changed``, and when the pod started (``begun``), both in Unix seconds."""
+    """A pod's readiness, with the time of its last change and the pod's start time in Unix seconds."""
 
     ready: bool
-    changed: float
-    begun: float
+    changed_at: float
+    started_at: float
 
 
 def _read_readiness(view: View) -> _PodReadiness | None:
@@ -190,7 +190,7 @@ def _read_readiness(view: View) -> _PodReadiness | None:
 def is_past_initialization(view: View, now: float) -> bool:
     """Whether time alone no longer changes how the pod's CPU usage counts."""
     readiness = view.memoize(_read_readiness)
-    started = readiness is not None and readiness.begun + CPU_INITIALIZATION_SECONDS <= now
+    started = readiness is not None and readiness.started_at + CPU_INITIALIZATION_SECONDS <= now
     return started or get_pod_info(view).phase == PENDING
 
 
@@ -199,7 +199,7 @@ def _is_startup_usage(view: View, measured: Measurement, now: float) -> bool:
     readiness = view.memoize(_read_readiness)
     if readiness is None:
         return True
-    ready, changed, begun = readiness.ready, readiness.changed, readiness.begun
+    ready, changed, begun = readiness.ready, readiness.changed_at, readiness.started_at
     if begun + CPU_INITIALIZATION_SECONDS > now:
         return not ready or measured.taken_at < changed + measured.window_seconds
     return not ready and begun + READINESS_DELAY_SECONDS > changed

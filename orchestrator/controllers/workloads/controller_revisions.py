@@ -28,7 +28,7 @@ class RevisionHistory(msgspec.Struct, frozen=True):
 
     name: str
     hash: str
-    held: list[View]
+    existing: list[View]
     """The existing revisions, oldest first."""
     create: Object | None = None
     renumber: tuple[View, int] | None = None

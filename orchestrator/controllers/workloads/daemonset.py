@@ -16,7 +16,7 @@ from orchestrator.client.protocol import Response
 from orchestrator.client.requests import create, delete, update_status
 from orchestrator.client.view import View
 from orchestrator.controllers.framework.controller import Controller
-from orchestrator.controllers.framework.keys import Watched, own_keys, owner_keys, workload_keys
+from orchestrator.controllers.framework.keys import WatchedKind, own_keys, owner_keys, workload_keys
 from orchestrator.controllers.framework.outcome import DONE, Outcome, list_failed_writes, requeue_after, retry
 from orchestrator.controllers.framework.ownership import (
     OwnershipClaim,
@@ -24,7 +24,7 @@ from orchestrator.controllers.framework.ownership import (
     build_controller_reference,
     build_release_request,
     claim_objects,
-    still_exists,
+    owner_still_exists,
 )
 from orchestrator.controllers.framework.pods import ORPHANS, index_orphans
 from orchestrator.controllers.workloads.controller_revisions import HASH_LABEL
@@ -55,7 +55,7 @@ class NodeBackoff(msgspec.Struct, frozen=True):
     until: float
 
 
-class DaemonSets(Controller, kind=DAEMONSETS):
+class DaemonSetController(Controller, kind=DAEMONSETS):
     """Maintains one pod on each suitable node."""
 
     def __init__(self, *args: Any, **options: Any) -> None:
@@ -65,16 +65,16 @@ class DaemonSets(Controller, kind=DAEMONSETS):
 
     workers: ClassVar[int] = 8
 
-    def watches(self) -> list[Watched]:
+    def watches(self) -> list[WatchedKind]:
         return [
-            Watched(DAEMONSETS, own_keys),
-            Watched(
+            WatchedKind(DAEMONSETS, own_keys),
+            WatchedKind(
                 PODS,
                 workload_keys(DAEMONSETS, lambda: self.cache(DAEMONSETS), get_daemonset_selector),
                 {ORPHANS: index_orphans},
             ),
-            Watched(CONTROLLERREVISIONS, owner_keys(DAEMONSETS), {ORPHANS: index_orphans}),
-            Watched(NODES, self._keys_for_node),
+            WatchedKind(CONTROLLERREVISIONS, owner_keys(DAEMONSETS), {ORPHANS: index_orphans}),
+            WatchedKind(NODES, self._keys_for_node),
         ]
 
     def _keys_for_node(self, old: View | None, new: View | None) -> Iterable[str]:
@@ -92,10 +92,10 @@ class DaemonSets(Controller, kind=DAEMONSETS):
         claimed = claim_objects(
             owner, daemon_info.selector, pods.by_owner(owner.uid), pods.by_index(ORPHANS, owner.namespace)
         )
-        if claimed.adopt and not await still_exists(self.client, DAEMONSETS, owner):
+        if claimed.adopt and not await owner_still_exists(self.client, DAEMONSETS, owner):
             return retry(f"{key} is being deleted: nothing is adopted")
         synced = await sync_history(self, key, owner, daemon_info.selector)
-        owned_pods = [*claimed.mine, *claimed.adopt]
+        owned_pods = [*claimed.owned, *claimed.adopt]
         now = self.now()
         snapshot = take_snapshot(daemon_info, self.cache(NODES).list(), owned_pods, synced.history.hash, now)
         planned = plan_daemon_pods(snapshot, self._compute_backoff_remaining(owner, now))
@@ -108,7 +108,7 @@ class DaemonSets(Controller, kind=DAEMONSETS):
                 return retry(failures[0][2])
         if failure:
             return retry(failure)
-        return requeue_after(planned.again_seconds) if planned.again_seconds is not None else DONE
+        return requeue_after(planned.requeue_seconds) if planned.requeue_seconds is not None else DONE
 
     def _compute_backoff_remaining(self, owner: View, now: float) -> dict[str, float]:
         return {node: backoff.until - now for (uid, node), backoff in self._backoffs.items() if uid == owner.uid}

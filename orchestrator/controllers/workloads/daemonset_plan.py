@@ -22,13 +22,13 @@ class DaemonSetPlan(msgspec.Struct):
     delete: list[View] = []
     failed: list[View] = []
     """The failed pods among ``delete``. They are replaced with back-off."""
-    again_seconds: float | None = None
+    requeue_seconds: float | None = None
 
 
 class DaemonSetSnapshot(msgspec.Struct, frozen=True):
     """What a plan is made from: whether each node suits the DaemonSet, and the DaemonSet's pods by node."""
 
-    wanted: DaemonSetInfo
+    daemon_info: DaemonSetInfo
     nodes: dict[str, NodeFit]
     pods: dict[str, list[View]]
     hash: str
@@ -36,10 +36,10 @@ class DaemonSetSnapshot(msgspec.Struct, frozen=True):
 
     @property
     def desired(self) -> int:
-        return sum(node_fit.start for node_fit in self.nodes.values())
+        return sum(node_fit.may_start for node_fit in self.nodes.values())
 
     def is_available(self, view: View) -> bool:
-        return not view.deleting and is_pod_available(get_pod_info(view), self.wanted.min_ready_seconds, self.now)
+        return not view.deleting and is_pod_available(get_pod_info(view), self.daemon_info.min_ready_seconds, self.now)
 
     def is_updated(self, view: View) -> bool:
         return view.labels.get(HASH_LABEL) == self.hash
@@ -65,13 +65,13 @@ def plan_daemon_pods(snapshot: DaemonSetSnapshot, backing_off: Mapping[str, floa
             planned.delete += _exclude_deleting(node_pods)
     for name, node_fit in snapshot.nodes.items():
         node_pods = snapshot.pods.get(name, [])
-        if node_fit.start and not node_pods:
+        if node_fit.may_start and not node_pods:
             planned.create.append(name)
-        elif node_pods and not node_fit.stay:
+        elif node_pods and not node_fit.may_stay:
             planned.delete += _exclude_deleting(node_pods)
         elif node_pods:
             _plan_node_cleanup(snapshot, name, node_pods, backing_off, planned)
-    if snapshot.wanted.rolling and not (planned.create or planned.delete):
+    if snapshot.daemon_info.rolling and not (planned.create or planned.delete):
         _plan_rolling_update(snapshot, planned)
     _requeue_for_availability(snapshot, planned)
     return planned
@@ -96,14 +96,14 @@ def _plan_node_cleanup(
         if not get_pod_info(view).finished:
             running.append(view)
         elif get_pod_info(view).phase == FAILED and backing_off.get(name, 0.0) > 0:
-            planned.again_seconds = _pick_shorter_delay(planned.again_seconds, backing_off[name])
+            planned.requeue_seconds = _pick_shorter_delay(planned.requeue_seconds, backing_off[name])
         else:
             planned.delete.append(view)
             if get_pod_info(view).phase == FAILED:
                 planned.failed.append(view)
     if len(running) < 2:
         return
-    if not resolve_int_or_percent(snapshot.wanted.max_surge, snapshot.desired):
+    if not resolve_int_or_percent(snapshot.daemon_info.max_surge, snapshot.desired):
         planned.delete += running[1:]
         return
     new = [view for view in running if snapshot.is_updated(view)]
@@ -114,12 +114,12 @@ def _plan_node_cleanup(
 
 
 def _plan_rolling_update(snapshot: DaemonSetSnapshot, planned: DaemonSetPlan) -> None:
-    surge = resolve_int_or_percent(snapshot.wanted.max_surge, snapshot.desired)
+    surge = resolve_int_or_percent(snapshot.daemon_info.max_surge, snapshot.desired)
     if surge:
         _roll_with_surge(snapshot, surge, planned)
     else:
         _roll_in_place(
-            snapshot, max(1, resolve_int_or_percent(snapshot.wanted.max_unavailable, snapshot.desired)), planned
+            snapshot, max(1, resolve_int_or_percent(snapshot.daemon_info.max_unavailable, snapshot.desired)), planned
         )
 
 
@@ -127,7 +127,7 @@ def _roll_in_place(snapshot: DaemonSetSnapshot, budget: int, planned: DaemonSetP
     """Delete outdated pods: unavailable ones at once, the others within ``budget``."""
     candidates: list[View] = []
     for name, node_fit in snapshot.nodes.items():
-        if not node_fit.start:
+        if not node_fit.may_start:
             continue
         alive = _exclude_deleting(snapshot.pods.get(name, []))
         if not alive:
@@ -146,7 +146,7 @@ def _roll_with_surge(snapshot: DaemonSetSnapshot, budget: int, planned: DaemonSe
     """Create new pods next to outdated ones, within ``budget``; an old pod is deleted when the new one is available."""
     candidates: list[str] = []
     for name, node_fit in snapshot.nodes.items():
-        if not node_fit.start:
+        if not node_fit.may_start:
             continue
         alive = _exclude_deleting(snapshot.pods.get(name, []))
         new = [view for view in alive if snapshot.is_updated(view)]
@@ -165,8 +165,8 @@ def _requeue_for_availability(snapshot: DaemonSetSnapshot, planned: DaemonSetPla
         for view in node_pods:
             pod_info = get_pod_info(view)
             if pod_info.ready and pod_info.ready_since and not view.deleting and not snapshot.is_available(view):
-                remaining = pod_info.ready_since + snapshot.wanted.min_ready_seconds - snapshot.now
-                planned.again_seconds = _pick_shorter_delay(planned.again_seconds, remaining)
+                remaining = pod_info.ready_since + snapshot.daemon_info.min_ready_seconds - snapshot.now
+                planned.requeue_seconds = _pick_shorter_delay(planned.requeue_seconds, remaining)
 
 
 def _pick_shorter_delay(current: float | None, other: float) -> float:
@@ -179,7 +179,7 @@ def compute_daemonset_status(owner: View, snapshot: DaemonSetSnapshot, collision
         node_pods = snapshot.pods.get(name, [])
         if not node_pods:
             continue
-        if not node_fit.start:
+        if not node_fit.may_start:
             misplaced += 1
             continue
         current += 1

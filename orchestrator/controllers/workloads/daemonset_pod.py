@@ -7,7 +7,7 @@ from typing import Any
 import msgspec
 
 from orchestrator.apimachinery.encoded import Object
-from orchestrator.apimachinery.node_terms import NAME_FIELD, required_terms
+from orchestrator.apimachinery.node_terms import NAME_FIELD, get_required_node_terms
 from orchestrator.apimachinery.selectors import Selector, from_label_selector
 from orchestrator.client.view import View
 from orchestrator.controllers.framework.pods import get_pod_info
@@ -114,7 +114,7 @@ def get_target_node(view: View) -> str:
     bound = get_pod_info(view).node
     if bound:
         return bound
-    for term in required_terms(view.spec) or ():
+    for term in get_required_node_terms(view.spec) or ():
         for field in term.get("matchFields") or ():
             if field.get("key") == NAME_FIELD and field.get("operator") == "In" and len(field["values"]) == 1:
                 return str(field["values"][0])

@@ -15,14 +15,14 @@ from orchestrator.client.protocol import PatchType, Request, Response, ResponseD
 from orchestrator.client.requests import create, delete, patch, update_status
 from orchestrator.client.view import View
 from orchestrator.controllers.framework.controller import Controller
-from orchestrator.controllers.framework.keys import Watched, own_keys, owner_key, workload_keys
+from orchestrator.controllers.framework.keys import WatchedKind, own_keys, owner_key, workload_keys
 from orchestrator.controllers.framework.outcome import DONE, Outcome, list_failed_writes, requeue_after, retry
 from orchestrator.controllers.framework.ownership import (
     build_adopt_request,
     build_controller_reference,
     build_release_request,
     claim_objects,
-    still_exists,
+    owner_still_exists,
 )
 from orchestrator.controllers.framework.pods import ORPHANS, get_pod_info, index_orphans
 from orchestrator.controllers.workloads import deployment_revisions as revisions
@@ -38,7 +38,7 @@ def get_deployment_selector(view: View) -> Selector:
     return from_label_selector(view.spec.get("selector") or {})
 
 
-class Deployments(Controller, kind=DEPLOYMENTS):
+class DeploymentController(Controller, kind=DEPLOYMENTS):
     """Creates, scales and deletes the ReplicaSets of Deployments."""
 
     workers: ClassVar[int] = 16
@@ -47,15 +47,15 @@ class Deployments(Controller, kind=DEPLOYMENTS):
         super().__init__(*args, **options)
         self._written_at: dict[str, float] = {}
 
-    def watches(self) -> list[Watched]:
+    def watches(self) -> list[WatchedKind]:
         return [
-            Watched(self.kind, own_keys),
-            Watched(
+            WatchedKind(self.kind, own_keys),
+            WatchedKind(
                 REPLICASETS,
                 workload_keys(self.kind, lambda: self.cache(self.kind), get_deployment_selector),
                 {ORPHANS: index_orphans},
             ),
-            Watched(PODS, self._keys_for_pod),
+            WatchedKind(PODS, self._keys_for_pod),
         ]
 
     def _keys_for_pod(self, old: View | None, new: View | None) -> Iterable[str]:
@@ -85,7 +85,7 @@ class Deployments(Controller, kind=DEPLOYMENTS):
             return await self._adopt_and_release(key, deployment, claimed.adopt, claimed.release)
         now = self.now()
         planned = plan_deployment(
-            deployment, claimed.mine, old_pods_run=self._has_running_old_pods(deployment, claimed.mine), now=now
+            deployment, claimed.owned, old_pods_run=self._has_running_old_pods(deployment, claimed.owned), now=now
         )
         return await self._execute_plan(key, deployment, planned, now)
 
@@ -96,7 +96,7 @@ class Deployments(Controller, kind=DEPLOYMENTS):
         return any(not get_pod_info(old_pod).finished for view in old for old_pod in pods.by_owner(view.uid))
 
     async def _adopt_and_release(self, key: str, deployment: View, adopt: list[View], release: list[View]) -> Outcome:
-        if not await still_exists(self.client, self.kind, deployment):
+        if not await owner_still_exists(self.client, self.kind, deployment):
             return retry("it is being deleted: nothing is adopted")
         reference = build_controller_reference(deployment)
         requests = [build_adopt_request(REPLICASETS, view, reference) for view in adopt]

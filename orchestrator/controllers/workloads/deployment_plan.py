@@ -14,14 +14,14 @@ from orchestrator.controllers.workloads.rollout import (
     RolloutBounds,
     ScaleChange,
     compute_bounds,
-    is_scaling,
+    has_size_changed,
     new_replicaset_size,
+    read_status_count,
     rescale_replicasets,
     scale_down_old_replicasets,
     scale_new_replicaset,
     scale_old_to_zero,
     spec_replicas,
-    status_count,
     total_replicas,
 )
 
@@ -62,7 +62,7 @@ def plan_deployment(deployment: View, replicasets: Sequence[View], *, old_pods_r
     status = statuses.compute_status(deployment, rollout_bounds, new, old, collisions=collisions, now=now)
     if deployment.deleting:
         return DeploymentPlan(status=status)
-    if deployment.spec.get("paused") or is_scaling(deployment, replicasets):
+    if deployment.spec.get("paused") or has_size_changed(deployment, replicasets):
         scales = rescale_replicasets(deployment, rollout_bounds, new, old)
         to_delete = _surplus_replicasets(deployment, old) if deployment.spec.get("paused") else []
         return _plan_scaling(deployment, rollout_bounds, new, old, scales, to_delete, status)
@@ -88,7 +88,9 @@ def _plan_creation(
         text = f'Created new replica set "{replicaset["metadata"]["name"]}"'
         progressing = statuses.make_condition("Progressing", "True", "NewReplicaSetCreated", text, now)
         status = {**status, "conditions": statuses.renew_condition(status["conditions"], progressing)}
-    return DeploymentPlan(create=replicaset, revision=_changed_revision(deployment, str(revision)), status=status)
+    return DeploymentPlan(
+        create=replicaset, revision=_get_revision_if_changed(deployment, str(revision)), status=status
+    )
 
 
 def build_replicaset(deployment: View, bounds: RolloutBounds, revision: int, replicas: int) -> Object:
@@ -136,8 +138,8 @@ def _plan_scaling(
         annotations = revisions.build_annotations(deployment, new.annotations, new_revision, exists=True)
         if annotations != new.annotations:
             changes[new.name] = ReplicaSetChange(new, annotations)
-        revision = _changed_revision(deployment, annotations[revisions.REVISION])
-        _copy_min_ready(deployment, new, changes)
+        revision = _get_revision_if_changed(deployment, annotations[revisions.REVISION])
+        _sync_min_ready_seconds(deployment, new, changes)
     for scale in scales:
         change = changes.setdefault(scale.view.name, ReplicaSetChange(scale.view))
         change.spec["replicas"] = scale.replicas
@@ -148,7 +150,7 @@ def _plan_scaling(
     )
 
 
-def _copy_min_ready(deployment: View, new: View, changes: dict[str, ReplicaSetChange]) -> None:
+def _sync_min_ready_seconds(deployment: View, new: View, changes: dict[str, ReplicaSetChange]) -> None:
     wanted = deployment.spec.get("minReadySeconds", 0)
     if new.spec.get("minReadySeconds", 0) != wanted:
         changes.setdefault(new.name, ReplicaSetChange(new)).spec["minReadySeconds"] = wanted
@@ -158,7 +160,7 @@ def _size_annotations(bounds: RolloutBounds) -> dict[str, str]:
     return {revisions.DESIRED: str(bounds.replicas), revisions.MAXIMUM: str(bounds.max_replicas)}
 
 
-def _changed_revision(deployment: View, wanted: str) -> str:
+def _get_revision_if_changed(deployment: View, wanted: str) -> str:
     return wanted if deployment.annotations.get(revisions.REVISION) != wanted else ""
 
 
@@ -174,4 +176,6 @@ def _surplus_replicasets(deployment: View, old: Sequence[View]) -> list[View]:
 
 def _is_empty(view: View) -> bool:
     observed_generation = view.status.get("observedGeneration", 0)
-    return spec_replicas(view) == 0 and status_count(view, "replicas") == 0 and view.generation <= observed_generation
+    return (
+        spec_replicas(view) == 0 and read_status_count(view, "replicas") == 0 and view.generation <= observed_generation
+    )

@@ -8,7 +8,7 @@ from orchestrator.apimachinery import conditions
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.timestamps import parse_time, rfc3339
 from orchestrator.client.view import View
-from orchestrator.controllers.workloads.rollout import RolloutBounds, status_count, total_replicas
+from orchestrator.controllers.workloads.rollout import RolloutBounds, read_status_count, total_replicas
 
 NEW_AVAILABLE = "NewReplicaSetAvailable"
 TIMED_OUT = "ProgressDeadlineExceeded"
@@ -25,12 +25,12 @@ def compute_status(
     counts = _count_replicas(new, replicasets)
     new_status: Object = {"observedGeneration": deployment.generation}
     new_status.update({name: value for name, value in counts.items() if value})
-    new_status["terminatingReplicas"] = sum(status_count(view, "terminatingReplicas") for view in replicasets)
+    new_status["terminatingReplicas"] = sum(read_status_count(view, "terminatingReplicas") for view in replicasets)
     if collisions:
         new_status["collisionCount"] = collisions
     condition_list = deployment.status.get("conditions") or []
     enough = counts["availableReplicas"] >= bounds.min_available
-    condition_list = set_condition(condition_list, _available_condition(enough, now))
+    condition_list = set_condition(condition_list, _build_available_condition(enough, now))
     condition_list = _update_progressing(deployment, new, condition_list, counts, now)
     condition_list = _update_replica_failure(condition_list, new, old, now)
     new_status["conditions"] = condition_list
@@ -38,11 +38,11 @@ def compute_status(
 
 
 def _count_replicas(new: View | None, replicasets: Sequence[View]) -> dict[str, int]:
-    available = sum(status_count(view, "availableReplicas") for view in replicasets)
+    available = sum(read_status_count(view, "availableReplicas") for view in replicasets)
     return {
-        "replicas": sum(status_count(view, "replicas") for view in replicasets),
-        "updatedReplicas": status_count(new, "replicas") if new is not None else 0,
-        "readyReplicas": sum(status_count(view, "readyReplicas") for view in replicasets),
+        "replicas": sum(read_status_count(view, "replicas") for view in replicasets),
+        "updatedReplicas": read_status_count(new, "replicas") if new is not None else 0,
+        "readyReplicas": sum(read_status_count(view, "readyReplicas") for view in replicasets),
         "availableReplicas": available,
         "unavailableReplicas": max(0, total_replicas(replicasets) - available),
     }
@@ -102,7 +102,7 @@ def seconds_until_deadline(deployment: View, status: Object, now: float) -> floa
     return max(0.0, due - now) + 1.0
 
 
-def pause_condition(deployment: View, now: float) -> Object | None:
+def build_pause_condition(deployment: View, now: float) -> Object | None:
     """The Progressing condition after pausing or resuming; None if neither has happened."""
     if not has_deadline(deployment):
         return None
@@ -117,7 +117,7 @@ def pause_condition(deployment: View, now: float) -> Object | None:
     return None
 
 
-def _available_condition(enough: bool, now: float) -> Object:
+def _build_available_condition(enough: bool, now: float) -> Object:
     if enough:
         text = "Deployment has minimum availability."
         return make_condition("Available", "True", "MinimumReplicasAvailable", text, now)
@@ -130,7 +130,7 @@ def _update_progressing(
 ) -> list[Object]:
     if not has_deadline(deployment):
         return conditions.drop(existing, "Progressing")
-    change = pause_condition(deployment, now)
+    change = build_pause_condition(deployment, now)
     if change is not None:
         return renew_condition(existing, change)
     current = conditions.find(existing, "Progressing")

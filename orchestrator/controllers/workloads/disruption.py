@@ -25,10 +25,10 @@ from orchestrator.client.kinds import (
     Kind,
 )
 from orchestrator.client.requests import update_status
-from orchestrator.client.subscription import KeysUnlessIdle
+from orchestrator.client.subscription import IdleFilteredKeys
 from orchestrator.client.view import View
 from orchestrator.controllers.framework.controller import Controller
-from orchestrator.controllers.framework.keys import Watched, own_keys
+from orchestrator.controllers.framework.keys import WatchedKind, own_keys
 from orchestrator.controllers.framework.outcome import DONE, Outcome, list_failed_writes, requeue_after, retry
 from orchestrator.controllers.framework.pods import get_pod_info
 from orchestrator.controllers.workloads.rollout import resolve_int_or_percent
@@ -41,7 +41,7 @@ ScaleLookup = Callable[[View], tuple[str, int] | None]
 
 class DisruptionPlan(msgspec.Struct, frozen=True):
     status: Object
-    again_seconds: float | None
+    requeue_seconds: float | None
 
 
 def selector_of(view: View) -> Selector:
@@ -52,7 +52,7 @@ def plan_budget_status(budget: View, pods: Sequence[View], find_scale: ScaleLook
     try:
         expected, desired = _count_expected_and_desired(budget.spec, pods, find_scale)
     except LookupError as missing:
-        return DisruptionPlan(_sync_failed_status(budget, str(missing), now), None)
+        return DisruptionPlan(_build_sync_failed_status(budget, str(missing), now), None)
     disrupted, requeue_seconds = _prune_disrupted_pods(budget, pods, now)
     healthy = sum(1 for view in pods if get_pod_info(view).ready and not view.deleting and view.name not in disrupted)
     allowed = max(0, healthy - desired) if expected > 0 else 0
@@ -107,7 +107,7 @@ def _prune_disrupted_pods(budget: View, pods: Sequence[View], now: float) -> tup
     return disrupted, requeue_seconds
 
 
-def _sync_failed_status(budget: View, message: str, now: float) -> Object:
+def _build_sync_failed_status(budget: View, message: str, now: float) -> Object:
     condition = conditions.make("DisruptionAllowed", False, "SyncFailed", message, now)
     condition["observedGeneration"] = budget.generation
     status = {"currentHealthy": 0, "desiredHealthy": 0, "expectedPods": 0, **budget.status}
@@ -118,10 +118,10 @@ def _sync_failed_status(budget: View, message: str, now: float) -> Object:
 class DisruptionController(Controller, kind=PODDISRUPTIONBUDGETS):
     """Keeps the status of disruption budgets up to date."""
 
-    def watches(self) -> list[Watched]:
+    def watches(self) -> list[WatchedKind]:
         return [
-            Watched(PODDISRUPTIONBUDGETS, own_keys, {"namespace": _index_by_namespace}),
-            Watched(PODS, KeysUnlessIdle(self._has_no_budgets, self._pod_keys)),
+            WatchedKind(PODDISRUPTIONBUDGETS, own_keys, {"namespace": _index_by_namespace}),
+            WatchedKind(PODS, IdleFilteredKeys(self._has_no_budgets, self._keys_for_pod)),
         ]
 
     def reads(self) -> Mapping[Kind, Mapping[str, Index]]:
@@ -130,7 +130,7 @@ class DisruptionController(Controller, kind=PODDISRUPTIONBUDGETS):
     def _has_no_budgets(self) -> bool:
         return self.cache(PODDISRUPTIONBUDGETS).empty("namespace")
 
-    def _pod_keys(self, old: View | None, new: View | None) -> Iterable[str]:
+    def _keys_for_pod(self, old: View | None, new: View | None) -> Iterable[str]:
         budgets = self.cache(PODDISRUPTIONBUDGETS)
         view = new or old
         if view is None or not budgets.count("namespace", view.namespace) or not _affects_budget(old, new):
@@ -169,7 +169,7 @@ class DisruptionController(Controller, kind=PODDISRUPTIONBUDGETS):
             errors = list_failed_writes(await self.write(key, PODDISRUPTIONBUDGETS, writes))
             if errors and errors[0][1] != "NotFound":
                 return retry(errors[0][2])
-        return requeue_after(planned.again_seconds) if planned.again_seconds is not None else DONE
+        return requeue_after(planned.requeue_seconds) if planned.requeue_seconds is not None else DONE
 
 
 def _index_by_namespace(view: View) -> Iterable[str]:

@@ -19,7 +19,7 @@ from orchestrator.client.protocol import Request, Response, ResponseDetail
 from orchestrator.client.requests import create, delete, update_status
 from orchestrator.client.view import View
 from orchestrator.controllers.framework.controller import Controller
-from orchestrator.controllers.framework.keys import Watched, own_keys, workload_keys
+from orchestrator.controllers.framework.keys import WatchedKind, own_keys, workload_keys
 from orchestrator.controllers.framework.outcome import DONE, Outcome, list_failed_writes, requeue_after, retry
 from orchestrator.controllers.framework.ownership import (
     OwnershipClaim,
@@ -27,7 +27,7 @@ from orchestrator.controllers.framework.ownership import (
     build_controller_reference,
     build_release_request,
     claim_objects,
-    still_exists,
+    owner_still_exists,
 )
 from orchestrator.controllers.framework.pods import ORPHANS, PodInfo, get_pod_info, index_orphans, is_pod_available
 from orchestrator.controllers.workloads.template import encode_replica
@@ -60,7 +60,7 @@ class ReplicaSetPlan(msgspec.Struct, frozen=True):
     delete: list[View]
     claim: OwnershipClaim
     status: Object
-    again_seconds: float | None
+    requeue_seconds: float | None
     """Seconds until the next ready pod becomes available."""
 
 
@@ -89,7 +89,7 @@ def plan_replicaset(
     alive: list[View] = []
     pod_infos: list[PodInfo] = []
     terminating: list[View] = []
-    for view in claimed.mine:
+    for view in claimed.owned:
         pod_info = get_pod_info(view)
         if pod_info.finished:
             continue
@@ -172,10 +172,10 @@ class ReplicaSetController(Controller, kind=REPLICASETS):
         self._written_at: dict[str, float] = {}
         """By key: when the status was last written."""
 
-    def watches(self) -> list[Watched]:
+    def watches(self) -> list[WatchedKind]:
         return [
-            Watched(self.kind, own_keys),
-            Watched(
+            WatchedKind(self.kind, own_keys),
+            WatchedKind(
                 PODS, workload_keys(self.kind, lambda: self.cache(self.kind), _read_selector), {ORPHANS: index_orphans}
             ),
         ]
@@ -194,7 +194,7 @@ class ReplicaSetController(Controller, kind=REPLICASETS):
             lambda: self._related_pods(owner),
             now,
         )
-        if planned.claim.adopt and not await still_exists(self.client, self.kind, owner):
+        if planned.claim.adopt and not await owner_still_exists(self.client, self.kind, owner):
             return retry(f"{key} is being deleted: nothing is adopted")
         failure = await self._manage_replicas(key, owner, planned)
         return await self._write_status(key, owner, planned, failure, now)
@@ -267,7 +267,7 @@ class ReplicaSetController(Controller, kind=REPLICASETS):
                 return retry(list_failed_writes(responses)[0][2])
         if failure is not None:
             return retry(failure[1])
-        return requeue_after(planned.again_seconds) if planned.again_seconds is not None else DONE
+        return requeue_after(planned.requeue_seconds) if planned.requeue_seconds is not None else DONE
 
 
 def _pod_name_prefix(owner: View) -> str:

@@ -32,7 +32,7 @@ class SyncedHistory(msgspec.Struct, frozen=True):
         created = self.history.create
         if created is not None and created["metadata"]["name"] == name:
             return created
-        return next((view.rest for view in self.history.held if view.name == name), None)
+        return next((view.rest for view in self.history.existing if view.name == name), None)
 
 
 async def sync_history(controller: Controller, key: str, owner: View, selector: Selector) -> SyncedHistory:
@@ -44,7 +44,7 @@ async def sync_history(controller: Controller, key: str, owner: View, selector: 
     if claimed.adopt:
         adopted = [build_adopt_request(CONTROLLERREVISIONS, view, reference) for view in claimed.adopt]
         await controller.write(key, CONTROLLERREVISIONS, adopted)
-    revisions = [*claimed.mine, *claimed.adopt]
+    revisions = [*claimed.owned, *claimed.adopt]
     for _ in range(MAX_COLLISIONS_PER_RECONCILE):
         planned = histories.plan_history(owner, revisions, reference, collisions)
         requests = planned.build_requests(owner.namespace)
@@ -68,6 +68,6 @@ async def truncate_history(
 ) -> None:
     """Delete the oldest revisions that no pod has, beyond the owner's ``revisionHistoryLimit``."""
     limit: int = owner.spec.get("revisionHistoryLimit", histories.DEFAULT_LIMIT)
-    requests = histories.plan_history_truncation(synced.history.held, [*live_revisions, synced.history.name], limit)
+    requests = histories.plan_history_truncation(synced.history.existing, [*live_revisions, synced.history.name], limit)
     if requests:
         await controller.write(key, CONTROLLERREVISIONS, requests)

@@ -66,7 +66,7 @@ def spec_replicas(view: View) -> int:
     return replicas
 
 
-def status_count(view: View, name: str) -> int:
+def read_status_count(view: View, name: str) -> int:
     value: int = view.status.get(name, 0)
     return value
 
@@ -98,7 +98,7 @@ def scale_new_replicaset(bounds: RolloutBounds, new: View, old: Sequence[View]) 
 def scale_down_old_replicasets(bounds: RolloutBounds, new: View | None, old: Sequence[View]) -> list[ScaleChange]:
     """Scale down unavailable pods first, then, as long as enough stay available, the oldest ReplicaSets."""
     new_replicas, new_ready = (
-        (spec_replicas(new), status_count(new, "availableReplicas")) if new is not None else (0, 0)
+        (spec_replicas(new), read_status_count(new, "availableReplicas")) if new is not None else (0, 0)
     )
     max_scale_down = total_replicas(old) + new_replicas - bounds.min_available - (new_replicas - new_ready)
     if total_replicas(old) == 0 or max_scale_down <= 0:
@@ -106,11 +106,11 @@ def scale_down_old_replicasets(bounds: RolloutBounds, new: View | None, old: Seq
     sizes = {view.name: spec_replicas(view) for view in old}
     removed = 0
     for view in sort_by_age(old):
-        unavailable = spec_replicas(view) - status_count(view, "availableReplicas")
+        unavailable = spec_replicas(view) - read_status_count(view, "availableReplicas")
         decrease = max(0, min(max_scale_down - removed, unavailable, spec_replicas(view)))
         sizes[view.name] -= decrease
         removed += decrease
-    spare = sum(status_count(view, "availableReplicas") for view in old) + new_ready - bounds.min_available
+    spare = sum(read_status_count(view, "availableReplicas") for view in old) + new_ready - bounds.min_available
     for view in sort_by_age(old):
         decrease = max(0, min(sizes[view.name], spare))
         sizes[view.name] -= decrease
@@ -122,7 +122,7 @@ def scale_old_to_zero(old: Sequence[View]) -> list[ScaleChange]:
     return [ScaleChange(view, 0) for view in active_replicasets(old)]
 
 
-def is_scaling(deployment: View, replicasets: Sequence[View]) -> bool:
+def has_size_changed(deployment: View, replicasets: Sequence[View]) -> bool:
     """Whether the Deployment's size has changed since its ReplicaSets were last scaled."""
     wanted = str(deployment.spec.get("replicas", 1))
     return any(view.annotations.get(DESIRED, wanted) != wanted for view in active_replicasets(replicasets))
@@ -153,7 +153,7 @@ def _is_saturated(bounds: RolloutBounds, new: View) -> bool:
     return (
         spec_replicas(new) == wanted
         and new.annotations.get(DESIRED) == str(wanted)
-        and status_count(new, "availableReplicas") == wanted
+        and read_status_count(new, "availableReplicas") == wanted
     )
 
 
@@ -189,7 +189,7 @@ def _ideal_replica_delta(deployment: View, bounds: RolloutBounds, view: View) ->
     previous_max = (
         int(annotation)
         if annotation.isdigit() and int(annotation) > 0
-        else status_count(deployment, "replicas") or bounds.max_replicas
+        else read_status_count(deployment, "replicas") or bounds.max_replicas
     )
     return math.floor(spec_replicas(view) * bounds.max_replicas / previous_max + 0.5) - spec_replicas(view)
 

@@ -16,7 +16,7 @@ from orchestrator.client.protocol import Request, Response, ResponseDetail
 from orchestrator.client.requests import create, delete, patch, update_status
 from orchestrator.client.view import View
 from orchestrator.controllers.framework.controller import Controller
-from orchestrator.controllers.framework.keys import Watched, own_keys, owner_keys, workload_keys
+from orchestrator.controllers.framework.keys import WatchedKind, own_keys, owner_keys, workload_keys
 from orchestrator.controllers.framework.outcome import DONE, Outcome, list_failed_writes, requeue_after, retry
 from orchestrator.controllers.framework.ownership import (
     OwnershipClaim,
@@ -24,7 +24,7 @@ from orchestrator.controllers.framework.ownership import (
     build_controller_reference,
     build_release_request,
     claim_objects,
-    still_exists,
+    owner_still_exists,
 )
 from orchestrator.controllers.framework.pods import ORPHANS, get_pod_info, index_orphans
 from orchestrator.controllers.workloads.controller_revisions import HASH_LABEL, extract_template
@@ -36,8 +36,8 @@ from orchestrator.controllers.workloads.statefulset_plan import (
     plan_statefulset,
 )
 from orchestrator.controllers.workloads.statefulset_pod import (
-    claim_name,
-    claim_templates,
+    format_claim_name,
+    get_claim_templates,
     make_claim,
     make_pod,
     merge_claim_owners,
@@ -54,19 +54,19 @@ class StatefulSetController(Controller, kind=STATEFULSETS):
 
     workers: ClassVar[int] = 16
 
-    def watches(self) -> list[Watched]:
+    def watches(self) -> list[WatchedKind]:
         return [
-            Watched(STATEFULSETS, own_keys),
-            Watched(
+            WatchedKind(STATEFULSETS, own_keys),
+            WatchedKind(
                 PODS,
                 workload_keys(STATEFULSETS, lambda: self.cache(STATEFULSETS), read_selector),
                 {ORPHANS: index_orphans},
             ),
-            Watched(CONTROLLERREVISIONS, owner_keys(STATEFULSETS), {ORPHANS: index_orphans}),
-            Watched(PERSISTENTVOLUMECLAIMS, self._claim_keys),
+            WatchedKind(CONTROLLERREVISIONS, owner_keys(STATEFULSETS), {ORPHANS: index_orphans}),
+            WatchedKind(PERSISTENTVOLUMECLAIMS, self._keys_for_volume_claim),
         ]
 
-    def _claim_keys(self, old: View | None, new: View | None) -> Iterable[str]:
+    def _keys_for_volume_claim(self, old: View | None, new: View | None) -> Iterable[str]:
         """When a claim is removed: the StatefulSets that may be waiting to create it again."""
         if new is not None or old is None:
             return ()
@@ -79,14 +79,14 @@ class StatefulSetController(Controller, kind=STATEFULSETS):
             return DONE
         wanted = owner.memoize(read_statefulset_info)
         claimed = self._claim_pods(owner)
-        if claimed.adopt and not await still_exists(self.client, STATEFULSETS, owner):
+        if claimed.adopt and not await owner_still_exists(self.client, STATEFULSETS, owner):
             return retry(f"{key} is being deleted: nothing is adopted")
         synced = await sync_history(self, key, owner, wanted.selector)
         update = synced.history.name
         current = owner.status.get("currentRevision") or update
         if synced.find_revision(current) is None:
             current = update
-        owned_pods = [*claimed.mine, *claimed.adopt]
+        owned_pods = [*claimed.owned, *claimed.adopt]
         snapshot = StatefulSetSnapshot(wanted, index_by_ordinal(owner.name, owned_pods), current, update, self.now())
         planned = StatefulSetPlan() if owner.deleting else plan_statefulset(snapshot)
         # A pod that is scaled away must own its claims before it is deleted.
@@ -140,7 +140,7 @@ class StatefulSetController(Controller, kind=STATEFULSETS):
     ) -> Object:
         revision = snapshot.revision_for(number)
         template = owner.spec.get("template") or {}
-        if revision != snapshot.update:
+        if revision != snapshot.update_revision:
             template = extract_template(synced.find_revision(revision)) or template
         return make_pod(owner, template, revision, number, reference)
 
@@ -170,10 +170,10 @@ class StatefulSetController(Controller, kind=STATEFULSETS):
 
     def _check_deleting_claims(self, owner: View, numbers: list[int]) -> str:
         """Why these pods cannot be created yet: a claim of theirs is being deleted and must be gone first."""
-        for template in claim_templates(owner):
+        for template in get_claim_templates(owner):
             for number in numbers:
                 volume_claim = self.cache(PERSISTENTVOLUMECLAIMS).get(
-                    owner.namespace, claim_name(template, owner.name, number)
+                    owner.namespace, format_claim_name(template, owner.name, number)
                 )
                 if volume_claim is not None and volume_claim.deleting:
                     return f"claim {volume_claim.name} is being deleted"
@@ -186,8 +186,8 @@ class StatefulSetController(Controller, kind=STATEFULSETS):
         missing = [
             make_claim(owner, template, number, references)
             for number in numbers
-            for template in claim_templates(owner)
-            if cache.get(owner.namespace, claim_name(template, owner.name, number)) is None
+            for template in get_claim_templates(owner)
+            if cache.get(owner.namespace, format_claim_name(template, owner.name, number)) is None
         ]
         if not missing:
             return ""
@@ -212,14 +212,14 @@ class StatefulSetController(Controller, kind=STATEFULSETS):
         """Set the owners of claims as the retention policy requires. Returns the message of an error, or ""."""
         writes: list[Request] = []
         for number, view in snapshot.pods.items():
-            condemned = number not in snapshot.wanted.ordinals
-            references = retention_owner_references(snapshot.wanted, owner, view, condemned=condemned)
-            for template in claim_templates(owner):
+            condemned = number not in snapshot.set_info.ordinals
+            references = retention_owner_references(snapshot.set_info, owner, view, condemned=condemned)
+            for template in get_claim_templates(owner):
                 volume_claim = self.cache(PERSISTENTVOLUMECLAIMS).get(
-                    owner.namespace, claim_name(template, owner.name, number)
+                    owner.namespace, format_claim_name(template, owner.name, number)
                 )
                 if volume_claim is not None:
-                    writes += _claim_owner_patches(volume_claim, references, owner, view)
+                    writes += _build_claim_owner_patches(volume_claim, references, owner, view)
         errors = list_failed_writes(await self.write(key, PERSISTENTVOLUMECLAIMS, writes)) if writes else []
         return next((message for _, reason, message in errors if reason != "NotFound"), "")
 
@@ -243,15 +243,17 @@ class StatefulSetController(Controller, kind=STATEFULSETS):
                 return retry(errors[0][2])
         if failure:
             return retry(failure)
-        return requeue_after(planned.again_seconds) if planned.again_seconds is not None else DONE
+        return requeue_after(planned.requeue_seconds) if planned.requeue_seconds is not None else DONE
 
 
 def _match_claim_templates(owner: View, name: str) -> Iterable[bool]:
-    for template in claim_templates(owner):
+    for template in get_claim_templates(owner):
         yield parse_ordinal(f"{template['metadata']['name']}-{owner.name}", name) is not None
 
 
-def _claim_owner_patches(volume_claim: View, references: list[Object], owner: View, pod_view: View) -> list[Request]:
+def _build_claim_owner_patches(
+    volume_claim: View, references: list[Object], owner: View, pod_view: View
+) -> list[Request]:
     """The write that gives a claim the owners that it should have, if it has others."""
     current_owners = volume_claim.metadata.get("ownerReferences") or []
     owners = merge_claim_owners(current_owners, references, owner, pod_view)

@@ -17,29 +17,29 @@ class StatefulSetPlan(msgspec.Struct, frozen=True):
 
     create: list[int] = []
     delete: list[View] = []
-    again_seconds: float | None = None
+    requeue_seconds: float | None = None
     """Seconds until the next ready pod becomes available."""
 
 
 class StatefulSetSnapshot(msgspec.Struct, frozen=True):
     """What a plan is made from: the pods by ordinal, and the names of the current and the update revision."""
 
-    wanted: StatefulSetInfo
+    set_info: StatefulSetInfo
     pods: dict[int, View]
-    current: str
-    update: str
+    current_revision: str
+    update_revision: str
     now: float
 
     @property
     def condemned(self) -> list[View]:
         """Pods whose ordinal is out of range, highest first."""
-        outside = [number for number in self.pods if number not in self.wanted.ordinals]
+        outside = [number for number in self.pods if number not in self.set_info.ordinals]
         return [self.pods[number] for number in sorted(outside, reverse=True)]
 
     def revision_for(self, number: int) -> str:
         """The revision for a new pod: below the partition the current one, otherwise the update revision."""
-        below = self.wanted.rolling and number < self.wanted.start + self.wanted.partition
-        return self.current if below else self.update
+        below = self.set_info.rolling and number < self.set_info.start + self.set_info.partition
+        return self.current_revision if below else self.update_revision
 
 
 def index_by_ordinal(owner_name: str, pods: Iterable[View]) -> dict[int, View]:
@@ -62,15 +62,15 @@ def is_available(view: View, wanted: StatefulSetInfo, now: float) -> bool:
 
 
 def plan_statefulset(snapshot: StatefulSetSnapshot) -> StatefulSetPlan:
-    step = _plan_ordered_step(snapshot) if snapshot.wanted.ordered else _plan_parallel_step(snapshot)
+    step = _plan_ordered_step(snapshot) if snapshot.set_info.ordered else _plan_parallel_step(snapshot)
     if step is None:
         step = _plan_rolling_update(snapshot)
-    return msgspec.structs.replace(step, again_seconds=_seconds_until_available(snapshot))
+    return msgspec.structs.replace(step, requeue_seconds=_seconds_until_available(snapshot))
 
 
 def _plan_ordered_step(snapshot: StatefulSetSnapshot) -> StatefulSetPlan | None:
     """The next step in order: create upwards, then delete downwards. None: all pods are available, none surplus."""
-    wanted, now = snapshot.wanted, snapshot.now
+    wanted, now = snapshot.set_info, snapshot.now
     for number in wanted.ordinals:
         view = snapshot.pods.get(number)
         if view is None:
@@ -96,7 +96,7 @@ def _plan_scale_down(snapshot: StatefulSetSnapshot, unhealthy: View | None) -> S
     if view.deleting:
         return StatefulSetPlan()
     if (
-        not is_available(view, snapshot.wanted, snapshot.now)
+        not is_available(view, snapshot.set_info, snapshot.now)
         and view is not unhealthy
         and not get_pod_info(view).finished
     ):
@@ -106,8 +106,8 @@ def _plan_scale_down(snapshot: StatefulSetSnapshot, unhealthy: View | None) -> S
 
 def _plan_parallel_step(snapshot: StatefulSetSnapshot) -> StatefulSetPlan | None:
     """All creates and deletes at once. None: no pod is missing, finished or surplus."""
-    missing = [number for number in snapshot.wanted.ordinals if number not in snapshot.pods]
-    in_range = [snapshot.pods[number] for number in snapshot.wanted.ordinals if number in snapshot.pods]
+    missing = [number for number in snapshot.set_info.ordinals if number not in snapshot.pods]
+    in_range = [snapshot.pods[number] for number in snapshot.set_info.ordinals if number in snapshot.pods]
     to_delete = _exclude_deleting([view for view in in_range if get_pod_info(view).finished]) + _exclude_deleting(
         snapshot.condemned
     )
@@ -120,7 +120,7 @@ def _exclude_deleting(views: Sequence[View]) -> list[View]:
 
 def _plan_rolling_update(snapshot: StatefulSetSnapshot) -> StatefulSetPlan:
     """Delete outdated pods from the highest ordinal down to the partition, within maxUnavailable."""
-    wanted = snapshot.wanted
+    wanted = snapshot.set_info
     if not wanted.rolling:
         return StatefulSetPlan()
     to_delete: list[View] = []
@@ -129,7 +129,7 @@ def _plan_rolling_update(snapshot: StatefulSetSnapshot) -> StatefulSetPlan:
         view = snapshot.pods.get(number)
         if view is None or view.deleting:
             budget -= 1
-        elif view.labels.get(HASH_LABEL) != snapshot.update:
+        elif view.labels.get(HASH_LABEL) != snapshot.update_revision:
             to_delete.append(view)
             budget -= 1
         elif not is_available(view, wanted, snapshot.now):
@@ -141,7 +141,7 @@ def _plan_rolling_update(snapshot: StatefulSetSnapshot) -> StatefulSetPlan:
 
 def _seconds_until_available(snapshot: StatefulSetSnapshot) -> float | None:
     """Seconds until the next ready pod becomes available."""
-    wanted, now = snapshot.wanted, snapshot.now
+    wanted, now = snapshot.set_info, snapshot.now
     waiting = [
         get_pod_info(view).ready_since + wanted.min_ready_seconds - now
         for view in snapshot.pods.values()

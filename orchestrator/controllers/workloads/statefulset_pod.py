@@ -73,12 +73,12 @@ def parse_ordinal(owner_name: str, pod_name: str) -> int | None:
     return int(digits) if parent == owner_name and digits.isascii() and digits.isdigit() else None
 
 
-def claim_templates(owner: View) -> Sequence[Object]:
+def get_claim_templates(owner: View) -> Sequence[Object]:
     templates: Sequence[Object] = owner.spec.get("volumeClaimTemplates") or ()
     return templates
 
 
-def claim_name(template: Object, owner_name: str, number: int) -> str:
+def format_claim_name(template: Object, owner_name: str, number: int) -> str:
     return f"{template['metadata']['name']}-{owner_name}-{number}"
 
 
@@ -95,7 +95,7 @@ def make_pod(owner: View, template: Object, revision: str, number: int, referenc
     spec = {**new_pod["spec"], "hostname": name}
     if owner.spec.get("serviceName"):
         spec["subdomain"] = owner.spec["serviceName"]
-    templates = claim_templates(owner)
+    templates = get_claim_templates(owner)
     if templates:
         spec["volumes"] = _merge_claim_volumes(owner.name, templates, number, spec.get("volumes") or ())
     return {**new_pod, "spec": spec}
@@ -105,7 +105,7 @@ def _merge_claim_volumes(
     owner_name: str, templates: Sequence[Object], number: int, template_volumes: Sequence[Object]
 ) -> list[Object]:
     """The volumes of the claims, which replace volumes of the same name in the template."""
-    claimed = {template["metadata"]["name"]: claim_name(template, owner_name, number) for template in templates}
+    claimed = {template["metadata"]["name"]: format_claim_name(template, owner_name, number) for template in templates}
     claim_volumes = [{"name": name, "persistentVolumeClaim": {"claimName": claim}} for name, claim in claimed.items()]
     return claim_volumes + [volume for volume in template_volumes if volume.get("name") not in claimed]
 
@@ -114,7 +114,7 @@ def make_claim(owner: View, template: Object, number: int, references: list[Obje
     template_metadata = template.get("metadata") or {}
     selected = (owner.spec.get("selector") or {}).get("matchLabels") or {}
     metadata: Object = {
-        "name": claim_name(template, owner.name, number),
+        "name": format_claim_name(template, owner.name, number),
         "namespace": owner.namespace,
         "labels": {**(template_metadata.get("labels") or {}), **selected},
     }

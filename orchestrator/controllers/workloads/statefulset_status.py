@@ -11,23 +11,26 @@ from orchestrator.controllers.workloads.statefulset_plan import StatefulSetPlan,
 
 def compute_status(owner: View, snapshot: StatefulSetSnapshot, plan: StatefulSetPlan, collisions: int) -> Object:
     """The StatefulSet's status as it will be after the plan ``plan`` is executed."""
-    wanted, counts = snapshot.wanted, _count_replicas(snapshot)
+    wanted, counts = snapshot.set_info, _count_replicas(snapshot)
     created = [snapshot.revision_for(number) for number in plan.create]
     deleted = [view.labels.get(HASH_LABEL, "") for view in plan.delete]
     counts["replicas"] += len(created)
-    for name, revision in (("currentReplicas", snapshot.current), ("updatedReplicas", snapshot.update)):
+    for name, revision in (
+        ("currentReplicas", snapshot.current_revision),
+        ("updatedReplicas", snapshot.update_revision),
+    ):
         counts[name] = max(0, counts[name] + created.count(revision) - deleted.count(revision))
-    current = snapshot.current
+    current = snapshot.current_revision
     at_full_size = counts["replicas"] == wanted.replicas and len(snapshot.pods) == wanted.replicas
     complete = at_full_size and counts["updatedReplicas"] == wanted.replicas == counts["readyReplicas"]
     if wanted.rolling and complete:
-        current, counts["currentReplicas"] = snapshot.update, counts["updatedReplicas"]
+        current, counts["currentReplicas"] = snapshot.update_revision, counts["updatedReplicas"]
     status: Object = {
         "replicas": counts["replicas"],
         "availableReplicas": counts["availableReplicas"],
         "observedGeneration": owner.generation,
         "currentRevision": current,
-        "updateRevision": snapshot.update,
+        "updateRevision": snapshot.update_revision,
         "collisionCount": collisions,
     }
     for name in ("readyReplicas", "currentReplicas", "updatedReplicas"):
@@ -50,9 +53,9 @@ def _count_replicas(snapshot: StatefulSetSnapshot) -> dict[str, int]:
         pod_info = get_pod_info(view)
         if pod_info.phase == RUNNING and pod_info.ready:
             counts["readyReplicas"] += 1
-            counts["availableReplicas"] += is_pod_available(pod_info, snapshot.wanted.min_ready_seconds, snapshot.now)
+            counts["availableReplicas"] += is_pod_available(pod_info, snapshot.set_info.min_ready_seconds, snapshot.now)
         if not view.deleting:
             revision = view.labels.get(HASH_LABEL)
-            counts["currentReplicas"] += revision == snapshot.current
-            counts["updatedReplicas"] += revision == snapshot.update
+            counts["currentReplicas"] += revision == snapshot.current_revision
+            counts["updatedReplicas"] += revision == snapshot.update_revision
     return counts

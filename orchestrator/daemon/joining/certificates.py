@@ -25,7 +25,7 @@ async def request_certificate(client: Client, node: str, clock: Clock) -> CertKe
     name, deadline = created["metadata"]["name"], clock.monotonic() + APPROVAL_SECONDS
     while True:
         current = await client.get(CERTIFICATESIGNINGREQUESTS, name)
-        certificate = issued_certificate(current, name)
+        certificate = read_issued_certificate(current, name)
         if certificate:
             return CertKeyPair(certificate, pem)
         if clock.monotonic() > deadline:
@@ -46,7 +46,7 @@ def build_csr_object(node: str, request: bytes) -> Object:
     }
 
 
-def issued_certificate(csr: Object, name: str) -> bytes:
+def read_issued_certificate(csr: Object, name: str) -> bytes:
     """Pure: the certificate (PEM) of a request; empty while it waits. Raises ``JoinError`` if it was refused."""
     status = csr.get("status") or {}
     for condition in status.get("conditions") or ():

@@ -20,7 +20,7 @@ MAX_SKEW_SECONDS = 300.0
 """The largest accepted clock difference to the server. Certificates are backdated by this much."""
 
 
-def discover_first(urls: Sequence[str], ca_hash: str) -> tuple[str, ClusterInfo]:
+def discover_first_reachable_server(urls: Sequence[str], ca_hash: str) -> tuple[str, ClusterInfo]:
     """The first server that answers, and the description of its cluster. Raises ``JoinError``."""
     errors = []
     for url in urls:
@@ -37,7 +37,7 @@ def discover_cluster(url: str, ca_hash: str) -> ClusterInfo:
     unverified.check_hostname, unverified.verify_mode = False, ssl.CERT_NONE
     cluster, server_time = _fetch_cluster_info(url, unverified)
     if server_time is not None:
-        check_clock(server_time - time.time())
+        check_clock_skew(server_time - time.time())
     try:
         actual_hash = compute_ca_hash(cluster.authority)
     except ValueError as error:
@@ -50,7 +50,7 @@ def discover_cluster(url: str, ca_hash: str) -> ClusterInfo:
     return _fetch_cluster_info(url, ssl.create_default_context(cadata=cluster.authority))[0]
 
 
-def check_clock(ahead: float) -> None:
+def check_clock_skew(ahead: float) -> None:
     """Raise ``JoinError`` if the clocks differ too much. The server's clock is ``ahead`` seconds ahead of ours."""
     if abs(ahead) > MAX_SKEW_SECONDS:
         way = "behind" if ahead > 0 else "ahead of"

@@ -12,7 +12,7 @@ from orchestrator.client.kubeconfig import ClusterAccess
 from orchestrator.client.nodes.joining import ClusterInfo
 from orchestrator.cluster.config import ClusterConfig
 from orchestrator.cluster.network.dual_stack import has_ipv6
-from orchestrator.pki.certificates import CertKeyPair, write_secret
+from orchestrator.pki.certificates import CertKeyPair, write_private_file
 
 FOLDER = "joined"
 CLIENT_CERT_NAME = "node"
@@ -46,7 +46,7 @@ def read_membership(data_dir: Path) -> Membership | None:
 def write_membership(data_dir: Path, membership: Membership) -> None:
     folder = data_dir / FOLDER
     folder.mkdir(parents=True, exist_ok=True, mode=0o700)
-    write_secret(folder / "node.json", msgspec.json.encode(membership))
+    write_private_file(folder / "node.json", msgspec.json.encode(membership))
 
 
 def delete_membership(data_dir: Path) -> None:

@@ -111,7 +111,7 @@ class JoinedNode:
             name="server",
         )
         await system.spawn(
-            build_supervisor(one_for_one, *map(self._event_writer_spec, ("kubelets", "proxy"))), name="events"
+            build_supervisor(one_for_one, *map(self._build_event_writer_spec, ("kubelets", "proxy"))), name="events"
         )
         if "," in self._membership.cluster.service_cidr and config.service_ipv6 is None:
             text = "Pods have IPv4 addresses only: the node joined before the cluster had IPv6, or its machine has none"
@@ -123,11 +123,13 @@ class JoinedNode:
         self.components.kubelet_ports = self._ports.ports_by_node
         network.pod_interfaces = nodes.runtime != "process" or not nodes.pod_network.shared
         parts = [part for part in NETWORK_COMPONENTS if self.components.get_factory(part) is not None]
-        await system.spawn(build_supervisor(one_for_one, *map(self._component_spec, parts)), name="network")
+        await system.spawn(build_supervisor(one_for_one, *map(self._build_component_spec, parts)), name="network")
         await system.spawn(
-            build_supervisor(one_for_one, self._component_spec(f"{KUBELET_PREFIX}{name}", name)), name="nodes"
+            build_supervisor(one_for_one, self._build_component_spec(f"{KUBELET_PREFIX}{name}", name)), name="nodes"
         )
-        await system.spawn(build_supervisor(one_for_one, *self._port_specs(authority)), name="kubelet-ports")
+        await system.spawn(
+            build_supervisor(one_for_one, *self._build_kubelet_server_specs(authority)), name="kubelet-ports"
+        )
         for spec in build_router_specs(self.components, config, [name], self._membership.server_address):
             await system.spawn(spec)
         renewal = partial(CertificateRenewer, self._client, self._transport, self._folder, name)
@@ -148,12 +150,12 @@ class JoinedNode:
             await components.nodes.release()
         await self._transport.close()
 
-    def _component_spec(self, component: str, name: str = "") -> ChildSpec:
+    def _build_component_spec(self, component: str, name: str = "") -> ChildSpec:
         make = self.components.get_factory(component)
         assert make is not None, "only what the machine has is started"
         return build_component_spec(make, name or component)
 
-    def _event_writer_spec(self, name: str) -> ChildSpec:
+    def _build_event_writer_spec(self, name: str) -> ChildSpec:
         source = {"kubelets": "kubelet", "proxy": "kube-proxy"}[name]
         make = partial(EventWriter, self._client, source)
         return child(make, name=name, mailbox=EVENTS_MAILBOX, backoff=RESTART_BACKOFF)
@@ -166,14 +168,14 @@ class JoinedNode:
             authority.save(self._folder, CA_FILE_NAME)
         return authority
 
-    def _port_specs(self, authority: certificates.CertKeyPair) -> list[ChildSpec]:
+    def _build_kubelet_server_specs(self, authority: certificates.CertKeyPair) -> list[ChildSpec]:
         name, cluster = self._membership.name, self._membership.cluster.authority.encode()
 
         def make_tls(node: str, address: str) -> Any:
             serving = certificates.make_serving_cert(
                 authority, datetime.now(UTC), [node, address], f"system:node:{node}"
             )
-            return certificates.server_context(
+            return certificates.build_server_tls_context(
                 serving, certificates.CertKeyPair(cluster, b""), self._folder, SERVING_FILE_NAME
             )
 

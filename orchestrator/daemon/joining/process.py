@@ -11,7 +11,7 @@ from functools import partial
 from pathlib import Path
 
 from orchestrator.cluster.config import ClusterConfig, settings
-from orchestrator.cluster.host.loop import new_loop
+from orchestrator.cluster.host.loop import create_event_loop
 from orchestrator.daemon.datadir import DaemonRecord, process_start_ticks, record_path, write_record
 from orchestrator.daemon.joining import membership_file
 from orchestrator.daemon.joining.errors import JoinError
@@ -34,7 +34,7 @@ def run_joined_node(data_dir: Path, ready_fd: int | None = None) -> int:
     tune_process()
     configure_logging()
     try:
-        with asyncio.Runner(loop_factory=new_loop) as runner:
+        with asyncio.Runner(loop_factory=create_event_loop) as runner:
             runner.run(serve_node(data_dir, ready_fd, time.monotonic()))
     except JoinError as error:
         report_start_outcome(ready_fd, {"error": str(error)})
@@ -77,7 +77,7 @@ async def serve_node(data_dir: Path, ready_fd: int | None, start_time: float) ->
         write_record(data_dir, daemon_record)
         report_start_outcome(ready_fd, {"url": membership.url})
         if ready_fd is None:
-            print(f"{joined_message(daemon_record, membership.name, seconds)}\nCtrl-C stops it", flush=True)
+            print(f"{format_joined_message(daemon_record, membership.name, seconds)}\nCtrl-C stops it", flush=True)
         factory.keep_containers = await stopped == signal.SIGTERM
         begin_graceful_stop(
             factory.stopping, StopProgressReporter(data_dir, daemon_record, foreground=ready_fd is None)
@@ -87,7 +87,7 @@ async def serve_node(data_dir: Path, ready_fd: int | None, start_time: float) ->
         record_path(data_dir).unlink(missing_ok=True)
 
 
-def joined_message(daemon_record: DaemonRecord, name: str, seconds: float) -> str:
+def format_joined_message(daemon_record: DaemonRecord, name: str, seconds: float) -> str:
     """The message that is shown to the user when the node has started."""
     note = f" ({daemon_record.runtime_note})" if daemon_record.runtime_note else ""
     return (

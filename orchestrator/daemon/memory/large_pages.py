@@ -66,7 +66,7 @@ class LargePages:
             self._bytes_at_last_merge = max(resident_bytes(), MIN_BYTES)
         return len(addresses)
 
-    def clear_caches(self) -> None:
+    def forget_merged_pages(self) -> None:
         """Forget which addresses were merged. Call it after free pages were returned to the kernel."""
         self._attempted.clear()
         self._bytes_at_last_merge = MIN_BYTES

@@ -55,7 +55,7 @@ class DedicatedMemoryPolicy:
         interned.clear_intern_caches()  # The interned parts of earlier heartbeats are never looked up again.
         if after_burst:
             await in_thread(allocator.trim_heap)
-            self.pages.clear_caches()
+            self.pages.forget_merged_pages()
 
     async def merge_large_pages(self, in_thread: ThreadRunner) -> None:
         """Called every few seconds: moves a heap that has grown to large pages."""

@@ -4,7 +4,12 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 
-from orchestrator.api.groups.devices.allocation import EXTENDED_CLAIM, POD_CLAIM, pod_consumer, pod_owner
+from orchestrator.api.groups.devices.allocation import (
+    EXTENDED_CLAIM,
+    POD_CLAIM,
+    build_consumer_reference,
+    build_pod_owner_reference,
+)
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.errors import StatusError
 from orchestrator.apimachinery.meta import controller_of
@@ -60,7 +65,7 @@ async def _copy_extended_claim(cluster: ClusterVerbs, claim: Object, uids: PodUi
     if uid is None:
         return None
     copy = strip_generated_fields(claim)
-    copy["metadata"]["ownerReferences"] = [pod_owner(owner["name"], uid)]
+    copy["metadata"]["ownerReferences"] = [build_pod_owner_reference(owner["name"], uid)]
     return await cluster.client.create(RESOURCECLAIMS, copy, _claim_namespace(claim))
 
 
@@ -71,7 +76,7 @@ async def _copy_allocation(cluster: ClusterVerbs, copy: Object, claim: Object, u
         for consumer in claim["status"].get("reservedFor") or ()
         if consumer["resource"] == PODS.resource
     ]
-    consumers = [pod_consumer(pod, uids[namespace, pod]) for pod in users if (namespace, pod) in uids]
+    consumers = [build_consumer_reference(pod, uids[namespace, pod]) for pod in users if (namespace, pod) in uids]
     finalizers = {"metadata": {"finalizers": claim["metadata"].get("finalizers")}}
     await cluster.client.patch(RESOURCECLAIMS, name, namespace, finalizers)
     status = {"status": {"allocation": claim["status"]["allocation"], "reservedFor": consumers or None}}

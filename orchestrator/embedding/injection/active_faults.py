@@ -170,6 +170,6 @@ def error_for_fault(fault: Refuse | TimeOut) -> StatusError:
     return errors.status(fault.code, REASONS_BY_CODE.get(fault.code, "Unknown"), message, details)
 
 
-def is_applied(verdict: Refuse | TimeOut | None) -> bool:
+def is_request_still_applied(verdict: Refuse | TimeOut | None) -> bool:
     """Whether the server performs a request that the fault ``verdict`` hits. True if there is no fault."""
     return verdict is None or (isinstance(verdict, TimeOut) and verdict.applied)

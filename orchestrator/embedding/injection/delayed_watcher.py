@@ -8,7 +8,7 @@ from functools import cache
 from typing import Any
 
 from actors import Actor, Tell
-from actors._core.accepted import accepted_types
+from actors._core.accepted import find_accepted_types
 from orchestrator.store.protocol import Changes, WatchEnded
 
 
@@ -64,4 +64,4 @@ class DelayedWatcher(Actor):
 
 @cache
 def _find_accepted_types(actor_type: type) -> tuple[type, ...]:
-    return accepted_types(actor_type, Actor) or (object,)
+    return find_accepted_types(actor_type, Actor) or (object,)

@@ -23,7 +23,7 @@ def delegate_to_faults(method: Method[P, T]) -> Callable[Concatenate[Any, P], Co
     return call_fault_method
 
 
-def make_blocking(method: Method[P, T]) -> Callable[Concatenate[Any, P], T]:
+def make_blocking_fault_method(method: Method[P, T]) -> Callable[Concatenate[Any, P], T]:
     """A blocking wrapper of ``method``: it calls it on ``owner.injecting`` and runs it with ``owner.call``."""
 
     @wraps(method)

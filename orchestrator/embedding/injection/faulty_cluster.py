@@ -20,7 +20,7 @@ from orchestrator.cluster.config import ClusterConfig
 from orchestrator.cluster.identities import build_node_identity
 from orchestrator.cluster.keys import Pki
 from orchestrator.cluster.membership import PeerTransportConfig
-from orchestrator.cluster.runtime import ClusterRuntime as Composition
+from orchestrator.cluster.runtime import ClusterRuntime
 from orchestrator.embedding.errors import NoSuchNode, NotSimulated
 from orchestrator.embedding.faults import (
     ClockSkew,
@@ -76,7 +76,7 @@ class PoweredOffKubelet(Actor):
             raise Refused("no-power", f"{self.context.path} has no power")
 
 
-class FaultyCluster(Composition):
+class FaultyCluster(ClusterRuntime):
     """The composition root with ``inject(fault)``."""
 
     http_server_type = EmbeddedServer
@@ -217,7 +217,7 @@ class FaultyCluster(Composition):
         if isinstance(fault, SlowDisk) and fault.seconds and self._disk is None:
             raise NotSimulated(describe(fault), "a simulated disk, found a data directory")
         for name in _affected_nodes(fault):
-            deleted = isinstance(fault, PowerOn) and self.node_factory.is_configured(name)
+            deleted = isinstance(fault, PowerOn) and self.node_factory.is_configured_node(name)
             if name not in self._local_nodes and not deleted:
                 raise NoSuchNode(name, self._list_node_names())
         done = await self._fault_actor.ask(fault, timeout=FAULT_SECONDS)
@@ -279,7 +279,7 @@ class FaultyCluster(Composition):
 
     async def end_node(self, name: str) -> None:
         """End a node, unless it is a configured machine without power, which registers again when power returns."""
-        if name not in self.off or not self.node_factory.is_configured(name):
+        if name not in self.off or not self.node_factory.is_configured_node(name):
             self.off.discard(name)
             await super().end_node(name)
 

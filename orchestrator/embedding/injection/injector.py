@@ -11,7 +11,7 @@ from orchestrator.embedding import faults
 from orchestrator.embedding.faults import Fault
 from orchestrator.embedding.injection.faulty_cluster import FAULT_ACTOR_PATH, FaultyCluster
 from orchestrator.embedding.plan import KillOne, Plan
-from orchestrator.embedding.virtual_time.time_passing import TimePassingContext
+from orchestrator.embedding.virtual_time.advancing_transport import TimePassingContext
 
 OUT_OF_SERVICE = {"key": "node.kubernetes.io/out-of-service", "value": "nodeshutdown", "effect": "NoExecute"}
 """The taint by which an operator declares that a machine is off."""

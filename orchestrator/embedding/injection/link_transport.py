@@ -10,7 +10,7 @@ from orchestrator.client.protocol import ClientRequest, Request, Response
 from orchestrator.client.reflector import SILENCE_SECONDS
 from orchestrator.client.transport import Subscription
 from orchestrator.embedding.faults import Refuse, TimeOut
-from orchestrator.embedding.injection.active_faults import ClientCall, error_for_fault, is_applied
+from orchestrator.embedding.injection.active_faults import ClientCall, error_for_fault, is_request_still_applied
 from orchestrator.embedding.injection.links import SimulatedLinks
 from orchestrator.store.protocol import Refusal, WatchEnded, WatchFrame
 
@@ -42,7 +42,7 @@ class LinkTransport:
         links, call = self._links, ClientCall(self._user, requests)
         await links.apply_request_faults(call)
         if links.faults:
-            verdicts = [links.take_rejection(ClientCall(self._user, (request,))) for request in requests]
+            verdicts = [links.take_rejecting_fault(ClientCall(self._user, (request,))) for request in requests]
             if any(verdicts):
                 return await self._send_partial_batch(requests, verdicts)
             await links.maybe_defer_write(call, lambda: self._inner.batch(requests))
@@ -55,9 +55,11 @@ class LinkTransport:
         self, requests: list[Request], verdicts: list[Refuse | TimeOut | None]
     ) -> list[Response]:
         """The responses to a batch in which injected faults refuse or time out some of the requests."""
-        sent = [request for request, verdict in zip(requests, verdicts, strict=True) if is_applied(verdict)]
+        sent = [
+            request for request, verdict in zip(requests, verdicts, strict=True) if is_request_still_applied(verdict)
+        ]
         arrived = iter(await self._inner.batch(sent) if sent else ())
-        responses = [next(arrived) if is_applied(verdict) else None for verdict in verdicts]
+        responses = [next(arrived) if is_request_still_applied(verdict) else None for verdict in verdicts]
         await self._links.clock.sleep(
             max(verdict.seconds if isinstance(verdict, TimeOut) else 0.0 for verdict in verdicts)
         )

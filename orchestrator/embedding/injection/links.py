@@ -19,7 +19,7 @@ from orchestrator.embedding.injection.active_faults import (
     ActiveFaults,
     ClientCall,
     error_for_fault,
-    is_applied,
+    is_request_still_applied,
 )
 from orchestrator.embedding.virtual_time.clock import VirtualClock
 
@@ -165,7 +165,7 @@ class SimulatedLinks:
             await self._apply_delay(call, is_response=True)
             self._maybe_drop(call, is_response=True)
 
-    def take_rejection(self, call: ClientCall) -> Refuse | TimeOut | None:
+    def take_rejecting_fault(self, call: ClientCall) -> Refuse | TimeOut | None:
         """The fault that answers ``call`` in place of the server, if there is one."""
         rejections: list[tuple[Refuse | TimeOut, ActiveFault]] = [
             *self.faults.find_matching(Refuse, call),
@@ -180,7 +180,7 @@ class SimulatedLinks:
 
     async def raise_if_rejected(self, call: ClientCall) -> None:
         """Raise ``StatusError`` if a fault answers ``call`` in place of the server."""
-        verdict = self.take_rejection(call) if self.faults else None
+        verdict = self.take_rejecting_fault(call) if self.faults else None
         if verdict is not None:
             await self._sleep_if_timeout(call, verdict)
             raise error_for_fault(verdict)
@@ -188,8 +188,8 @@ class SimulatedLinks:
     async def call_with_faults(self, call: ClientCall, send: Callable[[], Coroutine[Any, Any, T]]) -> T:
         """Let the server perform ``call``, with the faults of the response. Raises as ``raise_if_rejected`` and
         ``apply_response_faults``."""
-        verdict = self.take_rejection(call) if self.faults else None
-        if not is_applied(verdict):
+        verdict = self.take_rejecting_fault(call) if self.faults else None
+        if not is_request_still_applied(verdict):
             assert verdict is not None, "only a fault keeps a request from the server"
             await self._sleep_if_timeout(call, verdict)
             raise error_for_fault(verdict)

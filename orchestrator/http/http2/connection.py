@@ -113,7 +113,7 @@ class Http2Stream:
             frames.send_data(self.number, chunk, end_stream=last)
             self.connection.flush_soon(room)
             if last:
-                self.mark_sent()
+                self.mark_send_complete()
                 return
 
     def sendable_bytes(self, size: int) -> int:
@@ -131,9 +131,9 @@ class Http2Stream:
         self.connection.frames.send_headers(self.number, headers, end_stream=end)
         self.connection.flush_soon(0)
         if end:
-            self.mark_sent()
+            self.mark_send_complete()
 
-    def mark_sent(self) -> None:
+    def mark_send_complete(self) -> None:
         """Record that this side has sent its whole message."""
         self.sent = True
         if self.body.ended:

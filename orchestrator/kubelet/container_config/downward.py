@@ -27,7 +27,7 @@ class PodPlacement(msgspec.Struct, frozen=True):
     pod_ipv6: str = ""
 
 
-def field_value(pod: Pod, path: str, placement: PodPlacement) -> str | None:
+def resolve_field_ref(pod: Pod, path: str, placement: PodPlacement) -> str | None:
     """The text of a field. None for an unknown path."""
     meta = pod.metadata
     match = _SUBSCRIPT.match(path)
@@ -61,7 +61,7 @@ def _format_map(values: dict[str, str] | None) -> str:
     return "\n".join(f'{key}="{quoted[key]}"' for key in sorted(quoted))
 
 
-def resource_value(pod: Pod, reference: Object, container: str, placement: PodPlacement) -> str | None:
+def resolve_resource_field_ref(pod: Pod, reference: Object, container: str, placement: PodPlacement) -> str | None:
     """A resource such as ``limits.cpu``, divided by the divisor and rounded up. None for an unknown container."""
     name = reference.get("containerName") or container
     container_spec = pod.container(name)

@@ -9,7 +9,7 @@ from typing import Any
 
 from orchestrator.apimachinery.addresses import format_url_host
 from orchestrator.apimachinery.encoded import Object
-from orchestrator.kubelet.container_config.downward import PodPlacement, field_value, resource_value
+from orchestrator.kubelet.container_config.downward import PodPlacement, resolve_field_ref, resolve_resource_field_ref
 from orchestrator.kubelet.container_config.env_file import EnvFiles, resolve_file_key_ref
 from orchestrator.kubelet.pods.pod import Pod
 from orchestrator.kubelet.runtime.errors import RuntimeFailure
@@ -122,9 +122,9 @@ def _resolve_value_from(
     pod: Pod, source: Object, container: str, objects: ReferencedObjects, placement: PodPlacement
 ) -> str | None:
     if "fieldRef" in source:
-        return field_value(pod, source["fieldRef"]["fieldPath"], placement)
+        return resolve_field_ref(pod, source["fieldRef"]["fieldPath"], placement)
     if "resourceFieldRef" in source:
-        return resource_value(pod, source["resourceFieldRef"], container, placement)
+        return resolve_resource_field_ref(pod, source["resourceFieldRef"], container, placement)
     for kind, field in (("configmap", "configMapKeyRef"), ("secret", "secretKeyRef")):
         if field in source:
             return _resolve_key_ref(kind, source[field], objects, pod.metadata.namespace)

@@ -18,7 +18,7 @@ fe00::2\tip6-allrouters
 """
 
 
-def hosts_text(config: SandboxConfig, ip: str, node_hosts: str, ipv6: str = "") -> str:
+def format_hosts_file(config: SandboxConfig, ip: str, node_hosts: str, ipv6: str = "") -> str:
     """The text of a pod's ``/etc/hosts``.
 
     Pods with ``hostNetwork`` extend ``node_hosts``, the text of the node's own file. ``ipv6`` is the address of a

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from pathlib import Path
 
-from orchestrator.kubelet.container_config.hosts import hosts_text
+from orchestrator.kubelet.container_config.hosts import format_hosts_file
 from orchestrator.kubelet.runtime.runtime import SandboxConfig
 
 HOSTS_PATH = Path("/etc/hosts")
@@ -14,7 +14,7 @@ def write_hosts(file: Path, config: SandboxConfig, ip: str, ipv6: str = "") -> N
     """Write a pod's ``/etc/hosts`` to ``file``, but only if its content changes: running containers may read it at any
     time."""
     node_hosts = HOSTS_PATH.read_text() if config.host_network and HOSTS_PATH.exists() else ""
-    text = hosts_text(config, ip, node_hosts, ipv6)
+    text = format_hosts_file(config, ip, node_hosts, ipv6)
     if file.exists() and file.read_text() == text:
         return
     file.parent.mkdir(parents=True, exist_ok=True)

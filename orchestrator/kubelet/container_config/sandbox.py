@@ -19,7 +19,7 @@ MAX_FQDN = 64
 """The kernel's limit for a host name."""
 
 
-def sandbox_config(
+def build_sandbox_config(
     pod: Pod,
     spec: Object,
     resolver: ResolverConfig,
@@ -50,7 +50,7 @@ def sandbox_config(
             (alias["ip"], tuple(alias.get("hostnames") or ())) for alias in spec.get("hostAliases") or ()
         ),
         host_network=pod.spec.host_network,
-        sharing=namespace_sharing(pod, spec, handler),
+        sharing=read_shared_settings(pod, spec, handler),
         ports=() if pod.spec.host_network else host_ports(pod, addresses),
         dns_servers=resolver.servers,
         dns_searches=resolver.searches,
@@ -83,7 +83,7 @@ def _truncate_hostname(name: str) -> str:
     return name if len(name) <= MAX_HOSTNAME else name[:MAX_HOSTNAME].rstrip("-.")
 
 
-def namespace_sharing(pod: Pod, spec: Object, handler: str) -> PodSharedSettings:
+def read_shared_settings(pod: Pod, spec: Object, handler: str) -> PodSharedSettings:
     processes = PidNamespaceMode.POD if spec.get("shareProcessNamespace") else PidNamespaceMode.CONTAINER
     size = pod_size(pod.spec, spec_resources(pod.spec)) if pod.spec.resources is not None else None
     return PodSharedSettings(

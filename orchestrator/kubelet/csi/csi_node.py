@@ -27,7 +27,7 @@ class CsiNodeWriter:
 
     async def add_driver(self, driver: str, node_id: str, topology: dict[str, str], limit: int) -> None:
         """Record a driver. Raises ``RuntimeFailure`` if its topology contradicts the node's labels."""
-        entry = driver_entry(driver, node_id, topology, limit)
+        entry = build_driver_entry(driver, node_id, topology, limit)
         async with self._lock:
             node = await self._client.get(NODES, self._node)
             labels = node["metadata"].get("labels") or {}
@@ -35,7 +35,7 @@ class CsiNodeWriter:
                 if labels.get(key, value) != value:
                     text = f"the driver's topology says {key}={value}, the node's label {key}={labels[key]}"
                     raise RuntimeFailure("FailedRegistration", text)
-            change = node_id_patch(node, lambda ids: {**ids, driver: node_id}) | {"labels": topology}
+            change = build_node_id_patch(node, lambda ids: {**ids, driver: node_id}) | {"labels": topology}
             await self._client.patch(NODES, self._node, document={"metadata": change})
             csi_node = await self._get_or_create_csi_node(node)
             others = [existing for existing in csi_node["spec"].get("drivers") or () if existing["name"] != driver]
@@ -54,7 +54,9 @@ class CsiNodeWriter:
             others = [entry for entry in drivers if entry["name"] != driver]
             if others != drivers:
                 await self._write_drivers(csi_node, others)
-            change = node_id_patch(node, lambda ids: {name: node_id for name, node_id in ids.items() if name != driver})
+            change = build_node_id_patch(
+                node, lambda ids: {name: node_id for name, node_id in ids.items() if name != driver}
+            )
             await self._client.patch(NODES, self._node, document={"metadata": change})
 
     async def set_volumes_in_use(self, volumes: list[str]) -> None:
@@ -81,7 +83,7 @@ class CsiNodeWriter:
         )
 
 
-def driver_entry(driver: str, node_id: str, topology: dict[str, str], limit: int) -> Object:
+def build_driver_entry(driver: str, node_id: str, topology: dict[str, str], limit: int) -> Object:
     """The driver in ``CSINode.spec.drivers``. A ``limit`` of 0 means none."""
     entry: Object = {"name": driver, "nodeID": node_id, "topologyKeys": sorted(topology) or None}
     if limit > 0:
@@ -89,7 +91,7 @@ def driver_entry(driver: str, node_id: str, topology: dict[str, str], limit: int
     return {key: value for key, value in entry.items() if value is not None}
 
 
-def node_id_patch(node: Object, change: Callable[[dict[str, str]], dict[str, str]]) -> Object:
+def build_node_id_patch(node: Object, change: Callable[[dict[str, str]], dict[str, str]]) -> Object:
     """The metadata patch that applies ``change`` to the annotation with the node's ID for each CSI driver."""
     text = (node["metadata"].get("annotations") or {}).get(NODE_ID_ANNOTATION)
     ids = change(json.loads(text) if text else {})

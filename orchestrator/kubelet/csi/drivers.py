@@ -34,9 +34,9 @@ SocketIdentity = tuple[int, int]
 class CsiDriverRegistry:
     """The registered CSI drivers of one node."""
 
-    def __init__(self, root: KubeletRoot, record: CsiNodeWriter, clock: Clock) -> None:
+    def __init__(self, root: KubeletRoot, node_writer: CsiNodeWriter, clock: Clock) -> None:
         self._root = root
-        self._record = record
+        self._node_writer = node_writer
         self._clock = clock
         self._drivers: dict[str, CsiDriver] = {}
         self._sockets: dict[Path, tuple[SocketIdentity, str]] = {}
@@ -128,7 +128,7 @@ class CsiDriverRegistry:
             driver = CsiDriver(info.name, socket, [capability.rpc.type for capability in reply.capabilities])
             node_info = await driver.call_node_service("NodeGetInfo", api.Empty(), api.NodeInfo, QUICK_CALL_SECONDS)
             topology = dict(node_info.accessible_topology.segments)
-            await self._record.add_driver(info.name, node_info.node_id, topology, node_info.max_volumes_per_node)
+            await self._node_writer.add_driver(info.name, node_info.node_id, topology, node_info.max_volumes_per_node)
         except BaseException:
             socket.close()
             raise
@@ -143,7 +143,7 @@ class CsiDriverRegistry:
         if driver is not None:
             driver.close()
         try:
-            await self._record.remove_driver(name)
+            await self._node_writer.remove_driver(name)
         except (StatusError, TransportError) as failure:
             log.warning("a CSI driver remains in CSINode", driver=name, reason=str(failure))
 

@@ -13,7 +13,7 @@ from orchestrator.client.errors import TransportError
 from orchestrator.client.kinds import PERSISTENTVOLUMECLAIMS
 from orchestrator.kubelet.csi.driver import CAP_EXPAND_VOLUME, CsiDriver
 from orchestrator.kubelet.csi.root import KubeletRoot
-from orchestrator.kubelet.csi.volume_spec import CsiVolumeSpec, volume_capability
+from orchestrator.kubelet.csi.volume_spec import CsiVolumeSpec, build_volume_capability
 from orchestrator.kubelet.pods.pod import Pod
 from orchestrator.kubelet.runtime.errors import RuntimeFailure
 from orchestrator.kubelet.volumes.sources import VolumeSources
@@ -47,7 +47,7 @@ class VolumeExpander:
                 volume_path=str(volume.target_path(self._driver_root, pod.uid)),
                 capacity_range=api.CapacityRange(required_bytes=Quantity.parse(volume.size).value()),
                 staging_target_path=staging,
-                volume_capability=volume_capability(volume, driver.capabilities, None),
+                volume_capability=build_volume_capability(volume, driver.capabilities, None),
                 secrets=await self._sources.get_secret_values(volume.expand_secret),
             )
             await driver.call_node_service("NodeExpandVolume", request, api.ExpandResponse)

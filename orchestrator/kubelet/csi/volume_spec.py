@@ -53,7 +53,7 @@ class CsiVolumeSpec(msgspec.Struct, frozen=True):
             return csi / "volumeDevices/staging" / self.name
         return csi / self.driver / hashlib.sha256(self.handle.encode()).hexdigest() / "globalmount"
 
-    def attachment(self, node: str) -> str:
+    def attachment_name(self, node: str) -> str:
         """The name of the VolumeAttachment."""
         return attachment_name(self.handle, self.driver, node)
 
@@ -105,7 +105,7 @@ def _read_secret_ref(source: Object, field: str, namespace: str = "") -> tuple[s
     return (reference.get("namespace") or namespace, reference["name"]) if reference else None
 
 
-def volume_capability(volume: CsiVolumeSpec, supported: Collection[int], group: int | None) -> Any:
+def build_volume_capability(volume: CsiVolumeSpec, supported: Collection[int], group: int | None) -> Any:
     """The ``VolumeCapability``. ``group`` is the pod's ``fsGroup``, for drivers that apply it themselves."""
     from orchestrator.kubelet.csi import api_pb2 as api
 
@@ -122,7 +122,7 @@ def volume_capability(volume: CsiVolumeSpec, supported: Collection[int], group: 
     return api.VolumeCapability(mount=mount, access_mode=access)
 
 
-def pod_info(pod: Pod, *, ephemeral: bool) -> dict[str, str]:
+def build_pod_info_context(pod: Pod, *, ephemeral: bool) -> dict[str, str]:
     """What a driver with ``podInfoOnMount`` learns of the pod."""
     return {
         f"{POD_INFO_PREFIX}pod.name": pod.metadata.name,

@@ -36,9 +36,9 @@ from orchestrator.kubelet.csi.root import KubeletRoot
 from orchestrator.kubelet.csi.volume_spec import (
     POD_INFO_PREFIX,
     CsiVolumeSpec,
-    pod_info,
+    build_pod_info_context,
+    build_volume_capability,
     should_apply_fs_group,
-    volume_capability,
 )
 from orchestrator.kubelet.mountinfo import is_mounted
 from orchestrator.kubelet.pods.pod import Pod
@@ -126,20 +126,22 @@ class CsiVolumes:
 
     # Mounting
 
-    async def prepare(self, pod: Pod, name: str, volume: CsiVolumeSpec, readers: VolumeAccess, claim: str = "") -> None:
+    async def prepare(
+        self, pod: Pod, name: str, volume: CsiVolumeSpec, volume_access: VolumeAccess, claim: str = ""
+    ) -> None:
         """Mount a volume of a pod, or keep a mounted one current. ``claim`` is the name of its claim, if it has one.
 
         Raises ``RuntimeFailure``.
         """
         key = (pod.uid, name)
         if key in self._ready:
-            self._start_refresh(pod, name, volume, readers, claim)
+            self._start_refresh(pod, name, volume, volume_access, claim)
             return
         if pod.uid in self._releases:
             raise RuntimeFailure("FailedMount", "the volume is still being unmounted")
         async with self._locks.setdefault((volume.driver, volume.handle), asyncio.Lock()):
             if key not in self._ready and not await self._is_already_mounted(pod.uid, name, volume):
-                await self._mount_volume(pod, name, volume, readers, claim)
+                await self._mount_volume(pod, name, volume, volume_access, claim)
             self._ready.add(key)
 
     async def _is_already_mounted(self, uid: str, name: str, volume: CsiVolumeSpec) -> bool:
@@ -155,7 +157,7 @@ class CsiVolumes:
         return volume.target_path(self._root.real, uid)
 
     async def _mount_volume(
-        self, pod: Pod, name: str, volume: CsiVolumeSpec, readers: VolumeAccess, claim: str
+        self, pod: Pod, name: str, volume: CsiVolumeSpec, volume_access: VolumeAccess, claim: str
     ) -> None:
         driver = self.drivers.get(volume.driver)
         driver_spec = await self._sources.get_csi_driver_spec(volume.driver)
@@ -181,10 +183,10 @@ class CsiVolumes:
             await self._report_volumes_in_use()
         context = await self._wait_for_attachment(volume) if attaches else {}
         if staging and mounted.device not in self._staged:
-            await self._stage_volume(driver, volume, staging, context, readers)
+            await self._stage_volume(driver, volume, staging, context, volume_access)
             self._staged.add(mounted.device)
-        await self._publish_volume(pod, driver, volume, staging, context, readers)
-        await self._apply_fs_group(pod, driver, volume, readers, driver_spec.get("fsGroupPolicy") or "")
+        await self._publish_volume(pod, driver, volume, staging, context, volume_access)
+        await self._apply_fs_group(pod, driver, volume, volume_access, driver_spec.get("fsGroupPolicy") or "")
         if claim:
             await self._expander.expand(pod, claim, driver, volume, staging)
         self._ledger.put(pod.uid, name, mounted.as_complete())
@@ -192,7 +194,7 @@ class CsiVolumes:
 
     async def _wait_for_attachment(self, volume: CsiVolumeSpec) -> dict[str, str]:
         """Wait until the volume is attached to this node. Returns the VolumeAttachment's ``attachmentMetadata``."""
-        name, deadline = volume.attachment(self._node), self._clock.monotonic() + ATTACH_SECONDS
+        name, deadline = volume.attachment_name(self._node), self._clock.monotonic() + ATTACH_SECONDS
         while True:
             status = (await self._sources.get_attachment(name) or {}).get("status") or {}
             if status.get("attached"):
@@ -205,7 +207,12 @@ class CsiVolumes:
             await self._clock.sleep(POLL_SECONDS)
 
     async def _stage_volume(
-        self, driver: CsiDriver, volume: CsiVolumeSpec, staging: str, context: dict[str, str], readers: VolumeAccess
+        self,
+        driver: CsiDriver,
+        volume: CsiVolumeSpec,
+        staging: str,
+        context: dict[str, str],
+        volume_access: VolumeAccess,
     ) -> None:
         from orchestrator.kubelet.csi import api_pb2 as api
 
@@ -214,7 +221,7 @@ class CsiVolumes:
             volume_id=volume.handle,
             publish_context=context,
             staging_target_path=staging,
-            volume_capability=volume_capability(volume, driver.capabilities, readers.group),
+            volume_capability=build_volume_capability(volume, driver.capabilities, volume_access.group),
             secrets=await self._sources.get_secret_values(volume.stage_secret),
             volume_context=volume.attributes,
         )
@@ -227,14 +234,14 @@ class CsiVolumes:
         volume: CsiVolumeSpec,
         staging: str,
         context: dict[str, str],
-        readers: VolumeAccess,
+        volume_access: VolumeAccess,
     ) -> None:
         from orchestrator.kubelet.csi import api_pb2 as api
 
         driver_spec = await self._sources.get_csi_driver_spec(volume.driver)
         attributes, secrets = dict(volume.attributes), await self._sources.get_secret_values(volume.publish_secret)
         if driver_spec.get("podInfoOnMount"):
-            attributes |= pod_info(pod, ephemeral=volume.ephemeral)
+            attributes |= build_pod_info_context(pod, ephemeral=volume.ephemeral)
         if driver_spec.get("tokenRequests"):
             tokens = {
                 f"{POD_INFO_PREFIX}serviceAccount.tokens": await self._request_tokens(pod, driver_spec["tokenRequests"])
@@ -246,7 +253,7 @@ class CsiVolumes:
             publish_context=context,
             staging_target_path=staging,
             target_path=str(volume.target_path(self._root.driver_path, pod.uid)),
-            volume_capability=volume_capability(volume, driver.capabilities, readers.group),
+            volume_capability=build_volume_capability(volume, driver.capabilities, volume_access.group),
             readonly=volume.read_only,
             secrets=secrets,
             volume_context=attributes,
@@ -254,14 +261,14 @@ class CsiVolumes:
         await driver.call_node_service("NodePublishVolume", request, api.Empty)
 
     async def _apply_fs_group(
-        self, pod: Pod, driver: CsiDriver, volume: CsiVolumeSpec, readers: VolumeAccess, policy: str
+        self, pod: Pod, driver: CsiDriver, volume: CsiVolumeSpec, volume_access: VolumeAccess, policy: str
     ) -> None:
-        group, path = readers.group, self._target_path(volume, pod.uid)
+        group, path = volume_access.group, self._target_path(volume, pod.uid)
         if group is None or CAP_MOUNT_GROUP in driver.capabilities or not should_apply_fs_group(volume, policy):
             return
 
         def set_group() -> None:
-            if not (readers.on_mismatch and has_fs_group(path, group, read_only=False)):
+            if not (volume_access.on_mismatch and has_fs_group(path, group, read_only=False)):
                 apply_fs_group(path, group, read_only=False)
 
         await run_with_timeout(path, set_group, CHOWN_TIMEOUT_SECONDS)
@@ -276,7 +283,9 @@ class CsiVolumes:
 
     # Refreshing mounted volumes
 
-    def _start_refresh(self, pod: Pod, name: str, volume: CsiVolumeSpec, readers: VolumeAccess, claim: str) -> None:
+    def _start_refresh(
+        self, pod: Pod, name: str, volume: CsiVolumeSpec, volume_access: VolumeAccess, claim: str
+    ) -> None:
         """In the background, republish the volume if its driver requires it, and expand it if needed.
 
         At most one such task runs for each volume of a pod.
@@ -284,13 +293,13 @@ class CsiVolumes:
         key = (pod.uid, name)
         if key not in self._refresh_tasks:
             task = asyncio.create_task(
-                self._refresh_volume(pod, name, volume, readers, claim), name=f"CSI {volume.name}"
+                self._refresh_volume(pod, name, volume, volume_access, claim), name=f"CSI {volume.name}"
             )
             self._refresh_tasks[key] = task
             task.add_done_callback(lambda _: self._refresh_tasks.pop(key, None))
 
     async def _refresh_volume(
-        self, pod: Pod, name: str, volume: CsiVolumeSpec, readers: VolumeAccess, claim: str
+        self, pod: Pod, name: str, volume: CsiVolumeSpec, volume_access: VolumeAccess, claim: str
     ) -> None:
         mounted = self._ledger.pods.get(pod.uid, {}).get(name)
         if mounted is None:
@@ -300,7 +309,7 @@ class CsiVolumes:
             if driver_spec.get("requiresRepublish"):
                 context = await self._wait_for_attachment(volume) if mounted.attached else {}
                 await self._publish_volume(
-                    pod, self.drivers.get(volume.driver), volume, mounted.staging, context, readers
+                    pod, self.drivers.get(volume.driver), volume, mounted.staging, context, volume_access
                 )
             if claim and await self._expander.needs_expansion(pod, claim, volume):
                 await self._expander.expand(pod, claim, self.drivers.get(volume.driver), volume, mounted.staging)

@@ -31,7 +31,7 @@ class DeviceLedger(msgspec.Struct):
     def find_allocation(self, uid: str, container: str, resource: str) -> DeviceAllocation | None:
         return self.grants.get(uid, {}).get(container, {}).get(resource)
 
-    def free_devices(self, resource: str, devices: Mapping[str, bool]) -> list[str]:
+    def list_free_devices(self, resource: str, devices: Mapping[str, bool]) -> list[str]:
         """The healthy devices that no container has."""
         used = {
             device

@@ -203,7 +203,7 @@ class DevicePlugins:
             )
         options = self._plugins[resource][1]
         if allocation is None:
-            free = self._ledger.free_devices(resource, self._devices.get(resource, {}))
+            free = self._ledger.list_free_devices(resource, self._devices.get(resource, {}))
             if len(free) < count:
                 numbers = f"Requested: {count}, Available: {len(free)}"
                 raise RuntimeFailure(

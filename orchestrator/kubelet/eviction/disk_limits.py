@@ -28,7 +28,7 @@ async def check_storage_limits(pod: Pod, observed: ObservedPod, runtime: object,
     """
     limits = {
         container.name: Quantity.parse(str(container.resources.limits[RESOURCE]))
-        for container in pod.every_container()
+        for container in pod.all_containers()
         if container.resources is not None and container.resources.limits and RESOURCE in container.resources.limits
     }
     if not limits or not isinstance(runtime, DiskUsageRuntime):

@@ -17,9 +17,9 @@ from orchestrator.kubelet.eviction.pressure import (
     Shortage,
     SignalReading,
     SoftThresholdTracker,
+    build_eviction_verdict,
     choose_eviction_candidate,
     disk_readings,
-    eviction_verdict,
     find_shortages,
     is_critical,
 )
@@ -61,26 +61,34 @@ class Evictor:
         self.pressure: frozenset[str] = frozenset()
         """The pressure conditions of the Node, such as MemoryPressure, that are currently true."""
 
-    async def choose_eviction(self, records: Collection[PodState]) -> tuple[PodState, TerminationVerdict] | None:
+    async def choose_eviction(self, pod_states: Collection[PodState]) -> tuple[PodState, TerminationVerdict] | None:
         """Update ``pressure`` and choose the pod to evict, if there is one. Raises ``RuntimeFailure``."""
         due_shortages = await self._detect_shortages()
-        if due_shortages and due_shortages[0].condition == DISK_PRESSURE and await self._reclaim_disk(records):
+        if due_shortages and due_shortages[0].condition == DISK_PRESSURE and await self._reclaim_disk(pod_states):
             due_shortages = await self._detect_shortages()
         if not due_shortages:
             return None
-        alive = [record for record in records if not record.finished and record.observed.has_running_container()]
-        if any(record.observed.verdict is not None for record in alive):
+        alive = [
+            pod_state
+            for pod_state in pod_states
+            if not pod_state.finished and pod_state.observed.has_running_container()
+        ]
+        if any(pod_state.observed.verdict is not None for pod_state in alive):
             return None  # A pod is already being stopped, which may free enough.
         worst = due_shortages[0]
         used = await self._usage_by_pod(worst.resource, alive)
         chosen = choose_eviction_candidate(
-            (EvictionCandidate(record, used.get(record.uid, 0)) for record in alive if not is_critical(record)),
+            (
+                EvictionCandidate(pod_state, used.get(pod_state.uid, 0))
+                for pod_state in alive
+                if not is_critical(pod_state)
+            ),
             worst.resource,
         )
         if chosen is None:
             log.warning("the machine runs out of a resource, and no pod can be evicted", resource=worst.resource)
             return None
-        return chosen.record, eviction_verdict(worst, chosen)
+        return chosen.pod_state, build_eviction_verdict(worst, chosen)
 
     async def _detect_shortages(self) -> list[Shortage]:
         """Update ``pressure``. Returns the shortages that call for an eviction now, those of hard thresholds first."""
@@ -114,15 +122,15 @@ class Evictor:
             readings[PIDS_AVAILABLE] = SignalReading(*ids)
         return readings
 
-    async def _reclaim_disk(self, records: Collection[PodState]) -> bool:
+    async def _reclaim_disk(self, pod_states: Collection[PodState]) -> bool:
         """Delete the dead containers of ended pods, then unused images. Returns whether anything was deleted."""
-        removed = await clean_up_ended_pods(records, self._runtime, self._volume_manager)
-        return (self._images is not None and await self._images.delete_unused(records)) or removed
+        removed = await clean_up_ended_pods(pod_states, self._runtime, self._volume_manager)
+        return (self._images is not None and await self._images.delete_unused(pod_states)) or removed
 
-    async def _usage_by_pod(self, resource: str, records: Iterable[PodState]) -> dict[str, int]:
+    async def _usage_by_pod(self, resource: str, pod_states: Iterable[PodState]) -> dict[str, int]:
         """Each pod's usage of ``resource``, by uid. Disk usage stands in for inode usage."""
         if resource not in (MEMORY, PIDS):
-            return await self._disk_usage_by_pod(records)
+            return await self._disk_usage_by_pod(pod_states)
         stats = await self._runtime.collect_stats()
         if resource == MEMORY:
             return {pod.uid: sum(container.memory_bytes for container in pod.containers) for pod in stats}
@@ -131,20 +139,20 @@ class Evictor:
             for pod in stats
         }
 
-    async def _disk_usage_by_pod(self, records: Iterable[PodState]) -> dict[str, int]:
+    async def _disk_usage_by_pod(self, pod_states: Iterable[PodState]) -> dict[str, int]:
         """The bytes that each pod has written to its containers and to the volumes that are deleted with it."""
         usage = {}
-        for record in records:
+        for pod_state in pod_states:
             used = (
-                await self._volume_manager.local_bytes(record.uid)
+                await self._volume_manager.local_bytes(pod_state.uid)
                 if isinstance(self._volume_manager, LocalVolumeManager)
                 else 0
             )
             if isinstance(self._runtime, DiskUsageRuntime):
-                for container in record.observed.containers.values():
+                for container in pod_state.observed.containers.values():
                     try:
                         used += await self._runtime.disk_bytes(container.id)
                     except RuntimeFailure:
                         continue  # The container has just ended.
-            usage[record.uid] = used
+            usage[pod_state.uid] = used
         return usage

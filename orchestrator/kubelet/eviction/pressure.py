@@ -56,7 +56,7 @@ class Shortage(NamedTuple):
 class EvictionCandidate(NamedTuple):
     """A pod that may be evicted, and what it uses of the resource."""
 
-    record: PodState
+    pod_state: PodState
     used: int
 
 
@@ -98,8 +98,8 @@ class SoftThresholdTracker:
         ]
 
 
-def is_critical(record: PodState) -> bool:
-    return record.static or (record.pod().spec.priority or 0) >= CRITICAL_PRIORITY
+def is_critical(pod_state: PodState) -> bool:
+    return pod_state.static or (pod_state.pod().spec.priority or 0) >= CRITICAL_PRIORITY
 
 
 def choose_eviction_candidate(candidates: Iterable[EvictionCandidate], resource: str) -> EvictionCandidate | None:
@@ -109,7 +109,7 @@ def choose_eviction_candidate(candidates: Iterable[EvictionCandidate], resource:
     """
 
     def eviction_rank(candidate: EvictionCandidate) -> tuple[bool, int, int]:
-        spec = candidate.record.pod().spec
+        spec = candidate.pod_state.pod().spec
         if resource in (INODES, PIDS):
             return True, -(spec.priority or 0), candidate.used
         excess = candidate.used - pod_requests(spec, spec_resources(spec), (resource,))[resource]
@@ -118,7 +118,7 @@ def choose_eviction_candidate(candidates: Iterable[EvictionCandidate], resource:
     return max(candidates, key=eviction_rank, default=None)
 
 
-def eviction_verdict(shortage: Shortage, chosen: EvictionCandidate) -> TerminationVerdict:
+def build_eviction_verdict(shortage: Shortage, chosen: EvictionCandidate) -> TerminationVerdict:
     is_count = shortage.resource in (INODES, PIDS)
     threshold, available, used = (
         str(amount) if is_count else f"{amount // 1024}Ki"
@@ -131,21 +131,21 @@ def eviction_verdict(shortage: Shortage, chosen: EvictionCandidate) -> Terminati
     return TerminationVerdict(EVICTED, text, shortage.pod_grace_seconds, disruption=True)
 
 
-def pressure_rejection(record: PodState, conditions: Collection[str]) -> TerminationVerdict | None:
+def find_pressure_rejection(pod_state: PodState, conditions: Collection[str]) -> TerminationVerdict | None:
     """Why these pressure conditions reject a new pod; None if they do not. Low memory rejects only BestEffort pods."""
-    if is_critical(record):
+    if is_critical(pod_state):
         return None
     if set(conditions) == {MEMORY_PRESSURE} and (
-        qos_class(record.pod()) != "BestEffort" or _tolerates_memory_pressure(record)
+        qos_class(pod_state.pod()) != "BestEffort" or _tolerates_memory_pressure(pod_state)
     ):
         return None
     return TerminationVerdict(EVICTED, f"Pod was rejected: The node had condition: [{' '.join(sorted(conditions))}]. ")
 
 
-def _tolerates_memory_pressure(record: PodState) -> bool:
+def _tolerates_memory_pressure(pod_state: PodState) -> bool:
     return any(
         (toleration.get("key") or MEMORY_TAINT) == MEMORY_TAINT
         and (toleration.get("effect") or "NoSchedule") == "NoSchedule"
         and not toleration.get("value")
-        for toleration in record.object()["spec"].get("tolerations") or ()
+        for toleration in pod_state.object()["spec"].get("tolerations") or ()
     )

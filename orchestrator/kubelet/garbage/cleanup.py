@@ -14,30 +14,30 @@ from orchestrator.kubelet.volumes.volume_manager import VolumeManager
 log = Log(name="orchestrator.kubelet")
 
 
-async def clean_up_ended_pods(records: Iterable[PodState], runtime: Runtime, volume_manager: VolumeManager) -> bool:
+async def clean_up_ended_pods(pod_states: Iterable[PodState], runtime: Runtime, volume_manager: VolumeManager) -> bool:
     """Remove the containers, logs and local volumes of ended pods. Returns whether anything was removed.
 
     Only pods whose final status is stored are cleaned up. Static pods never are: without their containers, the next
     kubelet would run them again.
     """
     removed = False
-    for record in records:
-        observed = record.observed
+    for pod_state in pod_states:
+        observed = pod_state.observed
         if (
-            record.static
-            or record.syncing
-            or record.finished
+            pod_state.static
+            or pod_state.syncing
+            or pod_state.finished
             or observed.has_running_container()
-            or not is_terminal(record.pod())
+            or not is_terminal(pod_state.pod())
         ):
             continue
         if not observed.containers and observed.sandbox is None:
             continue
         try:
-            await runtime.remove_pod(record.uid)
-            await volume_manager.remove_volumes(record.uid)
+            await runtime.remove_pod(pod_state.uid)
+            await volume_manager.remove_volumes(pod_state.uid)
         except RuntimeFailure as failure:
-            log.warning("what an ended pod left was not removed", pod=record.title, reason=failure.message)
+            log.warning("what an ended pod left was not removed", pod=pod_state.title, reason=failure.message)
         else:
             observed.update_from_runtime(None)
             removed = True

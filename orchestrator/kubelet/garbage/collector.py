@@ -75,7 +75,7 @@ class ImageCollector:
         if before is not None and image_id not in entries:
             return
         store, after, now = (
-            await self._store.image_store(),
+            await self._store.image_store_id(),
             (await self._images_by_id()).get(image_id),
             self._clock.time(),
         )
@@ -89,11 +89,11 @@ class ImageCollector:
     async def _images_by_id(self) -> dict[str, NodeImage]:
         return {image.id: image for image in await self._store.images()}
 
-    def record_image_use(self, records: Iterable[PodState]) -> None:
+    def record_image_use(self, pod_states: Iterable[PodState]) -> None:
         """Record the images of this node's containers, running or not, so that other nodes do not delete them."""
         if not self.pulled.entries:
             return
-        containers = (container for record in records for container in record.observed.containers.values())
+        containers = (container for pod_state in pod_states for container in pod_state.observed.containers.values())
         used = self.pulled.used[self._node] = {container.image_id for container in containers}
         for image_id in used & self.pulled.entries.keys():
             self.pulled.entries[image_id].used_at = self._clock.time()
@@ -116,11 +116,11 @@ class ImageCollector:
                     await self._try_delete_image(*remaining.pop(0))
             self.pulled.save()
 
-    async def delete_unused(self, records: Iterable[PodState]) -> bool:
+    async def delete_unused(self, pod_states: Iterable[PodState]) -> bool:
         """Delete every image that may be deleted, to avoid evicting pods. Returns whether any was deleted."""
         if not self.pulled.entries:
             return False
-        self.record_image_use(records)
+        self.record_image_use(pod_states)
         async with self.pulled.deleting:
             deleted = [await self._try_delete_image(image, entry) for image, entry in await self._deletion_candidates()]
             self.pulled.save()
@@ -137,7 +137,7 @@ class ImageCollector:
         """
         # The entries are copied before the listing, which may lack an image that is pulled meanwhile.
         entries = dict(self.pulled.entries)
-        store, listed = await self._store.image_store(), await self._images_by_id()
+        store, listed = await self._store.image_store_id(), await self._images_by_id()
         candidates = []
         for image_id, entry in entries.items():
             if entry.store != store or self.pulled.entries.get(image_id) is not entry:

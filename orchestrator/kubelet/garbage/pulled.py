@@ -11,7 +11,7 @@ import msgspec
 
 from actors.log import Log
 from orchestrator.client.nodes.images import NodeImage
-from orchestrator.kubelet.runtime.docker.mirrors import full_name
+from orchestrator.kubelet.runtime.docker.mirrors import qualify_image_name
 
 log = Log(name="orchestrator.kubelet")
 
@@ -61,9 +61,9 @@ class PulledImages:
 
     def disown(self, names: Iterable[str]) -> None:
         """Drop the entries of the images with these names or ids, so that they are never garbage collected."""
-        protected = {full_name(name) for name in names}
+        protected = {qualify_image_name(name) for name in names}
         for image_id, entry in list(self.entries.items()):
-            if not protected.isdisjoint(map(full_name, (image_id, *entry.names))):
+            if not protected.isdisjoint(map(qualify_image_name, (image_id, *entry.names))):
                 del self.entries[image_id]
                 self.save()
 

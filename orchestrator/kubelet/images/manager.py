@@ -26,7 +26,7 @@ ImagesLoadedCallback = Callable[[list[str]], None]
 class ImageStore(Protocol):
     """A runtime that stores images. Its methods may raise ``RuntimeFailure``."""
 
-    async def image_store(self) -> str:
+    async def image_store_id(self) -> str:
         """An identifier of the image store. Nodes that share their images return the same one."""
 
     async def images(self) -> list[NodeImage]: ...
@@ -41,17 +41,17 @@ class ImageStore(Protocol):
 class ImagelessRuntime(Protocol):
     """A runtime that stores no images."""
 
-    def explain_images(self) -> NodeImageList:
+    def explain_image_handling(self) -> NodeImageList:
         """How the runtime treats the names of images."""
 
 
 async def list_images(runtime: Runtime) -> NodeImageList:
     if isinstance(runtime, ImagelessRuntime):
-        return runtime.explain_images()
+        return runtime.explain_image_handling()
     if not isinstance(runtime, ImageStore):
         return NodeImageList(note=f"the {runtime.name} runtime cannot list, load or remove images")
     try:
-        return NodeImageList(await runtime.images(), await runtime.image_store())
+        return NodeImageList(await runtime.images(), await runtime.image_store_id())
     except RuntimeFailure as failure:
         raise Refused("failed", failure.message) from failure
 

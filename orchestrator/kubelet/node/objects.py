@@ -156,11 +156,11 @@ def build_node(config: NodeConfig, machine: MachineInfo, now: float) -> Object:
             "annotations": {"volumes.kubernetes.io/controller-managed-attach-detach": "true", **config.annotations},
         },
         "spec": spec,
-        "status": node_status(config, machine, None, now),
+        "status": build_node_status(config, machine, None, now),
     }
 
 
-def node_status(
+def build_node_status(
     config: NodeConfig,
     machine: MachineInfo,
     before: Object | None,
@@ -271,7 +271,7 @@ def lease_renewal_patch(now: float) -> Object:
     return {"spec": {"renewTime": rfc3339_micro(now)}}
 
 
-def heartbeat_slots(nodes: int) -> int:
+def count_heartbeat_slots(nodes: int) -> int:
     """The number of heartbeat slots for a cluster with this many nodes."""
     return min(HEARTBEAT_SLOTS, max(1, nodes // SLOT_NODES))
 

@@ -23,8 +23,8 @@ from orchestrator.kubelet.node.objects import (
     NodeConfig,
     build_lease,
     build_node,
+    build_node_status,
     lease_renewal_patch,
-    node_status,
 )
 from orchestrator.kubelet.runtime.errors import RuntimeFailure
 from orchestrator.kubelet.runtime.runtime import Runtime
@@ -122,7 +122,7 @@ class NodeReporter:
             if self.shutting_down
             else self._reported_runtime_error and f"container runtime is down: {self._reported_runtime_error}"
         )
-        status = node_status(config, machine, before, self._clock.time(), not_ready_reason, self.pressure)
+        status = build_node_status(config, machine, before, self._clock.time(), not_ready_reason, self.pressure)
         self._reported_pressure = self.pressure
         await self._client.patch(NODES, self.config.name, document={"status": status}, subresource="status")
 

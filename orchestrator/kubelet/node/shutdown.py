@@ -27,44 +27,54 @@ class NodeShutdown:
         self._stage = -1
         self._deadline = 0.0
 
-    def advance(self, records: Collection[PodState], now: float) -> list[tuple[PodState, TerminationVerdict]]:
+    def advance(self, pod_states: Collection[PodState], now: float) -> list[tuple[PodState, TerminationVerdict]]:
         """The pods that must end now."""
         while self._stage < len(self._stages):
-            pods = [record for record in records if self._stage_of(record) == self._stage and _is_active(record)]
-            if pods and (now < self._deadline or any(record.observed.verdict is None for record in pods)):
+            pods = [
+                pod_state
+                for pod_state in pod_states
+                if self._stage_of(pod_state) == self._stage and _is_active(pod_state)
+            ]
+            if pods and (now < self._deadline or any(pod_state.observed.verdict is None for pod_state in pods)):
                 return [
-                    (record, self._termination_verdict(record, now))
-                    for record in pods
-                    if record.observed.verdict is None
+                    (pod_state, self._termination_verdict(pod_state, now))
+                    for pod_state in pods
+                    if pod_state.observed.verdict is None
                 ]
             self._stage += 1
             self._deadline = now + (self._stages[self._stage][1] if self._stage < len(self._stages) else REPORT_SECONDS)
         return []
 
-    def pending_pods(self, records: Collection[PodState], now: float, *, unreported: Collection[str]) -> list[str]:
+    def pending_pods(self, pod_states: Collection[PodState], now: float, *, unreported: Collection[str]) -> list[str]:
         """The pods that still run or whose last status is not stored yet; none once all time is over."""
         if self.is_over(now):
             return []
-        remaining = (record for record in records if not record.finished and not record.observed.gone)
-        return [record.title for record in remaining if not is_terminal(record.pod()) or record.uid in unreported]
+        remaining = (
+            pod_state for pod_state in pod_states if not pod_state.finished and not pod_state.observed.object_deleted
+        )
+        return [
+            pod_state.title
+            for pod_state in remaining
+            if not is_terminal(pod_state.pod()) or pod_state.uid in unreported
+        ]
 
     def is_over(self, now: float) -> bool:
         return self._stage == len(self._stages) and now >= self._deadline
 
-    def _termination_verdict(self, record: PodState, now: float) -> TerminationVerdict:
-        since = record.observed.terminating_since or now  # A deleted pod has begun to end already.
+    def _termination_verdict(self, pod_state: PodState, now: float) -> TerminationVerdict:
+        since = pod_state.observed.terminating_since or now  # A deleted pod has begun to end already.
         return TerminationVerdict("Terminated", TERMINATED_MESSAGE, max(self._deadline - since, 0.0), disruption=True)
 
-    def _stage_of(self, record: PodState) -> int:
-        priority = record.pod().spec.priority or 0
+    def _stage_of(self, pod_state: PodState) -> int:
+        priority = pod_state.pod().spec.priority or 0
         return max((number for number, (lowest, _) in enumerate(self._stages) if lowest <= priority), default=0)
 
 
-def _is_active(record: PodState) -> bool:
+def _is_active(pod_state: PodState) -> bool:
     """Whether containers of the pod run, or may still start."""
-    observed, pod = record.observed, record.pod()
-    if record.finished or is_terminal(pod):
+    observed, pod = pod_state.observed, pod_state.pod()
+    if pod_state.finished or is_terminal(pod):
         return False
     return observed.has_running_container() or (
-        not has_ended(pod, observed) and (record.syncing or observed.verdict is None)
+        not has_ended(pod, observed) and (pod_state.syncing or observed.verdict is None)
     )

@@ -22,7 +22,7 @@ class MachineUsageRuntime(Protocol):
         """The usage of the machine; None if it is not the machine on which this process runs."""
 
 
-async def pod_usages(runtime: Runtime, uid: str = "") -> list[PodUsage]:
+async def collect_pod_usages(runtime: Runtime, uid: str = "") -> list[PodUsage]:
     """The usage of all pods, or only of the one with ``uid``. Pods that have ended are left out, and all of them while
     the runtime does not answer."""
     try:
@@ -47,17 +47,17 @@ def _to_pod_usage(stats: PodMetrics, namespace: str, name: str) -> PodUsage:
     return PodUsage(namespace, name, stats.uid, containers)
 
 
-async def node_usage(runtime: Runtime, node: str, now: float, request: NodeStats) -> NodeUsage:
-    pods = await pod_usages(runtime)
+async def collect_node_usage(runtime: Runtime, node: str, now: float, request: NodeStats) -> NodeUsage:
+    pods = await collect_pod_usages(runtime)
     if request.traffic and isinstance(runtime, NetworkNamespaceRuntime):
-        pods = await asyncio.gather(*(_with_traffic(runtime, pod) for pod in pods))
+        pods = await asyncio.gather(*(_add_network_traffic(runtime, pod) for pod in pods))
     containers = [container for pod in pods for container in pod.containers]
     cpu = sum(container.cpu_nanoseconds for container in containers)
     machine = await runtime.machine_usage() if request.machine and isinstance(runtime, MachineUsageRuntime) else None
     return NodeUsage(node, now, cpu, sum(container.memory_bytes for container in containers), pods, machine)
 
 
-async def _with_traffic(runtime: NetworkNamespaceRuntime, pod: PodUsage) -> PodUsage:
+async def _add_network_traffic(runtime: NetworkNamespaceRuntime, pod: PodUsage) -> PodUsage:
     try:
         pid = await runtime.network_pid(pod.uid)
     except RuntimeFailure:

@@ -21,17 +21,17 @@ class PodEventReporter:
         """False on the nodes of a large cluster, which report only what is needed."""
         return self._normal
 
-    def normal(self, record: PodState, reason: str, message: str, container: str = "") -> None:
+    def normal(self, pod_state: PodState, reason: str, message: str, container: str = "") -> None:
         if self._normal:
-            self._recorder.event(_involved_object(record, container), NORMAL, reason, message)
+            self._recorder.event(_involved_object(pod_state, container), NORMAL, reason, message)
 
-    def warning(self, record: PodState, reason: str, message: str, container: str = "") -> None:
-        self._recorder.event(_involved_object(record, container), WARNING, reason, message)
+    def warning(self, pod_state: PodState, reason: str, message: str, container: str = "") -> None:
+        self._recorder.event(_involved_object(pod_state, container), WARNING, reason, message)
 
 
-def _involved_object(record: PodState, container: str) -> InvolvedObject:
+def _involved_object(pod_state: PodState, container: str) -> InvolvedObject:
     path = ""
     if container:
-        init = any(init_container.name == container for init_container in record.pod().init_containers())
+        init = any(init_container.name == container for init_container in pod_state.pod().init_containers())
         path = f"spec.{'initContainers' if init else 'containers'}{{{container}}}"
-    return InvolvedObject("v1", "Pod", record.namespace, record.name, record.uid, record.revision, path)
+    return InvolvedObject("v1", "Pod", pod_state.namespace, pod_state.name, pod_state.uid, pod_state.revision, path)

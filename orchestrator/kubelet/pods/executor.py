@@ -12,8 +12,22 @@ import msgspec
 from actors import Clock
 from orchestrator.apimachinery.encoded import encode_part
 from orchestrator.kubelet.container_config.sandbox import explain_unreachable_ports
-from orchestrator.kubelet.pods import action
-from orchestrator.kubelet.pods.action import Action
+from orchestrator.kubelet.pods.action import (
+    Action,
+    CreateSandbox,
+    DeletePod,
+    KillContainer,
+    PrepareVolumes,
+    RemoveContainer,
+    RemovePod,
+    ResetContainers,
+    ResizeContainer,
+    ResizePod,
+    RunContainer,
+    SignalContainer,
+    StopContainer,
+    StopSandbox,
+)
 from orchestrator.kubelet.pods.backoff import increase_backoff
 from orchestrator.kubelet.pods.events import PodEventReporter
 from orchestrator.kubelet.pods.hook import HookRunner
@@ -34,7 +48,7 @@ from orchestrator.kubelet.runtime.runtime import (
     Sandbox,
     SandboxConfig,
 )
-from orchestrator.kubelet.status.pod_status import HostInfo, pod_status
+from orchestrator.kubelet.status.pod_status import HostInfo, build_pod_status
 from orchestrator.kubelet.support import unenforced_fields, unsupported_fields
 from orchestrator.kubelet.volumes.volume_manager import DeviceProvider, VolumeManager
 
@@ -49,7 +63,7 @@ MAX_SANDBOXES = 5
 Without this limit, a burst of pods would start all of its sandboxes before its first container.
 """
 
-START_ACTIONS = (action.PrepareVolumes, action.CreateSandbox, action.RunContainer)
+START_ACTIONS = (PrepareVolumes, CreateSandbox, RunContainer)
 UNBOUNDED = contextlib.nullcontext()
 
 SpawnTask = Callable[[Coroutine[Any, Any, None], str], object]
@@ -104,55 +118,55 @@ class ActionExecutor:
         self._spawn = spawn
         self._request_sync = request_sync
 
-    async def run(self, record: PodState, actions: tuple[Action, ...]) -> None:
+    async def run(self, pod_state: PodState, actions: tuple[Action, ...]) -> None:
         """Execute the actions in order. The first failure is recorded and ends the run, as does a deletion of the pod
         before its start."""
         does_io = self._runtime.does_io
-        for step in actions:
-            if does_io and type(step) in START_ACTIONS and self._is_pod_ending(record):
+        for action in actions:
+            if does_io and type(action) in START_ACTIONS and self._is_pod_ending(pod_state):
                 return
             try:
-                await ACTION_HANDLERS[type(step)](self, record, step)
+                await ACTION_HANDLERS[type(action)](self, pod_state, action)
             except RuntimeFailure as failure:
-                self._record_failure(record, step, failure)
+                self._record_failure(pod_state, action, failure)
                 return
 
-    def _is_pod_ending(self, record: PodState) -> bool:
+    def _is_pod_ending(self, pod_state: PodState) -> bool:
         """Whether the pod was deleted or evicted, or its node was stopped, while it waited for its start."""
-        return record.observed.is_ending(record.pod())
+        return pod_state.observed.is_ending(pod_state.pod())
 
-    def _record_failure(self, record: PodState, step: Action, failure: RuntimeFailure) -> None:
+    def _record_failure(self, pod_state: PodState, action: Action, failure: RuntimeFailure) -> None:
         now = self._clock.time()
-        if isinstance(step, action.RunContainer):
-            self._record_container_failure(record, step.name, failure, now)
+        if isinstance(action, RunContainer):
+            self._record_container_failure(pod_state, action.name, failure, now)
             return
-        reason = {action.PrepareVolumes: "FailedMount", action.CreateSandbox: "FailedCreatePodSandBox"}.get(
-            type(step), failure.reason
+        reason = {PrepareVolumes: "FailedMount", CreateSandbox: "FailedCreatePodSandBox"}.get(
+            type(action), failure.reason
         )
-        record.observed.failure = StartFailure(reason, failure.message, now, retry_at=now + RETRY_SECONDS)
-        self._reporter.warning(record, reason, failure.message)
+        pod_state.observed.failure = StartFailure(reason, failure.message, now, retry_at=now + RETRY_SECONDS)
+        self._reporter.warning(pod_state, reason, failure.message)
 
-    def _record_container_failure(self, record: PodState, name: str, failure: RuntimeFailure, now: float) -> None:
-        local_state = record.observed.container_state(name)
+    def _record_container_failure(self, pod_state: PodState, name: str, failure: RuntimeFailure, now: float) -> None:
+        local_state = pod_state.observed.container_state(name)
         if isinstance(failure, ImageFailure):
             local_state.image_backoff = increase_backoff(local_state.image_backoff, now)
             retry_at = now + local_state.image_backoff.seconds
             backoff_reason = "" if failure.reason in ("ErrImageNeverPull", "InvalidImageName") else "ImagePullBackOff"
             local_state.failure = StartFailure(failure.reason, failure.message, now, backoff_reason, retry_at)
-            self._reporter.warning(record, "Failed", failure.message, name)
-            self._reporter.warning(record, "Failed", f"Error: {failure.reason}", name)
+            self._reporter.warning(pod_state, "Failed", failure.message, name)
+            self._reporter.warning(pod_state, "Failed", f"Error: {failure.reason}", name)
             if backoff_reason:
-                container = record.pod().container(name)
+                container = pod_state.pod().container(name)
                 image = container.image if container is not None else ""
-                self._reporter.normal(record, "BackOff", f'Back-off pulling image "{image}"', name)
+                self._reporter.normal(pod_state, "BackOff", f'Back-off pulling image "{image}"', name)
             return
         local_state.failure = StartFailure(failure.reason, failure.message, now, retry_at=now + RETRY_SECONDS)
-        self._reporter.warning(record, "Failed", f"Error: {failure.message}", name)
+        self._reporter.warning(pod_state, "Failed", f"Error: {failure.message}", name)
 
-    def report_back_off(self, record: PodState, now: float) -> None:
+    def report_back_off(self, pod_state: PodState, now: float) -> None:
         """Record one Event for each exit after which the container's restart is delayed."""
-        pod, observed = record.pod(), record.observed
-        for name, local_state in observed.memory.items():
+        pod, observed = pod_state.pod(), pod_state.observed
+        for name, local_state in observed.container_states.items():
             container, current = pod.container(name), observed.containers.get(name)
             if (
                 container is None
@@ -166,56 +180,56 @@ class ActionExecutor:
                 pod, container, current.exit_code, init=init
             ):
                 local_state.reported = current.attempt
-                pod_text = f"{record.name}_{record.namespace}({record.uid})"
+                pod_text = f"{pod_state.name}_{pod_state.namespace}({pod_state.uid})"
                 message = f"Back-off restarting failed container {name} in pod {pod_text}"
-                self._reporter.warning(record, "BackOff", message, name)
+                self._reporter.warning(pod_state, "BackOff", message, name)
 
-    async def _prepare_volumes(self, record: PodState, step: action.PrepareVolumes) -> None:
-        obj = self._full_object_if_needed(record)
-        if obj and record.observed.failure is None:
+    async def _prepare_volumes(self, pod_state: PodState, action: PrepareVolumes) -> None:
+        obj = self._full_object_if_needed(pod_state)
+        if obj and pod_state.observed.failure is None:
             self._volume_manager.expire_cache()
-        await self._volume_manager.prepare_volumes(record.pod(), obj)
-        record.observed.volumes_ready = True
-        record.observed.failure = None
+        await self._volume_manager.prepare_volumes(pod_state.pod(), obj)
+        pod_state.observed.volumes_ready = True
+        pod_state.observed.failure = None
 
-    def _full_object_if_needed(self, record: PodState) -> dict[str, Any]:
-        if record.needs_object is None:
-            record.needs_object = self._volume_manager.needs_object(record.pod())
-        return record.object() if record.needs_object else {}
+    def _full_object_if_needed(self, pod_state: PodState) -> dict[str, Any]:
+        if pod_state.needs_object is None:
+            pod_state.needs_object = self._volume_manager.needs_object(pod_state.pod())
+        return pod_state.object() if pod_state.needs_object else {}
 
-    async def _create_sandbox(self, record: PodState, step: action.CreateSandbox) -> None:
-        obj = self._full_object_if_needed(record)
+    async def _create_sandbox(self, pod_state: PodState, action: CreateSandbox) -> None:
+        obj = self._full_object_if_needed(pod_state)
         if obj:
             self._check_runtime_support(obj["spec"], "FailedCreatePodSandBox")
-        pod, resize, pod_size = record.pod(), record.observed.resize, None
+        pod, resize, pod_size = pod_state.pod(), pod_state.observed.resize, None
         if resize is not None:
             pod, obj = with_granted_resources(pod, obj, resize)
             pod_size = resize.allocated.get(POD_LEVEL)
-        config = await self._volume_manager.build_sandbox_config(pod, obj, attempt=step.attempt)
+        config = await self._volume_manager.build_sandbox_config(pod, obj, attempt=action.attempt)
         async with self._sandboxes, self._runtime.starts or UNBOUNDED:
-            if self._runtime.does_io and self._is_pod_ending(record):
+            if self._runtime.does_io and self._is_pod_ending(pod_state):
                 return
             sandbox = await self._runtime.create_sandbox(config)
-        record.observed.sandbox = sandbox
-        record.observed.failure = None
+        pod_state.observed.sandbox = sandbox
+        pod_state.observed.failure = None
         if resize is not None and pod_size is not None:
-            self._resizer.record_actuated(record, resize, POD_LEVEL, pod_size)
-        self._warn_about_missing_features(record, obj, config, sandbox)
+            self._resizer.record_actuated(pod_state, resize, POD_LEVEL, pod_size)
+        self._warn_about_missing_features(pod_state, obj, config, sandbox)
 
     def _warn_about_missing_features(
-        self, record: PodState, obj: dict[str, Any], config: SandboxConfig, sandbox: Sandbox
+        self, pod_state: PodState, obj: dict[str, Any], config: SandboxConfig, sandbox: Sandbox
     ) -> None:
         """Record a warning Event for each feature that the pod asks for and does not get."""
         support, name = self._runtime.support, self._runtime.name
         if obj and (found := unenforced_fields(obj["spec"], support)):
-            self._reporter.warning(record, "NotEnforced", f"The {name} runtime does not enforce {'; '.join(found)}")
-        ports = config.ports if support.kernel_ports else ()
-        if self._host.ipv6 and not sandbox.ipv6 and not record.pod().spec.host_network:
+            self._reporter.warning(pod_state, "NotEnforced", f"The {name} runtime does not enforce {'; '.join(found)}")
+        ports = config.ports if support.kernel_forwards_ports else ()
+        if self._host.ipv6 and not sandbox.ipv6 and not pod_state.pod().spec.host_network:
             text = f"The network of the {name} runtime has no IPv6, so the pod has one address"
-            self._reporter.warning(record, "NoIPv6Address", text)
+            self._reporter.warning(pod_state, "NoIPv6Address", text)
             ports = tuple(port for port in ports if port.address != self._host.ipv6)
         for text in explain_unreachable_ports(ports, sandbox.addresses):
-            self._reporter.warning(record, "HostPortUnreachable", text)
+            self._reporter.warning(pod_state, "HostPortUnreachable", text)
 
     def _check_runtime_support(self, spec: dict[str, Any], reason: str) -> None:
         """Raise ``RuntimeFailure`` if the runtime does not support a field of a pod spec."""
@@ -223,56 +237,59 @@ class ActionExecutor:
         if unsupported:
             raise RuntimeFailure(reason, f"the {self._runtime.name} runtime does not support {'; '.join(unsupported)}")
 
-    async def _stop_sandbox(self, record: PodState, step: action.StopSandbox) -> None:
-        await self._runtime.stop_sandbox(record.uid)
+    async def _stop_sandbox(self, pod_state: PodState, action: StopSandbox) -> None:
+        await self._runtime.stop_sandbox(pod_state.uid)
         if isinstance(self._volume_manager, DeviceProvider):
-            await self._volume_manager.release(record.uid)
+            await self._volume_manager.release(pod_state.uid)
 
-    async def _run_container(self, record: PodState, step: action.RunContainer) -> None:
-        pod, observed = record.pod(), record.observed
-        obj = self._full_object_if_needed(record)
+    async def _run_container(self, pod_state: PodState, action: RunContainer) -> None:
+        pod, observed = pod_state.pod(), pod_state.observed
+        obj = self._full_object_if_needed(pod_state)
         resize, size = observed.resize, None
         if resize is not None:
             pod, obj = with_granted_resources(pod, obj, resize)
-            size = resize.allocated.get(step.name)
-        container = pod.container(step.name)
-        assert container is not None, step.name
+            size = resize.allocated.get(action.name)
+        container = pod.container(action.name)
+        assert container is not None, action.name
         # Ephemeral containers are added after the pod's spec was checked.
         if obj and container in pod.ephemeral_containers():
             self._check_runtime_support(
                 {"ephemeralContainers": obj["spec"]["ephemeralContainers"]}, "CreateContainerConfigError"
             )
-        image_id = await self._provide_image(record, container)
+        image_id = await self._provide_image(pod_state, container)
         config = await self._volume_manager.build_container_config(
-            pod, obj, step.name, attempt=step.attempt, image_id=image_id, sandbox=observed.sandbox
+            pod, obj, action.name, attempt=action.attempt, image_id=image_id, sandbox=observed.sandbox
         )
         async with self._runtime.starts or UNBOUNDED:
-            if self._runtime.does_io and self._is_pod_ending(record):
+            if self._runtime.does_io and self._is_pod_ending(pod_state):
                 return
-            container_id = await self._runtime.create_container(record.uid, config)
-            self._reporter.normal(record, "Created", f"Container created: {step.name}", step.name)
-            local_state = self._reset_for_attempt(record, container, step.attempt)
+            container_id = await self._runtime.create_container(pod_state.uid, config)
+            self._reporter.normal(pod_state, "Created", f"Container created: {action.name}", action.name)
+            local_state = self._reset_for_attempt(pod_state, container, action.attempt)
             await self._runtime.start_container(container_id)
         if resize is not None and size is not None:
-            self._resizer.record_actuated(record, resize, step.name, size)
-        self._reporter.normal(record, "Started", f"Container started: {step.name}", step.name)
+            self._resizer.record_actuated(pod_state, resize, action.name, size)
+        self._reporter.normal(pod_state, "Started", f"Container started: {action.name}", action.name)
         if local_state is not None and local_state.post_start:
             self._spawn(
-                self._run_post_start_hook(record, container, container_id), f"post-start {record.title} {step.name}"
+                self._run_post_start_hook(pod_state, container, container_id),
+                f"post-start {pod_state.title} {action.name}",
             )
 
-    async def _provide_image(self, record: PodState, container: Container) -> str:
-        find_logins, image = self._volume_manager.login_finder(record), container.image
+    async def _provide_image(self, pod_state: PodState, container: Container) -> str:
+        find_logins, image = self._volume_manager.login_finder(pod_state), container.image
         if find_logins is not None:
-            return await self._ensure_image_with_logins(record, container, find_logins)
-        local_state = record.observed.memory.get(container.name)
+            return await self._ensure_image_with_logins(pod_state, container, find_logins)
+        local_state = pod_state.observed.container_states.get(container.name)
         if local_state is not None and local_state.failure is not None and local_state.failure.backoff_reason:
-            self._reporter.normal(record, "Pulling", f'Pulling image "{image}"', container.name)
+            self._reporter.normal(pod_state, "Pulling", f'Pulling image "{image}"', container.name)
         image_id = await self._runtime.ensure_image(image, container.image_pull_policy)
-        self._reporter.normal(record, "Pulled", IMAGE_PRESENT_MESSAGE.format(image), container.name)
+        self._reporter.normal(pod_state, "Pulled", IMAGE_PRESENT_MESSAGE.format(image), container.name)
         return image_id
 
-    async def _ensure_image_with_logins(self, record: PodState, container: Container, find_logins: FindLogins) -> str:
+    async def _ensure_image_with_logins(
+        self, pod_state: PodState, container: Container, find_logins: FindLogins
+    ) -> str:
         """Provide an image, pulling it if needed. The runtime signals a pull by asking for credentials."""
         image, pull_start = container.image, 0.0
 
@@ -280,84 +297,93 @@ class ActionExecutor:
             nonlocal pull_start
             if not pull_start:
                 pull_start = self._clock.monotonic()
-                self._reporter.normal(record, "Pulling", f'Pulling image "{image}"', container.name)
+                self._reporter.normal(pod_state, "Pulling", f'Pulling image "{image}"', container.name)
             return await find_logins(name)
 
         image_id = await self._ensure_image(image, container.image_pull_policy, report_pull_and_find_logins)
         message = IMAGE_PRESENT_MESSAGE.format(image)
         if pull_start:
             message = f'Successfully pulled image "{image}" in {self._clock.monotonic() - pull_start:.3g}s'
-        self._reporter.normal(record, "Pulled", message, container.name)
+        self._reporter.normal(pod_state, "Pulled", message, container.name)
         return image_id
 
-    def _reset_for_attempt(self, record: PodState, container: Container, attempt: int) -> ContainerState | None:
+    def _reset_for_attempt(self, pod_state: PodState, container: Container, attempt: int) -> ContainerState | None:
         """Reset and return the kubelet's notes (``ContainerState``) on a container for a new attempt.
 
         Returns None for a first attempt that has no postStart hook and no notes yet.
         """
         has_hook = container.lifecycle is not None and container.lifecycle.post_start is not None
-        if attempt == 0 and not has_hook and container.name not in record.observed.memory:
+        if attempt == 0 and not has_hook and container.name not in pod_state.observed.container_states:
             return None
-        local_state = record.observed.container_state(container.name)
+        local_state = pod_state.observed.container_state(container.name)
         if attempt > 0:
             local_state.backoff = increase_backoff(local_state.backoff, self._clock.time())
-        local_state.failure, local_state.stopping, local_state.probing, local_state.unhealthy = None, None, None, ""
+        local_state.failure, local_state.stopping, local_state.probing, local_state.restart_reason = (
+            None,
+            None,
+            None,
+            "",
+        )
         local_state.attempt, local_state.post_start = attempt, has_hook
         return local_state
 
-    async def _run_post_start_hook(self, record: PodState, container: Container, container_id: str) -> None:
+    async def _run_post_start_hook(self, pod_state: PodState, container: Container, container_id: str) -> None:
         assert container.lifecycle is not None
         hook = container.lifecycle.post_start
         assert hook is not None
         error = await self._hooks.run(
-            container, hook, container_id=container_id, ip=self._pod_ip(record), seconds=HOOK_SECONDS
+            container, hook, container_id=container_id, ip=self._pod_ip(pod_state), seconds=HOOK_SECONDS
         )
-        local_state = record.observed.container_state(container.name)
+        local_state = pod_state.observed.container_state(container.name)
         local_state.post_start = False
         if error:
-            self._reporter.warning(record, "FailedPostStartHook", f"PostStartHook failed: {error}", container.name)
-            local_state.unhealthy = "FailedPostStartHook"
-        self._request_sync(record.uid)
+            self._reporter.warning(pod_state, "FailedPostStartHook", f"PostStartHook failed: {error}", container.name)
+            local_state.restart_reason = "FailedPostStartHook"
+        self._request_sync(pod_state.uid)
 
-    async def _stop_container(self, record: PodState, step: action.StopContainer) -> None:
+    async def _stop_container(self, pod_state: PodState, action: StopContainer) -> None:
         now = self._clock.time()
-        container = record.pod().container(step.name)
-        current = record.observed.containers[step.name]
-        local_state = record.observed.container_state(step.name)
+        container = pod_state.pod().container(action.name)
+        current = pod_state.observed.containers[action.name]
+        local_state = pod_state.observed.container_state(action.name)
         hook = container.lifecycle.pre_stop if container is not None and container.lifecycle is not None else None
-        local_state.stopping = StopProgress(now, step.deadline, hook=hook is not None and step.deadline > now)
-        self._reporter.normal(record, "Killing", step.message, step.name)
-        if step.deadline <= now:
+        local_state.stopping = StopProgress(
+            now, action.deadline, hook_running=hook is not None and action.deadline > now
+        )
+        self._reporter.normal(pod_state, "Killing", action.message, action.name)
+        if action.deadline <= now:
             await self._send_kill_signal(local_state, current.id)
         elif hook is not None and container is not None:
-            self._spawn(self._run_pre_stop_hook(record, container, current.id), f"pre-stop {record.title} {step.name}")
+            self._spawn(
+                self._run_pre_stop_hook(pod_state, container, current.id), f"pre-stop {pod_state.title} {action.name}"
+            )
         else:
             await self._send_stop_signal(local_state, current.id)
 
-    async def _run_pre_stop_hook(self, record: PodState, container: Container, container_id: str) -> None:
+    async def _run_pre_stop_hook(self, pod_state: PodState, container: Container, container_id: str) -> None:
         assert container.lifecycle is not None
-        hook, local_state = container.lifecycle.pre_stop, record.observed.container_state(container.name)
+        hook, local_state = container.lifecycle.pre_stop, pod_state.observed.container_state(container.name)
         assert hook is not None
         assert local_state.stopping is not None
         seconds = local_state.stopping.deadline - self._clock.time()
         error = await self._hooks.run(
-            container, hook, container_id=container_id, ip=self._pod_ip(record), seconds=seconds
+            container, hook, container_id=container_id, ip=self._pod_ip(pod_state), seconds=seconds
         )
         if error:
-            self._reporter.warning(record, "FailedPreStopHook", f"PreStopHook failed: {error}", container.name)
+            self._reporter.warning(pod_state, "FailedPreStopHook", f"PreStopHook failed: {error}", container.name)
         if local_state.stopping is not None:
-            local_state.stopping = replace(local_state.stopping, hook=False)
-            self._request_sync(record.uid)
+            local_state.stopping = replace(local_state.stopping, hook_running=False)
+            self._request_sync(pod_state.uid)
 
-    async def _signal_container(self, record: PodState, step: action.SignalContainer) -> None:
-        local_state = record.observed.container_state(step.name)
+    async def _signal_container(self, pod_state: PodState, action: SignalContainer) -> None:
+        local_state = pod_state.observed.container_state(action.name)
         assert local_state.stopping is not None
         local_state.stopping = replace(local_state.stopping, spared_until=self._clock.time() + MIN_GRACE_SECONDS)
-        await self._send_stop_signal(local_state, record.observed.containers[step.name].id)
+        await self._send_stop_signal(local_state, pod_state.observed.containers[action.name].id)
 
-    async def _kill_container(self, record: PodState, step: action.KillContainer) -> None:
+    async def _kill_container(self, pod_state: PodState, action: KillContainer) -> None:
         await self._send_kill_signal(
-            record.observed.container_state(step.name), record.observed.containers[step.name].id
+            pod_state.observed.container_state(action.name), pod_state.observed.containers[action.name].id
         )
 
     async def _send_stop_signal(self, local_state: ContainerState, container_id: str) -> None:
@@ -366,73 +392,75 @@ class ActionExecutor:
         start_time = self._clock.monotonic()
         await self._runtime.stop_container(container_id)
         if self._runtime.does_io:
-            local_state.stopping = replace(stopping, late=self._clock.monotonic() - start_time)
+            local_state.stopping = replace(stopping, signal_delay_seconds=self._clock.monotonic() - start_time)
 
     async def _send_kill_signal(self, local_state: ContainerState, container_id: str) -> None:
         assert local_state.stopping is not None
         local_state.stopping = replace(local_state.stopping, asked=True, killed=True)
         await self._runtime.kill_container(container_id)
 
-    async def _remove_container(self, record: PodState, step: action.RemoveContainer) -> None:
-        await self._runtime.remove_container(step.container_id)
+    async def _remove_container(self, pod_state: PodState, action: RemoveContainer) -> None:
+        await self._runtime.remove_container(action.container_id)
 
-    async def _resize_container(self, record: PodState, step: action.ResizeContainer) -> None:
-        await self._resizer.resize_container(record, step.name)
+    async def _resize_container(self, pod_state: PodState, action: ResizeContainer) -> None:
+        await self._resizer.resize_container(pod_state, action.name)
 
-    async def _resize_pod(self, record: PodState, step: action.ResizePod) -> None:
-        await self._resizer.resize_pod(record, grow=step.grow)
+    async def _resize_pod(self, pod_state: PodState, action: ResizePod) -> None:
+        await self._resizer.resize_pod(pod_state, grow=action.grow)
 
-    async def _reset_containers(self, record: PodState, step: action.ResetContainers) -> None:
-        for name, container in record.observed.containers.items():
-            local_state = record.observed.container_state(name)
+    async def _reset_containers(self, pod_state: PodState, action: ResetContainers) -> None:
+        for name, container in pod_state.observed.containers.items():
+            local_state = pod_state.observed.container_state(name)
             local_state.next_attempt = container.attempt + 1
             local_state.backoff = increase_backoff(local_state.backoff, self._clock.time())
-        for container_id in step.container_ids:
+        for container_id in action.container_ids:
             await self._runtime.remove_container(container_id)
 
-    async def _remove_pod(self, record: PodState, step: action.RemovePod) -> None:
-        if not record.observed.gone and (
-            self._runtime.does_io or self._reporter.is_detailed or _needs_last_status(record)
+    async def _remove_pod(self, pod_state: PodState, action: RemovePod) -> None:
+        if not pod_state.observed.object_deleted and (
+            self._runtime.does_io or self._reporter.is_detailed or _needs_last_status(pod_state)
         ):
-            record.final_status = encode_part(pod_status(record.pod(), record.observed, self._host, self._clock.time()))
-        await self._runtime.remove_pod(record.uid)
-        await self._volume_manager.remove_volumes(record.uid)
-        if record.observed.gone:
-            record.finished = True
+            pod_state.final_status = encode_part(
+                build_pod_status(pod_state.pod(), pod_state.observed, self._host, self._clock.time())
+            )
+        await self._runtime.remove_pod(pod_state.uid)
+        await self._volume_manager.remove_volumes(pod_state.uid)
+        if pod_state.observed.object_deleted:
+            pod_state.finished = True
 
-    async def _delete_pod(self, record: PodState, step: action.DeletePod) -> None:
-        record.finished = True
+    async def _delete_pod(self, pod_state: PodState, action: DeletePod) -> None:
+        pod_state.finished = True
 
-    def _pod_ip(self, record: PodState) -> str:
-        sandbox = record.observed.sandbox
+    def _pod_ip(self, pod_state: PodState) -> str:
+        sandbox = pod_state.observed.sandbox
         return sandbox.ip if sandbox is not None and sandbox.ip else self._host.ip
 
 
-def _needs_last_status(record: PodState) -> bool:
+def _needs_last_status(pod_state: PodState) -> bool:
     """Whether a pod gets a last status before its object is deleted even on a node of a large simulated cluster.
 
     Finalizers, Jobs and failures need it. It is skipped for a pod with ``restartPolicy: Always`` whose containers
     exited with 0, which saves one of the three writes of a deletion.
     """
-    pod = record.pod()
+    pod = pod_state.pod()
     if pod.metadata.finalizers or pod.spec.restart_policy != "Always":
         return True
-    return any(container.exit_code for container in record.observed.containers.values())
+    return any(container.exit_code for container in pod_state.observed.containers.values())
 
 
 ACTION_HANDLERS: dict[type[Action], Callable[[ActionExecutor, PodState, Any], Coroutine[Any, Any, None]]] = {
-    action.PrepareVolumes: ActionExecutor._prepare_volumes,
-    action.CreateSandbox: ActionExecutor._create_sandbox,
-    action.StopSandbox: ActionExecutor._stop_sandbox,
-    action.RunContainer: ActionExecutor._run_container,
-    action.StopContainer: ActionExecutor._stop_container,
-    action.SignalContainer: ActionExecutor._signal_container,
-    action.KillContainer: ActionExecutor._kill_container,
-    action.RemoveContainer: ActionExecutor._remove_container,
-    action.ResetContainers: ActionExecutor._reset_containers,
-    action.ResizeContainer: ActionExecutor._resize_container,
-    action.ResizePod: ActionExecutor._resize_pod,
-    action.RemovePod: ActionExecutor._remove_pod,
-    action.DeletePod: ActionExecutor._delete_pod,
+    PrepareVolumes: ActionExecutor._prepare_volumes,
+    CreateSandbox: ActionExecutor._create_sandbox,
+    StopSandbox: ActionExecutor._stop_sandbox,
+    RunContainer: ActionExecutor._run_container,
+    StopContainer: ActionExecutor._stop_container,
+    SignalContainer: ActionExecutor._signal_container,
+    KillContainer: ActionExecutor._kill_container,
+    RemoveContainer: ActionExecutor._remove_container,
+    ResetContainers: ActionExecutor._reset_containers,
+    ResizeContainer: ActionExecutor._resize_container,
+    ResizePod: ActionExecutor._resize_pod,
+    RemovePod: ActionExecutor._remove_pod,
+    DeletePod: ActionExecutor._delete_pod,
 }
 """The method that executes each action."""

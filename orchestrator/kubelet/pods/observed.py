@@ -29,22 +29,24 @@ class StartFailure(msgspec.Struct, frozen=True, gc=False):
 
 
 class StopProgress(msgspec.Struct, frozen=True, gc=False):
-    """How far a container is stopped: ``hook`` while preStop runs, ``asked`` after the stop signal, then ``killed``."""
+    """How far a container is stopped: ``hook_running`` while preStop runs, ``asked`` after the stop signal, then
+    ``killed``."""
 
     since: float
     deadline: float
-    hook: bool = False
+    hook_running: bool = False
     asked: bool = False
     killed: bool = False
     spared_until: float = 0.0
     """The container is not killed before this time: if its hook took the whole grace period, it can still end by the
     stop signal."""
-    late: float = 0.0
+    signal_delay_seconds: float = 0.0
     """The seconds that the runtime needed to send the stop signal. They do not count for the grace period."""
 
 
 class ContainerState(msgspec.Struct, gc=False):
-    """The kubelet's notes on a container. The fields from ``stopping`` to ``unhealthy`` are reset for each attempt."""
+    """The kubelet's notes on a container. The fields from ``stopping`` to ``restart_reason`` are reset for each
+    attempt."""
 
     backoff: Backoff = Backoff()
     image_backoff: Backoff = Backoff()
@@ -54,7 +56,7 @@ class ContainerState(msgspec.Struct, gc=False):
     post_start: bool = False
     """The postStart hook is still running."""
     probing: ProbingState | None = None
-    unhealthy: str = ""
+    restart_reason: str = ""
     """Why the container must be restarted; empty if it need not."""
     next_attempt: int = 0
     """The attempt number to use next if all earlier attempts were removed from the runtime."""
@@ -76,20 +78,20 @@ class TerminationVerdict(msgspec.Struct, frozen=True, gc=False):
 class ObservedPod(msgspec.Struct, gc=False):
     """The observed state of one pod.
 
-    ``containers`` holds the latest attempt of each container by name, ``former`` the one before it.
+    ``containers`` holds the latest attempt of each container by name, ``previous_containers`` the one before it.
     """
 
     start_time: float
     sandbox: Sandbox | None = None
     containers: dict[str, RuntimeContainer] = {}
-    former: dict[str, RuntimeContainer] = {}
-    memory: dict[str, ContainerState] = {}
+    previous_containers: dict[str, RuntimeContainer] = {}
+    container_states: dict[str, ContainerState] = {}
     volumes_ready: bool = False
     failure: StartFailure | None = None
     """A failure of the pod's volumes or sandbox."""
     verdict: TerminationVerdict | None = None
     terminating_since: float | None = None
-    gone: bool = False
+    object_deleted: bool = False
     """The API object no longer exists."""
     resize: ResizeState | None = None
     """The state of an unfinished in-place resize; None if the containers have the resources in the spec."""
@@ -99,7 +101,7 @@ class ObservedPod(msgspec.Struct, gc=False):
     def update_from_runtime(self, runtime_pod: RuntimePod | None) -> None:
         """Store the runtime's report. None: the runtime does not have the pod."""
         if runtime_pod is None:
-            self.sandbox, self.containers, self.former = None, {}, {}
+            self.sandbox, self.containers, self.previous_containers = None, {}, {}
             return
         self.sandbox = runtime_pod.sandbox
         containers: dict[str, RuntimeContainer] = {}
@@ -109,19 +111,19 @@ class ObservedPod(msgspec.Struct, gc=False):
             if before is not None:
                 former[container.name] = before
             containers[container.name] = container
-        self.containers, self.former = containers, former or NO_CONTAINERS
+        self.containers, self.previous_containers = containers, former or NO_CONTAINERS
 
     def container_state(self, name: str) -> ContainerState:
         """The notes on a container, created at the first call."""
-        state = self.memory.get(name)
+        state = self.container_states.get(name)
         if state is None:
-            state = self.memory[name] = ContainerState()
+            state = self.container_states[name] = ContainerState()
         return state
 
     def is_ending(self, pod: view.Pod) -> bool:
         """Whether the pod has to stop, regardless of the state of its containers."""
         deleting = pod.metadata.deletion_timestamp is not None
-        return deleting or self.gone or self.verdict is not None or self.stop_by is not None
+        return deleting or self.object_deleted or self.verdict is not None or self.stop_by is not None
 
     def has_running_container(self) -> bool:
         """Whether any container runs."""
@@ -136,7 +138,7 @@ class ObservedPod(msgspec.Struct, gc=False):
         current = self.containers.get(container.name)
         if current is None or current.state is not RunState.RUNNING:
             return False
-        state = self.memory.get(container.name)
+        state = self.container_states.get(container.name)
         if state is None:
             return container.startup_probe is None
         if state.post_start:
@@ -151,5 +153,5 @@ class ObservedPod(msgspec.Struct, gc=False):
         """Whether the readiness probe, if any, passes."""
         if container.readiness_probe is None:
             return True
-        state = self.memory.get(container.name)
+        state = self.container_states.get(container.name)
         return state is not None and state.probing is not None and state.probing.ready

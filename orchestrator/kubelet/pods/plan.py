@@ -51,38 +51,38 @@ class _PlanBuilder:
 
 def plan_pod(pod: Pod, observed: ObservedPod, now: float) -> PodPlan:
     """Plan the next actions for ``pod``. There are none if it is as specified."""
-    steps = _PlanBuilder()
+    builder = _PlanBuilder()
     if _must_end(pod, observed):
-        plan_termination(pod, observed, now, steps)
-        return steps.build()
-    overdue = _check_active_deadline(pod, observed, now, steps)
+        plan_termination(pod, observed, now, builder)
+        return builder.build()
+    overdue = _check_active_deadline(pod, observed, now, builder)
     if overdue is not None:
         return PodPlan(verdict=overdue)
     if has_ended(pod, observed):
-        plan_termination(pod, observed, now, steps)
-        return steps.build()
+        plan_termination(pod, observed, now, builder)
+        return builder.build()
     source = find_restart_all_trigger(pod, observed)
     if source is None:
-        _plan_running(pod, observed, now, steps)
+        _plan_running(pod, observed, now, builder)
     else:
-        _plan_reset(source, observed, now, steps)
-    return steps.build()
+        _plan_reset(source, observed, now, builder)
+    return builder.build()
 
 
-def _plan_reset(source: RuntimeContainer, observed: ObservedPod, now: float, steps: _PlanBuilder) -> None:
+def _plan_reset(source: RuntimeContainer, observed: ObservedPod, now: float, builder: _PlanBuilder) -> None:
     """Kill and remove all containers, after the back-off of ``source``, whose exit triggered the pod's restart."""
-    due = next_restart_time(observed.memory.get(source.name), source)
+    due = next_restart_time(observed.container_states.get(source.name), source)
     if now < due:
-        steps.wake_up_at(due)
+        builder.wake_up_at(due)
         return
     alive = [container.name for container in observed.containers.values() if container.state is RunState.RUNNING]
     for name in alive:
         plan_container_stop(
-            name, observed, now, now, steps, f"Container {name} is restarted with all others of the pod"
+            name, observed, now, now, builder, f"Container {name} is restarted with all others of the pod"
         )
     if not alive:
-        all_attempts = (*observed.former.values(), *observed.containers.values())
-        steps.actions.append(action.ResetContainers(tuple(container.id for container in all_attempts)))
+        all_attempts = (*observed.previous_containers.values(), *observed.containers.values())
+        builder.actions.append(action.ResetContainers(tuple(container.id for container in all_attempts)))
 
 
 def _must_end(pod: Pod, observed: ObservedPod) -> bool:
@@ -90,7 +90,7 @@ def _must_end(pod: Pod, observed: ObservedPod) -> bool:
 
 
 def _check_active_deadline(
-    pod: Pod, observed: ObservedPod, now: float, steps: _PlanBuilder
+    pod: Pod, observed: ObservedPod, now: float, builder: _PlanBuilder
 ) -> TerminationVerdict | None:
     seconds = pod.spec.active_deadline_seconds
     if seconds is None:
@@ -98,47 +98,47 @@ def _check_active_deadline(
     deadline = observed.start_time + seconds
     if now >= deadline:
         return TerminationVerdict("DeadlineExceeded", DEADLINE_MESSAGE)
-    steps.wake_up_at(deadline)
+    builder.wake_up_at(deadline)
     return None
 
 
-def _plan_running(pod: Pod, observed: ObservedPod, now: float, steps: _PlanBuilder) -> None:
+def _plan_running(pod: Pod, observed: ObservedPod, now: float, builder: _PlanBuilder) -> None:
     failure = observed.failure
     if failure is not None and now < failure.retry_at:
-        steps.wake_up_at(failure.retry_at)
+        builder.wake_up_at(failure.retry_at)
         return
     if not observed.volumes_ready:
-        steps.actions.append(action.PrepareVolumes())
+        builder.actions.append(action.PrepareVolumes())
     sandbox = observed.sandbox
     if sandbox is None or not sandbox.ready:
-        if _stop_orphaned_containers(observed, now, steps):
+        if _stop_orphaned_containers(observed, now, builder):
             return
         if sandbox is not None:
-            steps.actions.append(action.StopSandbox())
-        steps.actions.append(action.CreateSandbox(0 if sandbox is None else sandbox.attempt + 1))
-    if _plan_init(pod, observed, now, steps):
+            builder.actions.append(action.StopSandbox())
+        builder.actions.append(action.CreateSandbox(0 if sandbox is None else sandbox.attempt + 1))
+    if _plan_init(pod, observed, now, builder):
         for container in pod.spec.containers:
-            _plan_container(pod, container, observed, now, steps)
+            _plan_container(pod, container, observed, now, builder)
         for container in pod.ephemeral_containers():
             if container.name not in observed.containers:
-                _plan_container_start(container, observed, now, steps)
+                _plan_container_start(container, observed, now, builder)
     if observed.resize is not None and sandbox is not None and sandbox.ready:
-        plan_pod_level_resize(observed.resize, now, steps)
+        plan_pod_level_resize(observed.resize, now, builder)
 
 
-def _stop_orphaned_containers(observed: ObservedPod, now: float, steps: _PlanBuilder) -> bool:
+def _stop_orphaned_containers(observed: ObservedPod, now: float, builder: _PlanBuilder) -> bool:
     """Stop the containers of a lost sandbox. False if none runs."""
     any_running = False
     for container in observed.containers.values():
         if container.state is RunState.RUNNING:
             plan_container_stop(
-                container.name, observed, now, now, steps, "The pod's sandbox is gone, its containers are restarted"
+                container.name, observed, now, now, builder, "The pod's sandbox is gone, its containers are restarted"
             )
             any_running = True
     return any_running
 
 
-def _plan_init(pod: Pod, observed: ObservedPod, now: float, steps: _PlanBuilder) -> bool:
+def _plan_init(pod: Pod, observed: ObservedPod, now: float, builder: _PlanBuilder) -> bool:
     """Plan the init containers. True if the main containers may run."""
     init = pod.spec.init_containers
     if not init:
@@ -146,7 +146,7 @@ def _plan_init(pod: Pod, observed: ObservedPod, now: float, steps: _PlanBuilder)
     mains_began = any(main_container.name in observed.containers for main_container in pod.spec.containers)
     for container in init:
         if is_sidecar(container):
-            _plan_container(pod, container, observed, now, steps, init=True)
+            _plan_container(pod, container, observed, now, builder, init=True)
             if not mains_began and not observed.has_started(container):
                 return False
             continue
@@ -154,81 +154,81 @@ def _plan_init(pod: Pod, observed: ObservedPod, now: float, steps: _PlanBuilder)
             continue
         current = observed.containers.get(container.name)
         if current is None or current.state is not RunState.EXITED or current.exit_code != 0:
-            _plan_container(pod, container, observed, now, steps, init=True)
+            _plan_container(pod, container, observed, now, builder, init=True)
             return False
     return True
 
 
 def _plan_container(
-    pod: Pod, container: Container, observed: ObservedPod, now: float, steps: _PlanBuilder, *, init: bool = False
+    pod: Pod, container: Container, observed: ObservedPod, now: float, builder: _PlanBuilder, *, init: bool = False
 ) -> None:
     current = observed.containers.get(container.name)
     if current is None:
-        _plan_container_start(container, observed, now, steps, _first_attempt(pod, container, observed))
+        _plan_container_start(container, observed, now, builder, _first_attempt(pod, container, observed))
     elif current.state is RunState.EXITED:
-        _plan_container_restart(pod, container, observed, now, steps, init=init)
+        _plan_container_restart(pod, container, observed, now, builder, init=init)
     elif current.state is RunState.RUNNING:
-        _plan_running_container(pod, container, observed, now, steps)
+        _plan_running_container(pod, container, observed, now, builder)
     elif not current.starting:  # A previous kubelet died after it created the container and before it started it.
-        steps.actions.append(action.RemoveContainer(current.id))
-        _plan_container_start(container, observed, now, steps, current.attempt)
+        builder.actions.append(action.RemoveContainer(current.id))
+        _plan_container_start(container, observed, now, builder, current.attempt)
 
 
 def _first_attempt(pod: Pod, container: Container, observed: ObservedPod) -> int:
     """The attempt number for a container that is not in the runtime. The restart count continues across reboots."""
-    local_state = observed.memory.get(container.name)
+    local_state = observed.container_states.get(container.name)
     if local_state is not None and local_state.next_attempt:
         return local_state.next_attempt
-    last_status = pod.known_status(container.name)
+    last_status = pod.last_container_status(container.name)
     return int(last_status.get("restartCount", 0)) + 1 if last_status.get("containerID") else 0
 
 
 def _plan_container_start(
-    container: Container, observed: ObservedPod, now: float, steps: _PlanBuilder, attempt: int = 0
+    container: Container, observed: ObservedPod, now: float, builder: _PlanBuilder, attempt: int = 0
 ) -> None:
-    local_state = observed.memory.get(container.name)
+    local_state = observed.container_states.get(container.name)
     failure = None if local_state is None else local_state.failure
     if failure is not None and now < failure.retry_at:
-        steps.wake_up_at(failure.retry_at)
+        builder.wake_up_at(failure.retry_at)
     else:
-        steps.actions.append(action.RunContainer(container.name, attempt))
+        builder.actions.append(action.RunContainer(container.name, attempt))
 
 
 def _plan_container_restart(
-    pod: Pod, container: Container, observed: ObservedPod, now: float, steps: _PlanBuilder, *, init: bool
+    pod: Pod, container: Container, observed: ObservedPod, now: float, builder: _PlanBuilder, *, init: bool
 ) -> None:
     current = observed.containers[container.name]
-    local_state = observed.memory.get(container.name)
+    local_state = observed.container_states.get(container.name)
     # The restart policy applies even if the kubelet stopped the container for a changed image or a failed probe.
     if not should_restart(pod, container, current.exit_code, init=init):
         return
     due = next_restart_time(local_state, current)
     if now < due:
-        steps.wake_up_at(due)
+        builder.wake_up_at(due)
         return
-    former = observed.former.get(container.name)
+    former = observed.previous_containers.get(container.name)
     if former is not None:
-        steps.actions.append(action.RemoveContainer(former.id))
-    _plan_container_start(container, observed, now, steps, current.attempt + 1)
+        builder.actions.append(action.RemoveContainer(former.id))
+    _plan_container_start(container, observed, now, builder, current.attempt + 1)
 
 
 def _plan_running_container(
-    pod: Pod, container: Container, observed: ObservedPod, now: float, steps: _PlanBuilder
+    pod: Pod, container: Container, observed: ObservedPod, now: float, builder: _PlanBuilder
 ) -> None:
-    local_state = observed.memory.get(container.name)
+    local_state = observed.container_states.get(container.name)
     restart_reason = _restart_reason(container, observed, local_state)
     if not restart_reason and observed.resize is not None:
-        restart_reason = plan_resize(container, observed.resize, now, steps)
+        restart_reason = plan_resize(container, observed.resize, now, builder)
     if restart_reason:
         plan_container_stop(
-            container.name, observed, now, now + _restart_grace(pod, container, local_state), steps, restart_reason
+            container.name, observed, now, now + _restart_grace(pod, container, local_state), builder, restart_reason
         )
 
 
 def _restart_reason(container: Container, observed: ObservedPod, local_state: ContainerState | None) -> str:
     if observed.containers[container.name].image != container.image:
         return f"Container {container.name} definition changed, will be restarted"
-    return "" if local_state is None else local_state.unhealthy
+    return "" if local_state is None else local_state.restart_reason
 
 
 def _restart_grace(pod: Pod, container: Container, local_state: ContainerState | None) -> float:

@@ -253,7 +253,7 @@ class Pod(msgspec.Struct, frozen=True, gc=False):
     def ephemeral_containers(self) -> list[Container]:
         return self.spec.ephemeral_containers or []
 
-    def every_container(self) -> list[Container]:
+    def all_containers(self) -> list[Container]:
         """Init, main and ephemeral containers, in the order of the status."""
         if self.spec.init_containers is None and self.spec.ephemeral_containers is None:
             return self.spec.containers
@@ -266,7 +266,7 @@ class Pod(msgspec.Struct, frozen=True, gc=False):
         others = (*self.init_containers(), *self.ephemeral_containers())
         return next((candidate for candidate in others if candidate.name == name), None)
 
-    def known_status(self, name: str) -> Object:
+    def last_container_status(self, name: str) -> Object:
         """The last written status of a container that was created; empty if there is none."""
         if "containerStatuses" not in self.status:
             return {}

@@ -131,13 +131,13 @@ def restore_resize(pod: Pod) -> ResizeState | None:
     return None if wanted == allocated == actuated else ResizeState(allocated, actuated)
 
 
-def is_done(resize: ResizeState, running: Iterable[str]) -> bool:
+def is_resize_done(resize: ResizeState, running: Iterable[str]) -> bool:
     """Whether these running containers, and the pod if ``POD_LEVEL`` is among them, have what was granted. Other
     containers get their new size when they start."""
     return all(resize.actuated.get(name) == resize.allocated.get(name) for name in running)
 
 
-def plan_resize(container: Container, resize: ResizeState, now: float, steps: PlanSink) -> str:
+def plan_resize(container: Container, resize: ResizeState, now: float, builder: PlanSink) -> str:
     """Plan the resize of a running container. Returns why it must be restarted instead; "" if it need not."""
     actuated, allocated = (
         resize.actuated.get(container.name, NO_RESOURCES),
@@ -150,13 +150,13 @@ def plan_resize(container: Container, resize: ResizeState, now: float, steps: Pl
     if any(_request_and_limit(actuated, item) != _request_and_limit(allocated, item) for item in restarting):
         return f"Container {container.name} resize requires restart"
     if now < resize.retry_at:
-        steps.wake_up_at(resize.retry_at)
+        builder.wake_up_at(resize.retry_at)
     else:
-        steps.actions.append(action.ResizeContainer(container.name))
+        builder.actions.append(action.ResizeContainer(container.name))
     return ""
 
 
-def plan_pod_level_resize(resize: ResizeState, now: float, steps: PlanSink) -> None:
+def plan_pod_level_resize(resize: ResizeState, now: float, builder: PlanSink) -> None:
     """Plan the change of the pod-level resources.
 
     The containers must never have more than the pod, so the pod grows before they do and shrinks after they do.
@@ -164,10 +164,10 @@ def plan_pod_level_resize(resize: ResizeState, now: float, steps: PlanSink) -> N
     if resize.actuated.get(POD_LEVEL) == resize.allocated.get(POD_LEVEL):
         return
     if now < resize.retry_at:
-        steps.wake_up_at(resize.retry_at)
+        builder.wake_up_at(resize.retry_at)
     else:
-        steps.actions.insert(0, action.ResizePod(grow=True))
-        steps.actions.append(action.ResizePod(grow=False))
+        builder.actions.insert(0, action.ResizePod(grow=True))
+        builder.actions.append(action.ResizePod(grow=False))
 
 
 def _request_and_limit(resources: Resources, item: str) -> tuple[object, object]:
@@ -265,7 +265,7 @@ def pod_size(spec: PodSpec, resources: ResourcesByContainer) -> ContainerSize | 
     return ContainerSize(cpu, pod_requests(spec, resources)["cpu"], memory)
 
 
-def max_size(first: ContainerSize, second: ContainerSize) -> ContainerSize:
+def max_container_size(first: ContainerSize, second: ContainerSize) -> ContainerSize:
     """The larger of the two sizes in each request and limit. A limit of 0 means unlimited, so it is the largest."""
     limits = [
         0 if 0 in pair else max(pair)

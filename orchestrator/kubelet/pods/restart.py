@@ -41,7 +41,7 @@ def find_restart_all_trigger(pod: Pod, observed: ObservedPod) -> RuntimeContaine
     none."""
     if not observed.containers:
         return None
-    for container in pod.every_container():
+    for container in pod.all_containers():
         if not container.restart_policy_rules:
             continue
         current = observed.containers.get(container.name)

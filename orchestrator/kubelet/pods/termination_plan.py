@@ -21,13 +21,13 @@ class PlanSink(Protocol):
     def wake_up_at(self, timestamp: float) -> None: ...
 
 
-def plan_termination(pod: Pod, observed: ObservedPod, now: float, steps: PlanSink) -> None:
+def plan_termination(pod: Pod, observed: ObservedPod, now: float, builder: PlanSink) -> None:
     """Stop the running containers. Once none runs, clean up; a pod that is not deleted keeps its logs.
 
     Sandboxes of a node that stops are removed later, together with their containers.
     """
     since = now if observed.terminating_since is None else observed.terminating_since
-    deadline = since if observed.gone else since + pod.grace_seconds()
+    deadline = since if observed.object_deleted else since + pod.grace_seconds()
     if observed.stop_by is not None:
         deadline = min(deadline, observed.stop_by)
     if observed.verdict is not None and observed.verdict.grace_seconds is not None:
@@ -36,50 +36,52 @@ def plan_termination(pod: Pod, observed: ObservedPod, now: float, steps: PlanSin
     alive = [container.name for container in observed.containers.values() if container.state is RunState.RUNNING]
     mains = [name for name in alive if name not in sidecars]
     for name in mains:
-        plan_container_stop(name, observed, now, deadline, steps, f"Stopping container {name}")
+        plan_container_stop(name, observed, now, deadline, builder, f"Stopping container {name}")
     if mains:
         if now < deadline:
-            _plan_sidecar_pre_stop(pod, observed, deadline, steps)
+            _plan_sidecar_pre_stop(pod, observed, deadline, builder)
         return
     last = next((name for name in reversed(sidecars) if name in alive), None)
     if last is not None:
-        deadline = max(deadline, now + MIN_GRACE_SECONDS) if not observed.gone else now
-        plan_container_stop(last, observed, now, deadline, steps, f"Stopping container {last}")
+        deadline = max(deadline, now + MIN_GRACE_SECONDS) if not observed.object_deleted else now
+        plan_container_stop(last, observed, now, deadline, builder, f"Stopping container {last}")
         return
-    if pod.deleting or observed.gone:
-        steps.actions.append(action.RemovePod())
-        if not observed.gone:
-            steps.actions.append(action.DeletePod())
+    if pod.deleting or observed.object_deleted:
+        builder.actions.append(action.RemovePod())
+        if not observed.object_deleted:
+            builder.actions.append(action.DeletePod())
     elif observed.stop_by is None and observed.sandbox is not None and observed.sandbox.ready:
-        steps.actions.append(action.StopSandbox())
+        builder.actions.append(action.StopSandbox())
 
 
-def _plan_sidecar_pre_stop(pod: Pod, observed: ObservedPod, deadline: float, steps: PlanSink) -> None:
+def _plan_sidecar_pre_stop(pod: Pod, observed: ObservedPod, deadline: float, builder: PlanSink) -> None:
     """Run the preStop hooks of sidecars while the main containers stop. The stop signal waits for its turn."""
     for container in pod.init_containers():
-        local_state = observed.memory.get(container.name)
+        local_state = observed.container_states.get(container.name)
         begun = local_state is not None and local_state.stopping is not None
         has_hook = container.lifecycle is not None and container.lifecycle.pre_stop is not None
         if has_hook and not begun and is_sidecar(container) and observed.is_running(container.name):
-            steps.actions.append(action.StopContainer(container.name, deadline, f"Stopping container {container.name}"))
+            builder.actions.append(
+                action.StopContainer(container.name, deadline, f"Stopping container {container.name}")
+            )
 
 
 def plan_container_stop(
-    name: str, observed: ObservedPod, now: float, deadline: float, steps: PlanSink, message: str
+    name: str, observed: ObservedPod, now: float, deadline: float, builder: PlanSink, message: str
 ) -> None:
     """Plan the next step to stop a running container. If it is already stopping, the earlier deadline applies."""
-    local_state = observed.memory.get(name)
+    local_state = observed.container_states.get(name)
     stopping = None if local_state is None else local_state.stopping
     if stopping is None:
-        steps.actions.append(action.StopContainer(name, deadline, message))
+        builder.actions.append(action.StopContainer(name, deadline, message))
         return
-    deadline = max(min(deadline, stopping.deadline), stopping.spared_until) + stopping.late
+    deadline = max(min(deadline, stopping.deadline), stopping.spared_until) + stopping.signal_delay_seconds
     if stopping.killed:
         return
     if now >= deadline:
         force = stopping.asked or deadline <= stopping.since
-        steps.actions.append(action.KillContainer(name) if force else action.SignalContainer(name))
+        builder.actions.append(action.KillContainer(name) if force else action.SignalContainer(name))
         return
-    if not stopping.hook and not stopping.asked:
-        steps.actions.append(action.SignalContainer(name))
-    steps.wake_up_at(deadline)
+    if not stopping.hook_running and not stopping.asked:
+        builder.actions.append(action.SignalContainer(name))
+    builder.wake_up_at(deadline)

@@ -27,22 +27,22 @@ class WakeQueue:
         self._armed_for: float | None = None
         self._timer: Handle | None = None
 
-    def schedule(self, record: PodState) -> None:
-        if record.wake_at is not None:
-            heapq.heappush(self._heap, (record.wake_at, record.uid))
+    def schedule(self, pod_state: PodState) -> None:
+        if pod_state.wake_at is not None:
+            heapq.heappush(self._heap, (pod_state.wake_at, pod_state.uid))
             self._arm_timer()
 
-    def pop_due(self, records: dict[str, PodState]) -> list[PodState]:
+    def pop_due(self, pod_states: dict[str, PodState]) -> list[PodState]:
         """The pods whose wake-up time has come. Arms the timer for the next."""
         now = self._clock.time()
         self._armed_for = None
         due_records: list[PodState] = []
         while self._heap and self._heap[0][0] <= now:
             wake_at, uid = heapq.heappop(self._heap)
-            record = records.get(uid)
-            if record is not None and record.wake_at == wake_at:
-                record.wake_at = None
-                due_records.append(record)
+            pod_state = pod_states.get(uid)
+            if pod_state is not None and pod_state.wake_at == wake_at:
+                pod_state.wake_at = None
+                due_records.append(pod_state)
         self._arm_timer()
         return due_records
 

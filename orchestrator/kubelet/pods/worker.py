@@ -44,47 +44,47 @@ class PodWorker:
         self._clock = clock
         self.terminations = TerminationCounter()
 
-    async def sync_pod(self, record: PodState) -> None:
+    async def sync_pod(self, pod_state: PodState) -> None:
         """Do all that can be done for the pod now, set ``record.wake_at`` and mark the status for writing."""
-        record.plan_at, record.probed = None, ()
+        pod_state.plan_at, pod_state.probed = None, ()
         for _ in range(MAX_ROUNDS):
-            record.needs_resync = False
-            if record.finished:
+            pod_state.needs_resync = False
+            if pod_state.finished:
                 break
             try:
-                if not await self._plan_and_execute(record):
+                if not await self._plan_and_execute(pod_state):
                     break
             except RuntimeFailure as failure:
-                log.warning("the runtime did not answer", pod=record.title, reason=failure.message)
-                record.wake_at = self._clock.time() + RETRY_SECONDS
+                log.warning("the runtime did not answer", pod=pod_state.title, reason=failure.message)
+                pod_state.wake_at = self._clock.time() + RETRY_SECONDS
                 break
         else:
-            record.wake_at = self._clock.time() + PAUSE_SECONDS
-        self._writer.mark_dirty(record)
+            pod_state.wake_at = self._clock.time() + PAUSE_SECONDS
+        self._writer.mark_dirty(pod_state)
 
-    async def run_due_probes(self, record: PodState) -> bool:
+    async def run_due_probes(self, pod_state: PodState) -> bool:
         """Run only the due probes of a stable pod. False if the pod must be driven instead."""
         now = self._clock.time()
-        if not record.probed or record.syncing or record.needs_resync or record.finished:
+        if not pod_state.probed or pod_state.syncing or pod_state.needs_resync or pod_state.finished:
             return False
-        if record.plan_at is not None and record.plan_at <= now:
+        if pod_state.plan_at is not None and pod_state.plan_at <= now:
             return False
         if not self._runtime.does_io:
-            wake_at = await self._probes.recheck_healthy_pod(record, now)
-        elif self._probes.does_io and not any(map(has_exec_probes, record.probed)):
-            _, wake_at = await self._probes.run(record, now)
+            wake_at = await self._probes.recheck_healthy_pod(pod_state, now)
+        elif self._probes.does_io and not any(map(has_exec_probes, pod_state.probed)):
+            _, wake_at = await self._probes.run(pod_state, now)
         else:  # An exec probe would fail if the runtime were down, so the pod's state is read from the runtime first.
             return False
         if wake_at is None:
             return False
-        record.wake_at = wake_at if record.plan_at is None else min(wake_at, record.plan_at)
+        pod_state.wake_at = wake_at if pod_state.plan_at is None else min(wake_at, pod_state.plan_at)
         return True
 
-    async def _plan_and_execute(self, record: PodState) -> bool:
+    async def _plan_and_execute(self, pod_state: PodState) -> bool:
         """Make and execute one plan. True if another one must follow at once."""
-        pod, observed, now = record.pod(), record.observed, self._clock.time()
+        pod, observed, now = pod_state.pod(), pod_state.observed, self._clock.time()
         before = observed.containers
-        observed.update_from_runtime(await self._runtime.observe(record.uid))
+        observed.update_from_runtime(await self._runtime.observe(pod_state.uid))
         self.terminations.count_exits(pod, before, observed.containers)
         ending = observed.is_ending(pod)
         if ending and observed.terminating_since is None:
@@ -94,41 +94,41 @@ class PodWorker:
             observed.verdict = plan.verdict
             return True
         if plan.actions:
-            await self._executor.run(record, plan.actions)
+            await self._executor.run(pod_state, plan.actions)
             if self._runtime.does_io:
-                self._writer.mark_dirty(record)
+                self._writer.mark_dirty(pod_state)
                 self._writer.flush_soon()
             return True
-        record.wake_at = plan.wake_at
+        pod_state.wake_at = plan.wake_at
         if is_terminal(pod):
-            return record.needs_resync
-        changed, wake_at = await self._probes.run(record, now)
-        if observed.memory:
-            self._schedule_backoff_wakeup(record, now)
-        record.plan_at = record.wake_at
-        if wake_at is not None and (record.wake_at is None or wake_at < record.wake_at):
-            record.wake_at = wake_at
+            return pod_state.needs_resync
+        changed, wake_at = await self._probes.run(pod_state, now)
+        if observed.container_states:
+            self._schedule_backoff_wakeup(pod_state, now)
+        pod_state.plan_at = pod_state.wake_at
+        if wake_at is not None and (pod_state.wake_at is None or wake_at < pod_state.wake_at):
+            pod_state.wake_at = wake_at
         if wake_at is not None and not ending:
-            record.probed = tuple(container for container in pod.every_container() if has_probes(container))
-        if observed.memory and not ending:
-            self._executor.report_back_off(record, now)
-        return record.needs_resync or (changed and _needs_plan(record, wake_at, now))
+            pod_state.probed = tuple(container for container in pod.all_containers() if has_probes(container))
+        if observed.container_states and not ending:
+            self._executor.report_back_off(pod_state, now)
+        return pod_state.needs_resync or (changed and _needs_plan(pod_state, wake_at, now))
 
-    def _schedule_backoff_wakeup(self, record: PodState, now: float) -> None:
+    def _schedule_backoff_wakeup(self, pod_state: PodState, now: float) -> None:
         """Wake up when a failed pull changes its reason from ErrImagePull to ImagePullBackOff."""
-        for local_state in record.observed.memory.values():
+        for local_state in pod_state.observed.container_states.values():
             failure = local_state.failure
             if failure is not None and failure.backoff_reason:
                 switch_at = failure.at + PULL_ERROR_SECONDS
-                if now < switch_at and (record.wake_at is None or switch_at < record.wake_at):
-                    record.wake_at = switch_at
+                if now < switch_at and (pod_state.wake_at is None or switch_at < pod_state.wake_at):
+                    pod_state.wake_at = switch_at
 
 
-def _needs_plan(record: PodState, wake_at: float | None, now: float) -> bool:
+def _needs_plan(pod_state: PodState, wake_at: float | None, now: float) -> bool:
     """Whether changed probe results require another plan or probe at once.
 
     Usually they change only the status, unless a container is unhealthy or others wait for an init container.
     """
-    if wake_at is None or wake_at <= now or record.pod().spec.init_containers:
+    if wake_at is None or wake_at <= now or pod_state.pod().spec.init_containers:
         return True
-    return any(local_state.unhealthy for local_state in record.observed.memory.values())
+    return any(local_state.restart_reason for local_state in pod_state.observed.container_states.values())

@@ -37,22 +37,22 @@ class ProbeManager:
         """Whether probes take time, and so run in the background."""
         return self._prober.does_io
 
-    async def run(self, record: PodState, now: float) -> tuple[bool, float | None]:
+    async def run(self, pod_state: PodState, now: float) -> tuple[bool, float | None]:
         """Run the due probes. Returns whether the state of a container changed, and the time of the next probe.
 
         While a deleted pod ends, only readiness is probed: its endpoints say whether it still serves.
         """
-        pod, ending = record.pod(), record.observed.terminating_since is not None
-        if ending and (record.observed.gone or not pod.deleting):
+        pod, ending = pod_state.pod(), pod_state.observed.terminating_since is not None
+        if ending and (pod_state.observed.object_deleted or not pod.deleting):
             return False, None
         changed, wake_at = False, None
-        for container in pod.every_container():
+        for container in pod.all_containers():
             if not schedule.has_probes(container):
                 continue
-            current = record.observed.containers.get(container.name)
+            current = pod_state.observed.containers.get(container.name)
             if current is None or current.state is not RunState.RUNNING:
                 continue
-            local_state = self._ensure_probing_state(record, container, current)
+            local_state = self._ensure_probing_state(pod_state, container, current)
             if (
                 (local_state.stopping is not None and not ending)
                 or local_state.post_start
@@ -61,18 +61,18 @@ class ProbeManager:
                 continue
             if ending:
                 local_state.probing = schedule.keep_only_readiness(local_state.probing)
-            changed = await self._run_due_probes(record, container, current, local_state, now) or changed
+            changed = await self._run_due_probes(pod_state, container, current, local_state, now) or changed
             next_time = schedule.next_probe_time(local_state.probing)
             if next_time is not None and (wake_at is None or next_time < wake_at):
                 wake_at = next_time
         return changed, wake_at
 
-    async def recheck_healthy_pod(self, record: PodState, now: float) -> float | None:
+    async def recheck_healthy_pod(self, pod_state: PodState, now: float) -> float | None:
         """Run the due probes of a healthy pod. Returns the time of the next one, or None if anything has changed."""
         wake_at: float | None = None
-        for container in record.probed:
-            current = record.observed.containers.get(container.name)
-            local_state = record.observed.memory.get(container.name)
+        for container in pod_state.probed:
+            current = pod_state.observed.containers.get(container.name)
+            local_state = pod_state.observed.container_states.get(container.name)
             if (
                 current is None
                 or current.state is not RunState.RUNNING
@@ -84,7 +84,7 @@ class ProbeManager:
             if probing is None or local_state.attempt != current.attempt or not (probing.started and probing.ready):
                 return None
             for due_probe in schedule.due_probes(container, probing, now):
-                result = await self._run_probe(record, container, current, due_probe)
+                result = await self._run_probe(pod_state, container, current, due_probe)
                 if not result.success:
                     return None
                 probing = schedule.apply_probe_result(
@@ -96,11 +96,11 @@ class ProbeManager:
                 wake_at = next_time
         return wake_at
 
-    def _ensure_probing_state(self, record: PodState, container: Container, current: Seen) -> ContainerState:
-        local_state = record.observed.container_state(container.name)
+    def _ensure_probing_state(self, pod_state: PodState, container: Container, current: Seen) -> ContainerState:
+        local_state = pod_state.observed.container_state(container.name)
         if local_state.probing is None or local_state.attempt != current.attempt:
             local_state.attempt = current.attempt
-            last_status = _last_written_status(record.pod().status, container, current)
+            last_status = _last_written_status(pod_state.pod().status, container, current)
             local_state.probing = schedule.initial_probing_state(
                 container,
                 current.started_at,
@@ -110,7 +110,7 @@ class ProbeManager:
         return local_state
 
     async def _run_due_probes(
-        self, record: PodState, container: Container, current: Seen, local_state: ContainerState, now: float
+        self, pod_state: PodState, container: Container, current: Seen, local_state: ContainerState, now: float
     ) -> bool:
         assert local_state.probing is not None
         due = schedule.due_probes(container, local_state.probing, now, include_postponed=not self._prober.does_io)
@@ -122,38 +122,38 @@ class ProbeManager:
                 if (current.id, due_probe.kind) not in self._in_flight:
                     self._in_flight[current.id, due_probe.kind] = None
                     self._spawn(
-                        self._run_probe_in_background(record, container, current, due_probe),
-                        f"{due_probe.kind} probe {record.title}",
+                        self._run_probe_in_background(pod_state, container, current, due_probe),
+                        f"{due_probe.kind} probe {pod_state.title}",
                     )
             return False
         changed = False
         for due_probe in due:
-            result = await self._run_probe(record, container, current, due_probe)
-            changed = self._record_result(record, container, due_probe, result) or changed
+            result = await self._run_probe(pod_state, container, current, due_probe)
+            changed = self._record_result(pod_state, container, due_probe, result) or changed
         return changed
 
-    async def _run_probe(self, record: PodState, container: Container, current: Seen, due: DueProbe) -> ProbeResult:
-        sandbox = record.observed.sandbox
+    async def _run_probe(self, pod_state: PodState, container: Container, current: Seen, due: DueProbe) -> ProbeResult:
+        sandbox = pod_state.observed.sandbox
         ip = sandbox.ip if sandbox is not None else ""
         return await self._prober.run_probe(container, due.kind, due.probe, container_id=current.id, ip=ip)
 
     async def _run_probe_in_background(
-        self, record: PodState, container: Container, probed: Seen, due: DueProbe
+        self, pod_state: PodState, container: Container, probed: Seen, due: DueProbe
     ) -> None:
         try:
-            result = await self._run_probe(record, container, probed, due)
+            result = await self._run_probe(pod_state, container, probed, due)
         finally:
             del self._in_flight[probed.id, due.kind]
-        is_current = record.observed.container_state(container.name).attempt == probed.attempt
-        if is_current and self._record_result(record, container, due, result):
-            self._request_sync(record.uid)
+        is_current = pod_state.observed.container_state(container.name).attempt == probed.attempt
+        if is_current and self._record_result(pod_state, container, due, result):
+            self._request_sync(pod_state.uid)
 
-    def _record_result(self, record: PodState, container: Container, due: DueProbe, result: ProbeResult) -> bool:
-        local_state = record.observed.container_state(container.name)
+    def _record_result(self, pod_state: PodState, container: Container, due: DueProbe, result: ProbeResult) -> bool:
+        local_state = pod_state.observed.container_state(container.name)
         before = local_state.probing
         if before is None:
             return False
-        if due.kind is not schedule.ProbeKind.READINESS and record.observed.terminating_since is not None:
+        if due.kind is not schedule.ProbeKind.READINESS and pod_state.observed.terminating_since is not None:
             return False
         now = self._clock.time()
         after = schedule.apply_probe_result(
@@ -162,12 +162,12 @@ class ProbeManager:
         local_state.probing = after
         if not result.success:
             title = due.kind.value.capitalize()
-            self._reporter.warning(record, "Unhealthy", f"{title} probe failed: {result.message}", container.name)
+            self._reporter.warning(pod_state, "Unhealthy", f"{title} probe failed: {result.message}", container.name)
         elif result.warning:
             text = f"{due.kind.value.capitalize()} probe warning: {result.warning}"
-            self._reporter.warning(record, "ProbeWarning", text, container.name)
+            self._reporter.warning(pod_state, "ProbeWarning", text, container.name)
         if after.unhealthy is not None and before.unhealthy is None:
-            local_state.unhealthy = f"Container {container.name} failed {after.unhealthy} probe, will be restarted"
+            local_state.restart_reason = f"Container {container.name} failed {after.unhealthy} probe, will be restarted"
         return _has_outcome_changed(before, after)
 
 

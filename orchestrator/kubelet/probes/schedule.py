@@ -28,18 +28,18 @@ class ProbeKind(StrEnum):
 
 
 class ProbeState(msgspec.Struct, frozen=True, gc=False):
-    """The state of one probe: its next time, and how many results in a row (``run``) were equal."""
+    """The state of one probe: its next time, and how many results in a row (``consecutive_results``) were equal."""
 
     kind: ProbeKind
     next_at: float
-    run: int = 0
+    consecutive_results: int = 0
     succeeding: bool = False
 
 
 class ProbingState(msgspec.Struct, frozen=True, gc=False):
     """The state of all probes for one attempt of a container."""
 
-    rounds: tuple[ProbeState, ...]
+    probes: tuple[ProbeState, ...]
     started: bool
     ready: bool
     unhealthy: ProbeKind | None = None
@@ -50,7 +50,7 @@ class DueProbe(msgspec.Struct, frozen=True, gc=False):
     probe: Probe
 
 
-def probe_of(container: Container, kind: ProbeKind) -> Probe | None:
+def get_probe(container: Container, kind: ProbeKind) -> Probe | None:
     if kind is ProbeKind.STARTUP:
         return container.startup_probe
     return container.liveness_probe if kind is ProbeKind.LIVENESS else container.readiness_probe
@@ -65,7 +65,7 @@ def has_probes(container: Container) -> bool:
 
 
 def has_exec_probes(container: Container) -> bool:
-    return any(probe.exec is not None for kind in ProbeKind if (probe := probe_of(container, kind)) is not None)
+    return any(probe.exec is not None for kind in ProbeKind if (probe := get_probe(container, kind)) is not None)
 
 
 def initial_probing_state(
@@ -78,7 +78,7 @@ def initial_probing_state(
     rounds = tuple(
         ProbeState(kind, started_at + probe.initial_delay_seconds)
         for kind in ProbeKind
-        if (probe := probe_of(container, kind)) is not None
+        if (probe := get_probe(container, kind)) is not None
     )
     return ProbingState(
         rounds, started=started or container.startup_probe is None, ready=ready or container.readiness_probe is None
@@ -87,14 +87,14 @@ def initial_probing_state(
 
 def keep_only_readiness(probing: ProbingState) -> ProbingState:
     """Return a copy of ``probing`` with only its readiness probe."""
-    rounds = tuple([state for state in probing.rounds if state.kind is ProbeKind.READINESS])
-    return probing if len(rounds) == len(probing.rounds) else msgspec.structs.replace(probing, rounds=rounds)
+    rounds = tuple([state for state in probing.probes if state.kind is ProbeKind.READINESS])
+    return probing if len(rounds) == len(probing.probes) else msgspec.structs.replace(probing, probes=rounds)
 
 
 def _active_probes(probing: ProbingState) -> list[ProbeState]:
     if probing.unhealthy is not None:
         return []
-    return [state for state in probing.rounds if (state.kind is ProbeKind.STARTUP) is not probing.started]
+    return [state for state in probing.probes if (state.kind is ProbeKind.STARTUP) is not probing.started]
 
 
 def due_probes(
@@ -104,10 +104,12 @@ def due_probes(
     guaranteed."""
     result = []
     for state in _active_probes(probing):
-        probe = probe_of(container, state.kind)
+        probe = get_probe(container, state.kind)
         if probe is None:
             continue
-        postponed = state.run and state.next_at > now + max(probe.period_seconds, 1) + 1 / GRID_PER_SECOND
+        postponed = (
+            state.consecutive_results and state.next_at > now + max(probe.period_seconds, 1) + 1 / GRID_PER_SECOND
+        )
         if state.next_at <= now or (include_postponed and postponed):
             result.append(DueProbe(state.kind, probe))
     return result
@@ -125,14 +127,14 @@ def apply_probe_result(
 
     Once the threshold is reached, the next probe is postponed to ``until``, up to which the result is guaranteed.
     """
-    probe = probe_of(container, kind)
-    before = next((state for state in probing.rounds if state.kind is kind), None)
+    probe = get_probe(container, kind)
+    before = next((state for state in probing.probes if state.kind is kind), None)
     if probe is None or before is None:
         return probing
-    streak = before.run + 1 if before.run and before.succeeding is success else 1
+    streak = before.consecutive_results + 1 if before.consecutive_results and before.succeeding is success else 1
     reached = streak >= max(probe.success_threshold if success else probe.failure_threshold, 1)
     after = ProbeState(kind, _next_period_time(probe, now, until if reached else 0.0), streak, success)
-    rounds = tuple([after if state is before else state for state in probing.rounds])
+    rounds = tuple([after if state is before else state for state in probing.probes])
     probing = ProbingState(rounds, probing.started, probing.ready, probing.unhealthy)
     return _apply_threshold_result(probing, kind, success=success) if reached else probing
 
@@ -159,10 +161,10 @@ def postpone_running_probes(probing: ProbingState, running: list[DueProbe], now:
     run."""
     next_times = {due_probe.kind: _next_period_time(due_probe.probe, now) for due_probe in running}
     rounds = [
-        ProbeState(state.kind, next_times.get(state.kind, state.next_at), state.run, state.succeeding)
-        for state in probing.rounds
+        ProbeState(state.kind, next_times.get(state.kind, state.next_at), state.consecutive_results, state.succeeding)
+        for state in probing.probes
     ]
-    return msgspec.structs.replace(probing, rounds=tuple(rounds))
+    return msgspec.structs.replace(probing, probes=tuple(rounds))
 
 
 def resolve_port(container: Container, port: int | str) -> int:

@@ -311,10 +311,10 @@ class Login(msgspec.Struct, frozen=True):
 
 
 class Logins(msgspec.Struct, frozen=True):
-    """The credentials to try for an image. ``problems`` explains why some were not found."""
+    """The credentials to try for an image. ``errors`` explains why some were not found."""
 
-    found: tuple[Login, ...] = ()
-    problems: tuple[str, ...] = ()
+    credentials: tuple[Login, ...] = ()
+    errors: tuple[str, ...] = ()
 
 
 FindLogins = Callable[[str], Awaitable[Logins]]

@@ -94,7 +94,7 @@ class SimulatedRuntime:
         "range",
     )
 
-    support = RuntimeSupport(served=("",))
+    support = RuntimeSupport(supported=("",))
     """All pod fields count as supported, because no real program depends on them."""
 
     def __init__(
@@ -106,7 +106,7 @@ class SimulatedRuntime:
         self._world = world
         self._machine = machine
         self._pods: dict[str, RuntimePod] = {}
-        self.range = world.next_range() if world.dual_stack else None
+        self.range = world.allocate_pod_range() if world.dual_stack else None
         """The address range of the node's pods. None if all nodes share one range."""
         self._next_address_index = 0
         self._notify: Notify = _ignore_change
@@ -206,7 +206,7 @@ class SimulatedRuntime:
             raise _pull_error(image, behaviour)
         return f"simulated://{image}"
 
-    def explain_images(self) -> NodeImageList:
+    def explain_image_handling(self) -> NodeImageList:
         return NodeImageList(note="simulated containers run no program, so every image name works", needed=False)
 
     async def create_container(self, pod_uid: str, config: ContainerConfig) -> str:

@@ -103,7 +103,7 @@ class SimulatedWorld:
             task.cancel()
         await asyncio.gather(*plays, return_exceptions=True)
 
-    def next_range(self) -> IPv4Network:
+    def allocate_pod_range(self) -> IPv4Network:
         """The addresses for the pods of one more node. They repeat after 16,384 nodes."""
         number = self._ranges % ((self._address_count + 2) // NODE_ADDRESSES)
         self._ranges += 1

@@ -22,8 +22,8 @@ from orchestrator.kubelet.node.reporter import NodeReporter
 from orchestrator.kubelet.pods.pod import CONFIG_MIRROR
 from orchestrator.kubelet.pods.state import PodState
 from orchestrator.kubelet.status.phase import is_terminal
-from orchestrator.kubelet.status.pod_status import HostInfo, pod_status
-from orchestrator.kubelet.status.writer import status_request
+from orchestrator.kubelet.status.pod_status import HostInfo, build_pod_status
+from orchestrator.kubelet.status.writer import build_status_request
 
 RETRY_SECONDS = 2.0
 """The delay before a failed write is tried again."""
@@ -64,17 +64,17 @@ class MirrorPodManager:
 
     # Changes of the node's static pods
 
-    def add_static_pod(self, record: PodState) -> None:
-        self._static[record.title] = record
+    def add_static_pod(self, pod_state: PodState) -> None:
+        self._static[pod_state.title] = pod_state
 
-    def publish_status(self, record: PodState) -> None:
-        self._observed.add(record.title)
-        self._mark_dirty(record.title)
+    def publish_status(self, pod_state: PodState) -> None:
+        self._observed.add(pod_state.title)
+        self._mark_dirty(pod_state.title)
 
-    def remove_static_pod(self, record: PodState) -> None:
-        del self._static[record.title]
-        self._observed.discard(record.title)
-        self._mark_dirty(record.title)
+    def remove_static_pod(self, pod_state: PodState) -> None:
+        del self._static[pod_state.title]
+        self._observed.discard(pod_state.title)
+        self._mark_dirty(pod_state.title)
 
     # Changes of the mirror pods in the API server
 
@@ -182,7 +182,7 @@ class MirrorPodManager:
         mirror_pod = mirror.pod()
         metadata = replace(static.pod().metadata, generation=mirror_pod.metadata.generation)
         pod = replace(static.pod(), metadata=metadata, status=mirror_pod.status)
-        status = pod_status(pod, static.observed, self._host, self._clock.time())
+        status = build_pod_status(pod, static.observed, self._host, self._clock.time())
         status["qosClass"] = (
             mirror_pod.status.get("qosClass") or status["qosClass"]
         )  # Admission may add resource requests.
@@ -190,7 +190,7 @@ class MirrorPodManager:
         if update is None:
             return
         try:
-            response = await self._client.request(status_request(mirror, update))
+            response = await self._client.request(build_status_request(mirror, update))
         except StatusError as error:
             if error.code == 404:
                 self._forget_mirror(mirror)

@@ -20,7 +20,7 @@ from orchestrator.kubelet.pods.state import PodState
 from orchestrator.kubelet.runtime.runtime import Runtime
 from orchestrator.kubelet.static.manifests import ManifestReader, is_static_uid
 from orchestrator.kubelet.static.mirrors import MirrorPodManager
-from orchestrator.kubelet.status.pod_status import HostInfo, pod_status
+from orchestrator.kubelet.status.pod_status import HostInfo, build_pod_status
 
 SCAN_SECONDS = 1.0
 """Interval for reading the manifests."""
@@ -54,7 +54,7 @@ class StaticPodManager:
         self._warn = warn
         self._wanted: dict[str, Object] = {}
         self._errors: frozenset[str] = frozenset()
-        self._records: dict[str, PodState] = {}
+        self._pod_states: dict[str, PodState] = {}
         """The records of the static pods, by namespace and name."""
         self.mirrors = mirrors
 
@@ -91,43 +91,43 @@ class StaticPodManager:
         now = self._clock.time()
         ending = [
             existing
-            for existing in self._records.values()
+            for existing in self._pod_states.values()
             if existing.uid not in self._wanted and not existing.pod().deleting
         ]
-        for record in ending:
-            metadata = decode_part(record.metadata) | {"deletionTimestamp": rfc3339(now)}
-            record.update_object(encode_part(metadata), record.status, record.rest, record.revision + 1)
+        for pod_state in ending:
+            metadata = decode_part(pod_state.metadata) | {"deletionTimestamp": rfc3339(now)}
+            pod_state.update_object(encode_part(metadata), pod_state.status, pod_state.rest, pod_state.revision + 1)
         # A new pod waits while a terminating static pod holds one of its host ports, or it would be rejected.
         occupied_ports = {
             port[:2]
-            for existing in self._records.values()
+            for existing in self._pod_states.values()
             if existing.pod().deleting
             for port in host_ports(existing.pod())
         }
         new: list[PodState] = []
-        for record in (_new_static_state(pod, now) for pod in self._wanted.values()):
-            if record.title not in self._records and occupied_ports.isdisjoint(
-                port[:2] for port in host_ports(record.pod())
+        for pod_state in (_new_static_state(pod, now) for pod in self._wanted.values()):
+            if pod_state.title not in self._pod_states and occupied_ports.isdisjoint(
+                port[:2] for port in host_ports(pod_state.pod())
             ):
-                self._records[record.title] = record
-                self.mirrors.add_static_pod(record)
-                new.append(record)
+                self._pod_states[pod_state.title] = pod_state
+                self.mirrors.add_static_pod(pod_state)
+                new.append(pod_state)
         return new, ending
 
-    def store_status(self, record: PodState) -> None:
+    def store_status(self, pod_state: PodState) -> None:
         """Store a static pod's status locally, as the API server would. Drop a finished pod so its successor starts."""
-        if record.finished:
-            if self._records.get(record.title) is record:
-                del self._records[record.title]
-                self.mirrors.remove_static_pod(record)
+        if pod_state.finished:
+            if self._pod_states.get(pod_state.title) is pod_state:
+                del self._pod_states[pod_state.title]
+                self.mirrors.remove_static_pod(pod_state)
                 self._context.ref.tell_nowait(ManifestsChanged())
-        elif record.observed.stop_by is None:
-            update = record.build_status_update(
-                pod_status(record.pod(), record.observed, self._host, self._clock.time())
+        elif pod_state.observed.stop_by is None:
+            update = pod_state.build_status_update(
+                build_pod_status(pod_state.pod(), pod_state.observed, self._host, self._clock.time())
             )
             if update is not None:
-                record.record_status_write(update.status, record.revision + 1)
-            self.mirrors.publish_status(record)
+                pod_state.record_status_write(update.status, pod_state.revision + 1)
+            self.mirrors.publish_status(pod_state)
 
 
 def _new_static_state(pod: Object, now: float) -> PodState:

@@ -22,7 +22,7 @@ ConditionState = tuple[str, str, str]
 TRUE: ConditionState = ("True", "", "")
 
 
-def pod_conditions(pod: Pod, observed: ObservedPod, phase: str, now: float) -> list[Object]:
+def build_pod_conditions(pod: Pod, observed: ObservedPod, phase: str, now: float) -> list[Object]:
     """All conditions of the pod. The transition time changes only with the status."""
     before: dict[str, Object] = {condition["type"]: condition for condition in pod.status.get("conditions") or ()}
     containers = _containers_ready_condition(pod, observed, phase)

@@ -18,7 +18,7 @@ PULL_ERROR_SECONDS = 2.0
 """A failed pull shows ErrImagePull for this long, then ImagePullBackOff."""
 
 
-def container_status(
+def build_container_status(
     pod: Pod, container: Container, observed: ObservedPod, now: float, *, runtime: str, waiting: str, init: bool = False
 ) -> Object:
     """Build the API status of one container.
@@ -27,7 +27,7 @@ def container_status(
     """
     current = observed.containers.get(container.name)
     if current is None:
-        local_state, before = observed.memory.get(container.name), pod.known_status(container.name)
+        local_state, before = observed.container_states.get(container.name), pod.last_container_status(container.name)
         return {
             "name": container.name,
             "state": {"waiting": _waiting_state(local_state, now, waiting)},
@@ -38,7 +38,7 @@ def container_status(
             "imageID": "",
             "started": False,
         }
-    former = observed.former.get(container.name)
+    former = observed.previous_containers.get(container.name)
     state, last = _current_and_last_state(
         pod, container, observed, current, now, runtime=runtime, waiting=waiting, init=init
     )
@@ -99,7 +99,7 @@ def _current_and_last_state(
     init: bool,
 ) -> tuple[Object, Object]:
     """State and last state. A container that will be restarted is waiting; its exit is the last state."""
-    local_state = observed.memory.get(container.name)
+    local_state = observed.container_states.get(container.name)
     if current.state is RunState.RUNNING:
         if local_state is not None and local_state.post_start:
             return {"waiting": {"reason": waiting}}, {}

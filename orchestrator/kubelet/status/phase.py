@@ -81,7 +81,7 @@ def compute_phase(pod: Pod, observed: ObservedPod) -> str:
         return "Pending"
     for container in pod.spec.containers:
         current = observed.containers.get(container.name)
-        if current is None and pod.known_status(container.name):
+        if current is None and pod.last_container_status(container.name):
             continue  # The container ran before and is started again, such as after a reboot.
         if current is None or (current.state is RunState.CREATED and current.attempt == 0):
             return "Pending"

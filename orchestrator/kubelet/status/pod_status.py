@@ -12,8 +12,8 @@ from orchestrator.kubelet.pods.observed import ObservedPod
 from orchestrator.kubelet.pods.pod import Container, Pod
 from orchestrator.kubelet.pods.qos import qos_class
 from orchestrator.kubelet.pods.resize import pod_level_status
-from orchestrator.kubelet.status.conditions import pod_conditions
-from orchestrator.kubelet.status.container_status import container_status
+from orchestrator.kubelet.status.conditions import build_pod_conditions
+from orchestrator.kubelet.status.container_status import build_container_status
 from orchestrator.kubelet.status.phase import compute_phase, is_initialized
 
 FOREIGN_STATUS_FIELDS = (
@@ -35,11 +35,11 @@ class HostInfo(msgspec.Struct, frozen=True):
     """The IPv6 address of a dual-stack node. If it is empty, pods have no IPv6 address either."""
 
 
-def pod_status(pod: Pod, observed: ObservedPod, host: HostInfo, now: float) -> Object:
+def build_pod_status(pod: Pod, observed: ObservedPod, host: HostInfo, now: float) -> Object:
     """The complete status. Timestamps change only with what they describe, so an unchanged pod needs no write."""
     phase = compute_phase(pod, observed)
     status: Object = {"observedGeneration": pod.metadata.generation, "phase": phase}
-    status["conditions"] = pod_conditions(pod, observed, phase, now)
+    status["conditions"] = build_pod_conditions(pod, observed, phase, now)
     _add_reason_and_message(status, pod, observed, phase)
     status["hostIP"] = host.ip
     status["hostIPs"] = [{"ip": host.ip}]
@@ -94,7 +94,7 @@ def _add_container_statuses(status: Object, pod: Pod, observed: ObservedPod, now
 
     def build_statuses(containers: list[Container], **options: Any) -> list[Object]:
         return [
-            container_status(pod, container, observed, now, runtime=runtime, waiting=waiting, **options)
+            build_container_status(pod, container, observed, now, runtime=runtime, waiting=waiting, **options)
             for container in containers
         ]
 

@@ -14,7 +14,7 @@ from orchestrator.client.kinds import PODS
 from orchestrator.client.protocol import MAX_BATCH_REQUESTS, Cause, PatchType, Request, Response, ResponseDetail, Verb
 from orchestrator.client.requests import attach_cause
 from orchestrator.kubelet.pods.state import PodState, StatusUpdate
-from orchestrator.kubelet.status.pod_status import HostInfo, pod_status
+from orchestrator.kubelet.status.pod_status import HostInfo, build_pod_status
 
 RETRY_SECONDS = 0.5
 """The delay before a batch that got no response is sent again."""
@@ -31,11 +31,11 @@ class _PendingWrite:
 
     __slots__ = ("part", "record", "revision")
 
-    def __init__(self, record: PodState, part: bytes | None) -> None:
-        self.record = record
+    def __init__(self, pod_state: PodState, part: bytes | None) -> None:
+        self.record = pod_state
         self.part = part
         """The status that is written; None if the write deletes the pod."""
-        self.revision = record.revision
+        self.revision = pod_state.revision
 
 
 class StatusWriter:
@@ -64,12 +64,12 @@ class StatusWriter:
         self._dirty: dict[str, PodState] = {}
         self._flushing = False
 
-    def mark_dirty(self, record: PodState) -> None:
+    def mark_dirty(self, pod_state: PodState) -> None:
         """This pod's status may have changed, or the pod is to be deleted."""
-        if record.static:
-            self._store_static(record)
+        if pod_state.static:
+            self._store_static(pod_state)
         else:
-            self._dirty[record.uid] = record
+            self._dirty[pod_state.uid] = pod_state
 
     def flush_soon(self) -> None:
         """Begin to write the pending statuses. If a batch is already being written, they go with the next one."""
@@ -105,74 +105,74 @@ class StatusWriter:
             self._handle_response(write, response)
 
     def _collect_writes(
-        self, record: PodState, now: float, requests: list[Request], writes: list[_PendingWrite]
+        self, pod_state: PodState, now: float, requests: list[Request], writes: list[_PendingWrite]
     ) -> None:
-        if record.finished:
-            if record.observed.gone:
-                self._forget(record)
+        if pod_state.finished:
+            if pod_state.observed.object_deleted:
+                self._forget(pod_state)
                 return
             update = (
-                record.build_status_update(decode_part(record.final_status))
-                if record.final_status is not None
+                pod_state.build_status_update(decode_part(pod_state.final_status))
+                if pod_state.final_status is not None
                 else None
             )
             if update is not None:
-                requests.append(status_request(record, update))
-                writes.append(_PendingWrite(record, update.status))
-            requests.append(attach_cause(record.build_delete_request(), record.title, record.revision))
-            writes.append(_PendingWrite(record, None))
+                requests.append(build_status_request(pod_state, update))
+                writes.append(_PendingWrite(pod_state, update.status))
+            requests.append(attach_cause(pod_state.build_delete_request(), pod_state.title, pod_state.revision))
+            writes.append(_PendingWrite(pod_state, None))
             return
-        if record.observed.gone or record.observed.stop_by is not None:
+        if pod_state.observed.object_deleted or pod_state.observed.stop_by is not None:
             return
-        pod = record.pod()
-        if pod.status.get("phase") in ("Succeeded", "Failed") and not record.observed.containers:
-            record.drop_decoded_view()  # the pod has ended and its containers are removed: its last status is final
+        pod = pod_state.pod()
+        if pod.status.get("phase") in ("Succeeded", "Failed") and not pod_state.observed.containers:
+            pod_state.drop_decoded_view()  # the pod has ended and its containers are removed: its last status is final
             return
-        status: Object = pod_status(pod, record.observed, self._host, now)
-        update = record.build_status_update(status)
+        status: Object = build_pod_status(pod, pod_state.observed, self._host, now)
+        update = pod_state.build_status_update(status)
         if update is not None:
-            record.status_in_flight = update.status
-            requests.append(status_request(record, update))
-            writes.append(_PendingWrite(record, update.status))
-        record.drop_decoded_view()
+            pod_state.status_in_flight = update.status
+            requests.append(build_status_request(pod_state, update))
+            writes.append(_PendingWrite(pod_state, update.status))
+        pod_state.drop_decoded_view()
 
     def _handle_response(self, write: _PendingWrite, response: Response) -> None:
-        record = write.record
+        pod_state = write.record
         if write.part is None:
-            self._handle_delete_response(record, response)
+            self._handle_delete_response(pod_state, response)
             return
-        record.status_in_flight = None
+        pod_state.status_in_flight = None
         if response.code < 400:
-            record.record_status_write(write.part, response.revision)
+            pod_state.record_status_write(write.part, response.revision)
         elif response.code == 409:
-            if record.revision > write.revision:
+            if pod_state.revision > write.revision:
                 self.mark_dirty(
-                    record
+                    pod_state
                 )  # The newer object has arrived already. Otherwise its watch event marks the pod.
-            record.conflicted = True
+            pod_state.conflicted = True
         elif response.code != 404:
-            self._log_and_retry_later(record, response)
+            self._log_and_retry_later(pod_state, response)
 
-    def _handle_delete_response(self, record: PodState, response: Response) -> None:
+    def _handle_delete_response(self, pod_state: PodState, response: Response) -> None:
         if response.code in (404, 409):
-            self._forget(record)  # the pod was deleted, and perhaps replaced by one of the same name
+            self._forget(pod_state)  # the pod was deleted, and perhaps replaced by one of the same name
         elif response.code >= 400:
-            self._log_and_retry_later(record, response)
+            self._log_and_retry_later(pod_state, response)
 
-    def _log_and_retry_later(self, record: PodState, response: Response) -> None:
+    def _log_and_retry_later(self, pod_state: PodState, response: Response) -> None:
         message = decode_status(response).get("message", "")
-        log.warning("a write was refused", pod=record.title, code=response.code, reason=message)
-        self._clock.call_later(REFUSED_SECONDS, lambda: self._retry_write(record))
+        log.warning("a write was refused", pod=pod_state.title, code=response.code, reason=message)
+        self._clock.call_later(REFUSED_SECONDS, lambda: self._retry_write(pod_state))
 
-    def _retry_write(self, record: PodState) -> None:
-        self.mark_dirty(record)
+    def _retry_write(self, pod_state: PodState) -> None:
+        self.mark_dirty(pod_state)
         self.flush_soon()
 
 
-def status_request(record: PodState, update: StatusUpdate) -> Request:
+def build_status_request(pod_state: PodState, update: StatusUpdate) -> Request:
     """A patch with uid and resourceVersion as preconditions."""
-    metadata = {"uid": record.uid, "resourceVersion": str(record.revision)}
+    metadata = {"uid": pod_state.uid, "resourceVersion": str(pod_state.revision)}
     body = encode_part({"metadata": metadata, "status": update.patch})
-    target = PODS.target(record.namespace, record.name, "status")
-    cause = Cause(record.title, record.revision)
+    target = PODS.target(pod_state.namespace, pod_state.name, "status")
+    cause = Cause(pod_state.title, pod_state.revision)
     return Request(Verb.PATCH, target, body, PatchType.MERGE, want=ResponseDetail.REVISION, cause=cause)

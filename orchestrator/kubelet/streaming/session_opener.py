@@ -35,39 +35,39 @@ OpenRequest = OpenLog | OpenExec | OpenAttach | OpenPort
 
 
 async def open_session(
-    message: OpenRequest, records: Mapping[str, PodState], runtime: Runtime, context: Context, host: str
+    message: OpenRequest, pod_states: Mapping[str, PodState], runtime: Runtime, context: Context, host: str
 ) -> SessionOpened:
     """Start the child actor for a session. Raises ``Refused`` with not-found, not-running or failed."""
-    record = records.get(message.pod_uid)
-    if record is None:
+    pod_state = pod_states.get(message.pod_uid)
+    if pod_state is None:
         raise Refused("not-found", f"pod {message.pod_uid} is not on this node")
     if len(context.children) >= MAX_SESSIONS:
         raise Refused("failed", f"expected at most {MAX_SESSIONS} open sessions on this node, found as many")
     try:
-        stream = await _open_stream(message, record, runtime, host)
+        stream = await _open_stream(message, pod_state, runtime, host)
     except (RuntimeFailure, OSError) as failure:
         raise Refused("failed", str(failure)) from failure
     session = await context.spawn(SessionActor, stream, message.subscriber, restart=temporary)
     return SessionOpened(session)
 
 
-async def _open_stream(message: OpenRequest, record: PodState, runtime: Runtime, host: str) -> Any:
+async def _open_stream(message: OpenRequest, pod_state: PodState, runtime: Runtime, host: str) -> Any:
     match message:
         case OpenLog():
-            return LogStream(runtime.logs(_find_log_container(message, record).id, _log_options(message)))
+            return LogStream(runtime.logs(_find_log_container(message, pod_state).id, _log_options(message)))
         case OpenExec():
-            running = _require_running_container(record, message.container)
+            running = _require_running_container(pod_state, message.container)
             session = await runtime.open_exec(running.id, message.command, tty=message.tty, stdin=message.stdin)
             return ProgramStream(session, stdout=message.stdout, stderr=message.stderr)
         case OpenAttach():
             session = await runtime.attach(
-                _require_running_container(record, message.container).id, stdin=message.stdin
+                _require_running_container(pod_state, message.container).id, stdin=message.stdin
             )
             return AttachedStream(session, stdout=message.stdout, stderr=message.stderr)
         case OpenPort() if isinstance(runtime, PortForwardingRuntime):
             return runtime.open_port(message.pod_uid, message.port)
         case OpenPort():
-            sandbox = record.observed.sandbox
+            sandbox = pod_state.observed.sandbox
             ip = sandbox.ip if sandbox is not None and sandbox.ip else host
             pid = await runtime.network_pid(message.pod_uid) if isinstance(runtime, NetworkNamespaceRuntime) else None
             try:
@@ -79,33 +79,34 @@ async def _open_stream(message: OpenRequest, record: PodState, runtime: Runtime,
             return ProgramStream(session, stdout=True, stderr=False)
 
 
-def _find_log_container(message: OpenLog, record: PodState) -> RuntimeContainer:
-    name, observed = message.container, record.observed
-    container = observed.former.get(name) if message.previous else observed.containers.get(name)
+def _find_log_container(message: OpenLog, pod_state: PodState) -> RuntimeContainer:
+    name, observed = message.container, pod_state.observed
+    container = observed.previous_containers.get(name) if message.previous else observed.containers.get(name)
     if container is not None and container.started_at:
         return container
     if message.previous:
-        text = f'previous terminated container "{name}" in pod "{record.name}" not found'
+        text = f'previous terminated container "{name}" in pod "{pod_state.name}" not found'
         raise Refused("not-running", text)
-    if record.pod().container(name) is None:
-        raise Refused("not-found", f"container {name} is not valid for pod {record.name}")
-    if is_terminal(record.pod()):
-        text = f'container "{name}" in pod "{record.name}" is terminated, and the node has no log of it'
+    if pod_state.pod().container(name) is None:
+        raise Refused("not-found", f"container {name} is not valid for pod {pod_state.name}")
+    if is_terminal(pod_state.pod()):
+        text = f'container "{name}" in pod "{pod_state.name}" is terminated, and the node has no log of it'
         raise Refused("not-running", text)
     raise Refused(
-        "not-running", f'container "{name}" in pod "{record.name}" is waiting to start: {_waiting_reason(record, name)}'
+        "not-running",
+        f'container "{name}" in pod "{pod_state.name}" is waiting to start: {_waiting_reason(pod_state, name)}',
     )
 
 
-def _waiting_reason(record: PodState, name: str) -> str:
-    local_state = record.observed.memory.get(name)
+def _waiting_reason(pod_state: PodState, name: str) -> str:
+    local_state = pod_state.observed.container_states.get(name)
     if local_state is not None and local_state.failure is not None:
         return f"trying and failing to pull image ({local_state.failure.reason})"
     return "ContainerCreating"
 
 
-def _require_running_container(record: PodState, name: str) -> RuntimeContainer:
-    container = record.observed.containers.get(name)
+def _require_running_container(pod_state: PodState, name: str) -> RuntimeContainer:
+    container = pod_state.observed.containers.get(name)
     if container is None:
         raise Refused("not-found", f"container not found ({name})")
     if container.state is not RunState.RUNNING:

@@ -40,7 +40,7 @@ class ClaimedVolumes:
         self._users: dict[Path, set[str]] = {}
         """The UIDs of the pods that use each directory."""
 
-    async def prepare(self, pod: Pod, volume: Object, readers: VolumeAccess) -> None:
+    async def prepare(self, pod: Pod, volume: Object, volume_access: VolumeAccess) -> None:
         location = await self._locate_volume(pod, volume)
         if location.block:
             if not await asyncio.to_thread(location.path.is_block_device):
@@ -49,15 +49,20 @@ class ClaimedVolumes:
         users = self._users.setdefault(location.path, set())
         if pod.uid in users:
             return
-        group = readers.group if location.managed else None
+        group = volume_access.group if location.managed else None
         await asyncio.to_thread(_create_directory, location)
         if group is not None and not users:
             read_only = bool((volume.get("persistentVolumeClaim") or {}).get("readOnly"))
             await asyncio.to_thread(
-                _apply_fs_group_if_needed, location.path, group, read_only=read_only, on_mismatch=readers.on_mismatch
+                _apply_fs_group_if_needed,
+                location.path,
+                group,
+                read_only=read_only,
+                on_mismatch=volume_access.on_mismatch,
             )
             if self._regroup is not None and not (
-                readers.on_mismatch and await asyncio.to_thread(has_fs_group, location.path, group, read_only=read_only)
+                volume_access.on_mismatch
+                and await asyncio.to_thread(has_fs_group, location.path, group, read_only=read_only)
             ):
                 await self._regroup(location.path, group, read_only)
         elif group is not None and location.path.stat().st_gid != group:

@@ -24,7 +24,7 @@ from orchestrator.kubelet.container_config.environment import (
 from orchestrator.kubelet.container_config.hosts_file import HOSTS_PATH, write_hosts
 from orchestrator.kubelet.container_config.oom_score import oom_score
 from orchestrator.kubelet.container_config.resolver import ResolverConfig, parse_resolv_conf, pod_resolver_config
-from orchestrator.kubelet.container_config.sandbox import namespace_sharing, sandbox_config
+from orchestrator.kubelet.container_config.sandbox import build_sandbox_config, read_shared_settings
 from orchestrator.kubelet.devices.ledger import DeviceAllocation
 from orchestrator.kubelet.devices.plugins import DevicePlugins
 from orchestrator.kubelet.images.credentials import logins_for_image, read_pull_secret
@@ -108,7 +108,7 @@ class HostVolumeManager:
         # Host ports do not listen on ::1, because clients of "localhost" try it first and many programs listen only on
         # IPv4.
         addresses = dict.fromkeys((config.address, *((LOOPBACK,) if config.first else ()), config.ipv6))
-        return sandbox_config(
+        return build_sandbox_config(
             pod,
             obj["spec"],
             resolver,
@@ -165,7 +165,7 @@ class HostVolumeManager:
             add_capabilities=tuple(capabilities.get("add") or ()),
             drop_capabilities=tuple(capabilities.get("drop") or ()),
             confinement=await asyncio.to_thread(read_confinement, security, self._profiles),
-            sharing=namespace_sharing(
+            sharing=read_shared_settings(
                 pod, spec, await self._sources.get_runtime_handler(spec.get("runtimeClassName") or "")
             ),
             target=container.get("targetContainerName") or "",
@@ -272,7 +272,7 @@ class HostVolumeManager:
         )
         if mounts_own_hosts or not (ip or pod.spec.host_network):
             return ()
-        config = sandbox_config(
+        config = build_sandbox_config(
             pod, spec, ResolverConfig(), attempt=0, cluster_domain=self._config.cluster_domain, handler=""
         )
         file = self._volumes.pod_folder(pod.uid) / "etc-hosts"
@@ -282,8 +282,8 @@ class HostVolumeManager:
     def _pod_placement(self, pod: Pod, sandbox: Sandbox | None = None) -> PodPlacement:
         return pod_placement(self._config, self._machine, pod, sandbox)
 
-    def login_finder(self, record: PodState) -> FindLogins | None:
-        return partial(self._find_logins, record.namespace, record.object()["spec"])
+    def login_finder(self, pod_state: PodState) -> FindLogins | None:
+        return partial(self._find_logins, pod_state.namespace, pod_state.object()["spec"])
 
     async def _find_logins(self, namespace: str, spec: Object, image: str) -> Logins:
         """The credentials of the pod's pull secrets, then those of the node."""
@@ -303,18 +303,18 @@ class HostVolumeManager:
     async def check_volume_limits(self, pod: Pod, obj: Object) -> str:
         return await asyncio.to_thread(check_size_limits, obj["spec"], self._volumes.pod_folder(pod.uid) / "volumes")
 
-    async def claim_usages(self, record: PodState) -> list[VolumeUsage]:
-        if not record.observed.volumes_ready or not record.pod().spec.volumes:
+    async def claim_usages(self, pod_state: PodState) -> list[VolumeUsage]:
+        if not pod_state.observed.volumes_ready or not pod_state.pod().spec.volumes:
             return []
-        spec, usages = record.object()["spec"], []
+        spec, usages = pod_state.object()["spec"], []
         for volume in spec["volumes"]:
             claim = (volume.get("persistentVolumeClaim") or {}).get("claimName") or ""
             if "ephemeral" in volume:
-                claim = f"{record.name}-{volume['name']}"
+                claim = f"{pod_state.name}-{volume['name']}"
             with suppress(OSError, RuntimeFailure):  # The volume may be in the middle of its removal.
                 if claim:
-                    disk = await self._volumes.measure_usage(record.pod(), spec, volume)
-                    usages.append(VolumeUsage(record.uid, volume["name"], record.namespace, claim, disk))
+                    disk = await self._volumes.measure_usage(pod_state.pod(), spec, volume)
+                    usages.append(VolumeUsage(pod_state.uid, volume["name"], pod_state.namespace, claim, disk))
         return usages
 
     async def remove_volumes(self, pod_uid: str) -> None:

@@ -21,7 +21,7 @@ SHARED_MEMORY = Path("/dev/shm")
 COMMAND_SECONDS = 10.0
 
 
-def memory_volume_size(source: Object, place: PodPlacement) -> int:
+def memory_volume_size(source: Object, placement: PodPlacement) -> int:
     """The size limit of an ``emptyDir``, at most the memory that the node has for pods.
 
     Raises ``RuntimeFailure`` for huge pages, which nodes do not offer.
@@ -30,7 +30,7 @@ def memory_volume_size(source: Object, place: PodPlacement) -> int:
         raise RuntimeFailure("FailedMount", f"emptyDir volumes of medium {source['medium']} are not supported")
     limit = source.get("sizeLimit")
     requested_bytes = int(Quantity.parse(str(limit)).milli()) // 1000 if limit else 0
-    return min(requested_bytes or place.memory_bytes, place.memory_bytes)
+    return min(requested_bytes or placement.memory_bytes, placement.memory_bytes)
 
 
 def create_memory_volume(folder: Path, size_bytes: int, group: int | None, shared_memory: Path = SHARED_MEMORY) -> None:

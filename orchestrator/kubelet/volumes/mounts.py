@@ -31,13 +31,13 @@ class VolumeMounter:
         self._sources = sources
         self._nfs = NfsVolumes(root)
 
-    async def prepare(self, pod: Pod, volume: Object, readers: VolumeAccess) -> bool:
+    async def prepare(self, pod: Pod, volume: Object, volume_access: VolumeAccess) -> bool:
         """Mount a volume of a pod. False if it is neither a CSI nor an NFS volume. Raises ``RuntimeFailure``."""
         source = await self._resolve_source(pod, volume)
         match source:
             case CsiVolumeSpec():
                 claim = "" if source.ephemeral else claim_name(pod, volume)
-                await self._require_csi().prepare(pod, volume["name"], source, readers, claim)
+                await self._require_csi().prepare(pod, volume["name"], source, volume_access, claim)
             case NfsExport():
                 await self._nfs.prepare(pod.uid, volume["name"], source)
         return source is not None

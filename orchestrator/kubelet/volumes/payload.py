@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from orchestrator.apimachinery.encoded import Object
-from orchestrator.kubelet.container_config.downward import PodPlacement, field_value, resource_value
+from orchestrator.kubelet.container_config.downward import PodPlacement, resolve_field_ref, resolve_resource_field_ref
 from orchestrator.kubelet.container_config.environment import decode_data
 from orchestrator.kubelet.pods.pod import Pod
 from orchestrator.kubelet.runtime.errors import RuntimeFailure
@@ -20,7 +20,11 @@ DEFAULT_TOKEN_SECONDS = 3600
 
 
 async def build_volume_payload(
-    pod: Pod, volume: Object, place: PodPlacement, sources: VolumeSources, readers: VolumeAccess = DEFAULT_ACCESS
+    pod: Pod,
+    volume: Object,
+    placement: PodPlacement,
+    sources: VolumeSources,
+    volume_access: VolumeAccess = DEFAULT_ACCESS,
 ) -> Payload:
     """The files of one volume of these four kinds. Raises ``RuntimeFailure``."""
     if "projected" in volume:
@@ -30,14 +34,16 @@ async def build_volume_payload(
         for position, source in enumerate(projected.get("sources") or ()):
             if "podCertificate" in source:
                 body = source["podCertificate"]
-                credential = await sources.certificates.get_credential(pod, volume["name"], position, body, place.node)
-                payload |= _build_certificate_files(body, credential, mode, readers)
+                credential = await sources.certificates.get_credential(
+                    pod, volume["name"], position, body, placement.node
+                )
+                payload |= _build_certificate_files(body, credential, mode, volume_access)
             else:
-                payload |= await build_source_payload(pod, source, mode, place, sources, readers)
+                payload |= await build_source_payload(pod, source, mode, placement, sources, volume_access)
         return payload
     kind = next(kind for kind in ("configMap", "secret", "downwardAPI") if kind in volume)
     return await build_source_payload(
-        pod, volume, _read_file_mode(volume[kind], "defaultMode", DEFAULT_MODE), place, sources
+        pod, volume, _read_file_mode(volume[kind], "defaultMode", DEFAULT_MODE), placement, sources
     )
 
 
@@ -45,9 +51,9 @@ async def build_source_payload(
     pod: Pod,
     source: Object,
     mode: int,
-    place: PodPlacement,
+    placement: PodPlacement,
     sources: VolumeSources,
-    readers: VolumeAccess = DEFAULT_ACCESS,
+    volume_access: VolumeAccess = DEFAULT_ACCESS,
 ) -> Payload:
     """The files of one source of a projected volume, or of a volume of the same kind. Raises ``RuntimeFailure``."""
     namespace = pod.metadata.namespace
@@ -59,20 +65,22 @@ async def build_source_payload(
         body = {**body, "name": body.get("secretName") or body.get("name")}
         return _project_keys("secret", body, await sources.get_secret(namespace, body["name"]), mode, namespace)
     if "downwardAPI" in source:
-        return _build_downward_api_files(pod, source["downwardAPI"], mode, place)
+        return _build_downward_api_files(pod, source["downwardAPI"], mode, placement)
     if "serviceAccountToken" in source:
         body = source["serviceAccountToken"]
         seconds = body.get("expirationSeconds") or DEFAULT_TOKEN_SECONDS
         token = await sources.get_token(pod, audience=body.get("audience") or "", seconds=seconds)
-        return {body["path"]: _build_credential_file(token.encode(), mode, readers)}
+        return {body["path"]: _build_credential_file(token.encode(), mode, volume_access)}
     if "clusterTrustBundle" in source:
         body = source["clusterTrustBundle"]
         anchors = collect_trust_anchors(body, await sources.list_trust_bundles())
-        return {body["path"]: _build_credential_file(anchors, mode, readers)}
+        return {body["path"]: _build_credential_file(anchors, mode, volume_access)}
     raise RuntimeFailure("FailedMount", f"projected source {next(iter(source), '')!r} is not supported")
 
 
-def _build_certificate_files(body: Object, credential: PodCredential, mode: int, readers: VolumeAccess) -> Payload:
+def _build_certificate_files(
+    body: Object, credential: PodCredential, mode: int, volume_access: VolumeAccess
+) -> Payload:
     """The key and the chain, in one file or in two."""
     contents = {
         "credentialBundlePath": credential.key + credential.chain,
@@ -80,16 +88,16 @@ def _build_certificate_files(body: Object, credential: PodCredential, mode: int,
         "certificateChainPath": credential.chain,
     }
     return {
-        body[name]: _build_credential_file(content, mode, readers)
+        body[name]: _build_credential_file(content, mode, volume_access)
         for name, content in contents.items()
         if body.get(name)
     }
 
 
-def _build_credential_file(content: bytes, mode: int, readers: VolumeAccess) -> PayloadFile:
+def _build_credential_file(content: bytes, mode: int, volume_access: VolumeAccess) -> PayloadFile:
     """A credential file. If the pod has a known user or group, only they may read it; otherwise ``mode`` applies."""
-    private = readers.user is not None or readers.group is not None
-    return PayloadFile(content, TOKEN_MODE if private else mode, readers.user)
+    private = volume_access.user is not None or volume_access.group is not None
+    return PayloadFile(content, TOKEN_MODE if private else mode, volume_access.user)
 
 
 def _read_file_mode(body: Object, field: str, default: int) -> int:
@@ -118,12 +126,12 @@ def _project_keys(kind: str, body: Object, obj: Object | None, mode: int, namesp
     return payload
 
 
-def _build_downward_api_files(pod: Pod, body: Object, mode: int, place: PodPlacement) -> Payload:
+def _build_downward_api_files(pod: Pod, body: Object, mode: int, placement: PodPlacement) -> Payload:
     payload: Payload = {}
     for item in body.get("items") or ():
         if "fieldRef" in item:
-            text = field_value(pod, item["fieldRef"]["fieldPath"], place)
+            text = resolve_field_ref(pod, item["fieldRef"]["fieldPath"], placement)
         else:
-            text = resource_value(pod, item["resourceFieldRef"], "", place)
+            text = resolve_resource_field_ref(pod, item["resourceFieldRef"], "", placement)
         payload[item["path"]] = PayloadFile((text or "").encode(), _read_file_mode(item, "mode", mode))
     return payload

@@ -21,7 +21,7 @@ from orchestrator.kubelet.runtime.runtime import ContainerConfig, MachineInfo, S
 from orchestrator.kubelet.volumes.payload import build_source_payload
 from orchestrator.kubelet.volumes.sources import VolumeSources
 from orchestrator.kubelet.volumes.volume_manager import MinimalVolumeManager
-from orchestrator.kubelet.volumes.volumes import mount_failure
+from orchestrator.kubelet.volumes.volumes import build_mount_error
 
 TOKEN_VOLUME = "kube-api-access-"
 """The prefix of the volume that admission adds to every pod. It is not checked, because that would cost each simulated
@@ -54,7 +54,7 @@ class SimulatedVolumeManager(MinimalVolumeManager):
         for volume in pod.spec.volumes or ():
             if not volume.name.startswith(TOKEN_VOLUME):
                 return True
-        for container in pod.every_container():
+        for container in pod.all_containers():
             if container.env_from:
                 return True
             for variable in container.env or ():
@@ -77,7 +77,7 @@ class SimulatedVolumeManager(MinimalVolumeManager):
             try:
                 await self._check_volume_source(pod, volume)
             except RuntimeFailure as failure:
-                raise mount_failure(volume["name"], failure) from failure
+                raise build_mount_error(volume["name"], failure) from failure
 
     async def _check_volume_source(self, pod: Pod, volume: Object) -> None:
         """Raise ``RuntimeFailure`` if the ConfigMap, Secret, key or claim behind a volume is missing."""

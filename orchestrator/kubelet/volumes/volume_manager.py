@@ -38,7 +38,7 @@ class VolumeManager(Protocol):
     async def remove_volumes(self, pod_uid: str) -> None:
         """Remove the pod's volumes."""
 
-    def login_finder(self, record: PodState) -> FindLogins | None:
+    def login_finder(self, pod_state: PodState) -> FindLogins | None:
         """Finds the credentials for the images of a pod; None if images are not pulled."""
 
     async def check_volume_limits(self, pod: Pod, obj: Object) -> str:
@@ -55,7 +55,7 @@ class VolumeManager(Protocol):
 class LocalVolumeManager(Protocol):
     """The extra methods of a ``VolumeManager`` whose volumes are real directories on this machine."""
 
-    async def claim_usages(self, record: PodState) -> list[VolumeUsage]:
+    async def claim_usages(self, pod_state: PodState) -> list[VolumeUsage]:
         """The usage of the pod's mounted PersistentVolumeClaims."""
 
     async def local_bytes(self, pod_uid: str) -> int:
@@ -123,7 +123,7 @@ class MinimalVolumeManager:
             termination_message_policy=container.termination_message_policy,
         )
 
-    def login_finder(self, record: PodState) -> FindLogins | None:
+    def login_finder(self, pod_state: PodState) -> FindLogins | None:
         return None
 
     async def check_volume_limits(self, pod: Pod, obj: Object) -> str:

@@ -72,39 +72,43 @@ class PodVolumes:
         self._claimed = ClaimedVolumes(sources, regroup)
         self._regroup = regroup
 
-    async def prepare(self, pod: Pod, spec: Object, place: PodPlacement, logins: FindLogins | None = None) -> None:
+    async def prepare(self, pod: Pod, spec: Object, placement: PodPlacement, logins: FindLogins | None = None) -> None:
         """Create all volumes of a pod, or update their files. Raises ``RuntimeFailure``."""
-        readers = read_volume_access(spec)
+        volume_access = read_volume_access(spec)
         for volume in spec.get("volumes") or ():
             try:
                 if "image" in volume and self._images is not None and logins is not None:
                     await self._images.prepare(self._volume_path(pod.uid, volume["name"]), volume["image"], logins)
                 else:
-                    await self._prepare_volume(pod, volume, place, readers)
+                    await self._prepare_volume(pod, volume, placement, volume_access)
             except (RuntimeFailure, OSError) as failure:
-                raise mount_failure(volume["name"], failure) from failure
+                raise build_mount_error(volume["name"], failure) from failure
 
-    async def _prepare_volume(self, pod: Pod, volume: Object, place: PodPlacement, readers: VolumeAccess) -> None:
+    async def _prepare_volume(
+        self, pod: Pod, volume: Object, placement: PodPlacement, volume_access: VolumeAccess
+    ) -> None:
         folder = self._volume_path(pod.uid, volume["name"])
         if any(kind in volume for kind in FILE_VOLUME_TYPES):
-            payload = await build_volume_payload(pod, volume, place, self._sources, readers)
-            await asyncio.to_thread(write_atomically, folder, payload, readers.group)
+            payload = await build_volume_payload(pod, volume, placement, self._sources, volume_access)
+            await asyncio.to_thread(write_atomically, folder, payload, volume_access.group)
         elif "hostPath" in volume:
             await self._prepare_host_path(volume)
-        elif self.mounts is not None and await self.mounts.prepare(pod, volume, readers):
+        elif self.mounts is not None and await self.mounts.prepare(pod, volume, volume_access):
             return
         elif "persistentVolumeClaim" in volume or "ephemeral" in volume:
-            await self._claimed.prepare(pod, volume, readers)
+            await self._claimed.prepare(pod, volume, volume_access)
         elif "emptyDir" in volume:
-            await self._prepare_empty_dir(folder, volume["emptyDir"] or {}, place, readers.group)
+            await self._prepare_empty_dir(folder, volume["emptyDir"] or {}, placement, volume_access.group)
         else:
             kind = next((key for key in volume if key != "name"), "")
             raise RuntimeFailure("FailedMount", f"volumes of kind {kind!r} are not supported")
 
-    async def _prepare_empty_dir(self, folder: Path, source: Object, place: PodPlacement, group: int | None) -> None:
+    async def _prepare_empty_dir(
+        self, folder: Path, source: Object, placement: PodPlacement, group: int | None
+    ) -> None:
         is_new = group is not None and not await asyncio.to_thread(folder.exists)
         if source.get("medium"):
-            await asyncio.to_thread(create_memory_volume, folder, memory_volume_size(source, place), group)
+            await asyncio.to_thread(create_memory_volume, folder, memory_volume_size(source, placement), group)
         else:
             await asyncio.to_thread(_create_empty_dir, folder, group)
         if is_new and group is not None and self._regroup is not None:
@@ -177,7 +181,7 @@ class PodVolumes:
         return self._root / uid / "volumes" / name
 
 
-def mount_failure(volume: str, failure: RuntimeFailure | OSError) -> RuntimeFailure:
+def build_mount_error(volume: str, failure: RuntimeFailure | OSError) -> RuntimeFailure:
     reason = failure.message if isinstance(failure, RuntimeFailure) else str(failure)
     return RuntimeFailure("FailedMount", f'MountVolume.SetUp failed for volume "{volume}" : {reason}')
 

@@ -183,7 +183,7 @@ class DnsServer(Actor):
             self._failed += 1
             return None
 
-    async def complete_reply(self, reply: DNSRecord) -> DNSRecord:
+    async def add_cname_addresses(self, reply: DNSRecord) -> DNSRecord:
         """Adds to ``reply`` the addresses of its final CNAME's target, as for an ExternalName Service."""
         if unresolved_cname(reply):
             await follow_cnames(reply, self._zone, self._domain, partial(self._upstream.forward_query, any_size=True))
@@ -210,7 +210,7 @@ class DnsServer(Actor):
             if reply is None:
                 send(await self.forward_query(query, data, any_size=False))
             else:
-                send(pack_for_udp(query, await self.complete_reply(reply)))
+                send(pack_for_udp(query, await self.add_cname_addresses(reply)))
 
         if reply is not None and not unresolved_cname(reply):
             send(pack_for_udp(query, reply))
@@ -240,7 +240,7 @@ class DnsServer(Actor):
             if reply is None:
                 packed = await self.forward_query(query, data, any_size=True)
             else:
-                packed = (await self.complete_reply(reply)).pack()
+                packed = (await self.add_cname_addresses(reply)).pack()
             writer.write(len(packed).to_bytes(2, "big") + packed)
             await writer.drain()
 

@@ -20,7 +20,7 @@ class RouteAttachment(NamedTuple):
     parent: Object
     listeners: tuple[tuple[GatewayListener, tuple[str, ...]], ...]
     """Each listener with the hostnames that it and the route have in common; "" is every host."""
-    unaccepted: ConditionError | None
+    rejection: ConditionError | None
 
 
 def parent_gateway_key(parent: Object, namespace: str) -> tuple[str, str] | None:
@@ -95,14 +95,14 @@ def find_unresolved_backend(route: Object, info: ClusterInfo) -> ConditionError 
     """The error of the route's first unusable backend, including mirror backends; None if all are usable."""
     namespace = route["metadata"]["namespace"]
     for rule in route["spec"].get("rules") or ():
-        for backend in (*(rule.get("backendRefs") or ()), *mirror_backends(rule.get("filters") or ())):
+        for backend in (*(rule.get("backendRefs") or ()), *list_mirror_backends(rule.get("filters") or ())):
             error = check_backend(backend, route["kind"], namespace, info)
             if error is not None:
                 return error
     return None
 
 
-def mirror_backends(filters: Sequence[Object]) -> list[Object]:
+def list_mirror_backends(filters: Sequence[Object]) -> list[Object]:
     """The backends that get copies of requests."""
     return [
         route_filter["requestMirror"]["backendRef"]

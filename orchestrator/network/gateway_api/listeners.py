@@ -30,7 +30,7 @@ class GatewayListener(NamedTuple):
     spec: Object
     kinds: tuple[str, ...]
     """The kinds of routes that may attach."""
-    unaccepted: ConditionError | None
+    rejection: ConditionError | None
     conflict: ConditionError | None
     unresolved: ConditionError | None
     certificates: tuple[tuple[str, str], ...] = ()
@@ -54,7 +54,7 @@ class GatewayListener(NamedTuple):
         return self.spec["protocol"] == "HTTPS" or tls_mode(self.spec) == TERMINATE
 
     @property
-    def passes_tls(self) -> bool:
+    def is_tls_passthrough(self) -> bool:
         return tls_mode(self.spec) == PASSTHROUGH
 
     @property
@@ -64,7 +64,7 @@ class GatewayListener(NamedTuple):
 
     @property
     def is_served(self) -> bool:
-        return self.unaccepted is None and self.conflict is None and self.unresolved is None
+        return self.rejection is None and self.conflict is None and self.unresolved is None
 
 
 def tls_mode(spec: Object) -> str:

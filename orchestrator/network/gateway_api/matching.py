@@ -28,23 +28,23 @@ class WeightedBackend(NamedTuple):
 
 
 class MirrorRule(NamedTuple):
-    """A rule that copies ``portion`` of the requests, from 0 to 1, to ``backend``."""
+    """A rule that copies ``fraction`` of the requests, from 0 to 1, to ``backend``."""
 
-    portion: float
+    fraction: float
     backend: ServiceBackend
 
 
 class RouteRule(NamedTuple):
-    shares: tuple[WeightedBackend, ...]
+    backends: tuple[WeightedBackend, ...]
     filters: Sequence[Object]
-    seconds: float | None
+    timeout_seconds: float | None
     """The timeout of a request; None means no timeout."""
     mirrors: tuple[MirrorRule, ...] = ()
 
     def choose_backend(self, point: float) -> WeightedBackend | None:
         """Choose a backend by weight, given a random ``point`` in [0, 1). Returns None if no backend has a weight."""
-        remaining = point * sum(share.weight for share in self.shares)
-        for share in self.shares:
+        remaining = point * sum(share.weight for share in self.backends)
+        for share in self.backends:
             if remaining < share.weight:
                 return share
             remaining -= share.weight

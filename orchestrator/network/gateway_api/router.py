@@ -55,10 +55,10 @@ from orchestrator.network.gateway_api.servers import (
 )
 from orchestrator.network.gateway_api.status import (
     CONTROLLER,
+    build_class_status,
+    build_gateway_status,
+    build_route_status,
     check_gateway,
-    class_status,
-    gateway_status,
-    route_status,
 )
 from orchestrator.network.ingress.backends import BackendResolver
 from orchestrator.network.ingress.certificates import context_from_secret, make_server_context
@@ -120,7 +120,7 @@ class GatewayRouter(Actor):
         self._definitions = await subscribe(CUSTOMRESOURCEDEFINITIONS, ref, _keys_on_crd_established, "definitions")
         self._classes = await subscribe(self._kinds["gatewayclasses"], ref, _keys_on_spec_change, "classes")
         self._gateways = await subscribe(self._kinds["gateways"], ref, _keys_on_spec_change, "gateways")
-        self.context.task(self._create_class(), "gateway class")
+        self.context.task(self._create_gateway_class(), "gateway class")
 
     async def stop(self, exit: Exit) -> None:
         for servers in self._servers.values():
@@ -130,7 +130,7 @@ class GatewayRouter(Actor):
     async def receive(self, message: Enqueue) -> Any:
         await self._sync_gateways()
 
-    async def _create_class(self) -> None:
+    async def _create_gateway_class(self) -> None:
         gateway_class: Object = {"metadata": {"name": GATEWAY_CLASS}, "spec": {"controllerName": CONTROLLER}}
         try:
             await self._client.create(self._kinds["gatewayclasses"], gateway_class)
@@ -156,7 +156,7 @@ class GatewayRouter(Actor):
         now = self.context.clock.time()
         classes = [view for view in self._classes.list() if view.spec.get("controllerName") == CONTROLLER]
         for view in classes:
-            await self._write_status("gatewayclasses", view, class_status(view.status, view.generation, now))
+            await self._write_status("gatewayclasses", view, build_class_status(view.status, view.generation, now))
         names = {view.name for view in classes}
         gateways = {
             view.key: view
@@ -212,7 +212,7 @@ class GatewayRouter(Actor):
             parent_statuses = view.status.get("parents") or ()
             if attachments or any(parent_status["controllerName"] == CONTROLLER for parent_status in parent_statuses):
                 await self._write_status(
-                    resource, view, route_status(route, attachments, find_unresolved_backend(route, info), now)
+                    resource, view, build_route_status(route, attachments, find_unresolved_backend(route, info), now)
                 )
         return routes_by_gateway
 
@@ -236,7 +236,7 @@ class GatewayRouter(Actor):
                 if listener.is_secure:
                     hosts[listener.hostname or "*."] = self._listener_tls_context(listener)
                 ports[listener.port] = PortConfig(
-                    listener.is_http, hosts if listener.is_secure else None, listener.passes_tls
+                    listener.is_http, hosts if listener.is_secure else None, listener.is_tls_passthrough
                 )
         for route, attachment in routes:
             for listener, hostnames in attachment.listeners:
@@ -246,14 +246,16 @@ class GatewayRouter(Actor):
         servers = self._servers.get(view.key)
         if servers is None:
             handle, choose = partial(self._handle_request, view.key), partial(self._choose_stream_endpoints, view.key)
-            servers = GatewayServers(self._addresses, handle, choose, self._default_context)
+            servers = GatewayServers(self._addresses, handle, choose, self._default_tls_context)
             self._servers[view.key] = servers
         for port in [port for key, port in self._tables if key == view.key and port not in tables]:
             del self._tables[view.key, port]
         self._tables.update({(view.key, port): RouteTable(entries_by_host) for port, entries_by_host in tables.items()})
         await servers.sync_ports(ports)
         addresses = await self._sync_service(view, servers.ports) if ports else ()
-        await self._write_status("gateways", view, gateway_status(view.object, listeners, attached, addresses, now))
+        await self._write_status(
+            "gateways", view, build_gateway_status(view.object, listeners, attached, addresses, now)
+        )
 
     async def _sync_service(self, view: View, ports: Mapping[int, Sequence[int]]) -> Sequence[str]:
         """Point the Gateway's Service at ``ports``. Returns the Service's addresses; it may have none yet."""
@@ -293,7 +295,7 @@ class GatewayRouter(Actor):
 
     # Certificates
 
-    def _default_context(self) -> ssl.SSLContext:
+    def _default_tls_context(self) -> ssl.SSLContext:
         assert self._pair is not None
         return make_server_context(*self._pair)
 
@@ -379,12 +381,12 @@ class GatewayRouter(Actor):
             change_headers("ResponseHeaderModifier", filters, headers)
 
         mirrors = tuple(self._choose_mirrors(request, entry.rule.mirrors))
-        return ForwardingChanges(rewritten.target, change_request, change_response, entry.rule.seconds, mirrors)
+        return ForwardingChanges(rewritten.target, change_request, change_response, entry.rule.timeout_seconds, mirrors)
 
     def _choose_mirrors(self, request: web.BaseRequest, rules: Iterable[Copied]) -> Iterator[MirrorTarget]:
         for rule in rules:
             endpoints = self._backends.endpoints(rule.backend)
-            if endpoints and self.context.random.random() < rule.portion:
+            if endpoints and self.context.random.random() < rule.fraction:
                 endpoint = endpoints[next(self._round_robin) % len(endpoints)]
                 yield MirrorTarget(endpoint, self._backends.speaks_http2(rule.backend, request))
 

@@ -15,7 +15,7 @@ from typing import NamedTuple
 from aiohttp import web
 
 from orchestrator.apimachinery.encoded import Object
-from orchestrator.http.http import RequestHandler as HandleAtPort
+from orchestrator.http.proxying import RequestHandler as HandleAtPort
 from orchestrator.http.server import DualProtocolServer
 from orchestrator.network.gateway_api.cluster_info import GROUP
 from orchestrator.network.gateway_api.streams import EndpointChooser, StreamProxyServer

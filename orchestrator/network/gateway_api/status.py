@@ -53,7 +53,7 @@ ConditionFields = tuple[str, bool, str, str]
 """The type, status, reason and message of a condition."""
 
 
-def class_status(current: Object, generation: int, now: float) -> Object:
+def build_class_status(current: Object, generation: int, now: float) -> Object:
     accepted = [("Accepted", True, "Accepted", "served by the built-in router")]
     return {
         "conditions": _merge_conditions(current.get("conditions"), accepted, generation, now),
@@ -71,7 +71,7 @@ def check_gateway(gateway: Object) -> ConditionError | None:
     return None
 
 
-def gateway_status(
+def build_gateway_status(
     gateway: Object,
     listeners: Sequence[GatewayListener],
     attached: Mapping[str, int],
@@ -113,7 +113,7 @@ def _gateway_conditions(
     error = check_gateway(gateway)
     if error is not None:
         return [("Accepted", False, *error), ("Programmed", False, "Invalid", error.message)]
-    valid = [listener for listener in listeners if listener.unaccepted is None and listener.conflict is None]
+    valid = [listener for listener in listeners if listener.rejection is None and listener.conflict is None]
     accepted: ConditionFields = ("Accepted", True, "Accepted", "all listeners are accepted")
     if len(valid) < len(listeners):
         accepted = ("Accepted", bool(valid), "ListenersNotValid", "a listener is not accepted; its conditions say why")
@@ -125,7 +125,7 @@ def _gateway_conditions(
 
 
 def _listener_conditions(listener: GatewayListener) -> Iterable[ConditionFields]:
-    error = listener.unaccepted or listener.conflict
+    error = listener.rejection or listener.conflict
     yield ("Accepted", False, *error) if error else ("Accepted", True, "Accepted", "")
     yield ("Conflicted", True, *listener.conflict) if listener.conflict else ("Conflicted", False, "NoConflicts", "")
     unresolved = listener.unresolved
@@ -134,7 +134,7 @@ def _listener_conditions(listener: GatewayListener) -> Iterable[ConditionFields]
     yield ("Programmed", False, "Invalid", cause.message) if cause else ("Programmed", True, "Programmed", "")
 
 
-def route_status(
+def build_route_status(
     route: Object, attached: Sequence[RouteAttachment], unresolved: ConditionError | None, now: float
 ) -> Object:
     """The new status of a route. It keeps the ``parents`` entries of other controllers unchanged."""
@@ -146,7 +146,7 @@ def route_status(
         ("ResolvedRefs", False, *unresolved) if unresolved else ("ResolvedRefs", True, "ResolvedRefs", "")
     )
     for attachment in attached:
-        error = attachment.unaccepted
+        error = attachment.rejection
         accepted: ConditionFields = ("Accepted", False, *error) if error else ("Accepted", True, "Accepted", "")
         before = next((parent.get("conditions") for parent in own if parent["parentRef"] == attachment.parent), None)
         parents.append(

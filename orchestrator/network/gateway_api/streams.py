@@ -57,7 +57,7 @@ class StreamProxyServer:
             hello_bytes, host = b"", get_sni_host(writer.get_extra_info("ssl_object")) or ""
             if self._passthrough:
                 async with asyncio.timeout(HELLO_SECONDS):
-                    hello_bytes, host = await _read_hello(reader)
+                    hello_bytes, host = await _read_client_hello(reader)
             upstream = await _connect_first_reachable(self._choose(host))
             if upstream is None:
                 reset_connection(writer)
@@ -85,7 +85,7 @@ async def _connect_first_reachable(
     return None
 
 
-async def _read_hello(reader: asyncio.StreamReader) -> tuple[bytes, str]:
+async def _read_client_hello(reader: asyncio.StreamReader) -> tuple[bytes, str]:
     """Read a TLS ClientHello. Returns the bytes read and its host name. Raises ``ValueError`` if it is not TLS."""
     received = b""
     while len(received) < MAX_HELLO_BYTES:

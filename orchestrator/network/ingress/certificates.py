@@ -39,12 +39,12 @@ def context_from_secret(secret: Object) -> ssl.SSLContext:
 
 def record_sni_host(connection: ssl.SSLObject, name: str | None) -> None:
     """Remember the SNI host name of a client: the ssl module reports it only during the handshake."""
-    connection.asked_host = (name or "").lower()  # type: ignore[attr-defined]
+    connection.requested_host = (name or "").lower()  # type: ignore[attr-defined]
 
 
 def get_sni_host(connection: ssl.SSLObject | None) -> str | None:
     """The SNI host name that ``record_sni_host`` stored for a connection."""
-    return getattr(connection, "asked_host", None)
+    return getattr(connection, "requested_host", None)
 
 
 class CertificateSelector:

@@ -16,9 +16,9 @@ from yarl import URL
 
 from orchestrator.apimachinery.addresses import format_url_host
 from orchestrator.http.grpc import error_response
-from orchestrator.http.headers import add_upgrade_headers, extend_forwarded_for, strip_hop_by_hop, upgrade_protocol
-from orchestrator.http.http import AUTO_HEADERS, make_session, send_100_continue, tunnel_upgrade
+from orchestrator.http.headers import add_upgrade_headers, extend_forwarded_for, get_upgrade_protocol, strip_hop_by_hop
 from orchestrator.http.http2.errors import NotHttp2, StreamClosed
+from orchestrator.http.proxying import AUTO_HEADERS, make_proxy_session, send_100_continue, tunnel_upgrade
 from orchestrator.network.ingress.mirroring import MirrorBody, MirrorTarget, tee_body
 from orchestrator.network.proxy.service_ports import Endpoint
 
@@ -67,8 +67,8 @@ class Forwarder:
 
     def __init__(self, connect_seconds: float = CONNECT_SECONDS) -> None:
         """Create the HTTP sessions. After ``connect_seconds`` without a connection, the next endpoint is tried."""
-        self._pooled_session = make_session(connect_seconds, limit=0, keepalive_timeout=KEEPALIVE_SECONDS)
-        self._one_shot_session = make_session(connect_seconds, limit=0, force_close=True)
+        self._pooled_session = make_proxy_session(connect_seconds, limit=0, keepalive_timeout=KEEPALIVE_SECONDS)
+        self._one_shot_session = make_proxy_session(connect_seconds, limit=0, force_close=True)
         """The session for requests that must not be repeated. It opens a new connection for each, because the server
         may close a pooled one at any moment."""
         self._http2: Http2Client | None = None
@@ -99,7 +99,7 @@ class Forwarder:
             changes.request(headers)
         await send_100_continue(request)
         body: Any = request.content if request.body_exists else None
-        if changes is not None and changes.mirrors and not upgrade_protocol(request.headers):
+        if changes is not None and changes.mirrors and not get_upgrade_protocol(request.headers):
             body = self._start_mirrors(request, target, headers, changes.mirrors)
         send = (self._make_http2_sender if http2 else self._make_http1_sender)(request, target, headers, body)
         for _, endpoint in zip(range(MAX_ATTEMPTS), endpoints, strict=False):
@@ -137,7 +137,7 @@ class Forwarder:
     def _make_http1_sender(
         self, request: web.BaseRequest, target: str, headers: CIMultiDict[str], body: Any
     ) -> RequestSender:
-        retryable = request.method in RETRYABLE_METHODS and body is None and not upgrade_protocol(request.headers)
+        retryable = request.method in RETRYABLE_METHODS and body is None and not get_upgrade_protocol(request.headers)
         session = self._pooled_session if retryable else self._one_shot_session
 
         async def send_request(endpoint: Endpoint) -> aiohttp.ClientResponse:
@@ -196,7 +196,7 @@ class Forwarder:
         headers["X-Real-IP"] = client
         headers["X-Forwarded-Proto"] = "https" if request.secure else "http"
         headers["X-Forwarded-Host"] = request.host
-        return add_upgrade_headers(headers, upgrade_protocol(request.headers))
+        return add_upgrade_headers(headers, get_upgrade_protocol(request.headers))
 
 
 async def _send_and_discard(send: RequestSender, endpoint: Endpoint) -> None:
@@ -216,7 +216,9 @@ async def _stream_response(
     if changes is not None:
         changes.response(headers)
     if isinstance(response, aiohttp.ClientResponse) and response.status == SWITCHING_PROTOCOLS:
-        return await tunnel_upgrade(request, response, add_upgrade_headers(headers, upgrade_protocol(response.headers)))
+        return await tunnel_upgrade(
+            request, response, add_upgrade_headers(headers, get_upgrade_protocol(response.headers))
+        )
     client_response = web.StreamResponse(status=response.status, reason=response.reason, headers=headers)
     try:
         await client_response.prepare(request)

@@ -7,7 +7,7 @@ from collections.abc import Collection, Sequence
 
 from aiohttp import web
 
-from orchestrator.http.http import RequestHandler
+from orchestrator.http.proxying import RequestHandler
 from orchestrator.http.server import DualProtocolServer
 from orchestrator.network.proxy.listening import create_site
 

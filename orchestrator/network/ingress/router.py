@@ -74,7 +74,7 @@ class IngressRouter(Actor):
         self._classes = await self._informers.subscribe(INGRESSCLASSES, ref, _keys_on_spec_change, "classes")
         self._secrets = await self._informers.subscribe(SECRETS, ref, _keys_on_tls_secret_change, "secrets")
         self._ingresses = await self._informers.subscribe(INGRESSES, ref, _keys_on_spec_change, "ingresses")
-        self.context.task(self._create_class(), "ingress class")
+        self.context.task(self._create_ingress_class(), "ingress class")
 
     async def stop(self, exit: Exit) -> None:
         if self._listener is not None:
@@ -85,7 +85,7 @@ class IngressRouter(Actor):
     async def receive(self, message: Enqueue) -> Any:
         await self._sync_ingresses()
 
-    async def _create_class(self) -> None:
+    async def _create_ingress_class(self) -> None:
         """Create Podium's IngressClass, and mark it as the default unless another class is.
 
         With several defaults, the newest would take over the Ingresses that name no class.

@@ -83,14 +83,14 @@ class ServiceProxy(Actor):
         self,
         informers: Informers,
         recorder: EventRecorder,
-        place: ProxyLocation,
+        location: ProxyLocation,
         make_dataplane: DataplaneFactory,
-        translator: DnatInstaller | None = None,
+        dnat_installer: DnatInstaller | None = None,
         addresses: ServiceAddresses | None = None,
         pool: Sequence[IPv4Network] = (),
         sockets: ContainerSockets | None = None,
     ) -> None:
-        """Without a ``translator``, pods connect to the same listeners as programs of this machine.
+        """Without a ``dnat_installer``, pods connect to the same listeners as programs of this machine.
 
         ``addresses`` makes Service addresses from additional ServiceCIDRs reachable, and also load balancer addresses
         from ``pool``, for which this machine then answers in its network. ``sockets`` provides the dataplane's
@@ -99,9 +99,9 @@ class ServiceProxy(Actor):
         self._sockets = sockets
         self._informers = informers
         self._recorder = recorder
-        self._place = place
+        self._location = location
         self._make_dataplane = make_dataplane
-        self._translator = translator
+        self._dnat_installer = dnat_installer
         self._addresses = addresses or LoopbackAddresses()
         self._dual_stack = "," in self._addresses.cidr
         self._pool = pool
@@ -173,8 +173,8 @@ class ServiceProxy(Actor):
             return
         slices = [view.object for view in self._slices.by_index(BY_SERVICE, key)]
         if service.spec.get("healthCheckNodePort"):
-            self._health_checks[key] = build_health_checks(service.object, slices, self._place)
-        all_ports = build_service_ports(service.object, slices, self._place, await self._read_node_zones(slices))
+            self._health_checks[key] = build_health_checks(service.object, slices, self._location)
+        all_ports = build_service_ports(service.object, slices, self._location, await self._read_node_zones(slices))
         # A service port without endpoints gets no listener, so the kernel refuses connections at once, as clients
         # expect.
         served_ports = {
@@ -213,7 +213,7 @@ class ServiceProxy(Actor):
         return bool(service_port.endpoints) and (self._dual_stack or ":" not in service_port.frontend.address)
 
     def _mark_for_dnat(self, service_port: ServicePort) -> ServicePort:
-        use_dnat = self._translator is not None and supports_dnat(service_port)
+        use_dnat = self._dnat_installer is not None and supports_dnat(service_port)
         return replace(service_port, uses_dnat=True) if use_dnat else service_port
 
     async def _read_node_zones(self, slices: Iterable[Object]) -> dict[str, str]:
@@ -230,8 +230,8 @@ class ServiceProxy(Actor):
             for service_ports in self._desired_ports.values()
             for frontend, service_port in service_ports.items()
         }
-        if self._translator is not None:
-            desired = await self._install_dnat_rules(self._translator, desired)
+        if self._dnat_installer is not None:
+            desired = await self._install_dnat_rules(self._dnat_installer, desired)
         await self._sync_health_checks()
         await self._route_extra_addresses()
         forwarded = {
@@ -271,12 +271,12 @@ class ServiceProxy(Actor):
             log.warning("cannot answer health checks", address=address, port=port, reason=reason)
 
     async def _install_dnat_rules(
-        self, translator: DnatInstaller, desired: dict[Frontend, ServicePort]
+        self, dnat_installer: DnatInstaller, desired: dict[Frontend, ServicePort]
     ) -> dict[Frontend, ServicePort]:
         """Have the kernel forward pod traffic where it can, so endpoints and policies see the client pod's address."""
         dnat_ports = [service_port for service_port in desired.values() if service_port.uses_dnat]
         try:
-            await translator.install_rules(dnat_ports, await self._list_pod_ips_by_node(dnat_ports))
+            await dnat_installer.install_rules(dnat_ports, await self._list_pod_ips_by_node(dnat_ports))
         except RulesError as error:
             if self._last_rules_error != str(error):
                 self._last_rules_error = str(error)

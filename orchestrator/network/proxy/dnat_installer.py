@@ -17,10 +17,10 @@ EndFlows = Callable[[Iterable[tuple[Frontend, Endpoint]]], Awaitable[None]]
 
 
 class NftablesDnatInstaller:
-    def __init__(self, table: NftablesTable, bridges: BridgeNetfilter, end: EndFlows = end_flows) -> None:
+    def __init__(self, table: NftablesTable, bridges: BridgeNetfilter, end_stale_flows: EndFlows = end_flows) -> None:
         self._table = table
         self._bridges = bridges
-        self._end_flows = end
+        self._end_flows = end_stale_flows
         self._flows: set[tuple[Frontend, Endpoint]] = set()
         """The endpoints of all UDP service ports."""
 

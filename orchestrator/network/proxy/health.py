@@ -30,7 +30,7 @@ class HealthCheck(NamedTuple):
 
 
 def build_health_checks(
-    service: Object, slices: Sequence[Object], place: ProxyLocation
+    service: Object, slices: Sequence[Object], location: ProxyLocation
 ) -> dict[ListenAddress, HealthCheck]:
     """The health check response for each node address and port. Pure."""
     spec, metadata = service["spec"], service["metadata"]
@@ -38,12 +38,12 @@ def build_health_checks(
     if not port:
         return {}
     name, health_checks = f"{metadata['namespace']}/{metadata['name']}", {}
-    for address in place.node_addresses:
+    for address in location.node_addresses:
         local_candidates = [
             candidate
             for service_port in spec["ports"]
             for candidate in filter_by_node_address(
-                list_candidates(slices, service_port.get("name", "")), address, place
+                list_candidates(slices, service_port.get("name", "")), address, location
             )
         ]
         health_checks[address, port] = HealthCheck(

@@ -63,7 +63,7 @@ class ServicePort:
 
 
 def build_service_ports(
-    service: Object, slices: Sequence[Object], place: ProxyLocation, zones: Mapping[str, str] = MappingProxyType({})
+    service: Object, slices: Sequence[Object], location: ProxyLocation, zones: Mapping[str, str] = MappingProxyType({})
 ) -> dict[Frontend, ServicePort]:
     """The service ports of one Service. Headless and ExternalName Services have none: clients connect to what DNS
     returns.
@@ -87,15 +87,17 @@ def build_service_ports(
             protocol = port.get("protocol", "TCP")
             port_candidates = list_candidates(family_slices, port.get("name", ""))
             internal = select_internal_endpoints(
-                port_candidates, spec.get("internalTrafficPolicy") == "Local", place, zones
+                port_candidates, spec.get("internalTrafficPolicy") == "Local", location, zones
             )
             frontend = Frontend(protocol, address, port["port"])
             service_ports[frontend] = ServicePort(frontend, key, internal.endpoints, affinity, internal.by_node)
-            for external_address, number in _iter_external_addresses(service, port, place):
+            for external_address, number in _iter_external_addresses(service, port, location):
                 if (":" in external_address) is is_ipv6:
                     frontend = Frontend(protocol, external_address, number)
-                    allowed = allowed_source_ranges(service, external_address, place) if number == port["port"] else ()
-                    external_endpoints = select_external_endpoints(port_candidates, spec, external_address, place)
+                    allowed = (
+                        allowed_source_ranges(service, external_address, location) if number == port["port"] else ()
+                    )
+                    external_endpoints = select_external_endpoints(port_candidates, spec, external_address, location)
                     service_ports[frontend] = ServicePort(
                         frontend, key, external_endpoints, affinity, source_ranges=allowed
                     )
@@ -107,7 +109,7 @@ def _is_foreign(metadata: Object) -> bool:
     return not FOREIGN_PROXY_LABELS.isdisjoint(metadata.get("labels") or ())
 
 
-def _iter_external_addresses(service: Object, port: Object, place: ProxyLocation) -> Iterator[tuple[str, int]]:
+def _iter_external_addresses(service: Object, port: Object, location: ProxyLocation) -> Iterator[tuple[str, int]]:
     """The external addresses and ports of a Service port: external IPs, load balancer addresses and NodePorts."""
     spec = service["spec"]
     remapped = _find_remapped_ports(service, port) if spec.get("type") == "LoadBalancer" else {}
@@ -116,7 +118,7 @@ def _iter_external_addresses(service: Object, port: Object, place: ProxyLocation
         if address not in remapped:
             yield address, port["port"]
     if port.get("nodePort") and spec.get("type") in ("NodePort", "LoadBalancer"):
-        for address in place.node_addresses:
+        for address in location.node_addresses:
             yield address, port["nodePort"]
 
 

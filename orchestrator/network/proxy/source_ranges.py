@@ -18,7 +18,7 @@ CACHE_SIZE = 1024
 """The number of results that ``_parse_networks`` caches."""
 
 
-def allowed_source_ranges(service: Object, address: str, place: ProxyLocation) -> tuple[str, ...]:
+def allowed_source_ranges(service: Object, address: str, location: ProxyLocation) -> tuple[str, ...]:
     """The networks whose clients may connect to ``address`` at the Service's own ports. Empty: all clients may.
 
     As with kube-proxy, ranges of one IP family do not limit the addresses of the other.
@@ -35,7 +35,7 @@ def allowed_source_ranges(service: Object, address: str, place: ProxyLocation) -
     if any(network.prefixlen == 0 for network in allowed):
         return ()
     node_ips = _parse_addresses(
-        (*place.node_addresses, *(node_address for _, node_address in place.nodes if node_address))
+        (*location.node_addresses, *(node_address for _, node_address in location.nodes if node_address))
     )
     if any(node_ip in network for node_ip in node_ips for network in allowed):
         # When a program on the node connects to the load balancer's address, that is also its source address.

@@ -30,10 +30,10 @@ class InternalEndpoints(NamedTuple):
 
 
 def select_internal_endpoints(
-    candidates: Sequence[CandidateEndpoint], local: bool, place: ProxyLocation, zones: Mapping[str, str]
+    candidates: Sequence[CandidateEndpoint], local: bool, location: ProxyLocation, zones: Mapping[str, str]
 ) -> InternalEndpoints:
     """The endpoints behind a ClusterIP. With ``local``, a client uses only the endpoints on its own node."""
-    names = list(dict.fromkeys(name for name, _ in place.nodes)) or [place.node]
+    names = list(dict.fromkeys(name for name, _ in location.nodes)) or [location.node]
     if local:
         by_node = tuple((name, _select_node_endpoints(candidates, name)) for name in names)
         default_endpoints = select_usable_endpoints(
@@ -54,7 +54,7 @@ def select_internal_endpoints(
 
 
 def select_external_endpoints(
-    candidates: Sequence[CandidateEndpoint], spec: Object, address: str, place: ProxyLocation
+    candidates: Sequence[CandidateEndpoint], spec: Object, address: str, location: ProxyLocation
 ) -> tuple[Endpoint, ...]:
     """The endpoints behind a NodePort or external address.
 
@@ -62,18 +62,18 @@ def select_external_endpoints(
     """
     if spec.get("externalTrafficPolicy") != "Local":
         return select_usable_endpoints(candidates)
-    return select_usable_endpoints(filter_by_node_address(candidates, address, place))
+    return select_usable_endpoints(filter_by_node_address(candidates, address, location))
 
 
 def filter_by_node_address(
-    candidates: Sequence[CandidateEndpoint], address: str, place: ProxyLocation
+    candidates: Sequence[CandidateEndpoint], address: str, location: ProxyLocation
 ) -> list[CandidateEndpoint]:
     """The endpoints on the node with this address, or on all nodes of this machine if the address is the machine's
     own."""
     names = (
-        [name for name, node_address in place.nodes if node_address == address]
-        or [name for name, _ in place.nodes]
-        or [place.node]
+        [name for name, node_address in location.nodes if node_address == address]
+        or [name for name, _ in location.nodes]
+        or [location.node]
     )
     return [candidate for candidate in candidates if candidate.node in names or names == [""]]
 

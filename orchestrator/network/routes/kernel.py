@@ -11,7 +11,7 @@ import socket
 from typing import TYPE_CHECKING, Any
 
 from orchestrator.kubelet.runtime.process.bridge import add_ipv6
-from orchestrator.kubelet.runtime.process.firewall import trust_machines
+from orchestrator.kubelet.runtime.process.firewall import allow_cluster_machines
 from orchestrator.network.routes.plan import Machine, Routes, tunnel_link_local_address, tunnel_mac_address
 
 if TYPE_CHECKING:
@@ -70,9 +70,9 @@ class KernelRoutes:
             ipv4_ranges, ipv6_ranges = (
                 [network for network in wanted if (":" in network) is is_ipv6] for is_ipv6 in (False, True)
             )
-            firewall_error = trust_machines(self._bridge, self._pods, ipv4_ranges, machines)
+            firewall_error = allow_cluster_machines(self._bridge, self._pods, ipv4_ranges, machines)
             if self._ipv6:
-                firewall_error = firewall_error or trust_machines(self._bridge, self._ipv6, ipv6_ranges, ())
+                firewall_error = firewall_error or allow_cluster_machines(self._bridge, self._ipv6, ipv6_ranges, ())
             if firewall_error:
                 raise OSError(firewall_error)
 
@@ -88,8 +88,8 @@ class KernelRoutes:
         for network, machine in wanted.items():
             route: dict[str, Any] = {"dst": network, "proto": ROUTE_PROTOCOL, "priority": self._metric}
             if tunnelled[machine] or ":" in network:
-                gateway = tunnel_link_local_address(machine.pods) if ":" in network else network.partition("/")[0]
-                mac = tunnel_mac_address(machine.pods)
+                gateway = tunnel_link_local_address(machine.pod_cidr) if ":" in network else network.partition("/")[0]
+                mac = tunnel_mac_address(machine.pod_cidr)
                 netlink.neigh("replace", dst=gateway, lladdr=mac, ifindex=tunnel_index, state=NUD_PERMANENT)
                 netlink.fdb(
                     "replace",

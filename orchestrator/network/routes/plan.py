@@ -15,18 +15,18 @@ MIN_PREFIX = {4: 12, 6: 64}
 
 
 class Machine(NamedTuple):
-    """A machine of the cluster. ``pods`` is the IPv4 range of its pods, which no other machine has."""
+    """A machine of the cluster. ``pod_cidr`` is the IPv4 range of its pods, which no other machine has."""
 
     address: str
-    pods: str
+    pod_cidr: str
 
 
 Routes = dict[str, Machine]
 """The machine of each address range."""
 
 
-def plan_routes(nodes: Iterable[View], own: Collection[str], server: str) -> Routes:
-    """The routes of the machine that runs the nodes ``own``.
+def plan_routes(nodes: Iterable[View], own_nodes: Collection[str], server: str) -> Routes:
+    """The routes of the machine that runs the nodes ``own_nodes``.
 
     ``server`` is the API server's address; "" on its own machine. If several nodes claim the same range, the oldest
     node gets it.
@@ -37,7 +37,7 @@ def plan_routes(nodes: Iterable[View], own: Collection[str], server: str) -> Rou
         ranges = [network for network in _read_node_ranges(node) if not any(network.overlaps(other) for other in taken)]
         taken += ranges
         address = _internal_ip(node) if KUBELET_AUTHORITY_ANNOTATION in node.annotations else server
-        if ranges and ranges[0].version == 4 and address and node.name not in own:
+        if ranges and ranges[0].version == 4 and address and node.name not in own_nodes:
             machine = Machine(address, str(ranges[0]))
             routes.update(dict.fromkeys(map(str, ranges), machine))
     return routes

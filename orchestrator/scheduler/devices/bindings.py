@@ -74,7 +74,7 @@ class ClaimBindings:
         outcome.releases.append(ClaimRelease(claim.key, claim.uid, pod.key, pod.uid, deallocate=True))
         return DEALLOCATED
 
-    def begin(self, pod: QueuedPod, assignment: Assignment, deadline: float, outcome: CycleOutcome) -> bool:
+    def start_binding(self, pod: QueuedPod, assignment: Assignment, deadline: float, outcome: CycleOutcome) -> bool:
         """Allocates the claims of a pod on its node. False: it needs none there."""
         node = self._snapshot.facts[self._snapshot.columns[assignment.node]]
         assert node is not None
@@ -103,7 +103,7 @@ class ClaimBindings:
         """Forgets a pod that is bound or gone. The controller releases the claims of a pod that is gone."""
         self._bindings.pop(uid, None)
 
-    def undo(self, pod: QueuedPod) -> None:
+    def release_pod_claims(self, pod: QueuedPod) -> None:
         """Releases the claims of a pod that could not be bound."""
         self.forget_pod(pod.uid)
         for name in pod.shape.device_claims.names if pod.shape.device_claims is not None else ():

@@ -51,7 +51,7 @@ class DeviceFeed:
     async def start(self) -> None:
         for kind in DEVICE_KINDS:
             self._caches[kind] = await self._informers.subscribe(kind, self._context.ref, _object_keys)
-        self._context.task(self._take_over_claims(), "take over claims")
+        self._context.task(self._fence_previous_scheduler(), "take over claims")
         # The takeover writes claims, which may fail until some pod runs, such as a webhook's. So scheduling waits for
         # the takeover only briefly.
         deadline = self._context.clock.monotonic() + TAKE_OVER_SECONDS
@@ -60,8 +60,8 @@ class DeviceFeed:
         self.ready = True
         self._mark_all_changed()
 
-    async def _take_over_claims(self) -> None:
-        revision = await self._writer.take_over()
+    async def _fence_previous_scheduler(self) -> None:
+        revision = await self._writer.fence_previous_scheduler()
         await self._wait_until(lambda: self._caches[RESOURCECLAIMS].revision >= revision)
         self._took_over = True
         self._mark_all_changed()
@@ -98,7 +98,7 @@ class DeviceFeed:
             keys.clear()
         for _, work, error in visible:
             engine.on_claims_written(work, error, now)
-        engine.pause_claims(not self._took_over, now)
+        engine.set_device_allocation_paused(not self._took_over, now)
 
     def start_writes(self, outcome: CycleOutcome) -> None:
         for release in outcome.releases:

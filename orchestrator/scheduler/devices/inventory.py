@@ -6,7 +6,7 @@ from collections import Counter
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, field
 
-from orchestrator.api.groups.devices.allocation import DeviceId, rule_selects
+from orchestrator.api.groups.devices.allocation import DeviceId, taint_rule_selects
 from orchestrator.api.groups.devices.selectors import build_device_variable, evaluate_selector
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.quantity import Quantity
@@ -54,7 +54,7 @@ class NodeScope:
 class Device:
     id: DeviceId
     spec: Object
-    reach: NodeScope
+    node_scope: NodeScope
     taints: tuple[Object, ...]
     """The NoSchedule and NoExecute taints of the device, including those from DeviceTaintRules."""
     counters: CounterAmounts
@@ -89,7 +89,7 @@ class DevicePool:
     """The newest generation of a pool. Devices of an incomplete or invalid pool are not allocated."""
 
     id: PoolId
-    reaches: tuple[NodeScope, ...]
+    node_scopes: tuple[NodeScope, ...]
     devices: tuple[Device, ...]
     counters: CounterAmounts
     complete: bool
@@ -167,11 +167,11 @@ class DeviceInventory:
                 self._get_pool, {*self._pools_by_node.get(node.name, ()), *self._pools_by_node.get(ANY_NODE, ())}
             )
             pools = sorted(
-                (pool for pool in candidate_pools if any(scope.includes(node) for scope in pool.reaches)),
+                (pool for pool in candidate_pools if any(scope.includes(node) for scope in pool.node_scopes)),
                 key=_pool_sort_key,
             )
             usable = (device for pool in pools if pool.complete and pool.valid for device in pool.devices)
-            devices = tuple(device for device in usable if device.reach.includes(node))
+            devices = tuple(device for device in usable if device.node_scope.includes(node))
             node_devices = self._node_devices[node.name] = NodeDevices(
                 node.labels, {pool.id: pool for pool in pools}, devices
             )
@@ -208,7 +208,7 @@ def _build_pool(id: PoolId, slices: Sequence[Object], rules: Sequence[Object]) -
             for device_spec in spec.get("devices") or ()
         ]
         devices += slice_devices
-        reaches += [common] if common else [device.reach for device in slice_devices]
+        reaches += [common] if common else [device.node_scope for device in slice_devices]
     counter_sets = [counter_set for spec in slices for counter_set in spec.get("sharedCounters") or ()]
     counters = _parse_counters(counter_sets, "name")
     valid = (
@@ -222,7 +222,7 @@ def _build_pool(id: PoolId, slices: Sequence[Object], rules: Sequence[Object]) -
 
 def _build_device(pool: PoolId, spec: Object, reach: NodeScope, rules: Sequence[Object]) -> Device:
     id = (*pool, spec["name"])
-    taints = [*(spec.get("taints") or ()), *(rule["taint"] for rule in rules if rule_selects(rule, id))]
+    taints = [*(spec.get("taints") or ()), *(rule["taint"] for rule in rules if taint_rule_selects(rule, id))]
     blocking = tuple(taint for taint in taints if taint.get("effect") in ("NoSchedule", "NoExecute"))
     counters = _parse_counters(spec.get("consumesCounters") or (), "counterSet")
     return Device(id, spec, reach, blocking, counters, bool(spec.get("allowMultipleAllocations")))

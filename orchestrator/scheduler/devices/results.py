@@ -64,12 +64,12 @@ def _merge_configuration(
 
 def _build_node_selector(picks: Sequence[DevicePick], node: str) -> Object | None:
     """The nodes that reach all devices; None if every node does."""
-    if any(pick.device.reach.node or pick.device.spec.get("bindsToNode") for pick in picks):
+    if any(pick.device.node_scope.node or pick.device.spec.get("bindsToNode") for pick in picks):
         return {"nodeSelectorTerms": [{"matchFields": [{"key": NAME_FIELD, "operator": "In", "values": [node]}]}]}
     requirements_by_field: dict[str, list[Object]] = {}
     for pick in picks:
         # Validation allows only one term.
-        for term in (pick.device.reach.selector or {}).get("nodeSelectorTerms") or ():
+        for term in (pick.device.node_scope.selector or {}).get("nodeSelectorTerms") or ():
             for field, requirements in term.items():
                 merged = requirements_by_field.setdefault(field, [])
                 merged += [requirement for requirement in requirements or () if requirement not in merged]

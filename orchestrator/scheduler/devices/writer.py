@@ -16,9 +16,9 @@ from orchestrator.api.groups.devices.allocation import (
     EXTENDED_CLAIM,
     FINALIZER,
     allocation_results,
+    build_consumer_reference,
+    build_pod_owner_reference,
     device_id,
-    pod_consumer,
-    pod_owner,
 )
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.errors import StatusError
@@ -75,7 +75,7 @@ class ClaimWriter:
             return "" if error.code == NOT_FOUND else str(error)
         return ""
 
-    async def take_over(self) -> int:
+    async def fence_previous_scheduler(self) -> int:
         """Makes sure that no allocation of an earlier scheduler is still in flight.
 
         Returns a revision that includes all of that scheduler's allocations.
@@ -132,7 +132,7 @@ class ClaimWriter:
         elif _allocation_identity(allocation) != _allocation_identity(use.allocation):
             raise ClaimUnusable(f"claim {use.key} got allocated elsewhere in the meantime")
         if all(consumer["uid"] != pod.uid for consumer in consumers):
-            consumers = [*consumers, pod_consumer(pod.key.partition("/")[2], pod.uid)]
+            consumers = [*consumers, build_consumer_reference(pod.key.partition("/")[2], pod.uid)]
             await self._write_status(claim, {**status, "allocation": allocation, "reservedFor": consumers})
 
     async def _create_extended_claim(self, work: ClaimWork, extended: ExtendedUse) -> None:
@@ -145,7 +145,7 @@ class ClaimWriter:
             metadata = {
                 "name": work.extended_name,
                 "annotations": {EXTENDED_CLAIM: "true"},
-                "ownerReferences": [pod_owner(name, assignment.uid)],
+                "ownerReferences": [build_pod_owner_reference(name, assignment.uid)],
             }
             head = {"apiVersion": "resource.k8s.io/v1", "kind": RESOURCECLAIMS.kind, "metadata": metadata}
             created = await self._client.create(

@@ -21,7 +21,7 @@ class VolumeBindings:
         self._volumes = volumes
         self._bindings: dict[str, _PendingVolumeBinding] = {}
 
-    def begin(self, work: VolumeWork, deadline: float) -> None:
+    def start_binding(self, work: VolumeWork, deadline: float) -> None:
         self._volumes.assume(work.plan, work.assignment.node)
         self._bindings[work.assignment.uid] = _PendingVolumeBinding(work, deadline)
 
@@ -32,7 +32,7 @@ class VolumeBindings:
         """Forgets a pod that is bound or gone. Claims and volumes that were written stay as they are."""
         self._bindings.pop(uid, None)
 
-    def undo(self, uid: str) -> bool:
+    def revert_binding(self, uid: str) -> bool:
         """Reverts the volume decisions for the pod. False: there were none."""
         binding = self._bindings.pop(uid, None)
         if binding is not None:
@@ -56,19 +56,19 @@ class VolumeBindings:
         return bound, failed
 
     def _is_bound(self, plan: VolumePlan) -> bool:
-        claims = (self._volumes.claim(key) for key in _claim_keys(plan))
+        claims = (self._volumes.claim(key) for key in _list_claim_keys(plan))
         return all(claim is not None and claim.bound for claim in claims)
 
     def _has_failed(self, work: VolumeWork) -> bool:
         """Whether a claim is gone, or its provisioner gave up, which it reports by removing the selected node from the
         claim."""
         volumes = self._volumes
-        if any(claim is None or claim.deleting for claim in map(volumes.claim, _claim_keys(work.plan))):
+        if any(claim is None or claim.deleting for claim in map(volumes.claim, _list_claim_keys(work.plan))):
             return True
         provisioned = [volumes.claim(claim.key) for claim in work.plan.to_provision]
         node = work.assignment.node
         return any(claim is not None and not claim.bound and claim.selected_node != node for claim in provisioned)
 
 
-def _claim_keys(plan: VolumePlan) -> list[str]:
+def _list_claim_keys(plan: VolumePlan) -> list[str]:
     return [claim.key for _, claim in plan.static_bindings] + [claim.key for claim in plan.to_provision]

@@ -43,7 +43,7 @@ class ArchiveTooSmall(Exception):
 
 
 class ArchiveFiles:
-    """The segments in one folder. ``through`` is the last recorded revision; 0: nothing is recorded."""
+    """The segments in one folder. ``last_revision`` is the last recorded revision; 0: nothing is recorded."""
 
     def __init__(self, folder: Path, retention: ArchiveRetention, codec: BlockCodec | None = None) -> None:
         self._folder = folder
@@ -77,7 +77,7 @@ class ArchiveFiles:
             segment.close()
 
     @property
-    def through(self) -> int:
+    def last_revision(self) -> int:
         return self._segments[-1].through if self._segments else 0
 
     @property
@@ -230,7 +230,7 @@ class ArchiveFiles:
             raise NotRecorded(f"revision {revision} is before the recorded history, which {self._describe_start()}")
         following = [candidate.revision for candidate in self._segments if candidate.revision > revision]
         if not following:
-            raise NotRecorded(f"revision {revision} does not exist yet: the last one is {self.through}")
+            raise NotRecorded(f"revision {revision} does not exist yet: the last one is {self.last_revision}")
         raise NotRecorded(f"revisions {segment.through + 1} to {following[0] - 1} were not recorded")
 
     def _describe_start(self) -> str:

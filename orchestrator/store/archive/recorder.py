@@ -139,7 +139,7 @@ class HistoryRecorder(Actor):
             Get([])
         )  # In a replicated store, this read makes the member catch up with the leader first.
         status: StatusReply = await self._ask_store(StoreStatus())
-        through = self._files.through
+        through = self._files.last_revision
         if not through:
             await self._begin_segment(status.revision if status.compacted else 0)
         elif through < status.compacted:

@@ -10,7 +10,7 @@ from base64 import b64encode
 import orjson
 
 from actors import Ref
-from orchestrator.http.http1_server import GatewayRequest
+from orchestrator.http.http1_server import Http1Request
 from orchestrator.store.etcd_api.kv import ASK_SECONDS
 from orchestrator.store.etcd_api.messages import MemberAddRequest, MemberRequest, MoveLeaderRequest, QuotaRequest
 from orchestrator.store.etcd_api.responses import Json, ResponseHeader, member_id, to_proto_json
@@ -108,7 +108,7 @@ class MaintenanceHandlers:
         """Does nothing, because the store already rewrites its log whenever it takes a snapshot."""
         return {"header": self._header.at_revision((await self._fetch_store_status()).revision)}
 
-    async def stream_snapshot(self, request: GatewayRequest) -> None:
+    async def stream_snapshot(self, request: Http1Request) -> None:
         """Streams the file that ``SaveSnapshot`` writes."""
         with tempfile.TemporaryDirectory(prefix="podium-snapshot-") as folder:
             path = os.path.join(folder, "snapshot")

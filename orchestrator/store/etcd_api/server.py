@@ -16,7 +16,7 @@ import msgspec
 import orjson
 
 from actors import Actor, Ask, Exit, Ref
-from orchestrator.http.http1_server import GatewayConnection, GatewayRequest
+from orchestrator.http.http1_server import Http1Request, Http1ServerConnection
 from orchestrator.store.etcd_api.errors import HTTP_STATUS, NOT_FOUND, UNIMPLEMENTED, GatewayError, to_gateway_error
 from orchestrator.store.etcd_api.kv import MAX_PENDING_BATCHES, PutBatcher, RangeReader, error_for_result, put_to_change
 from orchestrator.store.etcd_api.leases import LeaseHandlers
@@ -73,7 +73,7 @@ class EtcdGateway(Actor):
         self._store = store
         self._address = (host, port)
         self._path = path
-        self._connections: set[GatewayConnection] = set()
+        self._connections: set[Http1ServerConnection] = set()
         self._server: asyncio.Server | None = None
         self.url = ""
 
@@ -149,8 +149,8 @@ class EtcdGateway(Actor):
             b"/v3/maintenance/transfer-leadership": (MoveLeaderRequest, maintenance.move_leader),
         }
 
-    def _create_connection(self) -> GatewayConnection:
-        connection = GatewayConnection(self._dispatch_request, self._connections.discard)
+    def _create_connection(self) -> Http1ServerConnection:
+        connection = Http1ServerConnection(self._dispatch_request, self._connections.discard)
         if len(self._connections) >= MAX_CONNECTIONS:
             asyncio.get_running_loop().call_soon(connection.close)
         self._connections.add(connection)
@@ -158,7 +158,7 @@ class EtcdGateway(Actor):
 
     # One request
 
-    def _dispatch_request(self, request: GatewayRequest) -> None:
+    def _dispatch_request(self, request: Http1Request) -> None:
         if request.path == PUT_PATH and request.method == b"POST":
             self._handle_put(request)
         elif request.method == b"GET":
@@ -166,7 +166,7 @@ class EtcdGateway(Actor):
         else:
             self.context.task(self._handle_post(request), "request")
 
-    def _handle_put(self, request: GatewayRequest) -> None:
+    def _handle_put(self, request: Http1Request) -> None:
         """Handles a put, the most frequent request, without a task of its own."""
         try:
             put = decode_request(request.body, PutRequest)
@@ -194,7 +194,7 @@ class EtcdGateway(Actor):
 
         self._puts.put(change, on_committed)
 
-    def _handle_get(self, request: GatewayRequest) -> None:
+    def _handle_get(self, request: Http1Request) -> None:
         if request.path == b"/version":
             request.respond(orjson.dumps({"etcdserver": ETCD_VERSION, "etcdcluster": ETCD_VERSION}))
         elif request.path == b"/health":
@@ -202,7 +202,7 @@ class EtcdGateway(Actor):
         else:
             _respond_with_error(request, GatewayError(UNIMPLEMENTED, "Method Not Allowed"))
 
-    async def _handle_health(self, request: GatewayRequest) -> None:
+    async def _handle_health(self, request: Http1Request) -> None:
         """Healthy as in etcd: there is no alarm and a read is answered."""
         try:
             await self._store.ask(Get([]), HEALTH_SECONDS)
@@ -211,7 +211,7 @@ class EtcdGateway(Actor):
             healthy = False
         request.respond(orjson.dumps({"health": "true" if healthy else "false"}), 200 if healthy else 503)
 
-    async def _handle_post(self, request: GatewayRequest) -> None:
+    async def _handle_post(self, request: Http1Request) -> None:
         if request.path == b"/v3/watch":
             await self._run_stream(request, self._streams.open(request))
         elif request.path == b"/v3/maintenance/snapshot":
@@ -219,14 +219,14 @@ class EtcdGateway(Actor):
         else:
             await self._respond_with_result(request, self._call_route_handler(request))
 
-    async def _call_route_handler(self, request: GatewayRequest) -> Json:
+    async def _call_route_handler(self, request: Http1Request) -> Json:
         route = self._routes.get(request.path)
         if route is None:
             raise GatewayError(NOT_FOUND, "Not Found")
         kind, handler = route
         return await handler(decode_request(request.body, kind))
 
-    async def _respond_with_result(self, request: GatewayRequest, work: Awaitable[Json]) -> None:
+    async def _respond_with_result(self, request: Http1Request, work: Awaitable[Json]) -> None:
         try:
             response = await work
         except Exception as error:
@@ -234,7 +234,7 @@ class EtcdGateway(Actor):
         else:
             request.respond(orjson.dumps(response))
 
-    async def _run_stream(self, request: GatewayRequest, work: Awaitable[None]) -> None:
+    async def _run_stream(self, request: Http1Request, work: Awaitable[None]) -> None:
         try:
             await work
         except Exception as error:
@@ -247,6 +247,6 @@ def _remove_socket_file(path: str) -> None:
         os.unlink(path)
 
 
-def _respond_with_error(request: GatewayRequest, error: GatewayError) -> None:
+def _respond_with_error(request: Http1Request, error: GatewayError) -> None:
     body = orjson.dumps({"error": error.message, "message": error.message, "code": error.code})
     request.respond(body, HTTP_STATUS[error.code])

@@ -11,7 +11,7 @@ import itertools
 import orjson
 
 from actors import Ref, Refused
-from orchestrator.http.http1_server import GatewayRequest
+from orchestrator.http.http1_server import Http1Request
 from orchestrator.store.etcd_api.errors import HTTP_STATUS, UNIMPLEMENTED, GatewayError, to_gateway_error
 from orchestrator.store.etcd_api.kv import ASK_SECONDS, BEFORE_ALL
 from orchestrator.store.etcd_api.messages import WatchCreate, WatchRequest, decode_request, parse_enum
@@ -39,7 +39,7 @@ FILTERS = ("NOPUT", "NODELETE")
 class WatchStream:
     """One watch of one client."""
 
-    def __init__(self, request: GatewayRequest, create: WatchCreate, key_range: KeyRange) -> None:
+    def __init__(self, request: Http1Request, create: WatchCreate, key_range: KeyRange) -> None:
         self.request = request
         self.key_range = key_range
         self.watch = 0
@@ -78,7 +78,7 @@ class WatchStreams:
     def __len__(self) -> int:
         return len(self._streams)
 
-    async def open(self, request: GatewayRequest) -> None:
+    async def open(self, request: Http1Request) -> None:
         """Begins a stream, which answers and ends by itself. Raises ``GatewayError`` if the request is not a watch."""
         watch_request = decode_request(
             request.body.split(b"\n", 1)[0] if b"\n" in request.body else request.body, WatchRequest

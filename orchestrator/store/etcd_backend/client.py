@@ -9,7 +9,7 @@ from typing import Any
 import aiohttp
 import orjson
 
-from orchestrator.http.http1_client import CONNECT_SECONDS, ConnectionPool, NotSent
+from orchestrator.http.http1_client import CONNECT_SECONDS, ConnectionPool, RequestNotSent
 
 CALL_SECONDS = 10.0
 INDETERMINATE_CODES = frozenset((1, 4, 14))
@@ -83,7 +83,7 @@ class EtcdClient:
             endpoint = self._endpoints[0]
             try:
                 return _parse_response(await endpoint.post(f"/v3/{path}", data, CALL_SECONDS))
-            except NotSent:
+            except RequestNotSent:
                 self._switch_endpoint(endpoint)
             except (OSError, EtcdOutcomeUnknown) as error:
                 self._switch_endpoint(endpoint)

@@ -36,12 +36,12 @@ from orchestrator.store.etcd_backend.encoding import (
 from orchestrator.store.etcd_backend.mirror import EtcdMirror
 from orchestrator.store.etcd_backend.transactions import EtcdTxnRunner
 from orchestrator.store.mvcc.causes import list_recent_values, trace_causes
+from orchestrator.store.mvcc.changes_since import read_changes_since
 from orchestrator.store.mvcc.history import ChangeRecord
-from orchestrator.store.mvcc.machine import refusal_code
+from orchestrator.store.mvcc.machine import error_code_for
 from orchestrator.store.mvcc.reading import RevisionUnavailable, check_revision, read_keys, read_range
-from orchestrator.store.mvcc.recent import read_recent_changes
+from orchestrator.store.mvcc.recent_changes import read_recent_changes
 from orchestrator.store.mvcc.retention import COMPACT_MAX_SECONDS, DEFAULT_RETENTION, Retention
-from orchestrator.store.mvcc.since import read_changes_since
 from orchestrator.store.mvcc.snapshot import dump_snapshot
 from orchestrator.store.mvcc.watch import WatchRegistry, send_to_mailbox
 from orchestrator.store.proposals import to_command
@@ -455,7 +455,7 @@ async def _translate_errors(work: Awaitable[T]) -> T:
     try:
         return await work
     except RevisionUnavailable as error:
-        raise Refused(refusal_code(error.refusal), str(error), (error.requested, error.limit)) from None
+        raise Refused(error_code_for(error.refusal), str(error), (error.requested, error.limit)) from None
     except EtcdRefused as error:
         codes = {COMPACTED: "compacted", NO_LEASE: "lease", LEASE_EXISTS: "lease exists"}
         raise Refused(codes.get(error.message, "invalid"), error.message) from None

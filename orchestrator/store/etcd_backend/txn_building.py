@@ -45,11 +45,11 @@ OPERAND_FIELDS = {
 
 
 class PreparedChange(msgspec.Struct, frozen=True):
-    """One change as a request to etcd. ``refused`` is the result if the current value makes the change impossible."""
+    """One change as a request to etcd. ``rejection`` is the result if the current value makes the change impossible."""
 
     compares: list[Json]
     operation: Json | None
-    refused: ChangeResult | None = None
+    rejection: ChangeResult | None = None
 
 
 def prepare_change(change: Change, current: Value | None, prefix: str) -> PreparedChange:

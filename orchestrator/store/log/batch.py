@@ -23,22 +23,22 @@ ENTRY_BYTES = _ENTRY.size + _CHECKSUM.size
 
 
 class AppendBatch(msgspec.Struct, frozen=True):
-    """One append. ``first``: the index of its first entry, or 0. ``seal``: its last checksum."""
+    """One append. ``first_index``: the index of its first entry, or 0. ``checksum``: its last checksum."""
 
     state: HardState
-    first: int
+    first_index: int
     entries: list[LogEntry]
-    seal: int
+    checksum: int
 
 
 class BatchDamaged(Exception):
     """The bytes are not a batch, are only the beginning of one, or do not follow the previous one."""
 
-    def __init__(self, where: str, expected: str, found: str) -> None:
-        super().__init__(f"{where}: expected {expected}, found {found}")
+    def __init__(self, where: str, expected: str, actual: str) -> None:
+        super().__init__(f"{where}: expected {expected}, found {actual}")
         self.where = where
         self.expected = expected
-        self.actual = found
+        self.actual = actual
 
 
 def encode_batch(state: HardState, entries: list[LogEntry], previous: int = 0) -> tuple[bytes, int]:

@@ -34,8 +34,8 @@ SECRET_PREFIXES = ("core/secrets/",)
 class KeyMissing(LogError):
     """Data is encrypted with a key that is not in the key file."""
 
-    def __init__(self, where: str, name: bytes, have: list[str]) -> None:
-        keys = ", ".join(have) or "none"
+    def __init__(self, where: str, name: bytes, available_keys: list[str]) -> None:
+        keys = ", ".join(available_keys) or "none"
         super().__init__(f"{where} is encrypted with key {name.hex()}: found {keys}. Add it to the key file")
         self.where = where
         self.name = name.hex()
@@ -44,8 +44,10 @@ class KeyMissing(LogError):
 class KeysUnusable(LogError):
     """The key file is not valid."""
 
-    def __init__(self, path: str, found: str) -> None:
-        super().__init__(f"{path}: expected one key of {KEY_BYTES} bytes in base64 a line, newest first; found {found}")
+    def __init__(self, path: str, reason: str) -> None:
+        super().__init__(
+            f"{path}: expected one key of {KEY_BYTES} bytes in base64 a line, newest first; found {reason}"
+        )
         self.path = path
 
 

@@ -19,7 +19,7 @@ class RecoveredLog(msgspec.Struct, frozen=True):
     state: HardState
     snapshot: LogPosition
     entries: list[LogEntry]
-    cut: str = ""
+    torn_tail: str = ""
     """Describes the incompletely written data that was cut off the log's end. None of it was acknowledged."""
 
 

@@ -39,27 +39,27 @@ class CheckReport(msgspec.Struct, frozen=True):
     """The content of a log. ``damage`` is empty if the log is intact."""
 
     entries: int
-    last: int
+    last_index: int
     snapshot: LogPosition
     revision: int
     keys: int
-    cut: str
+    torn_tail: str
     damage: list[str]
     format: int = FORMAT
     """The format of the file. A store upgrades an older one when it opens it."""
 
 
 class RepairReport(msgspec.Struct, frozen=True):
-    """A repair kept ``kept`` entries, up to index ``last``, and lost ``dropped`` rows.
+    """A repair kept ``kept_entries`` entries, up to index ``last_index``, and lost ``dropped_rows`` rows.
 
-    ``saved``: the old files' path.
+    ``backup_path``: the old files' path.
     """
 
-    kept: int
-    last: int
-    dropped: int
+    kept_entries: int
+    last_index: int
+    dropped_rows: int
     reason: str
-    saved: str
+    backup_path: str
 
 
 async def check_log(path: str, keys: Keyring | None = None) -> CheckReport:
@@ -74,7 +74,7 @@ async def check_log(path: str, keys: Keyring | None = None) -> CheckReport:
     try:
         try:
             recovered = await log.open()
-            entries, position, torn_tail = recovered.entries, recovered.snapshot, recovered.cut
+            entries, position, torn_tail = recovered.entries, recovered.snapshot, recovered.torn_tail
             revision, count = await _replay_log(log, position, entries)
         except (LogCorrupt, LogFailed, UnreadableSnapshot) as error:
             damage.append(str(error))
@@ -192,8 +192,8 @@ class _IntactContent:
                 if self._format < FORMAT:
                     data, _ = convert_legacy_batch(data, previous_checksum or 0)
                 batch = decode_batch(data, previous_checksum)
-                self._splice_entries(row, batch.first, batch.entries)
-                self.state, previous_checksum = batch.state, batch.seal
+                self._splice_entries(row, batch.first_index, batch.entries)
+                self.state, previous_checksum = batch.state, batch.checksum
                 rows, expected = rows + 1, row + 1
         except (BatchDamaged, *DRIVER_ERRORS, TypeError) as error:
             self.reason = str(error)

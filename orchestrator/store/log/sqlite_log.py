@@ -246,7 +246,7 @@ class SqliteLog:
                 break
             for row, data in rows:
                 batch = self._decode_row(row, data)
-                state, self._last_checksum = batch.state, batch.seal
+                state, self._last_checksum = batch.state, batch.checksum
                 _splice_batch(self.path, row, entries, batch, position)
                 last = entries[-1].index if entries else position.index
                 self._rows.append((row, last, len(batch.entries), len(data)))
@@ -319,17 +319,19 @@ def _splice_batch(path: str, row: int, entries: list[LogEntry], batch: AppendBat
     """Appends the entries of a batch, replacing those from its first index on."""
     if not batch.entries:
         return
-    if entries and entries[-1].index <= position.index and batch.first > entries[-1].index + 1:
+    if entries and entries[-1].index <= position.index and batch.first_index > entries[-1].index + 1:
         entries.clear()  # a snapshot from the leader covers the missing entries
-    if entries and batch.first < entries[0].index:
+    if entries and batch.first_index < entries[0].index:
         entries.clear()  # all were replaced, and the snapshot covers earlier ones
     if not entries:
-        if batch.first > position.index + 1:
-            raise LogCorrupt(path, f"row {row}", f"entry {position.index + 1} or an older one", f"entry {batch.first}")
-    elif batch.first > entries[-1].index + 1:
-        raise LogCorrupt(path, f"row {row}", f"entry {entries[-1].index + 1}", f"entry {batch.first}")
+        if batch.first_index > position.index + 1:
+            raise LogCorrupt(
+                path, f"row {row}", f"entry {position.index + 1} or an older one", f"entry {batch.first_index}"
+            )
+    elif batch.first_index > entries[-1].index + 1:
+        raise LogCorrupt(path, f"row {row}", f"entry {entries[-1].index + 1}", f"entry {batch.first_index}")
     else:
-        del entries[batch.first - entries[0].index :]
+        del entries[batch.first_index - entries[0].index :]
     entries.extend(batch.entries)
 
 

@@ -37,7 +37,7 @@ from orchestrator.store.protocol import (
     Value,
 )
 from orchestrator.store.raft.config import Membership
-from orchestrator.store.requests import ReplyCache
+from orchestrator.store.reply_cache import ReplyCache
 
 NO_FIELDS: dict[str, str] = {}
 """The empty dict that all values without fields share. It must never be modified."""
@@ -152,13 +152,15 @@ class StateMachine:
     def _apply_compaction(self, command: CompactCommand) -> ApplyResult:
         if command.revision > self.revision:
             return ApplyResult(
-                CommandDenied(refusal_code(Refusal.FUTURE), _future_revision_message(command.revision, self.revision)),
+                CommandDenied(
+                    error_code_for(Refusal.FUTURE), _future_revision_message(command.revision, self.revision)
+                ),
                 [],
             )
         if command.revision < self.history.compacted:
             return ApplyResult(
                 CommandDenied(
-                    refusal_code(Refusal.COMPACTED),
+                    error_code_for(Refusal.COMPACTED),
                     _compacted_revision_message(command.revision, self.history.compacted),
                 ),
                 [],
@@ -249,7 +251,7 @@ class StateMachine:
             self.live[key] = value
 
 
-def refusal_code(refusal: Refusal) -> str:
+def error_code_for(refusal: Refusal) -> str:
     """The code of the ``Refused`` error that a client gets: "compacted", "future", "slow", "stopped"."""
     return refusal.name.lower()
 

@@ -15,14 +15,14 @@ from orchestrator.store.protocol import Get, GetReply, Range, RangeReply, Refusa
 class RevisionUnavailable(Exception):
     """The requested revision is no longer kept, or does not exist yet."""
 
-    def __init__(self, refusal: Refusal, asked: int, limit: int) -> None:
+    def __init__(self, refusal: Refusal, requested: int, limit: int) -> None:
         if refusal is Refusal.FUTURE:
-            message = f"revision {asked} is in the future: the current one is {limit}"
+            message = f"revision {requested} is in the future: the current one is {limit}"
         else:
-            message = f"revision {asked} is compacted: the oldest that is kept is {limit}"
+            message = f"revision {requested} is compacted: the oldest that is kept is {limit}"
         super().__init__(message)
         self.refusal = refusal
-        self.requested = asked
+        self.requested = requested
         self.limit = limit
 
 

@@ -13,7 +13,7 @@ from collections.abc import Callable, Iterable
 
 from actors import Ref
 from orchestrator.store.mvcc.history import ChangeRecord
-from orchestrator.store.mvcc.views import RecordEvents
+from orchestrator.store.mvcc.record_events import RecordEvents
 from orchestrator.store.mvcc.watcher_groups import WatcherGroup, WatcherGroupIndex, WatchFilter
 from orchestrator.store.protocol import Changes, Event, Refusal, Watch, WatchEnded, WatchFrame, encode_events
 

@@ -63,17 +63,17 @@ class Raft:
         self,
         settings: RaftSettings,
         state: HardState,
-        mark: LogPosition,
+        snapshot_position: LogPosition,
         entries: list[LogEntry],
         config: Membership | None = None,
     ) -> None:
         """Restore a member from the state read from disk.
 
-        ``config`` is the membership at ``mark``, None for the founding membership.
+        ``config`` is the membership at ``snapshot_position``, None for the founding membership.
         """
         self.settings = settings
         self.member = settings.member
-        self.log = RaftLog(mark, entries, state.commit, config or Membership(settings.voters))
+        self.log = RaftLog(snapshot_position, entries, state.commit, config or Membership(settings.voters))
         self.term = state.term
         self.vote = state.vote
         self.role = Role.FOLLOWER
@@ -130,7 +130,7 @@ class Raft:
         leader_state = self._leader_state
         if leader_state is None or leader_state.transferee:
             raise NotLeader(self.member, self.leader if leader_state is None else leader_state.transferee)
-        first = self.log.last + 1
+        first = self.log.last_index + 1
         term = self.term
         self.log.append([LogEntry(first + offset, term, payload) for offset, payload in enumerate(payloads)])
         leader_state.broadcast_appends(self._early_messages.append)
@@ -154,7 +154,7 @@ class Raft:
             )
         if self.log.term_at(self.log.commit) != self.term:
             raise UnsafeMembershipChange(f"the leader of term {self.term} has not committed an entry yet: try again")
-        index = self.log.last + 1
+        index = self.log.last_index + 1
         self.log.append_config(LogEntry(index, self.term, encode_config(config)), config)
         leader_state.apply_membership()
         leader_state.broadcast_appends(self._early_messages.append)
@@ -272,7 +272,7 @@ class Raft:
             self._reads += self._leader_state.pop_confirmed_reads()
         log, written = self.log, self._persisted_state
         changed = self.term != written.term or self.vote != written.vote
-        must_write = changed or log.saved < log.last or self._snapshot_to_restore is not None
+        must_write = changed or log.saved < log.last_index or self._snapshot_to_restore is not None
         committed = log.entries_to_apply()
         if not (must_write or committed or self._early_messages or self._messages or self._reads or self._lost_reads):
             return None
@@ -337,7 +337,7 @@ class Raft:
         self.role, self.leader = Role.LEADER, self.member
         self._election_elapsed = self._heartbeat_elapsed = 0
         self._leader_state = LeaderState(self.settings, self.term, self.log)
-        self.log.append([LogEntry(self.log.last + 1, self.term)])
+        self.log.append([LogEntry(self.log.last_index + 1, self.term)])
         self._leader_state.broadcast_appends(self._early_messages.append)
 
     def _request_votes(self, term: int, *, pre: bool, transfer: bool) -> None:
@@ -514,7 +514,7 @@ class Raft:
         progress.on_heartbeat_reply()
         progress.protocol = reply.protocol
         progress.acked_round = max(progress.acked_round, reply.read)
-        if progress.match < self.log.last or progress.state is ReplicationState.PROBE:
+        if progress.match < self.log.last_index or progress.state is ReplicationState.PROBE:
             leader_state.send_appends(reply.sender, self._early_messages.append, empty=True)
         self._reads += leader_state.pop_confirmed_reads()
 
@@ -531,6 +531,6 @@ class Raft:
 
     def _maybe_send_timeout_now(self, leader_state: LeaderState) -> None:
         transferee = leader_state.transferee
-        if transferee and leader_state.peers[transferee].match == self.log.last:
+        if transferee and leader_state.peers[transferee].match == self.log.last_index:
             leader_state.give_up_lease()
             self._messages.append(TimeoutNow(self.member, transferee, self.term))

@@ -40,7 +40,7 @@ class LeaderState:
         self._term = term
         self._log = log
         self._voters = log.config.voters
-        self.peers = {peer: PeerProgress(log.last + 1) for peer in log.config.members if peer != member}
+        self.peers = {peer: PeerProgress(log.last_index + 1) for peer in log.config.members if peer != member}
         self.transferee = 0
         """The member to which the leadership is being transferred (0: none)."""
         self._reads: deque[_PendingRead] = deque()
@@ -62,7 +62,7 @@ class LeaderState:
         self._voters = config.voters
         for peer in config.members:
             if peer != self._member and peer not in self.peers:
-                self.peers[peer] = PeerProgress(self._log.last + 1)
+                self.peers[peer] = PeerProgress(self._log.last_index + 1)
         for peer in [peer for peer in self.peers if peer not in config.members]:
             del self.peers[peer]
         if self.transferee not in self.peers:
@@ -180,7 +180,7 @@ class LeaderState:
 
 def _take_append_batch(log: RaftLog, start: int, limit: int) -> list[LogEntry]:
     """As many entries from ``start`` on as fit into one append, at least one if there is any."""
-    entries = log.slice(start, min(log.last, start + MAX_APPEND_ENTRIES - 1))
+    entries = log.slice(start, min(log.last_index, start + MAX_APPEND_ENTRIES - 1))
     size = 0
     for position, entry in enumerate(entries):
         size += len(entry.payload)

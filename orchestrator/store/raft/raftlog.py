@@ -12,18 +12,18 @@ class RaftLog:
     Invariant: ``base.index <= applied <= commit <= last`` and ``saved <= last``.
     """
 
-    def __init__(self, mark: LogPosition, entries: list[LogEntry], commit: int, config: Membership) -> None:
-        entries = [entry for entry in entries if entry.index > mark.index]
-        assert not entries or entries[0].index == mark.index + 1, "the entries begin right after the snapshot"
-        self._base = mark
+    def __init__(self, base: LogPosition, entries: list[LogEntry], commit: int, config: Membership) -> None:
+        entries = [entry for entry in entries if entry.index > base.index]
+        assert not entries or entries[0].index == base.index + 1, "the entries begin right after the snapshot"
+        self._base = base
         self._entries = entries
-        self.saved = self.last
+        self.saved = self.last_index
         """The last index that is on this member's disk."""
-        self.commit = max(commit, mark.index)
-        self.applied = mark.index
-        assert self.commit <= self.last, f"committed {self.commit}, but the log ends at {self.last}"
+        self.commit = max(commit, base.index)
+        self.applied = base.index
+        assert self.commit <= self.last_index, f"committed {self.commit}, but the log ends at {self.last_index}"
         # The configurations with their log indices: the one at ``base``, then those of later entries.
-        self._configs = [(mark.index, config)]
+        self._configs = [(base.index, config)]
         self._index_configs(entries)
 
     @property
@@ -45,7 +45,7 @@ class RaftLog:
         return next(config for config_index, config in reversed(self._configs) if config_index <= index)
 
     @property
-    def last(self) -> int:
+    def last_index(self) -> int:
         return self._base.index + len(self._entries)
 
     def last_position(self) -> LogPosition:
@@ -56,7 +56,7 @@ class RaftLog:
         """The term of the entry at ``index``. None if it was compacted or does not exist yet."""
         if index == self._base.index:
             return self._base.term
-        if self._base.index < index <= self.last:
+        if self._base.index < index <= self.last_index:
             return self._entries[index - self._base.index - 1].term
         return None
 
@@ -66,7 +66,7 @@ class RaftLog:
 
     def append(self, entries: list[LogEntry]) -> None:
         """Appends a leader's own entries."""
-        assert not entries or entries[0].index == self.last + 1, "a leader only appends"
+        assert not entries or entries[0].index == self.last_index + 1, "a leader only appends"
         self._entries.extend(entries)
 
     def append_config(self, entry: LogEntry, config: Membership) -> None:
@@ -96,11 +96,11 @@ class RaftLog:
                 self._configs.append((entry.index, config))
 
     def unsaved_entries(self) -> list[LogEntry]:
-        return self.slice(self.saved + 1, self.last)
+        return self.slice(self.saved + 1, self.last_index)
 
     def commit_to(self, index: int) -> None:
         if index > self.commit:
-            assert index <= self.last, f"commit {index} is beyond the end {self.last}"
+            assert index <= self.last_index, f"commit {index} is beyond the end {self.last_index}"
             self.commit = index
 
     def entries_to_apply(self) -> list[LogEntry]:
@@ -115,7 +115,7 @@ class RaftLog:
 
     def find_match_hint(self, index: int, term: int) -> LogPosition:
         """The last entry up to ``index`` whose term is at most ``term``. No later one can match the other log."""
-        index = min(index, self.last)
+        index = min(index, self.last_index)
         while index > self._base.index and (self.term_at(index) or 0) > term:
             index -= 1
         return LogPosition(index, self.term_at(index) or 0)
@@ -132,9 +132,9 @@ class RaftLog:
         while len(self._configs) > 1 and self._configs[1][0] <= through:
             del self._configs[0]
 
-    def restore(self, mark: LogPosition, config: Membership) -> None:
+    def restore(self, position: LogPosition, config: Membership) -> None:
         """Replaces the whole log with a snapshot from the leader."""
-        self._base = mark
+        self._base = position
         self._entries = []
-        self._configs = [(mark.index, config)]
-        self.saved = self.commit = self.applied = mark.index
+        self._configs = [(position.index, config)]
+        self.saved = self.commit = self.applied = position.index

@@ -18,14 +18,15 @@ class ReadIndex(msgspec.Struct, frozen=True):
 class Ready(msgspec.Struct, frozen=True):
     """The work that the core hands to its owner: what to write, send and apply.
 
-    ``early`` messages (a leader's appends) may be sent before the write. ``messages`` rely on the write and must wait.
+    ``early_messages`` messages (a leader's appends) may be sent before the write. ``messages`` rely on the write and
+    must wait.
     """
 
     state: HardState
     entries: list[LogEntry]
     must_write: bool
     """Whether ``state`` and ``entries`` must be durable now. A new commit index alone may wait for the next write."""
-    early: list[RaftMessage]
+    early_messages: list[RaftMessage]
     messages: list[RaftMessage]
     restore: LogPosition | None
     """Position of a received snapshot that must replace the state machine and the log."""

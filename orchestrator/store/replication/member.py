@@ -52,7 +52,7 @@ from orchestrator.store.replication.wire import (
     ReadIndexReply,
     ReadIndexRequest,
 )
-from orchestrator.store.requests import may_be_forgotten
+from orchestrator.store.reply_cache import is_retry_too_old
 
 MAX_COMMIT_PROPOSALS = 1_024
 """The most proposals in one append. Applying them blocks the event loop, so this limits for how long."""
@@ -170,7 +170,7 @@ class StoreMember:
         self._last_led_term = 0
 
     @property
-    def waiting(self) -> int:
+    def queued_proposal_count(self) -> int:
         """Proposals that are not in a log yet."""
         return len(self._waiting) + len(self._forwarded)
 
@@ -296,7 +296,7 @@ class StoreMember:
         operations = self._appended.pop(entry.index, None)
         for operation in operations or ():
             if operation.term != entry.term:
-                self._retry_proposal(operation, dead=True)
+                self._retry_proposal(operation, entry_lost=True)
             elif operation.callback is not None and applied is not None:
                 operation.callback(applied)
         if applied is not None:
@@ -316,7 +316,7 @@ class StoreMember:
                 else:
                     del self._appended[index]
                 for operation in dead:
-                    self._retry_proposal(operation, dead=True)
+                    self._retry_proposal(operation, entry_lost=True)
 
     def _on_restored(self) -> None:
         """A snapshot replaced log entries. The outcome of proposals among them is known only by their request ids.
@@ -381,10 +381,10 @@ class StoreMember:
 
     def _append_proposals(self) -> None:
         log = self.replica.raft.log
-        room = min(MAX_COMMIT_PROPOSALS, MAX_UNCOMMITTED - (log.last - log.commit))
+        room = min(MAX_COMMIT_PROPOSALS, MAX_UNCOMMITTED - (log.last_index - log.commit))
         own = [operation for operation in self._lease_revocations if operation.only_term == self.replica.raft.term]
         self._lease_revocations.clear()
-        next_index = log.last + 1
+        next_index = log.last_index + 1
         own += self._take_local_proposals(room, next_index + len(own))
         others = self._take_forwarded_proposals(room - len(own), next_index + len(own))
         if not own and not others:
@@ -411,7 +411,7 @@ class StoreMember:
         while self._waiting and len(taken) < count:
             operation = self._waiting.popleft()
             self._record_first_attempt(operation)
-            if operation.forwarded and operation.retriable and may_be_forgotten(operation.since, first + len(taken)):
+            if operation.forwarded and operation.retriable and is_retry_too_old(operation.since, first + len(taken)):
                 self._fail_proposal(operation)
             else:
                 taken.append(operation)
@@ -421,7 +421,7 @@ class StoreMember:
         taken: list[tuple[ForwardProposal, Command]] = []
         while self._forwards and len(taken) < count:
             forward, command = self._forwards.popleft()
-            if forward.since != NEVER and may_be_forgotten(forward.since, first + len(taken)):
+            if forward.since != NEVER and is_retry_too_old(forward.since, first + len(taken)):
                 self._send(ForwardReply(self._member_id, forward.sender, forward.token, TOO_LATE, 0))
             else:
                 taken.append((forward, command))
@@ -464,8 +464,9 @@ class StoreMember:
         else:
             self._retry_proposal(operation)  # the entry was applied before this message arrived
 
-    def _retry_proposal(self, operation: _PendingProposal, *, dead: bool = False) -> None:
-        """Proposes the operation again if that is safe and needed. ``dead``: its earlier entry can never be committed.
+    def _retry_proposal(self, operation: _PendingProposal, *, entry_lost: bool = False) -> None:
+        """Proposes the operation again if that is safe and needed. ``entry_lost``: its earlier entry can never be
+        committed.
 
         No retry is needed if the reply is stored. Without that check, a member that received a snapshot would propose
         everything again, fall behind because of that, and need the next snapshot. After too many entries a missing
@@ -482,10 +483,10 @@ class StoreMember:
         if reply is not None:
             callback, operation.callback = operation.callback, None
             callback(ApplyResult(reply, []))
-        elif dead and not operation.forwarded:
+        elif entry_lost and not operation.forwarded:
             operation.since = NEVER  # The proposal is in no member's log.
             self._waiting.append(operation)
-        elif dead or (operation.retriable and not may_be_forgotten(operation.since, self.replica.applied)):
+        elif entry_lost or (operation.retriable and not is_retry_too_old(operation.since, self.replica.applied)):
             self._waiting.append(operation)
         else:
             self._fail_proposal(operation)

@@ -112,7 +112,7 @@ class Replica:
     async def open(self) -> None:
         """Reads the log and loads its snapshot into the machine. Raises the ``LogError`` of the log."""
         recovered = await self.log.open()
-        self.torn_tail = recovered.cut
+        self.torn_tail = recovered.torn_tail
         if recovered.snapshot.index:
             await self._load_snapshot()
         entries = recovered.entries
@@ -170,7 +170,7 @@ class Replica:
         ready = self.raft.ready()
         if ready is None:
             return False
-        self._send_messages(ready.early)
+        self._send_messages(ready.early_messages)
         if ready.restore is not None:
             await self._install_snapshot(ready, ready.restore)
             on_restored()
@@ -334,7 +334,7 @@ class Replica:
         if machine is not None:
             self._incoming = None
             self.raft.step(install)
-            if self.raft.log.base == install.mark and self.raft.log.last == install.mark.index:
+            if self.raft.log.base == install.mark and self.raft.log.last_index == install.mark.index:
                 # The core accepted the snapshot. It ignores a snapshot whose entries the log already has.
                 self._received = ReceivedSnapshot(install.mark, machine, incoming.chunks)
 

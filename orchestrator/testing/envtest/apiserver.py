@@ -44,7 +44,7 @@ async def _wait_for_watchers(write: Write) -> None:
 
 
 def _is_removed_next(write: Write) -> bool:
-    return write.marked is not None and write.change is not None and write.change.parts is None
+    return write.marked_for_deletion is not None and write.change is not None and write.change.parts is None
 
 
 def _deletes_pods(operation: Operation, resource: Resource, subresource: str) -> bool:

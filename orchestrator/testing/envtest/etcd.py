@@ -9,7 +9,7 @@ import sys
 from pathlib import Path
 
 from orchestrator.apiserver.flags import FlagError
-from orchestrator.cluster.host.loop import new_loop
+from orchestrator.cluster.host.loop import create_event_loop
 from orchestrator.store.log.memory_log import MemoryLog
 from orchestrator.testing.envtest.apiserver import EnvtestApiServer
 from orchestrator.testing.envtest.flags import build_settings, parse_flags
@@ -20,7 +20,7 @@ def run_environment(request: RelayRequest, parent_socket: socket.socket) -> None
     """Serve until ``parent_socket`` closes, or the stub process that envtest started as etcd is told to stop."""
     os.dup2(request.output[0], sys.stdout.fileno())
     os.dup2(request.output[1], sys.stderr.fileno())
-    with asyncio.Runner(loop_factory=new_loop) as runner:
+    with asyncio.Runner(loop_factory=create_event_loop) as runner:
         runner.run(_serve_until_exit(request, parent_socket))
     request.finish(0)
 
@@ -32,7 +32,7 @@ def warm_up_caches() -> None:
         async with EnvtestApiServer(None, MemoryLog()):
             pass
 
-    with asyncio.Runner(loop_factory=new_loop) as runner:
+    with asyncio.Runner(loop_factory=create_event_loop) as runner:
         runner.run(start_and_stop())
 
 

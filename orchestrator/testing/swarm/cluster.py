@@ -41,7 +41,7 @@ class SwarmCluster:
     """The control planes of a scenario.
 
     ``members`` holds the running ones by number; a lone control plane has the number 0. The simulated user sends its
-    requests to the member ``contact``.
+    requests to the member ``current_member``.
     """
 
     def __init__(self, scenario: Scenario, tap: Tap | None = None) -> None:
@@ -71,15 +71,15 @@ class SwarmCluster:
     # The member that the user calls
 
     @property
-    def contact(self) -> Cluster:
+    def current_member(self) -> Cluster:
         running = sorted(self.members)
         return self.members[running[self._contact % len(running)]]
 
-    def switch_contact(self) -> None:
+    def switch_member(self) -> None:
         """Send the simulated user's requests to the next running member from now on."""
         self._contact += 1
 
-    def actors(self) -> list[tuple[int, str]]:
+    def list_killable_actors(self) -> list[tuple[int, str]]:
         """Member and path of every actor that a fault may kill."""
         return [
             (number, path)
@@ -101,7 +101,7 @@ class SwarmCluster:
         path = f"control-plane/{part}/leader"
         return [number for number, member in sorted(self.members.items()) if path in member.system.cells]
 
-    def counts(self) -> Counter[str]:
+    def count_faults(self) -> Counter[str]:
         """How often each fault was injected, and how often each of its effects occurred."""
         return sum((member.counts for member in self.members.values()), self._past_counts)
 
@@ -120,7 +120,7 @@ class SwarmCluster:
     async def crash_after_write(self, number: int, path: str, user: str) -> None:
         await self.members[number].do(faults.CrashAfterWrite(path, user))
 
-    def is_complete(self) -> bool:
+    def are_all_members_connected(self) -> bool:
         """Whether all members run and are connected, so that one may fail."""
         return len(self.members) == len(self._numbers) and not self._isolated
 
@@ -170,7 +170,7 @@ class SwarmCluster:
         self._starts[number] += 1
         seed = (self._scenario.seed * SEED_MULTIPLIER + number) * SEED_MULTIPLIER + start
         nodes = node_count(self._scenario.nodes, len(self._numbers), number)
-        seat = self._build_seat(number)
+        seat = self._build_membership(number)
         member = MemberCluster(nodes, cpu=NODE_CPU, tap=self._tap, seat=seat, seed=seed if number else None)
         member.latency_seconds = self._scenario.latency_seconds
         await member.__aenter__()
@@ -181,7 +181,7 @@ class SwarmCluster:
         )
         self.members[number] = member
 
-    def _build_seat(self, number: int) -> Membership:
+    def _build_membership(self, number: int) -> Membership:
         if not number:
             return Membership(disk=self._disks[0])
         members = {member_number: f"tcp://{format_system_name(member_number)}:1" for member_number in self._numbers}

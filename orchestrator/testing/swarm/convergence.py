@@ -31,10 +31,10 @@ async def list_differences(
     cluster: SwarmCluster, scenario: Scenario, wanted: Mapping[str, ScenarioWorkload]
 ) -> list[str]:
     """Every difference from the wanted state. An empty list means that the cluster has converged."""
-    objects = {kind: (await cluster.contact.client.list(kind)).objects() for kind in CHECKED_KINDS}
+    objects = {kind: (await cluster.current_member.client.list(kind)).objects() for kind in CHECKED_KINDS}
     default_pods = [pod for pod in objects[PODS] if pod["metadata"]["namespace"] == "default"]
     differences = list(_check_nodes(objects[NODES], scenario.nodes))
-    late = cluster.counts()["write late"] > 0
+    late = cluster.count_faults()["write late"] > 0
     for workload in wanted.values():
         pods = [pod for pod in default_pods if (pod["metadata"].get("labels") or {}).get("app") == workload.name]
         if workload.kind == "Job":

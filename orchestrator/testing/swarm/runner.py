@@ -117,19 +117,27 @@ class ScenarioRunner:
         cluster = self._cluster
         match action:
             case KillOne(share=share):
-                await cluster.kill(*_pick_by_fraction(share, cluster.actors()))
+                await cluster.kill(*_pick_by_fraction(share, cluster.list_killable_actors()))
             case KillInformer(share=share):
-                informers = [(number, path) for number, path in cluster.actors() if path.startswith("informers/")]
+                informers = [
+                    (number, path) for number, path in cluster.list_killable_actors() if path.startswith("informers/")
+                ]
                 if informers:
                     await cluster.kill(*_pick_by_fraction(share, informers))
             case FailStarts(share=share, times=times):
                 prefixes = ("informers/", "nodes/")
-                candidates = [(number, path) for number, path in cluster.actors() if path.startswith(prefixes)]
+                candidates = [
+                    (number, path) for number, path in cluster.list_killable_actors() if path.startswith(prefixes)
+                ]
                 if candidates:
                     number, path = _pick_by_fraction(share, candidates)
                     await cluster.members[number].do(faults.FailStarts(path, times))
             case KillWriter(share=share, lag=lag):
-                writers = [(number, path, user) for number, path in cluster.actors() if (user := writer_user(path))]
+                writers = [
+                    (number, path, user)
+                    for number, path in cluster.list_killable_actors()
+                    if (user := get_actor_user(path))
+                ]
                 if writers:
                     await cluster.crash_after_write(*_pick_by_fraction(share, writers))
                     await cluster.inject_fault(faults.Lag(lag, "*"))
@@ -137,10 +145,10 @@ class ScenarioRunner:
                 await cluster.inject_fault(faults.CutWatches(resource))
                 await cluster.inject_fault(faults.Compact())
             case LoseMember(share=share, leader=leader):
-                if cluster.is_complete():
+                if cluster.are_all_members_connected():
                     await cluster.power_off_member(self._choose_member(share, leader))
             case IsolateMember(share=share, leader=leader):
-                if cluster.is_complete():
+                if cluster.are_all_members_connected():
                     cluster.isolate(self._choose_member(share, leader))
             case ReconnectMembers():
                 cluster.reconnect()
@@ -203,7 +211,7 @@ class ScenarioRunner:
         reason = ""
         while clock.monotonic() < end:
             try:
-                return await action(self._cluster.contact)
+                return await action(self._cluster.current_member)
             except TransportError as failure:
                 reason = str(failure)
             except StatusError as error:
@@ -213,7 +221,7 @@ class ScenarioRunner:
                 if error.code < 500 and error.code not in (409, 429):
                     self.violations.append(f"the user was refused: {error}")
                     return None
-            self._cluster.switch_contact()
+            self._cluster.switch_member()
             await clock.sleep(RETRY_SECONDS)
         self.violations.append(f"the user was not answered within {USER_SECONDS:g} s: {reason}")
         return None
@@ -232,7 +240,7 @@ def _pick_by_fraction(fraction: float, items: Sequence[T]) -> T:
     return items[int(fraction * len(items))]
 
 
-def writer_user(path: str) -> str:
+def get_actor_user(path: str) -> str:
     """The user as which the actor at ``path`` writes; "" for actors that write little or are not worth a fault."""
     parent, _, name = path.rpartition("/")
     if parent.startswith("control-plane/controllers"):

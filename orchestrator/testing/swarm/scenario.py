@@ -304,7 +304,7 @@ def _draw_fault(kind: type, source: random.Random, node: str, nodes: list[str], 
     return factories[kind]()
 
 
-def max_lag(scenario: Scenario) -> float:
+def max_cache_lag(scenario: Scenario) -> float:
     """The maximum age of the cached state on which a controller acts, given the faults of this scenario."""
     acts = [step.act for step in scenario.steps]
     if scenario.members > 1 or any(isinstance(act, CutWatches) and act.silent for act in acts):

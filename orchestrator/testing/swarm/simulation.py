@@ -22,7 +22,7 @@ from orchestrator.testing.swarm.observers import (
     count_checked_objects,
 )
 from orchestrator.testing.swarm.runner import ScenarioRunner
-from orchestrator.testing.swarm.scenario import Scenario, draw_scenario, max_lag
+from orchestrator.testing.swarm.scenario import Scenario, draw_scenario, max_cache_lag
 
 CONVERGENCE_SECONDS = 1_800.0
 """The time limit for converging after the last fault. Image pull back-off and eviction take 5 minutes, and a ReplicaSet
@@ -104,13 +104,13 @@ async def run_scenario(scenario: Scenario, *, tap: Tap | None = None) -> SeedRes
     for change in logs[0]:
         by_revision[change.revision].append(change)
     violations += find_lost_writes(runner.acknowledged, by_revision)
-    counts = cluster.counts()
+    counts = cluster.count_faults()
     for observer in OBSERVERS:
         violations += observer(logs[0])
     for bounded in LAG_AWARE_OBSERVERS:
-        violations += bounded(logs[0], max_lag(scenario))
+        violations += bounded(logs[0], max_cache_lag(scenario))
     if not counts["write late"]:
-        violations += check_replica_bound(logs[0], max_lag(scenario))
+        violations += check_replica_bound(logs[0], max_cache_lag(scenario))
     counts["control planes: 3"] += scenario.members > 1
     counts["slow runtime"] += scenario.latency_seconds > 0
     return SeedResult(
@@ -129,15 +129,15 @@ async def _await_convergence(cluster: SwarmCluster, scenario: Scenario, runner: 
     """Wait until the cluster has converged, and then until it is quiet."""
     clock = cluster.clock
     end = clock.monotonic() + CONVERGENCE_SECONDS
-    await clock.sleep(SILENCE_DETECTION_SECONDS if cluster.counts()["watch silenced"] else DETECTION_SECONDS)
+    await clock.sleep(SILENCE_DETECTION_SECONDS if cluster.count_faults()["watch silenced"] else DETECTION_SECONDS)
     while differences := await list_differences(cluster, scenario, runner.wanted):
         if clock.monotonic() >= end:
             return [f"not converged {CONVERGENCE_SECONDS:g} s after the faults: {differences[0]}"]
         await clock.sleep(POLL_SECONDS)
     await clock.sleep(POLL_SECONDS)  # Wait for the follow-up writes: updates of endpoints are rate-limited.
-    before = await cluster.contact.written()
+    before = await cluster.current_member.written()
     await clock.sleep(QUIET_SECONDS)
-    after = await cluster.contact.written()
+    after = await cluster.current_member.written()
     differences = await list_differences(cluster, scenario, runner.wanted)
     if differences:
         return [f"did not stay converged: {differences[0]}"]

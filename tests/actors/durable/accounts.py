@@ -106,5 +106,5 @@ class Document(Actor):
         return None
 
 
-def bank(idle_seconds: float | None = 10.0, factory: Any = Account) -> Keyed:
+def keyed_accounts(idle_seconds: float | None = 10.0, factory: Any = Account) -> Keyed:
     return Keyed(child(factory, backoff=FAST), idle_seconds)

@@ -1,4 +1,4 @@
-"""What every store does."""
+"""The conformance checks that every store must pass."""
 
 from __future__ import annotations
 
@@ -6,7 +6,7 @@ from collections.abc import Awaitable, Callable
 
 from actors.durable.store import Change, Store, Stored
 
-Promise = Callable[[Store], Awaitable[None]]
+ConformanceCheck = Callable[[Store], Awaitable[None]]
 
 
 async def a_state_replaces_the_events_before_it(store: Store) -> None:
@@ -39,7 +39,7 @@ async def many_changes_are_stored_at_once(store: Store) -> None:
     assert await store.load(keys) == [Stored(key.encode(), [b"1", b"2"]) for key in keys]
 
 
-PROMISES: list[Promise] = [
+CONFORMANCE_CHECKS: list[ConformanceCheck] = [
     a_state_replaces_the_events_before_it,
     a_scan_finds_the_keys_below_a_prefix,
     many_changes_are_stored_at_once,

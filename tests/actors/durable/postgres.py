@@ -13,18 +13,21 @@ USER = "nobody"
 """PostgreSQL refuses to run as root."""
 
 
-def binary(name: str) -> str | None:
-    found = sorted(Path("/usr/lib/postgresql").glob(f"*/bin/{name}"))
-    return shutil.which(name) or (str(found[-1]) if found else None)
+def find_binary(name: str) -> str | None:
+    candidates = sorted(Path("/usr/lib/postgresql").glob(f"*/bin/{name}"))
+    return shutil.which(name) or (str(candidates[-1]) if candidates else None)
 
 
 @contextmanager
-def running(folder: Path) -> Iterator[str]:
-    """Its URL, for as long as the context lasts. ``folder`` must be empty, and its path short."""
+def run_postgres(folder: Path) -> Iterator[str]:
+    """Run a PostgreSQL server for the duration of the context, and yield its URL.
+
+    ``folder`` must be empty, and its path short.
+    """
     user = {"user": USER} if os.getuid() == 0 else {}
     if user:
         shutil.chown(folder, USER)
-    initdb, control = binary("initdb"), binary("pg_ctl")
+    initdb, control = find_binary("initdb"), find_binary("pg_ctl")
     assert initdb is not None, "PostgreSQL is installed"
     assert control is not None, "as above"
     data = str(folder / "data")

@@ -100,61 +100,61 @@ class Shop:
 
 
 @asynccontextmanager
-async def shop(*names: str, idle_seconds: float = 60.0) -> AsyncIterator[Shop]:
-    made = Shop(SharedMemoryStore(LEASE_SECONDS), MemoryNetwork())
+async def start_shop(*names: str, idle_seconds: float = 60.0) -> AsyncIterator[Shop]:
+    shop = Shop(SharedMemoryStore(LEASE_SECONDS), MemoryNetwork())
     async with AsyncExitStack() as stack:
         for name in names:
-            await stack.enter_async_context(made.system(name, idle_seconds))
-        yield made
+            await stack.enter_async_context(shop.system(name, idle_seconds))
+        yield shop
 
 
 async def test_one_system_holds_a_key() -> None:
     """SEMANTICS 24.1"""
-    async with shop("a", "b", "c") as made:
-        asks = [made.purses[name].of("ann").ask(Add(1)) for name in "abc" * 5]
+    async with start_shop("a", "b", "c") as shop:
+        asks = [shop.purses[name].of("ann").ask(Add(1)) for name in "abc" * 5]
         assert sorted(await asyncio.gather(*asks)) == list(range(1, 16))
-        assert made.running == ["ann"]
-        assert len({await made.purses[name].of("ann").ask(Where()) for name in "abc"}) == 1
+        assert shop.running == ["ann"]
+        assert len({await shop.purses[name].of("ann").ask(Where()) for name in "abc"}) == 1
 
 
 async def test_an_idle_key_moves_to_whoever_speaks_next() -> None:
     """SEMANTICS 24.1"""
-    async with shop("a", "b", idle_seconds=5.0) as made:
-        ann = {name: purses.of("ann") for name, purses in made.purses.items()}
+    async with start_shop("a", "b", idle_seconds=5.0) as shop:
+        ann = {name: purses.of("ann") for name, purses in shop.purses.items()}
         assert await ann["a"].ask(Where()) == await ann["b"].ask(Where()) == "a"
         assert await ann["a"].ask(Add(1)) == 1
         await asyncio.sleep(6.0)
-        assert made.running == []
-        assert made.store.claims == {}
+        assert shop.running == []
+        assert shop.store.claims == {}
         assert await ann["b"].ask(Add(1)) == 2
         assert await ann["a"].ask(Where()) == "b"
 
 
 async def test_the_keys_of_a_lost_system_move_when_its_lease_ends() -> None:
     """SEMANTICS 24.2, 24.6"""
-    async with shop("a", "b") as made:
-        ann = {name: purses.of("ann") for name, purses in made.purses.items()}
+    async with start_shop("a", "b") as shop:
+        ann = {name: purses.of("ann") for name, purses in shop.purses.items()}
         assert await ann["a"].ask(Add(1)) == 1
         assert await ann["b"].ask(Add(1)) == 2
-        made.store.cut.add("a")
-        made.network.partition("a", "b")
+        shop.store.cut.add("a")
+        shop.network.partition("a", "b")
         with pytest.raises(Down) as lost:  # It may have been handled there.
             await ann["b"].ask(Add(1), timeout=60.0)
         assert lost.value.reason == "disconnected"
         assert await ann["b"].ask(Add(1), timeout=60.0) == 3
         assert await ann["b"].ask(Where()) == "b"
-        made.store.cut.clear()
-        made.network.heal()
+        shop.store.cut.clear()
+        shop.network.heal()
         await asyncio.sleep(LEASE_SECONDS)
         assert await ann["a"].ask(Add(1), timeout=60.0) == 4
 
 
 async def test_changes_after_the_lease_are_not_stored() -> None:
     """SEMANTICS 24.3"""
-    async with shop("a", "b") as made:
-        ann = {name: purses.of("ann") for name, purses in made.purses.items()}
+    async with start_shop("a", "b") as shop:
+        ann = {name: purses.of("ann") for name, purses in shop.purses.items()}
         assert await ann["a"].ask(Add(1)) == 1
-        made.store.end("a")  # a pause of its process, say
+        shop.store.end("a")  # a pause of its process, say
         with pytest.raises(Down, match="not saved"):
             await ann["a"].ask(Add(100))
         assert await ann["b"].ask(Add(1), timeout=30.0) == 2
@@ -162,22 +162,22 @@ async def test_changes_after_the_lease_are_not_stored() -> None:
 
 async def test_other_durable_actors_belong_to_their_system() -> None:
     """SEMANTICS 24.4"""
-    async with shop("a", "b") as made:
-        for name, system in made.systems.items():
-            purse = await system.spawn(Purse, name, made.running, name="purse")
+    async with start_shop("a", "b") as shop:
+        for name, system in shop.systems.items():
+            purse = await system.spawn(Purse, name, shop.running, name="purse")
             assert await purse.ask(Add(ord(name))) == ord(name)
             assert await purse.ask(Where()) == name
 
 
 async def test_two_systems_of_one_name_do_not_run_together() -> None:
     """SEMANTICS 24.5"""
-    made = Shop(SharedMemoryStore(LEASE_SECONDS), MemoryNetwork())
-    async with made.system("a"):
+    shop = Shop(SharedMemoryStore(LEASE_SECONDS), MemoryNetwork())
+    async with shop.system("a"):
         with pytest.raises(StoreFailed, match="another system is called 'a'"):
-            async with System("a", store=made.store):
+            async with System("a", store=shop.store):
                 pass
-    async with made.system("a"):
-        assert await made.purses["a"].of("ann").ask(Add(1)) == 1
+    async with shop.system("a"):
+        assert await shop.purses["a"].of("ann").ask(Add(1)) == 1
 
 
 async def test_a_queue_below_a_key_exists_once_and_moves() -> None:
@@ -205,11 +205,11 @@ async def test_a_queue_below_a_key_exists_once_and_moves() -> None:
 
 async def test_asks_that_a_stopping_system_has_not_handled_go_to_the_next_holder() -> None:
     """SEMANTICS 24.6"""
-    made = Shop(SharedMemoryStore(LEASE_SECONDS), MemoryNetwork())
-    async with made.system("a"):
-        ann = made.purses["a"].of("ann")
-        async with made.system("b"):
-            assert await made.purses["b"].of("ann").ask(Add(0)) == 0
+    shop = Shop(SharedMemoryStore(LEASE_SECONDS), MemoryNetwork())
+    async with shop.system("a"):
+        ann = shop.purses["a"].of("ann")
+        async with shop.system("b"):
+            assert await shop.purses["b"].of("ann").ask(Add(0)) == 0
             assert await ann.ask(Where()) == "b"
             asks = [asyncio.create_task(ann.ask(Add(1, 1.0), timeout=60.0)) for _ in range(10)]
             await asyncio.sleep(2.5)

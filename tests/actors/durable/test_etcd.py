@@ -16,7 +16,7 @@ from actors.durable.etcd import EtcdSession, EtcdStore
 from actors.durable.etcd_client import OutcomeUnknown
 from actors.durable.store import Change, Holder, Stored
 from actors.errors import LeaseLost
-from tests.actors.durable.conformance import PROMISES
+from tests.actors.durable.conformance import CONFORMANCE_CHECKS
 from tests.actors.durable.test_claims import Add, Purse, Where
 from tests.store import etcd
 
@@ -31,19 +31,19 @@ LEASE_SECONDS = 300
 
 @pytest.fixture(scope="module")
 def url(tmp_path_factory: pytest.TempPathFactory) -> Iterator[str]:
-    with etcd.running(tmp_path_factory.mktemp("etcd") / "data") as found:
-        yield found
+    with etcd.run_etcd(tmp_path_factory.mktemp("etcd") / "data") as etcd_url:
+        yield etcd_url
 
 
 @pytest.fixture
 async def session(url: str, request: pytest.FixtureRequest) -> AsyncIterator[EtcdSession]:
-    made = EtcdStore(url, request.node.name, lease_seconds=LEASE_SECONDS).session("a")
-    await made.open()
-    yield made
-    await made.close()
+    etcd_session = EtcdStore(url, request.node.name, lease_seconds=LEASE_SECONDS).session("a")
+    await etcd_session.open()
+    yield etcd_session
+    await etcd_session.close()
 
 
-class LossyLine:
+class LossyClient:
     """Loses a third of the requests or answers, and delivers some of the requests once more, later."""
 
     def __init__(self, client: Any) -> None:
@@ -70,8 +70,8 @@ class LossyLine:
 
 
 async def test_etcd_keeps_the_promises_of_a_store(session: EtcdSession) -> None:
-    for promise in PROMISES:
-        await promise(session)
+    for check in CONFORMANCE_CHECKS:
+        await check(session)
 
 
 async def test_a_request_that_is_repeated_or_late_changes_nothing(
@@ -79,9 +79,9 @@ async def test_a_request_that_is_repeated_or_late_changes_nothing(
 ) -> None:
     """SEMANTICS 24.3"""
     monkeypatch.setattr("actors.durable.etcd.RETRY_SECONDS", 0.0)
-    session._client = LossyLine(session._client)  # type: ignore[assignment]
-    for promise in PROMISES:
-        await promise(session)
+    session._client = LossyClient(session._client)  # type: ignore[assignment]
+    for check in CONFORMANCE_CHECKS:
+        await check(session)
     for number in range(100):
         await session.commit([Change("a", b"%d" % number, [b"x"])])
         assert await session.load(["a"]) == [Stored(b"%d" % number, [b"x"])]

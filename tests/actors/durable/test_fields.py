@@ -11,7 +11,7 @@ import pytest
 import actors
 from actors import Actor, Ask, Durable, Ref, StartFailed, System
 from actors.actor import Actor as Root
-from actors.durable.fields import find_fields
+from actors.durable.fields import find_durable_fields
 from actors.testing import MemoryStore
 
 if TYPE_CHECKING:
@@ -63,7 +63,7 @@ class Third(Customer):
     name: Durable[int] = 0
 
 
-async def ask(store: MemoryStore, factory: Callable[[], Actor]) -> Any:
+async def load_fields(store: MemoryStore, factory: Callable[[], Actor]) -> Any:
     async with System(store=store) as system:
         return await (await system.spawn(factory, name="customer")).ask(Get())
 
@@ -71,19 +71,19 @@ async def ask(store: MemoryStore, factory: Callable[[], Actor]) -> Any:
 async def test_a_changed_class_reads_the_state_of_the_old_one() -> None:
     """SEMANTICS 22.6"""
     store = MemoryStore()
-    assert await ask(store, First) == {"name": "ann", "street": "Elm Street", "age": 30}
+    assert await load_fields(store, First) == {"name": "ann", "street": "Elm Street", "age": 30}
     for _ in range(2):
         migrated = {"name": "ann", "address": {"street": "Elm Street", "number": 1}, "tags": []}
-        assert await ask(store, Second) == migrated
+        assert await load_fields(store, Second) == migrated
 
 
 async def test_a_state_that_does_not_fit_stays_as_it_is() -> None:
     """SEMANTICS 22.6"""
     store = MemoryStore()
-    await ask(store, First)
+    await load_fields(store, First)
     before = await store.scan("")
     with pytest.raises(StartFailed, match="customer does not fit its class: name: Expected `int`, got `str`"):
-        await ask(store, Third)
+        await load_fields(store, Third)
     assert await store.scan("") == before
 
 
@@ -114,9 +114,9 @@ async def test_an_event_is_found_by_its_tag() -> None:
     store = MemoryStore()
     event = msgspec.msgpack.encode(("Went", {"to": "town"}))
     store.apply([actors.durable.store.Change("customer", None, [event])])
-    assert await ask(store, Walker) == "town by foot"
+    assert await load_fields(store, Walker) == "town by foot"
     with pytest.raises(StartFailed, match="expected an event among none, found Went"):
-        await ask(store, Still)
+        await load_fields(store, Still)
 
 
 class Typed(Actor):
@@ -137,17 +137,17 @@ class Silent(Actor):
 
 
 def test_fields_are_found_by_their_types() -> None:
-    fields = find_fields(Typed, Root)
+    fields = find_durable_fields(Typed, Root)
     assert fields is not None
     assert fields.types == {"own": dict[str, Ref[Any]]}
-    assert find_fields(Root, Root) is None
+    assert find_durable_fields(Root, Root) is None
 
 
 def test_types_that_are_not_known_are_named() -> None:
     with pytest.raises(TypeError, match=r"the type of Unknown.price must be known at run time: name 'Decimal'"):
-        find_fields(Unknown, Root)
+        find_durable_fields(Unknown, Root)
     with pytest.raises(TypeError, match=r"expected Silent.apply to be annotated with the types of its events"):
-        find_fields(Silent, Root)
+        find_durable_fields(Silent, Root)
 
 
 class Needy(Actor):
@@ -156,4 +156,4 @@ class Needy(Actor):
 
 async def test_a_field_that_has_no_empty_value_needs_a_default() -> None:
     with pytest.raises(StartFailed, match=r"Needy.since needs a default"):
-        await ask(MemoryStore(), Needy)
+        await load_fields(MemoryStore(), Needy)

@@ -38,8 +38,8 @@ class Branch(Actor):
         return total
 
 
-async def answer(ref: Ref[Any], message: Any) -> Any:
-    """The first answer after a crash."""
+async def ask_until_answered(ref: Ref[Any], message: Any) -> Any:
+    """Repeat the ask while the actor is down, and return the first reply."""
     while True:
         try:
             return await ref.ask(message, timeout=30.0)
@@ -61,9 +61,9 @@ async def test_a_killed_process_loses_no_answered_change(tmp_path: Path) -> None
         process = await ann.ask(Pid())
         assert process != os.getpid()
         os.kill(process, signal.SIGKILL)
-        assert await answer(ann, Deposit(1)) == 101
-        assert await answer(paper, Notes()) == ["a"]
-        assert await answer(branch, Deposit(1)) == 8
+        assert await ask_until_answered(ann, Deposit(1)) == 101
+        assert await ask_until_answered(paper, Notes()) == ["a"]
+        assert await ask_until_answered(branch, Deposit(1)) == 8
         await ann.tell(Note("stored at the stop"))
     async with System(store=tmp_path / "bank.db") as system:
         here = await system.spawn(Account, name="ann")

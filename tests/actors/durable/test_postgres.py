@@ -11,19 +11,17 @@ from pathlib import Path
 import pytest
 
 from actors import Keyed, Secret, StoreFailed, System, child
+from actors.durable.postgres import PostgresSession, PostgresStore
 from actors.durable.store import Change, Holder, Stored
 from actors.errors import LeaseLost
 from tests.actors.durable import postgres
-from tests.actors.durable.conformance import PROMISES
+from tests.actors.durable.conformance import CONFORMANCE_CHECKS
 from tests.actors.durable.test_claims import Add, Purse, Where
-
-pytest.importorskip("asyncpg")
-from actors.durable.postgres import PostgresSession, PostgresStore
 
 pytestmark = [
     pytest.mark.real_loop,
     pytest.mark.slow,
-    pytest.mark.skipif(postgres.binary("initdb") is None, reason="no PostgreSQL here"),
+    pytest.mark.skipif(postgres.find_binary("initdb") is None, reason="no PostgreSQL here"),
 ]
 SECRET = Secret(b"a secret of the tests")
 LEASE_SECONDS = 300.0
@@ -31,21 +29,21 @@ LEASE_SECONDS = 300.0
 
 @pytest.fixture(scope="module")
 def url() -> Iterator[str]:
-    with tempfile.TemporaryDirectory() as folder, postgres.running(Path(folder)) as found:
-        yield found
+    with tempfile.TemporaryDirectory() as folder, postgres.run_postgres(Path(folder)) as postgres_url:
+        yield postgres_url
 
 
 @pytest.fixture
 async def session(url: str, request: pytest.FixtureRequest) -> AsyncIterator[PostgresSession]:
-    made = PostgresStore(url, request.node.name.partition("[")[0], lease_seconds=LEASE_SECONDS).session("a")
-    await made.open()
-    yield made
-    await made.close()
+    postgres_session = PostgresStore(url, request.node.name.partition("[")[0], lease_seconds=LEASE_SECONDS).session("a")
+    await postgres_session.open()
+    yield postgres_session
+    await postgres_session.close()
 
 
 async def test_postgres_keeps_the_promises_of_a_store(session: PostgresSession) -> None:
-    for promise in PROMISES:
-        await promise(session)
+    for check in CONFORMANCE_CHECKS:
+        await check(session)
 
 
 async def test_a_key_has_one_holder(session: PostgresSession, url: str) -> None:

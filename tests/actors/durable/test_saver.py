@@ -35,7 +35,7 @@ from tests.actors.durable.accounts import (
     Note,
     Notes,
     Withdraw,
-    bank,
+    keyed_accounts,
 )
 from tests.actors.scene import FAST
 
@@ -58,7 +58,7 @@ async def test_the_next_run_continues_with_the_state_of_the_last(tmp_path: Path)
 async def test_two_actors_share_no_default() -> None:
     """SEMANTICS 22.1"""
     async with System(store=MemoryStore()) as system:
-        accounts = await system.spawn(bank(), name="bank")
+        accounts = await system.spawn(keyed_accounts(), name="bank")
         await accounts.of("ann").tell(Note("mine"))
         assert await accounts.of("bob").ask(Notes()) == []
 
@@ -93,9 +93,9 @@ class Clock(Account):
         self.stops += 1
 
     async def receive(self, message: Late) -> Any:
-        return self.context.later(self._later(message.seconds))
+        return self.context.later(self._increment_after(message.seconds))
 
-    async def _later(self, seconds: float) -> int:
+    async def _increment_after(self, seconds: float) -> int:
         await self.context.clock.sleep(seconds)
         self.total += 1
         return self.total
@@ -105,9 +105,9 @@ async def test_a_reply_leaves_after_the_commit_of_what_it_tells() -> None:
     """SEMANTICS 22.2"""
     store = MemoryStore(SLOW)
     async with System(store=store) as system:
-        accounts = await system.spawn(bank(), name="bank")
+        accounts = await system.spawn(keyed_accounts(), name="bank")
         ann = accounts.of("ann")
-        begun = system.clock.monotonic()
+        started_at = system.clock.monotonic()
         change = asyncio.create_task(ann.ask(Deposit(5)))
         await asyncio.sleep(0.1)
         reader = asyncio.create_task(ann.ask(Notes()))
@@ -115,15 +115,15 @@ async def test_a_reply_leaves_after_the_commit_of_what_it_tells() -> None:
         await asyncio.sleep(0.1)
         assert not reader.done(), "its handler could see the deposit"
         assert await change == 5
-        assert system.clock.monotonic() == pytest.approx(begun + SLOW)
+        assert system.clock.monotonic() == pytest.approx(started_at + SLOW)
         await reader
-        assert system.clock.monotonic() == pytest.approx(begun + SLOW)
+        assert system.clock.monotonic() == pytest.approx(started_at + SLOW)
         with pytest.raises(Refused, match="overdrawn"):
             await refused
-        assert system.clock.monotonic() == pytest.approx(begun + 2 * SLOW)
-        begun = system.clock.monotonic()
+        assert system.clock.monotonic() == pytest.approx(started_at + 2 * SLOW)
+        started_at = system.clock.monotonic()
         assert await ann.ask(Notes()) == []
-        assert system.clock.monotonic() == begun, "nothing has changed"
+        assert system.clock.monotonic() == started_at, "nothing has changed"
 
 
 async def test_a_later_reply_leaves_after_the_commit_too() -> None:
@@ -142,17 +142,17 @@ async def test_a_later_reply_leaves_after_the_commit_too() -> None:
 async def test_many_changes_share_a_commit() -> None:
     """SEMANTICS 22.2"""
     async with System(store=MemoryStore(SLOW)) as system:
-        accounts = await system.spawn(bank(), name="bank")
-        begun = system.clock.monotonic()
+        accounts = await system.spawn(keyed_accounts(), name="bank")
+        started_at = system.clock.monotonic()
         asks = [accounts.of(number % 50).ask(Deposit(1)) for number in range(500)]
         assert sorted(await asyncio.gather(*asks)) == [total for total in range(1, 11) for _ in range(50)]
-        assert system.clock.monotonic() <= begun + 3 * SLOW
+        assert system.clock.monotonic() <= started_at + 3 * SLOW
 
 
 async def test_a_crash_discards_the_changes_of_its_handler_alone() -> None:
     """SEMANTICS 22.3"""
     async with System(store=MemoryStore()) as system:
-        accounts = await system.spawn(bank(), name="bank")
+        accounts = await system.spawn(keyed_accounts(), name="bank")
         ann = accounts.of("ann")
         await ann.ask(Deposit(5))
         with pytest.raises(Down):
@@ -173,7 +173,7 @@ async def test_a_state_that_cannot_be_stored_ends_its_instance() -> None:
         assert await ann.ask(Deposit(1)) == 6
 
 
-class Picky(MemoryStore):
+class SelectiveFailureStore(MemoryStore):
     """Cannot store the state of one actor."""
 
     async def commit(self, changes: Any) -> None:
@@ -186,8 +186,8 @@ class Picky(MemoryStore):
 
 async def test_a_fault_of_one_state_does_not_affect_others() -> None:
     """SEMANTICS 22.4"""
-    async with System(store=Picky(SLOW)) as system:
-        accounts = await system.spawn(bank(), name="bank")
+    async with System(store=SelectiveFailureStore(SLOW)) as system:
+        accounts = await system.spawn(keyed_accounts(), name="bank")
         asks = [accounts.of(name).ask(Deposit(1)) for name in ("ann", "bob", "cid")]
         ann, bob, cid = await asyncio.gather(*asks, return_exceptions=True)
         assert (ann, cid) == (1, 1)
@@ -197,7 +197,7 @@ async def test_a_fault_of_one_state_does_not_affect_others() -> None:
 async def test_the_next_instance_sees_what_the_last_one_changed() -> None:
     """SEMANTICS 22.5"""
     async with System(store=MemoryStore(SLOW)) as system:
-        accounts = await system.spawn(bank(idle_seconds=0.1), name="bank")
+        accounts = await system.spawn(keyed_accounts(idle_seconds=0.1), name="bank")
         ann = accounts.of("ann")
         for number in range(5):
             await ann.tell(Note(str(number)))
@@ -210,10 +210,10 @@ async def test_a_state_is_loaded_when_its_actor_is_spoken_to() -> None:
     """SEMANTICS 22.5"""
     store = MemoryStore()
     async with System(store=store) as system:
-        accounts = await system.spawn(bank(), name="bank")
+        accounts = await system.spawn(keyed_accounts(), name="bank")
         await asyncio.gather(*(accounts.of(number).ask(Deposit(number)) for number in range(100)))
     async with System(store=store) as system:
-        accounts = await system.spawn(bank(), name="bank")
+        accounts = await system.spawn(keyed_accounts(), name="bank")
         assert await accounts.of(7).ask(Deposit(0)) == 7
         assert sorted(system.cells) == ["bank", "bank/7"]
 
@@ -246,11 +246,11 @@ class Back(Ask[int]):
 async def test_an_asker_that_waits_for_the_disk_can_be_asked() -> None:
     """SEMANTICS 22.2"""
     async with System(store=MemoryStore(SLOW)) as system:
-        one = await system.spawn(Both, name="one")
-        two = await system.spawn(Both, name="two")
-        asking = asyncio.create_task(one.ask(Back(two)))
+        first = await system.spawn(Both, name="one")
+        second = await system.spawn(Both, name="two")
+        asking = asyncio.create_task(first.ask(Back(second)))
         await asyncio.sleep(0.1)
-        assert await two.ask(Back(one)) == 2
+        assert await second.ask(Back(first)) == 2
         assert await asking == 1
 
 
@@ -258,11 +258,11 @@ class Brief(Actor):
     total: Durable[int] = 0
 
     async def receive(self, message: Deposit) -> Any:
-        self.context.become(self._second)
+        self.context.become(self._receive_after_become)
         self.total += message.amount
         return self.total
 
-    async def _second(self, message: Any) -> int:
+    async def _receive_after_become(self, message: Any) -> int:
         self.total += 100
         return self.total
 
@@ -303,7 +303,7 @@ async def test_erasing_begins_anew() -> None:
     """SEMANTICS 22.8"""
     store = MemoryStore(SLOW)
     async with System(store=store) as system:
-        accounts = await system.spawn(bank(), name="bank")
+        accounts = await system.spawn(keyed_accounts(), name="bank")
         ann = accounts.of("ann")
         await ann.ask(Deposit(5))
         assert await ann.ask(Close()) == "closed"
@@ -331,10 +331,10 @@ async def test_events_are_replayed() -> None:
 async def test_events_become_a_snapshot_when_they_are_larger_than_it() -> None:
     """SEMANTICS 22.7"""
     store = MemoryStore(0.01)
-    wanted = [f"{number} {'x' * 1000}" for number in range(300)]
+    expected = [f"{number} {'x' * 1000}" for number in range(300)]
     async with System(store=store) as system:
         paper = await system.spawn(Document, name="paper")
-        for text in wanted:
+        for text in expected:
             await paper.tell(Note(text))
         await paper.ask(Notes())
         ((_, state),) = await store.scan("paper")
@@ -343,7 +343,7 @@ async def test_events_become_a_snapshot_when_they_are_larger_than_it() -> None:
         assert 0 < sum(map(len, stored.events)) <= max(len(state), 64 << 10)
     async with System(store=store) as system:
         paper = await system.spawn(Document, name="paper")
-        assert await paper.ask(Notes()) == wanted
+        assert await paper.ask(Notes()) == expected
 
 
 class Porter(Actor):

@@ -16,21 +16,21 @@ from actors.durable.sqlite import VERSION, SqliteStore
 from actors.durable.store import Change, Store
 from actors.testing import MemoryStore
 from tests.actors.durable.accounts import Account, Deposit, Document, Notes
-from tests.actors.durable.conformance import PROMISES, Promise
+from tests.actors.durable.conformance import CONFORMANCE_CHECKS, ConformanceCheck
 
 HERE = Path(__file__).parent
 
 
 @pytest.fixture(params=["sqlite", "memory"])
 async def store(request: pytest.FixtureRequest, tmp_path: Path) -> AsyncIterator[Store]:
-    made: Store = SqliteStore(tmp_path / "states.db") if request.param == "sqlite" else MemoryStore()
-    await made.open()
-    yield made
-    await made.close()
+    opened_store: Store = SqliteStore(tmp_path / "states.db") if request.param == "sqlite" else MemoryStore()
+    await opened_store.open()
+    yield opened_store
+    await opened_store.close()
 
 
-@pytest.mark.parametrize("promise", PROMISES, ids=lambda promise: promise.__name__)
-async def test_a_store_keeps_its_promises(promise: Promise, store: Store) -> None:
+@pytest.mark.parametrize("promise", CONFORMANCE_CHECKS, ids=lambda promise: promise.__name__)
+async def test_a_store_keeps_its_promises(promise: ConformanceCheck, store: Store) -> None:
     await promise(store)
 
 
@@ -79,7 +79,7 @@ async def test_the_layout_of_a_new_file_is_known(tmp_path: Path) -> None:
 
 async def test_other_files_are_refused(tmp_path: Path) -> None:
     """SEMANTICS 22.9"""
-    for name, script, why in (
+    for name, script, message in (
         ("other.db", "CREATE TABLE users (name TEXT)", "it is the database of another program"),
         ("newer.db", "PRAGMA application_id = 1094931538; PRAGMA user_version = 99", "its layout 99 is newer"),
     ):
@@ -87,13 +87,13 @@ async def test_other_files_are_refused(tmp_path: Path) -> None:
         connection.executescript(script)
         connection.close()
         before = (tmp_path / name).read_bytes()
-        with pytest.raises(StoreFailed, match=why):
+        with pytest.raises(StoreFailed, match=message):
             async with System(store=tmp_path / name):
                 pass
         assert (tmp_path / name).read_bytes() == before
     (tmp_path / "text").write_text("no database, but long enough to be read as one " * 100)
-    for path, why in ((tmp_path / "text", "not a database"), (tmp_path / "no/folder.db", "unable to open")):
-        with pytest.raises(StoreFailed, match=why):
+    for path, message in ((tmp_path / "text", "not a database"), (tmp_path / "no/folder.db", "unable to open")):
+        with pytest.raises(StoreFailed, match=message):
             async with System(store=path):
                 pass
 
@@ -119,5 +119,5 @@ async def test_a_thread_waits_for_the_disk(tmp_path: Path) -> None:
 
 def test_programs_without_a_store_do_not_import_sqlite() -> None:
     code = "import sys, actors; print([name for name in sys.modules if name in ('sqlite3', 'actors.durable.saver')])"
-    done = subprocess.run([sys.executable, "-c", code], capture_output=True, text=True, check=True)
-    assert done.stdout.strip() == "[]"
+    process = subprocess.run([sys.executable, "-c", code], capture_output=True, text=True, check=True)
+    assert process.stdout.strip() == "[]"

@@ -47,7 +47,7 @@ class Ledger(Actor):
                     "count": self.count,
                     "wrong": self.wrong,
                     "downs": self.downs,
-                    "resident": resident(),
+                    "resident": read_resident_bytes(),
                 }
             case WatchMe(who):
                 self.context.watch(who)
@@ -56,7 +56,7 @@ class Ledger(Actor):
         return None
 
 
-def resident() -> int:
+def read_resident_bytes() -> int:
     """Resident memory of this process in bytes."""
     return int(Path("/proc/self/statm").read_text().split()[1]) * PAGE_BYTES
 

@@ -48,7 +48,7 @@ class Sluggish(Member):
 
 
 @asynccontextmanager
-async def ring(names: str) -> AsyncIterator[list[System]]:
+async def start_connected_nodes(names: str) -> AsyncIterator[list[System]]:
     """Fully connected nodes, each with a member of the same name."""
     network = MemoryNetwork()
     systems: list[System] = []
@@ -65,22 +65,22 @@ async def ring(names: str) -> AsyncIterator[list[System]]:
 
 async def test_a_circle_over_two_nodes_is_found() -> None:
     """SEMANTICS 8.5, 15.18"""
-    async with ring("ab") as (a, b), asyncio.timeout(SOON):
+    async with start_connected_nodes("ab") as (a, b), asyncio.timeout(SOON):
         there = b.ref("a", "a"), b.ref("b")
         assert await a.ref("a").ask(Pass([there[1], there[0]])) == ["b/b", "a/a", "b/b"]
 
 
 async def test_a_circle_over_four_nodes_is_found() -> None:
     """SEMANTICS 15.18"""
-    async with ring("abcd") as systems, asyncio.timeout(SOON):
+    async with start_connected_nodes("abcd") as systems, asyncio.timeout(SOON):
         a, b, c, d = [system.ref(system.name) for system in systems]
-        found = await a.ask(Pass([b, c, d, a]))
-        assert found == ["d/d", "a/a", "b/b", "c/c", "d/d"]
+        cycle = await a.ask(Pass([b, c, d, a]))
+        assert cycle == ["d/d", "a/a", "b/b", "c/c", "d/d"]
 
 
 async def test_a_circle_that_leads_through_actors_of_the_same_node_is_found() -> None:
     """SEMANTICS 15.18"""
-    async with ring("ab") as (a, b), asyncio.timeout(SOON):
+    async with start_connected_nodes("ab") as (a, b), asyncio.timeout(SOON):
         await a.spawn(Member, name="a2")
         await b.spawn(Member, name="b2")
         refs = [a.ref("a2"), b.ref("b"), b.ref("b2"), a.ref("a")]
@@ -89,23 +89,23 @@ async def test_a_circle_that_leads_through_actors_of_the_same_node_is_found() ->
 
 async def test_the_last_ask_of_a_circle_may_stay_in_its_node() -> None:
     """SEMANTICS 15.18"""
-    async with ring("ab") as (a, b), asyncio.timeout(SOON):
+    async with start_connected_nodes("ab") as (a, b), asyncio.timeout(SOON):
         a2 = await a.spawn(Member, name="a2")
         assert await a2.ask(Pass([b.ref("b"), a.ref("a"), a2])) == ["a/a", "a/a2", "b/b", "a/a"]
 
 
 async def test_asks_that_cross_on_the_wire_do_not_wait_for_their_deadlines() -> None:
     """SEMANTICS 15.18"""
-    async with ring("ab") as (a, b), asyncio.timeout(SOON + 1.0):
-        answers = await asyncio.gather(
+    async with start_connected_nodes("ab") as (a, b), asyncio.timeout(SOON + 1.0):
+        replies = await asyncio.gather(
             a.ref("a").ask(Slow(1.0, (b.ref("b"),))), b.ref("b").ask(Slow(1.0, (a.ref("a"),)))
         )
-        assert list(answers) == [["a/a", "b/b", "a/a"], ["b/b", "a/a", "b/b"]]
+        assert list(replies) == [["a/a", "b/b", "a/a"], ["b/b", "a/a", "b/b"]]
 
 
 async def test_a_circle_is_found_behind_an_actor_that_passes_asks_on() -> None:
     """SEMANTICS 8.9, 15.18"""
-    async with ring("ab") as (a, b), asyncio.timeout(SOON):
+    async with start_connected_nodes("ab") as (a, b), asyncio.timeout(SOON):
         window = await a.spawn(lambda: Window(a.ref("b", "b")), name="window")
         assert await a.ref("a").ask(Pass([window, a.ref("a")])) == ["b/b", "a/a", "b/b"]
         far = await b.spawn(lambda: Window(b.ref("a", "a")), name="window")
@@ -114,7 +114,7 @@ async def test_a_circle_is_found_behind_an_actor_that_passes_asks_on() -> None:
 
 async def test_a_circle_is_found_where_an_ask_from_afar_is_passed_on() -> None:
     """SEMANTICS 8.9, 15.18"""
-    async with ring("ab") as (a, b), asyncio.timeout(SOON):
+    async with start_connected_nodes("ab") as (a, b), asyncio.timeout(SOON):
         window = await b.spawn(lambda: Window(b.ref("b")), name="window")
         assert await a.ref("a").ask(Pass([window, a.ref("a")])) == ["b/b", "a/a", "b/b"]
         assert await b.ref("b").ask(Pass([a.ref("a"), window])) == ["a/a", "b/b", "a/a"]
@@ -130,7 +130,7 @@ async def test_a_circle_within_a_node_is_found_behind_an_actor_that_passes_asks_
 
 
 async def test_who_waits_for_one_that_is_only_slow_is_in_no_circle() -> None:
-    async with ring("abc") as (a, b, c):
+    async with start_connected_nodes("abc") as (a, b, c):
         slow = asyncio.ensure_future(a.ref("a").ask(Slow(0.0, (b.ref("b"),))))
         b.ref("b").tell_nowait(Slow(3.0))  # type: ignore[arg-type]
         await asyncio.sleep(0.1)
@@ -143,7 +143,7 @@ async def test_a_peer_without_chases_waits_for_the_deadline(monkeypatch: pytest.
     """SEMANTICS 15.11"""
     monkeypatch.setattr(handshake, "HIGHEST_VERSION", 1)
     monkeypatch.setattr(peer, "HIGHEST_VERSION", 1)
-    async with ring("ab") as (a, b):
+    async with start_connected_nodes("ab") as (a, b):
         with pytest.raises(AskTimeout):
             await a.ref("a").ask(Pass([b.ref("b"), a.ref("a")]), timeout=1.0)
         await asyncio.sleep(10.0)
@@ -155,7 +155,7 @@ async def test_an_older_peer_reads_a_circle_as_a_refusal(monkeypatch: pytest.Mon
 
         class Silent(Actor):
             async def receive(self, message: Any) -> Any:
-                b.asks.answer(next(iter(b.asks.waiting)), CYCLE, b.codec.encode_value(["x/x", "y/y", "x/x"]))
+                b.asks.complete(next(iter(b.asks.waiting)), CYCLE, b.codec.encode_value(["x/x", "y/y", "x/x"]))
                 return self.context.later(asyncio.sleep(0), "nothing")
 
         await b.spawn(Silent, name="silent")

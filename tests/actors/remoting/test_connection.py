@@ -24,12 +24,12 @@ async def test_asks_under_way_end_with_the_connection() -> None:
         await b.spawn(Counter, name="counter")
         asking = asyncio.create_task(a.ref("counter", "b").ask(Sleep(3.0), timeout=30.0))
         await asyncio.sleep(1.0)
-        began = asyncio.get_running_loop().time()
+        started_at = asyncio.get_running_loop().time()
         network.reset("b")
         with pytest.raises(Down) as down:
             await asking
         assert down.value.reason == "disconnected"
-        assert asyncio.get_running_loop().time() - began < 0.1
+        assert asyncio.get_running_loop().time() - started_at < 0.1
 
 
 async def test_mail_that_has_not_left_becomes_dead_letters() -> None:

@@ -15,7 +15,7 @@ import pytest
 
 from actors import ActorError, Down, Limits, Ref, System
 from tests.actors.remoting.nodes import SECRET, Look, Server, Watcher
-from tests.actors.remoting.sink import Books, Item, WatchMe, resident
+from tests.actors.remoting.sink import Books, Item, WatchMe, read_resident_bytes
 from tests.polling import wait_until
 
 pytestmark = [pytest.mark.real_loop, pytest.mark.slow]
@@ -25,7 +25,7 @@ GROWTH_BYTES = 64_000_000
 """Room for the outbox, the window and the transport buffers in Python. Unbounded sending would exceed it in seconds."""
 
 
-class Sink:
+class SinkProcess:
     """The other process."""
 
     def __init__(self, name: str) -> None:
@@ -54,23 +54,23 @@ class Sink:
 
 
 @asynccontextmanager
-async def sink(name: str = "sink") -> AsyncIterator[tuple[Sink, str]]:
-    made = Sink(name)
+async def start_sink(name: str = "sink") -> AsyncIterator[tuple[SinkProcess, str]]:
+    sink = SinkProcess(name)
     try:
-        yield made, await made.start()
+        yield sink, await sink.start()
     finally:
-        await made.kill()
+        await sink.kill()
 
 
-class Load:
+class LoadGenerator:
     """Sends consecutive numbers as fast as they are accepted."""
 
     def __init__(self, ref: Ref[Any]) -> None:
         self.ref = ref
         self.sent = 0
-        self._task = asyncio.create_task(self._run())
+        self._task = asyncio.create_task(self._send_forever())
 
-    async def _run(self) -> None:
+    async def _send_forever(self) -> None:
         while True:
             await self.ref.tell(Item(self.sent, FILLER))
             self.sent += 1
@@ -85,115 +85,115 @@ class Load:
             await self._task
 
 
-async def books(ref: Ref[Any], seconds: float = 30.0) -> dict[str, int]:
+async def fetch_counts(ref: Ref[Any], seconds: float = 30.0) -> dict[str, int]:
     """The counts of the ledger, as soon as it replies."""
-    found: list[dict[str, int]] = []
+    replies: list[dict[str, int]] = []
 
-    async def answered() -> bool:
+    async def try_fetch() -> bool:
         with contextlib.suppress(ActorError):
-            found.append(await ref.ask(Books(), timeout=5.0))
-        return bool(found)
+            replies.append(await ref.ask(Books(), timeout=5.0))
+        return bool(replies)
 
-    await wait_until(answered, timeout_seconds=seconds)
-    return found[0]
+    await wait_until(try_fetch, timeout_seconds=seconds)
+    return replies[0]
 
 
 @contextlib.contextmanager
-def stopped(made: Sink) -> Iterator[None]:
-    made.process.send_signal(signal.SIGSTOP)
+def suspend_process(sink: SinkProcess) -> Iterator[None]:
+    sink.process.send_signal(signal.SIGSTOP)
     try:
         yield
     finally:
-        made.process.send_signal(signal.SIGCONT)
+        sink.process.send_signal(signal.SIGCONT)
 
 
 async def test_a_node_that_stops_for_ten_seconds_is_lost_then_found_and_delays_nobody_else() -> None:
     """SEMANTICS 15.8, 15.9, 15.12, 15.16"""
-    async with System("main") as system, sink() as (one, address), sink("other") as (_, other_address):
+    async with System("main") as system, start_sink() as (sink, address), start_sink("other") as (_, other_address):
         downs: list[Down] = []
         await system.connect(address, SECRET)
         await system.connect(other_address, SECRET)
         ledger, other = system.ref("ledger", "sink"), system.ref("ledger", "other")
         watcher = await system.spawn(Watcher, downs)
         await watcher.tell(Look(ledger))
-        load = Load(ledger)
+        load = LoadGenerator(ledger)
         await asyncio.sleep(1.0)
-        assert (await books(ledger))["count"] > 1000
-        before = resident()
-        with stopped(one):
-            began = time.monotonic()
+        assert (await fetch_counts(ledger))["count"] > 1000
+        before = read_resident_bytes()
+        with suspend_process(sink):
+            started_at = time.monotonic()
             await asyncio.sleep(1.0)
             blocked = load.sent
-            while not downs and time.monotonic() - began < 12.0:
-                asked = time.monotonic()
+            while not downs and time.monotonic() - started_at < 12.0:
+                request_time = time.monotonic()
                 await other.ask(Books())
-                assert time.monotonic() - asked < 1.0, "the other node waits for the one that is stopped"
-                assert resident() - before < GROWTH_BYTES
+                assert time.monotonic() - request_time < 1.0, "the other node waits for the one that is stopped"
+                assert read_resident_bytes() - before < GROWTH_BYTES
                 if not downs:
                     assert load.sent == blocked, "a tell to a node that takes nothing waits"
                 await asyncio.sleep(0.2)
-            lost_after = time.monotonic() - began
+            lost_after = time.monotonic() - started_at
             await asyncio.sleep(max(0.0, 10.0 - lost_after))
         assert [down.reason for down in downs] == ["disconnected"]
         assert system.remoting.limits.silence_seconds - 2.5 < lost_after < system.remoting.limits.silence_seconds + 2.0
-        again = await books(ledger)
-        await wait_until(lambda: _grown(ledger, again["count"]))
+        resumed_counts = await fetch_counts(ledger)
+        await wait_until(lambda: _has_count_grown(ledger, resumed_counts["count"]))
         await load.stop()
-        last = await books(ledger)
+        last = await fetch_counts(ledger)
         assert last["wrong"] == 0
         assert last["resident"] < 200_000_000
         assert len(downs) == 1
 
 
-async def _grown(ledger: Ref[Any], count: int) -> bool:
-    return (await books(ledger))["count"] > count + 1000
+async def _has_count_grown(ledger: Ref[Any], count: int) -> bool:
+    return (await fetch_counts(ledger))["count"] > count + 1000
 
 
 async def test_a_node_that_stops_for_less_than_the_silence_loses_nothing() -> None:
     """SEMANTICS 15.6, 15.16"""
-    async with System("main") as system, sink() as (one, address):
+    async with System("main") as system, start_sink() as (sink, address):
         downs: list[Down] = []
         await system.connect(address, SECRET)
         ledger = system.ref("ledger", "sink")
         watcher = await system.spawn(Watcher, downs)
         await watcher.tell(Look(ledger))
-        load = Load(ledger)
+        load = LoadGenerator(ledger)
         await asyncio.sleep(0.5)
-        with stopped(one):
+        with suspend_process(sink):
             await asyncio.sleep(3.0)
         await asyncio.sleep(0.5)
         await load.stop()
-        found = await books(ledger)
+        counts = await fetch_counts(ledger)
         assert not downs
-        assert found["wrong"] == 0
-        assert found["count"] == found["last"] + 1 == load.sent
+        assert counts["wrong"] == 0
+        assert counts["count"] == counts["last"] + 1 == load.sent
         assert not system.statistics().dead_letters
 
 
 async def test_a_node_that_is_killed_under_load_is_lost_at_once_and_found_again_when_it_is_back() -> None:
     """SEMANTICS 15.7, 15.8, 15.9"""
-    async with System("main") as system, sink() as (one, address):
+    async with System("main") as system, start_sink() as (sink, address):
         downs: list[Down] = []
         await system.connect(address, SECRET)
         ledger = system.ref("ledger", "sink")
         watcher = await system.spawn(Watcher, downs)
-        load = Load(ledger)
+        load = LoadGenerator(ledger)
         for life in range(3):
-            await wait_until(lambda: _grown(ledger, 0))
+            await wait_until(lambda: _has_count_grown(ledger, 0))
             await watcher.tell(Look(ledger))
             await asyncio.sleep(0.1)
             asking = asyncio.create_task(_ask_until_down(ledger))
             await asyncio.sleep(0.05)
-            began = time.monotonic()
-            await one.kill()
+            started_at = time.monotonic()
+            await sink.kill()
             down = await asking
             assert down.reason == "disconnected"
-            assert time.monotonic() - began < 1.5
-            assert [found.reason for found in downs] == ["disconnected"] * (life + 1)
-            await one.start()
-        found = await books(ledger)
+            assert time.monotonic() - started_at < 1.5
+            assert [notice.reason for notice in downs] == ["disconnected"] * (life + 1)
+            await sink.start()
+        counts = await fetch_counts(ledger)
         await load.stop()
-        assert found["wrong"] == 0
+        assert counts["wrong"] == 0
         assert system.statistics().asks == 0
 
 
@@ -216,7 +216,7 @@ class Relay:
         self.passing.set()
 
     async def start(self) -> str:
-        self._server = await asyncio.start_server(self._accept, "127.0.0.1", 0)
+        self._server = await asyncio.start_server(self._accept_connection, "127.0.0.1", 0)
         return f"tcp://127.0.0.1:{self._server.sockets[0].getsockname()[1]}"
 
     async def stop(self) -> None:
@@ -229,17 +229,17 @@ class Relay:
             writer.close()
         await asyncio.sleep(0.05)
 
-    async def _accept(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
+    async def _accept_connection(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
         self._writers.append(writer)
         await self.passing.wait()
         far_reader, far_writer = await asyncio.open_connection("127.0.0.1", self._port)
         self._writers.append(far_writer)
         for source, target in ((reader, far_writer), (far_reader, writer)):
-            task = asyncio.create_task(self._carry(source, target))
+            task = asyncio.create_task(self._copy_bytes(source, target))
             self._tasks.add(task)
             task.add_done_callback(self._tasks.discard)
 
-    async def _carry(self, source: asyncio.StreamReader, target: asyncio.StreamWriter) -> None:
+    async def _copy_bytes(self, source: asyncio.StreamReader, target: asyncio.StreamWriter) -> None:
         with contextlib.suppress(ConnectionError):
             while data := await source.read(65_536):
                 await self.passing.wait()
@@ -251,30 +251,30 @@ class Relay:
 async def test_nodes_that_are_cut_off_lose_each_other_by_silence_and_meet_again() -> None:
     """SEMANTICS 15.8, 15.9, 15.16"""
     limits = Limits(heartbeat_seconds=0.3, silence_seconds=1.5, handshake_seconds=1.0)
-    async with System("main", limits=limits) as system, sink() as (one, _):
-        relay = Relay(one.port)
+    async with System("main", limits=limits) as system, start_sink() as (sink, _):
+        relay = Relay(sink.port)
         await system.connect(await relay.start(), SECRET)
         downs: list[Down] = []
         ledger = system.ref("ledger", "sink")
         watcher = await system.spawn(Watcher, downs)
         await watcher.tell(Look(ledger))
         await ledger.ask(WatchMe(await system.spawn(Server)))
-        load = Load(ledger)
+        load = LoadGenerator(ledger)
         await asyncio.sleep(0.5)
         relay.passing.clear()
-        before = resident()
-        began = time.monotonic()
+        before = read_resident_bytes()
+        started_at = time.monotonic()
         while not downs:
-            assert time.monotonic() - began < 5.0
+            assert time.monotonic() - started_at < 5.0
             await asyncio.sleep(0.05)
-        assert time.monotonic() - began < 3.0
+        assert time.monotonic() - started_at < 3.0
         await asyncio.sleep(2.0)
-        assert resident() - before < GROWTH_BYTES
+        assert read_resident_bytes() - before < GROWTH_BYTES
         relay.passing.set()
-        found = await books(ledger)
-        await wait_until(lambda: _grown(ledger, found["count"]))
+        counts = await fetch_counts(ledger)
+        await wait_until(lambda: _has_count_grown(ledger, counts["count"]))
         await load.stop()
-        last = await books(ledger)
+        last = await fetch_counts(ledger)
         assert [down.reason for down in downs] == ["disconnected"]
         assert (last["wrong"], last["downs"]) == (0, 1)
         await relay.stop()

@@ -28,7 +28,7 @@ class Slow(Actor):
             self.taken.append(message.number)
 
 
-async def send(ref: Any, count: int, sent: list[int]) -> None:
+async def send_notes(ref: Any, count: int, sent: list[int]) -> None:
     for number in range(count):
         await ref.tell(Note(number))
         sent.append(number)
@@ -40,7 +40,7 @@ async def test_a_slow_actor_slows_its_sender_down_and_gets_everything_in_order()
         slow = Slow()
         await b.spawn(lambda: slow, name="slow", mailbox=Mailbox(4, wait))
         sent: list[int] = []
-        task = asyncio.create_task(send(a.ref("slow", "b"), 200, sent))
+        task = asyncio.create_task(send_notes(a.ref("slow", "b"), 200, sent))
         await asyncio.sleep(1.5)
         under_way = LIMITS.window_bytes // 60 + LIMITS.outbox_frames + 4
         assert 20 < len(sent) < under_way
@@ -64,7 +64,7 @@ async def test_a_node_that_takes_nothing_delays_no_other() -> None:
             await node.spawn(Server, name="server")
         network.partition("a", "b")
         stuck: list[int] = []
-        task = asyncio.create_task(send(a.ref("server", "b"), 1000, stuck))
+        task = asyncio.create_task(send_notes(a.ref("server", "b"), 1000, stuck))
         await asyncio.sleep(0.1)
         assert not task.done()
         assert not a.ref("server", "b").tell_nowait(Note(0))
@@ -81,7 +81,7 @@ async def test_what_a_mailbox_does_not_take_is_a_dead_letter_there(policy: Overf
         slow = Slow()
         await b.spawn(lambda: slow, name="slow", mailbox=Mailbox(4, policy))
         sent: list[int] = []
-        await send(a.ref("slow", "b"), 300, sent)
+        await send_notes(a.ref("slow", "b"), 300, sent)
         await asyncio.sleep(20.0)
         assert sent == list(range(300))
         assert b.statistics().dead_letters == {reason: 300 - len(slow.taken)}
@@ -103,8 +103,8 @@ async def test_credit_comes_back_for_all_that_is_sent() -> None:
     async with two_nodes(limits=LIMITS) as (a, b):
         await b.spawn(Server, name="server")
         sent: list[int] = []
-        await send(a.ref("server", "b"), 1000, sent)
-        await send(a.ref("nobody", "b"), 1000, sent)
+        await send_notes(a.ref("server", "b"), 1000, sent)
+        await send_notes(a.ref("nobody", "b"), 1000, sent)
         assert await a.ref("server", "b").ask(Echo("done")) == "done"
 
 
@@ -115,8 +115,8 @@ async def test_asks_that_are_given_up_in_line_give_their_credit_back() -> None:
         await b.spawn(Server, name="server")
         for _ in range(3):
             asks = [a.ref("slow", "b").ask(Echo("x" * 60), timeout=0.2) for _ in range(20)]
-            answers = await asyncio.gather(*asks, return_exceptions=True)
-            assert all(isinstance(answer, AskTimeout) for answer in answers)
+            results = await asyncio.gather(*asks, return_exceptions=True)
+            assert all(isinstance(result, AskTimeout) for result in results)
             await asyncio.sleep(30.0)
         [peer] = b.remoting.statistics().peers
         assert (peer.open_asks, peer.owed < LIMITS.window_bytes / 4) == (0, True)
@@ -130,7 +130,7 @@ async def test_a_sender_that_gives_up_leaves_nothing_behind() -> None:
         await b.spawn(lambda: server, name="server")
         network.partition("a", "b")
         sent: list[int] = []
-        task = asyncio.create_task(send(a.ref("server", "b"), 1000, sent))
+        task = asyncio.create_task(send_notes(a.ref("server", "b"), 1000, sent))
         await asyncio.sleep(0.1)
         task.cancel()
         await asyncio.sleep(0)

@@ -27,7 +27,7 @@ Stream = tuple[asyncio.StreamReader, asyncio.StreamWriter]
 PAGE_BYTES = 4096
 
 
-def resident() -> int:
+def read_resident_bytes() -> int:
     return int(Path("/proc/self/statm").read_text().split()[1]) * PAGE_BYTES
 
 
@@ -39,7 +39,7 @@ class Stuck(Actor):
 
 
 @asynccontextmanager
-async def victim(limits: Limits | None = None) -> AsyncIterator[tuple[System, int]]:
+async def start_victim(limits: Limits | None = None) -> AsyncIterator[tuple[System, int]]:
     """A node and its port. At the end, checks that it still serves an honest peer."""
     async with System("victim", limits=limits) as system, System("honest") as honest:
         address = await system.listen("tcp://127.0.0.1:0", SECRET)
@@ -55,69 +55,69 @@ async def dial(port: int) -> Stream:
     return await asyncio.open_connection("127.0.0.1", port)
 
 
-async def ended(stream: Stream) -> bytes:
+async def read_until_closed(stream: Stream) -> bytes:
     """Everything the victim sent until it closed the connection."""
     reader, writer = stream
-    said = b""
+    received = b""
     async with asyncio.timeout(10.0):
         try:
-            while piece := await reader.read(65_536):
-                said += piece
+            while chunk := await reader.read(65_536):
+                received += chunk
         except ConnectionResetError:
             pass
     writer.close()
-    return said
+    return received
 
 
-def refusal(said: bytes) -> str:
+def decode_refusal_code(received: bytes) -> str:
     """The code of the refusal, which is the last frame."""
-    code: str = msgspec.msgpack.decode(said[5:])[0]
-    assert said[4] == wire.REFUSE
+    code: str = msgspec.msgpack.decode(received[5:])[0]
+    assert received[4] == wire.REFUSE
     return code
 
 
-async def enter(port: int, name: str, system: System) -> Stream:
+async def complete_handshake(port: int, name: str, system: System) -> Stream:
     """Complete the handshake as a peer that knows the secret."""
     reader, writer = await dial(port)
-    own = msgspec.structs.replace(system.remoting.new_hello("secret"), node=name)
-    packed = msgspec.msgpack.encode(own)
+    own_hello = msgspec.structs.replace(system.remoting.new_hello("secret"), node=name)
+    packed = msgspec.msgpack.encode(own_hello)
     writer.write(wire.encode_frame(wire.HELLO, packed))
-    theirs = (await _frame(reader))[1:]
-    transcript = len(packed).to_bytes(4) + len(theirs).to_bytes(4) + packed + theirs
+    peer_hello = (await _read_frame(reader))[1:]
+    transcript = len(packed).to_bytes(4) + len(peer_hello).to_bytes(4) + packed + peer_hello
     writer.write(wire.encode_frame(wire.PROOF, SecretProver(SECRET).prove(b"dialer", transcript)))
-    assert (await _frame(reader))[0] == wire.PROOF
+    assert (await _read_frame(reader))[0] == wire.PROOF
     return reader, writer
 
 
-async def _frame(reader: asyncio.StreamReader) -> bytes:
+async def _read_frame(reader: asyncio.StreamReader) -> bytes:
     return await reader.readexactly(int.from_bytes(await reader.readexactly(4)))
 
 
 async def test_a_frame_of_four_gigabytes_is_refused_at_its_length() -> None:
     """SEMANTICS 15.15"""
-    async with victim() as (system, port):
+    async with start_victim() as (system, port):
         stream = await dial(port)
         stream[1].write(b"\xff\xff\xff\xff" + b"x" * 1000)
-        assert refusal(await ended(stream)) == "frame"
-        known = await enter(port, "known", system)
+        assert decode_refusal_code(await read_until_closed(stream)) == "frame"
+        known = await complete_handshake(port, "known", system)
         known[1].write(b"\xff\xff\xff\xff" + b"x" * 1000)
-        said = await ended(known)
-        assert said[4] == wire.GOODBYE
+        received = await read_until_closed(known)
+        assert received[4] == wire.GOODBYE
 
 
 async def test_random_bytes_on_a_socket_are_refused_logged_once_and_forgotten() -> None:
     """SEMANTICS 15.15"""
     with capture_logs() as logs:
-        async with victim() as (system, port):
+        async with start_victim() as (system, port):
             source = random.Random(1)
-            before = resident()
+            before = read_resident_bytes()
             for _ in range(300):
                 stream = await dial(port)
                 stream[1].write(source.randbytes(source.randint(5, 3000)))
                 stream[1].write_eof()
-                await ended(stream)
+                await read_until_closed(stream)
             assert sum(system.remoting.refusals.values()) >= 290
-            assert resident() - before < 8_000_000
+            assert read_resident_bytes() - before < 8_000_000
             assert system.remoting.statistics().connections == 0
     refused = [line for line in logs if line["event"] == "connection refused"]
     assert 1 <= len(refused) <= 3, "one line for each kind of refusal within the window"
@@ -126,9 +126,9 @@ async def test_random_bytes_on_a_socket_are_refused_logged_once_and_forgotten() 
 async def test_a_known_peer_that_sends_nonsense_is_cut_off_and_harms_no_actor() -> None:
     """SEMANTICS 15.15"""
     source = random.Random(2)
-    async with victim() as (system, port):
+    async with start_victim() as (system, port):
         for number in range(200):
-            stream = await enter(port, f"known-{number}", system)
+            stream = await complete_handshake(port, f"known-{number}", system)
             nonsense = wire.encode_tell(False, b"counter", source.randbytes(20), b"", source.randbytes(20))
             if number % 2:
                 envelope = system.codec.encode_envelope(Add, None)
@@ -137,7 +137,7 @@ async def test_a_known_peer_that_sends_nonsense_is_cut_off_and_harms_no_actor() 
                 )
             stream[1].write(nonsense * 3)
             stream[1].write_eof()
-            await ended(stream)
+            await read_until_closed(stream)
         assert system.crashes == 0
         assert system.cells["counter"].restarts == 0
         await asyncio.sleep(0.05)
@@ -146,9 +146,9 @@ async def test_a_known_peer_that_sends_nonsense_is_cut_off_and_harms_no_actor() 
 
 async def test_a_handshake_that_drips_is_over_at_its_deadline() -> None:
     """SEMANTICS 15.15"""
-    async with victim(Limits(handshake_seconds=0.5)) as (_, port):
+    async with start_victim(Limits(handshake_seconds=0.5)) as (_, port):
         stream = await dial(port)
-        began = time.monotonic()
+        started_at = time.monotonic()
 
         async def drip() -> None:
             while True:
@@ -157,32 +157,32 @@ async def test_a_handshake_that_drips_is_over_at_its_deadline() -> None:
 
         dripping = asyncio.create_task(drip())
         stream[1].write(b"\0\0\x0f")
-        said = await ended(stream)
+        received = await read_until_closed(stream)
         dripping.cancel()
-        assert time.monotonic() - began < 2.0
-        assert refusal(said) == "late"
+        assert time.monotonic() - started_at < 2.0
+        assert decode_refusal_code(received) == "late"
 
 
 async def test_strangers_that_say_nothing_take_a_bounded_number_of_places() -> None:
     """SEMANTICS 15.15"""
-    async with victim(Limits(handshake_seconds=0.5)) as (system, port):
+    async with start_victim(Limits(handshake_seconds=0.5)) as (system, port):
         streams = [await dial(port) for _ in range(MAX_HANDSHAKES + 40)]
         await asyncio.sleep(0.1)
         assert system.remoting.statistics().handshakes == MAX_HANDSHAKES
         assert system.remoting.refusals["busy"] == 40
         for stream in streams:
-            await ended(stream)
+            await read_until_closed(stream)
         assert system.remoting.statistics().handshakes == 0
 
 
 async def test_a_known_peer_that_sends_without_credit_is_cut_off() -> None:
     """SEMANTICS 15.12"""
-    async with victim(Limits(window_bytes=10_000)) as (system, port):
+    async with start_victim(Limits(window_bytes=10_000)) as (system, port):
         await system.spawn(Stuck, name="stuck", mailbox=Mailbox(2), stop_seconds=0.1)
-        _, writer = stream = await enter(port, "known", system)
+        _, writer = stream = await complete_handshake(port, "known", system)
         envelope = system.codec.encode_envelope(Add, None)
         body = system.codec.encode(Add(1))
         writer.write(wire.encode_tell(False, b"stuck", envelope, b"", body) * 5000)
-        said = await ended(stream)
-        assert said[4] == wire.GOODBYE
-        assert b"credit" in said
+        received = await read_until_closed(stream)
+        assert received[4] == wire.GOODBYE
+        assert b"credit" in received

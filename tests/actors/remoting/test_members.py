@@ -50,9 +50,9 @@ async def test_a_name_for_an_actor_on_another_node_lasts_until_that_is_out_of_re
         a.register("far", far)
         with pytest.raises(NameTaken):
             a.register("far", a.ref("server"))
-        found = a.whereis("far")
-        assert found is not None
-        assert await found.ask(Echo("hello")) == "hello"
+        resolved = a.whereis("far")
+        assert resolved is not None
+        assert await resolved.ask(Echo("hello")) == "hello"
         b.kill("server")
         await asyncio.sleep(5.0)
         assert a.whereis("far") == far, "it was restarted there"

@@ -17,11 +17,13 @@ from tests.actors.remoting.nodes import SECRET
 pytestmark = pytest.mark.real_loop
 
 
-async def connect_and_ask(address: str, left: Security, right: Security, seconds: float = 3.0) -> None:
+async def connect_and_ask(
+    address: str, listener_security: Security, dialer_security: Security, seconds: float = 3.0
+) -> None:
     async with System("a") as a, System("b") as b:
-        where = await b.listen(address, left)
+        bound_address = await b.listen(address, listener_security)
         await b.spawn(Counter, name="counter")
-        await a.connect(where, right, timeout=seconds)
+        await a.connect(bound_address, dialer_security, timeout=seconds)
         assert await a.ref("counter", "b").ask(Total()) == 0
 
 

@@ -67,8 +67,8 @@ class Table(Actor):
 
 
 @asynccontextmanager
-async def two(limits: Limits | None = None) -> AsyncIterator[tuple[System, System]]:
-    """``a``, and ``b``, which runs actors for it."""
+async def two_nodes_with_spawner(limits: Limits | None = None) -> AsyncIterator[tuple[System, System]]:
+    """Start two connected nodes: ``a``, and ``b``, which runs actors for ``a``."""
     SEEN.clear()
     async with two_nodes(limits=limits) as (a, b):
         ready: asyncio.Future[tuple[Any, ...]] = b.loop.create_future()
@@ -79,7 +79,7 @@ async def two(limits: Limits | None = None) -> AsyncIterator[tuple[System, Syste
 
 async def test_a_tell_to_a_placed_actor_waits_for_room() -> None:
     """SEMANTICS 15.14"""
-    async with two() as (a, _):
+    async with two_nodes_with_spawner() as (a, _):
         table = await a.spawn(Table, node="b", mailbox=Mailbox(4))
         for number in range(30):
             await table.tell(Row(number))
@@ -89,7 +89,7 @@ async def test_a_tell_to_a_placed_actor_waits_for_room() -> None:
 
 async def test_the_policy_of_a_placed_actor_is_that_of_its_spec() -> None:
     """SEMANTICS 15.14"""
-    async with two() as (a, _):
+    async with two_nodes_with_spawner() as (a, _):
         strict = await a.spawn(Table, node="b", mailbox=Mailbox(2, fail))
         newest = await a.spawn(Table, node="b", mailbox=Mailbox(2, drop_oldest))
         latest = await a.spawn(Table, node="b", mailbox=Mailbox(9, keep_latest(type)))
@@ -109,7 +109,7 @@ async def test_the_policy_of_a_placed_actor_is_that_of_its_spec() -> None:
 
 async def test_urgent_messages_to_a_placed_actor_are_handled_first() -> None:
     """SEMANTICS 15.14"""
-    async with two() as (a, _):
+    async with two_nodes_with_spawner() as (a, _):
         table = await a.spawn(Table, node="b")
         for number in range(5):
             await table.tell(Row(number))
@@ -120,7 +120,7 @@ async def test_urgent_messages_to_a_placed_actor_are_handled_first() -> None:
 
 async def test_many_messages_are_under_way_to_a_quick_actor() -> None:
     """SEMANTICS 15.14"""
-    async with two() as (a, _):
+    async with two_nodes_with_spawner() as (a, _):
         table = await a.spawn(Table, node="b")
         for number in range(3000):
             await table.tell(Row(number, seconds=0.0))
@@ -130,7 +130,7 @@ async def test_many_messages_are_under_way_to_a_quick_actor() -> None:
 
 async def test_the_messages_of_a_placed_actor_survive_its_restart() -> None:
     """SEMANTICS 15.14"""
-    async with two() as (a, b):
+    async with two_nodes_with_spawner() as (a, b):
         table = await a.spawn(Table, node="b", backoff=Backoff(0.1))
         for number in range(200):
             await table.tell(Row(number, "crash" if number in (100, 150) else "", seconds=0.0))
@@ -148,7 +148,7 @@ async def test_the_messages_of_a_placed_actor_survive_its_restart() -> None:
 
 async def test_a_message_over_the_frame_limit_fails_its_sender_alone() -> None:
     """SEMANTICS 15.19"""
-    async with two(Limits(frame_bytes=10_000)) as (a, _):
+    async with two_nodes_with_spawner(Limits(frame_bytes=10_000)) as (a, _):
         table = await a.spawn(Table, node="b", name="table")
         with pytest.raises(FrameTooLarge, match="Size takes 2"):
             await table.ask(Size(bytes(20_000)))
@@ -171,7 +171,7 @@ async def test_a_node_that_runs_no_actors_of_others_says_so() -> None:
 
 async def test_a_message_that_is_too_large_does_not_crash_a_router_or_topic_on_its_way() -> None:
     """SEMANTICS 15.19"""
-    async with two(Limits(frame_bytes=1 << 16)) as (a, _):
+    async with two_nodes_with_spawner(Limits(frame_bytes=1 << 16)) as (a, _):
         table = await a.spawn(Table, node="b")
         a.groups.join("tables", table)
         router, topic = await a.spawn(Router, "tables"), await a.spawn(Topic)
@@ -187,6 +187,6 @@ async def test_a_message_that_is_too_large_does_not_crash_a_router_or_topic_on_i
 
 
 async def test_placing_a_spec_says_what_to_pass_instead() -> None:
-    async with two() as (a, _):
+    async with two_nodes_with_spawner() as (a, _):
         with pytest.raises(StartFailed, match="found a ChildSpec: pass the class or function"):
             await a.spawn(child(Table), node="b")

@@ -136,7 +136,7 @@ async def test_the_crash_of_a_placed_actor_is_restarted_by_its_supervisor_here()
         await counter.tell(Add(5))
         assert await counter.ask(Total()) == 5
         await counter.tell(Crash("as told"))
-        await wait_until(lambda: _total(counter, 0))
+        await wait_until(lambda: _has_total(counter, 0))
         assert system.cells["counter"].restarts == 1
 
 
@@ -151,13 +151,13 @@ async def test_a_killed_worker_is_a_crash_and_all_that_was_there_is_placed_again
         first = await resident.ask(Pid())
         os.kill(first, signal.SIGKILL)
 
-        async def elsewhere() -> bool:
+        async def has_new_pid() -> bool:
             try:
                 return await resident.ask(Pid(), timeout=0.5) != first
             except (Down, TimeoutError):
                 return False
 
-        await wait_until(elsewhere)
+        await wait_until(has_new_pid)
         assert [(down.reason, down.restarting) for down in downs] == [("crashed", True)]
         assert "-9" in downs[0].message
 
@@ -171,13 +171,13 @@ async def test_a_worker_that_does_not_answer_is_killed_and_started_again() -> No
         first = await resident.ask(Pid())
         os.kill(first, signal.SIGSTOP)
 
-        async def elsewhere() -> bool:
+        async def has_new_pid() -> bool:
             try:
                 return await resident.ask(Pid(), timeout=0.5) != first
             except (Down, TimeoutError):
                 return False
 
-        await wait_until(elsewhere)
+        await wait_until(has_new_pid)
         with pytest.raises(ProcessLookupError):
             os.kill(first, 0)
 
@@ -197,7 +197,7 @@ async def test_workers_of_one_parent_reach_and_watch_each_other() -> None:
         assert refused.value.code == "missing"
         assert await agent.ask(Downs()) == ["missing"]
         await system.stop_actor(node)
-        await wait_until(lambda: _says(agent, ["missing", "disconnected"]))
+        await wait_until(lambda: _has_down_reasons(agent, ["missing", "disconnected"]))
         with pytest.raises(Refused) as refused:
             await agent.ask(Drive(there, 1))
         assert refused.value.code == "disconnected"
@@ -209,13 +209,13 @@ async def test_a_circle_through_worker_processes_is_found() -> None:
         for name in ("w1", "w2"):
             await system.spawn_node(name, setup=set_up, args=[1])
         here = await system.spawn(Member, name="here")
-        one, two = [await system.spawn(Link, node=name, name=f"on-{name}") for name in ("w1", "w2")]
+        on_w1, on_w2 = [await system.spawn(Link, node=name, name=f"on-{name}") for name in ("w1", "w2")]
         first, second = "w1/spawner/main.on-w1", "w2/spawner/main.on-w2"
-        begun = time.monotonic()
-        assert await here.ask(Pass([one, here])) == [first, "main/here", first]
-        assert await one.ask(Pass([two, one])) == [second, first, second]
-        assert len(await here.ask(Pass([one, two, here]))) == 4
-        assert time.monotonic() - begun < DEFAULT_ASK_SECONDS  # not found by a timeout
+        started_at = time.monotonic()
+        assert await here.ask(Pass([on_w1, here])) == [first, "main/here", first]
+        assert await on_w1.ask(Pass([on_w2, on_w1])) == [second, first, second]
+        assert len(await here.ask(Pass([on_w1, on_w2, here]))) == 4
+        assert time.monotonic() - started_at < DEFAULT_ASK_SECONDS  # not found by a timeout
 
 
 async def test_nodes_that_are_not_workers_are_not_relayed() -> None:
@@ -230,7 +230,7 @@ async def test_nodes_that_are_not_workers_are_not_relayed() -> None:
             await a.ref("counter", "b").ask(Total())
 
 
-async def _says(agent: Ref[Any], expected: list[str]) -> bool:
+async def _has_down_reasons(agent: Ref[Any], expected: list[str]) -> bool:
     return await agent.ask(Downs()) == expected
 
 
@@ -274,7 +274,7 @@ async def test_a_factory_without_a_name_is_refused_before_anything_starts() -> N
     assert import_name(Server) == "tests.actors.remoting.nodes:Server"
 
 
-async def _total(counter: Ref[Any], expected: int) -> bool:
+async def _has_total(counter: Ref[Any], expected: int) -> bool:
     try:
         return await counter.ask(Total(), timeout=0.5) == expected
     except (Down, TimeoutError):

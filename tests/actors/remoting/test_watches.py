@@ -9,7 +9,7 @@ from actors.testing import MemoryNetwork
 from tests.actors.remoting.nodes import ADDRESS, SECRET, Die, Look, Server, Watcher, two_nodes
 
 
-async def test_the_end_of_a_watched_actor_is_told_once() -> None:
+async def test_the_end_of_a_watched_actor_is_reported_once() -> None:
     """SEMANTICS 15.8"""
     async with two_nodes() as (a, b):
         downs: list[Down] = []

@@ -6,8 +6,8 @@ from typing import Any
 
 import pytest
 
+from orchestrator.api.admission.environment import create_activation, get_admission_compiler
 from orchestrator.api.admission.expressions import BOOL, PATCH, TEXT, OutOfBudget, PolicyScope, ResultTypes
-from orchestrator.api.admission.validation import create_activation, get_admission_compiler
 from orchestrator.api.cel.errors import CelError
 
 REQUEST = {
@@ -26,7 +26,7 @@ VALUES: dict[str, Any] = {
 }
 
 
-class Asked:
+class RecordingAuthorizer:
     """Records access checks. Only reading is allowed."""
 
     def __init__(self) -> None:
@@ -37,11 +37,14 @@ class Asked:
         return "may read" if check["verb"] == "get" else None
 
 
-def evaluated(
-    text: str, scope: PolicyScope | None = None, returns: ResultTypes = (), asked: Asked | None = None
+def evaluate_expression(
+    text: str,
+    scope: PolicyScope | None = None,
+    returns: ResultTypes = (),
+    authorizer: RecordingAuthorizer | None = None,
 ) -> Any:
-    value, problem = create_activation(scope, VALUES, asked or Asked()).evaluate(text, returns)
-    return problem or value
+    value, error = create_activation(scope, VALUES, authorizer or RecordingAuthorizer()).evaluate(text, returns)
+    return error or value
 
 
 @pytest.mark.parametrize(
@@ -58,13 +61,15 @@ def evaluated(
     ],
 )
 def test_what_expressions_see(text: str) -> None:
-    assert evaluated(text) is True
+    assert evaluate_expression(text) is True
 
 
 def test_the_check_of_the_request_is_about_its_object() -> None:
-    asked = Asked()
-    evaluated("authorizer.requestResource.subresource('scale').check('update').allowed()", asked=asked)
-    [check] = asked.checks
+    authorizer = RecordingAuthorizer()
+    evaluate_expression(
+        "authorizer.requestResource.subresource('scale').check('update').allowed()", authorizer=authorizer
+    )
+    [check] = authorizer.checks
     assert check == {
         "group": "apps",
         "version": "v1",
@@ -77,17 +82,25 @@ def test_the_check_of_the_request_is_about_its_object() -> None:
 
 
 def test_variables_are_evaluated_once_and_only_if_they_are_needed() -> None:
-    asked = Asked()
+    authorizer = RecordingAuthorizer()
     variables = (
         ("may", "authorizer.path('/x').check('get').allowed()"),
         ("both", "variables.may && variables.may"),
         ("wrong", "object.nothing"),
     )
     scope = PolicyScope(variables=variables)
-    assert evaluated("variables.both && variables.may && (true || variables.wrong == 1)", scope, asked=asked) is True
-    assert len(asked.checks) == 1
-    problem = 'composited variable "wrong" fails to evaluate: no such key: nothing'
-    assert evaluated("variables.wrong == 1", scope) == f"expression 'variables.wrong == 1' resulted in error: {problem}"
+    assert (
+        evaluate_expression(
+            "variables.both && variables.may && (true || variables.wrong == 1)", scope, authorizer=authorizer
+        )
+        is True
+    )
+    assert len(authorizer.checks) == 1
+    error = 'composited variable "wrong" fails to evaluate: no such key: nothing'
+    assert (
+        evaluate_expression("variables.wrong == 1", scope)
+        == f"expression 'variables.wrong == 1' resulted in error: {error}"
+    )
 
 
 @pytest.mark.parametrize(
@@ -109,11 +122,11 @@ def test_what_does_not_compile(text: str, returns: ResultTypes, message: str) ->
 def test_patches_are_json() -> None:
     value = "Object.spec{n: 1u, ?m: object.?nothing}"
     text = f"[JSONPatch{{op: 'add', path: '/a/' + jsonpatch.escapeKey('x/y'), value: {value}}}]"
-    assert evaluated(text, PolicyScope(), PATCH) == [{"op": "add", "path": "/a/x~1y", "value": {"n": 1}}]
+    assert evaluate_expression(text, PolicyScope(), PATCH) == [{"op": "add", "path": "/a/x~1y", "value": {"n": 1}}]
 
 
 def test_all_expressions_together_may_not_cost_too_much() -> None:
-    evaluation = create_activation(None, VALUES, Asked())
+    evaluation = create_activation(None, VALUES, RecordingAuthorizer())
     text = "authorizer.path('/x').check('get').allowed()"
     for _ in range(28):
         assert evaluation.evaluate(text, BOOL) == (True, "")
@@ -123,10 +136,14 @@ def test_all_expressions_together_may_not_cost_too_much() -> None:
 
 def test_one_expression_makes_two_access_checks_at_most() -> None:
     check = "authorizer.path('/x').check('get').allowed()"
-    assert evaluated(f"{check} && {check}") is True
-    assert evaluated(f"{check} && {check} && {check}").endswith("operation cancelled: actual cost limit exceeded")
+    assert evaluate_expression(f"{check} && {check}") is True
+    assert evaluate_expression(f"{check} && {check} && {check}").endswith(
+        "operation cancelled: actual cost limit exceeded"
+    )
 
 
 def test_the_last_of_two_variables_with_one_name_holds() -> None:
-    assert evaluated("variables.n", PolicyScope(False, (("n", "1"), ("n", "2")))) == 2
-    assert "depends on itself" in evaluated("variables.n", PolicyScope(False, (("n", "1"), ("n", "variables.n + 1"))))
+    assert evaluate_expression("variables.n", PolicyScope(False, (("n", "1"), ("n", "2")))) == 2
+    assert "depends on itself" in evaluate_expression(
+        "variables.n", PolicyScope(False, (("n", "1"), ("n", "variables.n + 1")))
+    )

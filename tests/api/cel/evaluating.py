@@ -43,29 +43,29 @@ VALUE: dict[str, Any] = {
 }
 
 
-def typed() -> DeclaredType:
-    found = declare_schema_type(SCHEMA)
-    assert found is not None
-    return found
+def declare_self_type() -> DeclaredType:
+    declared = declare_schema_type(SCHEMA)
+    assert declared is not None
+    return declared
 
 
-def compiled(text: str) -> Program:
-    """``self`` has the types of the schema."""
-    type = typed()
-    return compile_program(text, Environment({"self": type.type}, type.collect_object_types()))
+def compile_expression(text: str) -> Program:
+    """Compile an expression in which ``self`` has the types of the schema."""
+    self_type = declare_self_type()
+    return compile_program(text, Environment({"self": self_type.type}, self_type.collect_object_types()))
 
 
-def outcome(text: str) -> EvaluationResult:
-    program = compiled(text)
-    read = make_value_converter(SCHEMA, exact=program.compares)
-    return program.evaluate(VALUE if read is None else read(VALUE))
+def evaluate_expression(text: str) -> EvaluationResult:
+    program = compile_expression(text)
+    convert = make_value_converter(SCHEMA, exact=program.compares)
+    return program.evaluate(VALUE if convert is None else convert(VALUE))
 
 
-def estimated(text: str) -> tuple[int, int]:
-    return CostEstimator(typed()).estimate(compiled(text).tree)
+def estimate_cost(text: str) -> tuple[int, int]:
+    return CostEstimator(declare_self_type()).estimate(compile_expression(text).tree)
 
 
-def dynamic(text: str, value: Any = None) -> Any:
-    """The result with a ``self`` of any type, or what went wrong."""
-    found = compile_program(text, Environment({"self": DYN})).evaluate(value)
-    return found.problem or found.value
+def evaluate_dynamic(text: str, value: Any = None) -> Any:
+    """Evaluate an expression with a ``self`` of any type. Returns the value, or the error message."""
+    result = compile_program(text, Environment({"self": DYN})).evaluate(value)
+    return result.error or result.value

@@ -1,13 +1,13 @@
-"""What expressions cost, in the units of kube-apiserver 1.37, from which these figures are."""
+"""The costs of expressions. The expected numbers and their units are those of kube-apiserver 1.37."""
 
 from __future__ import annotations
 
 import pytest
 
 from orchestrator.api.cel.program import TOO_EXPENSIVE
-from tests.api.cel.evaluating import dynamic, estimated, outcome
+from tests.api.cel.evaluating import estimate_cost, evaluate_dynamic, evaluate_expression
 
-MOST = 2**64 - 1
+MAX_COST = 2**64 - 1
 
 
 @pytest.mark.parametrize(
@@ -46,7 +46,7 @@ MOST = 2**64 - 1
     ],
 )
 def test_estimates_and_costs(text: str, estimate: tuple[int, int], cost: int) -> None:
-    assert (estimated(text), outcome(text).cost) == (estimate, cost)
+    assert (estimate_cost(text), evaluate_expression(text).cost) == (estimate, cost)
 
 
 @pytest.mark.parametrize(
@@ -59,15 +59,15 @@ def test_estimates_and_costs(text: str, estimate: tuple[int, int], cost: int) ->
     ],
 )
 def test_an_expression_that_costs_too_much_is_stopped(text: str) -> None:
-    assert dynamic(text) == TOO_EXPENSIVE
+    assert evaluate_dynamic(text) == TOO_EXPENSIVE
 
 
 def test_lists_that_contain_themselves_often_are_not_compared_forever() -> None:
     doubled = "optional.of([1])" + "".join(f".optMap(a{depth}, [a{depth}, a{depth}])" for depth in range(40))
-    assert dynamic(f"dyn({doubled}.value()) == dyn({doubled}.value())") == TOO_EXPENSIVE
-    assert dynamic(f"'%s'.format([{doubled}.value()]).size()") == TOO_EXPENSIVE
+    assert evaluate_dynamic(f"dyn({doubled}.value()) == dyn({doubled}.value())") == TOO_EXPENSIVE
+    assert evaluate_dynamic(f"'%s'.format([{doubled}.value()]).size()") == TOO_EXPENSIVE
 
 
 def test_texts_that_double_are_stopped() -> None:
     doubled = "optional.of('0123456789')" + "".join(f".optMap(a{depth}, a{depth} + a{depth})" for depth in range(60))
-    assert dynamic(doubled) == TOO_EXPENSIVE
+    assert evaluate_dynamic(doubled) == TOO_EXPENSIVE

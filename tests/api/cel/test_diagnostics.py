@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from orchestrator.api.cel.errors import CelError
-from tests.api.cel.evaluating import compiled, outcome
+from tests.api.cel.evaluating import compile_expression, evaluate_expression
 
 OPERAND = (
     "{'[', '{', '(', '.', '-', '!', 'true', 'false', 'null', NUM_FLOAT, NUM_INT, NUM_UINT, STRING, BYTES, IDENTIFIER}"
@@ -43,18 +43,18 @@ OPERAND = (
         ("'" + "a" * 100_000 + "'", ["-1:0: expression code point size exceeds limit: size: 100002, limit 100000"]),
     ],
 )
-def test_faults_have_their_places(text: str, faults: list[str]) -> None:
+def test_compile_errors_have_their_positions(text: str, faults: list[str]) -> None:
     with pytest.raises(CelError) as caught:
-        compiled(text)
-    found = [line for line in str(caught.value).split("\n") if line.startswith("ERROR: ")]
-    assert len(found) == len(faults), found
-    for line, fault in zip(found, faults, strict=True):
-        assert line.startswith(f"ERROR: <input>:{fault}"), found
+        compile_expression(text)
+    error_lines = [line for line in str(caught.value).split("\n") if line.startswith("ERROR: ")]
+    assert len(error_lines) == len(faults), error_lines
+    for line, expected in zip(error_lines, faults, strict=True):
+        assert line.startswith(f"ERROR: <input>:{expected}"), error_lines
 
 
-def test_a_fault_shows_its_line() -> None:
+def test_a_compile_error_shows_its_line() -> None:
     with pytest.raises(CelError) as caught:
-        compiled("self.count > 1 &&\n\t'ä' + 1 == ''")
+        compile_expression("self.count > 1 &&\n\t'ä' + 1 == ''")
     assert str(caught.value).split("\n")[1:] == [" |  'ä' + 1 == ''", " | ..．..^"]
 
 
@@ -73,11 +73,11 @@ def test_a_fault_shows_its_line() -> None:
         ("self.labels.zz == 'a' && self.count == 2", "no such key: zz"),
     ],
 )
-def test_problems(text: str, problem: str) -> None:
-    assert outcome(text).problem == problem
+def test_evaluation_errors(text: str, problem: str) -> None:
+    assert evaluate_expression(text).error == problem
 
 
 def test_an_operator_that_is_decided_ignores_errors() -> None:
-    assert outcome("self.labels.zz == 'a' || self.count == 2").value is True
-    assert outcome("self.labels.zz == 'a' && self.count == 3").value is False
-    assert outcome("self.names.exists(x, self.labels[x] == '1')").value is True
+    assert evaluate_expression("self.labels.zz == 'a' || self.count == 2").value is True
+    assert evaluate_expression("self.labels.zz == 'a' && self.count == 3").value is False
+    assert evaluate_expression("self.names.exists(x, self.labels[x] == '1')").value is True

@@ -6,13 +6,13 @@ from typing import Any
 
 import pytest
 
-from tests.api.cel.evaluating import dynamic
+from tests.api.cel.evaluating import evaluate_dynamic
 
 SELF = {"s": "a", "items": [3, 1, 3], "entries": {"x": 1, "y": 2}}
 
 
-def result(text: str) -> Any:
-    return dynamic(text, SELF)
+def evaluate_with_self(text: str) -> Any:
+    return evaluate_dynamic(text, SELF)
 
 
 @pytest.mark.parametrize(
@@ -74,7 +74,7 @@ def result(text: str) -> Any:
     ],
 )
 def test_functions(text: str) -> None:
-    assert result(text) is True
+    assert evaluate_with_self(text) is True
 
 
 @pytest.mark.parametrize(
@@ -96,7 +96,7 @@ def test_functions(text: str) -> None:
     ],
 )
 def test_failures(text: str, problem: str) -> None:
-    assert problem in str(result(text))
+    assert problem in str(evaluate_with_self(text))
 
 
 @pytest.mark.parametrize(
@@ -109,7 +109,7 @@ def test_failures(text: str, problem: str) -> None:
     ],
 )
 def test_unsigned_arithmetic_stays_unsigned(text: str) -> None:
-    assert result(text) is True
+    assert evaluate_with_self(text) is True
 
 
 @pytest.mark.parametrize(
@@ -117,4 +117,4 @@ def test_unsigned_arithmetic_stays_unsigned(text: str) -> None:
     [("1u / 0u", "division by zero"), ("1u % 0u", "modulus by zero"), ("-9223372036854775808 / -1", "overflow")],
 )
 def test_integer_division_reports_its_errors(text: str, problem: str) -> None:
-    assert problem in result(text)
+    assert problem in evaluate_with_self(text)

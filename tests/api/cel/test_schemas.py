@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from tests.api.cel.evaluating import compiled, outcome
+from tests.api.cel.evaluating import compile_expression, evaluate_expression
 
 
 @pytest.mark.parametrize(
@@ -22,10 +22,10 @@ from tests.api.cel.evaluating import compiled, outcome
     ],
 )
 def test_values(text: str) -> None:
-    found = outcome(text)
-    assert (found.value, found.problem) == (True, "")
+    result = evaluate_expression(text)
+    assert (result.value, result.error) == (True, "")
 
 
 def test_only_programs_that_compare_need_the_types_of_lists() -> None:
-    assert not compiled("self.names.all(x, x != 'a') && self.count > 1 && size(self.set) == 2").compares
-    assert compiled("self.set == ['a']").compares
+    assert not compile_expression("self.names.all(x, x != 'a') && self.count > 1 && size(self.set) == 2").compares
+    assert compile_expression("self.set == ['a']").compares

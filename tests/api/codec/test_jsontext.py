@@ -31,25 +31,25 @@ def test_a_text_without_duplicates_has_none() -> None:
 def test_no_text_hides_a_duplicate() -> None:
     """Compares with a search through the whole text, for texts with colons and escapes in all places."""
     source = random.Random(3)
-    words = ('"a"', '"b:"', '":"', '"\\u003a"', '"\\u003A\\\\"', '"c\\":"', '"é"')
+    strings = ('"a"', '"b:"', '":"', '"\\u003a"', '"\\u003A\\\\"', '"c\\":"', '"é"')
 
-    def text(depth: int) -> str:
+    def generate_json(depth: int) -> str:
         kind = source.randrange(4) if depth else 0
         if kind == 0:
-            return source.choice((*words, "1", "null", "1e3"))
-        items = [text(depth - 1) for _ in range(source.randrange(4))]
+            return source.choice((*strings, "1", "null", "1e3"))
+        items = [generate_json(depth - 1) for _ in range(source.randrange(4))]
         if kind == 1:
             return f"[{','.join(items)}]"
         space = source.choice(("", " ", "\n"))
-        return "{" + ", ".join(f"{source.choice(words)}{space}:{space}{item}" for item in items) + "}"
+        return "{" + ", ".join(f"{source.choice(strings)}{space}:{space}{item}" for item in items) + "}"
 
-    found = 0
+    duplicate_count = 0
     for _ in range(3000):
-        body = text(4).encode()
+        body = generate_json(4).encode()
         expected = find_duplicate_keys(body)
         assert parse_strict(body).duplicates == expected
-        found += bool(expected)
-    assert found > 100
+        duplicate_count += bool(expected)
+    assert duplicate_count > 100
 
 
 def test_the_same_duplicate_is_reported_once() -> None:

@@ -201,9 +201,9 @@ def test_schemas_inside_schemas_survive() -> None:
         "spec": {"group": "g", "names": {"plural": "as", "kind": "A"}, "scope": "Cluster", "versions": [version]},
         "status": {"acceptedNames": {"kind": "A", "plural": "as"}},
     }
-    read = decode(encode(definition))
-    found = read["spec"]["versions"][0]["schema"]["openAPIV3Schema"]["properties"]
-    assert found == properties
+    decoded = decode(encode(definition))
+    decoded_properties = decoded["spec"]["versions"][0]["schema"]["openAPIV3Schema"]["properties"]
+    assert decoded_properties == properties
 
 
 def test_wrapped_lists_and_objects_in_objects_survive() -> None:
@@ -221,19 +221,19 @@ def test_wrapped_lists_and_objects_in_objects_survive() -> None:
 
 def test_an_object_in_an_envelope_inside_an_object_is_decoded() -> None:
     raw = encode({"kind": "ConfigMap", "apiVersion": "v1", "metadata": {"name": "inner"}})
-    item = b"\x12" + _sized(b"\x0a" + _sized(raw))
-    body = b"k8s\0" + b"\x0a\x0a\x0a\x02v1\x12\x04List" + b"\x12" + _sized(item)
+    item = b"\x12" + _prefix_length(b"\x0a" + _prefix_length(raw))
+    body = b"k8s\0" + b"\x0a\x0a\x0a\x02v1\x12\x04List" + b"\x12" + _prefix_length(item)
     assert decode(body)["items"] == [{"kind": "ConfigMap", "apiVersion": "v1", "metadata": {"name": "inner"}}]
 
 
-def _sized(content: bytes) -> bytes:
+def _prefix_length(content: bytes) -> bytes:
     assert len(content) < 128
     return bytes((len(content),)) + content
 
 
 def test_field_numbers_of_a_newer_kubernetes_are_skipped() -> None:
     newer = b"\xa0\x7f\x05" + b"\xaa\x7f\x02hi"
-    body = b"k8s\0" + b"\x0a\x0f\x0a\x02v1\x12\x09Namespace" + b"\x12" + _sized(newer + b"\x0a\x03\x0a\x01n")
+    body = b"k8s\0" + b"\x0a\x0f\x0a\x02v1\x12\x09Namespace" + b"\x12" + _prefix_length(newer + b"\x0a\x03\x0a\x01n")
     assert decode(body)["metadata"] == {"name": "n"}
 
 
@@ -297,6 +297,6 @@ def test_messages_inside_messages_end_somewhere() -> None:
 
 def test_numbers_outside_of_the_calendar_are_an_error() -> None:
     meta = b"\x42\x0b\x08" + b"\xff" * 8 + b"\x7f\x10"
-    body = b"k8s\0" + b"\x0a\x0f\x0a\x02v1\x12\x09Namespace" + b"\x12" + _sized(b"\x0a" + _sized(meta))
+    body = b"k8s\0" + b"\x0a\x0f\x0a\x02v1\x12\x09Namespace" + b"\x12" + _prefix_length(b"\x0a" + _prefix_length(meta))
     with pytest.raises(ProtobufError):
         decode(body)

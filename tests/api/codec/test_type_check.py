@@ -31,20 +31,20 @@ POD: dict[str, Any] = {
 }
 
 
-def checked(obj: Any, group: str = "", version: str = "v1", kind: str = "Pod") -> DecodeResult:
+def decode_object(obj: Any, group: str = "", version: str = "v1", kind: str = "Pod") -> DecodeResult:
     return check_and_prune(obj, load_schema().type(group, version, kind))
 
 
-def deployment(**spec: Any) -> DecodeResult:
-    return checked({"metadata": {"name": "web"}, "spec": spec}, "apps", "v1", "Deployment")
+def decode_deployment(**spec: Any) -> DecodeResult:
+    return decode_object({"metadata": {"name": "web"}, "spec": spec}, "apps", "v1", "Deployment")
 
 
-def config_map(**fields: Any) -> DecodeResult:
-    return checked(fields, "", "v1", "ConfigMap")
+def decode_config_map(**fields: Any) -> DecodeResult:
+    return decode_object(fields, "", "v1", "ConfigMap")
 
 
 def test_an_object_that_fits_comes_back_as_it_is() -> None:
-    outcome = checked(POD)
+    outcome = decode_object(POD)
     assert outcome.obj is POD
     assert (outcome.unknown, outcome.errors) == ([], [])
 
@@ -52,9 +52,9 @@ def test_an_object_that_fits_comes_back_as_it_is() -> None:
 def test_unset_times_of_pod_conditions_stay_null() -> None:
     condition = {"type": "Ready", "status": "True", "lastProbeTime": None, "lastTransitionTime": None}
     pod = {**POD, "status": {"conditions": [condition]}}
-    assert checked(pod).obj is pod
-    assert checked({**pod, "baz": None}).obj == pod
-    assert checked({"status": {"conditions": [{**condition, "message": None}]}}).obj == {"status": pod["status"]}
+    assert decode_object(pod).obj is pod
+    assert decode_object({**pod, "baz": None}).obj == pod
+    assert decode_object({"status": {"conditions": [{**condition, "message": None}]}}).obj == {"status": pod["status"]}
 
 
 def test_unknown_fields_are_pruned_and_named_with_their_path() -> None:
@@ -62,8 +62,8 @@ def test_unknown_fields_are_pruned_and_named_with_their_path() -> None:
     pod["spec"]["foo"] = 1
     pod["spec"]["containers"][0]["livenessProbe"]["httpGet"]["bar"] = {}
     pod["baz"] = None
-    given = copy.deepcopy(pod)
-    outcome = checked(pod)
+    original = copy.deepcopy(pod)
+    outcome = decode_object(pod)
     assert outcome.obj == POD
     assert outcome.errors == []
     assert outcome.unknown == [
@@ -71,15 +71,15 @@ def test_unknown_fields_are_pruned_and_named_with_their_path() -> None:
         'unknown field "spec.foo"',
         'unknown field "baz"',
     ]
-    assert pod == given
+    assert pod == original
 
 
 def test_field_names_are_case_sensitive() -> None:
-    assert deployment(Replicas=1).unknown == ['unknown field "spec.Replicas"']
+    assert decode_deployment(Replicas=1).unknown == ['unknown field "spec.Replicas"']
 
 
 def test_unknown_fields_are_collected_up_to_a_limit() -> None:
-    assert len(checked({str(number): 1 for number in range(300)}).unknown) == 100
+    assert len(decode_object({str(number): 1 for number in range(300)}).unknown) == 100
 
 
 @pytest.mark.parametrize(
@@ -112,52 +112,54 @@ def test_unknown_fields_are_collected_up_to_a_limit() -> None:
 )
 def test_wrong_types_are_reported_in_go_s_words(spec: dict[str, Any], error: str | None) -> None:
     error = error or "number into Go struct field LabelSelector.spec.selector.matchLabels of type string"
-    assert deployment(**spec).errors == [f"json: cannot unmarshal {error}"]
+    assert decode_deployment(**spec).errors == [f"json: cannot unmarshal {error}"]
 
 
 def test_a_body_that_is_no_object_is_reported_without_a_field() -> None:
-    outcome = checked([])
+    outcome = decode_object([])
     assert outcome.errors == ["json: cannot unmarshal array into Go value of type v1.Pod"]
     assert outcome.obj == {}
 
 
 def test_every_error_is_found_and_the_first_comes_first() -> None:
-    errors = deployment(replicas="a", paused=1).errors
+    errors = decode_deployment(replicas="a", paused=1).errors
     assert [error.rsplit(".", 1)[1].split()[0] for error in errors] == ["replicas", "paused"]
 
 
 def test_nulls_and_empty_optional_values_vanish() -> None:
-    outcome = config_map(metadata={"name": "a", "labels": {}, "annotations": None, "namespace": ""}, immutable=None)
+    outcome = decode_config_map(
+        metadata={"name": "a", "labels": {}, "annotations": None, "namespace": ""}, immutable=None
+    )
     assert outcome.obj == {"metadata": {"name": "a"}}
     assert outcome.unknown == []
 
 
 def test_a_zero_behind_a_pointer_counts() -> None:
-    assert deployment(replicas=0, minReadySeconds=0, paused=False).obj["spec"] == {"replicas": 0}
-    assert config_map(immutable=False).obj == {"immutable": False}
+    assert decode_deployment(replicas=0, minReadySeconds=0, paused=False).obj["spec"] == {"replicas": 0}
+    assert decode_config_map(immutable=False).obj == {"immutable": False}
 
 
 def test_nulls_inside_lists_and_maps_keep_their_place() -> None:
-    assert config_map(data={"a": None}).obj == {"data": {"a": ""}}
-    container = deployment(template={"spec": {"containers": [{"args": ["a", None]}, None]}})
+    assert decode_config_map(data={"a": None}).obj == {"data": {"a": ""}}
+    container = decode_deployment(template={"spec": {"containers": [{"args": ["a", None]}, None]}})
     assert container.obj["spec"]["template"]["spec"]["containers"] == [{"args": ["a", ""]}, {}]
 
 
 @pytest.mark.parametrize(("given", "kept"), [(1, "1"), (0.5, "500m"), ("1000m", "1"), ("1024Mi", "1Gi"), (" 1 ", "1")])
 def test_quantities_get_their_canonical_text(given: Any, kept: str) -> None:
-    outcome = checked({"spec": {"containers": [{"resources": {"limits": {"cpu": given}}}]}})
+    outcome = decode_object({"spec": {"containers": [{"resources": {"limits": {"cpu": given}}}]}})
     assert outcome.obj["spec"]["containers"][0]["resources"]["limits"]["cpu"] == kept
 
 
 def test_a_wrong_quantity_is_reported_as_kubernetes_does() -> None:
-    outcome = checked({"spec": {"containers": [{"resources": {"limits": {"cpu": "many"}}}]}})
+    outcome = decode_object({"spec": {"containers": [{"resources": {"limits": {"cpu": "many"}}}]}})
     pattern = "^([+-]?[0-9.]+)([eEinumkKMGTP]*[-+]?[0-9]*)$"
     assert outcome.errors == [f"quantities must match the regular expression '{pattern}'"]
 
 
 def test_ports_may_be_numbers_or_names_and_nothing_else() -> None:
     def port(value: Any) -> DecodeResult:
-        return checked({"spec": {"ports": [{"port": 80, "targetPort": value}]}}, kind="Service")
+        return decode_object({"spec": {"ports": [{"port": 80, "targetPort": value}]}}, kind="Service")
 
     assert port("http").errors == port(80).errors == []
     assert port(True).errors == ["json: cannot unmarshal bool into Go value of type int32"]
@@ -172,26 +174,26 @@ def test_ports_may_be_numbers_or_names_and_nothing_else() -> None:
     ],
 )
 def test_times_are_kept_in_utc_with_seconds(given: str, kept: str) -> None:
-    outcome = checked({"metadata": {"creationTimestamp": given}})
+    outcome = decode_object({"metadata": {"creationTimestamp": given}})
     assert outcome.obj["metadata"]["creationTimestamp"] == kept
     assert outcome.errors == []
 
 
 def test_a_wrong_time_is_reported_as_go_does() -> None:
-    outcome = checked({"metadata": {"creationTimestamp": "tomorrow"}})
+    outcome = decode_object({"metadata": {"creationTimestamp": "tomorrow"}})
     assert outcome.errors == [
         'parsing time "tomorrow" as "2006-01-02T15:04:05Z07:00": cannot parse "tomorrow" as "2006"'
     ]
 
 
 def test_micro_times_keep_microseconds() -> None:
-    outcome = checked({"spec": {"renewTime": "2026-01-02T03:04:05Z"}}, "coordination.k8s.io", "v1", "Lease")
+    outcome = decode_object({"spec": {"renewTime": "2026-01-02T03:04:05Z"}}, "coordination.k8s.io", "v1", "Lease")
     assert outcome.obj["spec"]["renewTime"] == "2026-01-02T03:04:05.000000Z"
 
 
 def test_secrets_hold_base64() -> None:
     def secret(value: Any) -> DecodeResult:
-        return checked({"data": {"a": value}}, kind="Secret")
+        return decode_object({"data": {"a": value}}, kind="Secret")
 
     assert secret("aGk=").errors == []
     assert secret("aG k=").errors == ["illegal base64 data at input byte 2"]
@@ -200,32 +202,32 @@ def test_secrets_hold_base64() -> None:
 
 def test_free_form_values_pass_with_all_they_hold() -> None:
     revision = {"revision": 1, "data": {"anything": [None, {"at": "all"}]}}
-    assert checked(revision, "apps", "v1", "ControllerRevision").obj is revision
+    assert decode_object(revision, "apps", "v1", "ControllerRevision").obj is revision
 
 
-def crd(properties: Any) -> dict[str, Any]:
+def make_crd(properties: Any) -> dict[str, Any]:
     versions = [{"name": "v1", "served": True, "storage": True, "schema": {"openAPIV3Schema": properties}}]
     names = {"plural": "a", "kind": "A"}
     return {"spec": {"group": "g", "scope": "Cluster", "names": names, "versions": versions}}
 
 
-def crd_checked(properties: Any) -> DecodeResult:
-    return checked(crd(properties), "apiextensions.k8s.io", "v1", "CustomResourceDefinition")
+def decode_crd(properties: Any) -> DecodeResult:
+    return decode_object(make_crd(properties), "apiextensions.k8s.io", "v1", "CustomResourceDefinition")
 
 
 def test_schemas_inside_schemas_are_decoded() -> None:
-    given = {
+    schema = {
         "type": "object",
         "additionalProperties": {"items": {"type": "string", "default": None}},
         "properties": {"a": {"type": "integer", "enum": [1, None], "additionalProperties": False}},
     }
-    kept = crd_checked(given).obj["spec"]["versions"][0]["schema"]["openAPIV3Schema"]
-    assert kept["additionalProperties"] == {"items": {"type": "string"}}
-    assert kept["properties"] == {"a": {"type": "integer", "enum": [1, None], "additionalProperties": False}}
+    decoded = decode_crd(schema).obj["spec"]["versions"][0]["schema"]["openAPIV3Schema"]
+    assert decoded["additionalProperties"] == {"items": {"type": "string"}}
+    assert decoded["properties"] == {"a": {"type": "integer", "enum": [1, None], "additionalProperties": False}}
 
 
 def test_a_schema_too_deep_is_an_error_and_no_crash() -> None:
     deep: dict[str, Any] = {}
     for _ in range(5000):
         deep = {"not": deep}
-    assert crd_checked(deep).errors == ["exceeded max depth of 100 objects"]
+    assert decode_crd(deep).errors == ["exceeded max depth of 100 objects"]

@@ -10,42 +10,42 @@ from tests.api.custom.definitions import crontab, definition
 GROUP = "stable.example.com"
 
 
-def catalog() -> ResourceCatalog:
-    made = ResourceCatalog(load_schema())
-    made.put(definition())
-    return made
+def make_catalog() -> ResourceCatalog:
+    catalog = ResourceCatalog(load_schema())
+    catalog.put(definition())
+    return catalog
 
 
 def test_served_versions_are_there_and_others_are_not() -> None:
-    made = catalog()
-    assert [made.resource(GROUP, version, "crontabs") is not None for version in ("v1", "v1beta1", "v1alpha1")] == [
+    catalog = make_catalog()
+    assert [catalog.resource(GROUP, version, "crontabs") is not None for version in ("v1", "v1beta1", "v1alpha1")] == [
         True,
         True,
         False,
     ]
-    assert made.has_type(GROUP, "v1", "CronTab")
-    assert "crontabs" in [each.plural for each in made.served]
+    assert catalog.has_type(GROUP, "v1", "CronTab")
+    assert "crontabs" in [resource.plural for resource in catalog.served]
 
 
 def test_a_definition_that_is_not_established_serves_nothing() -> None:
-    made = catalog()
-    before = made.generation
-    made.put(definition(established=False))
-    assert made.resource(GROUP, "v1", "crontabs") is None
-    assert made.generation != before
+    catalog = make_catalog()
+    before = catalog.generation
+    catalog.put(definition(established=False))
+    assert catalog.resource(GROUP, "v1", "crontabs") is None
+    assert catalog.generation != before
 
 
 def test_built_in_kinds_are_found_as_before() -> None:
-    made = catalog()
-    assert made.resource("", "v1", "pods") is load_schema().resource("", "v1", "pods")
-    assert made.type("apps", "v1", "Deployment") is load_schema().type("apps", "v1", "Deployment")
+    catalog = make_catalog()
+    assert catalog.resource("", "v1", "pods") is load_schema().resource("", "v1", "pods")
+    assert catalog.type("apps", "v1", "Deployment") is load_schema().type("apps", "v1", "Deployment")
 
 
 def test_a_copy_follows_by_generation() -> None:
-    made, copy = catalog(), ResourceCatalog(load_schema())
-    copy.apply_changes(made.changes_since(copy.generation))
-    assert copy.generation == made.generation
-    assert copy.resource(GROUP, "v1", "crontabs") == made.resource(GROUP, "v1", "crontabs")
+    catalog, copy = make_catalog(), ResourceCatalog(load_schema())
+    copy.apply_changes(catalog.changes_since(copy.generation))
+    assert copy.generation == catalog.generation
+    assert copy.resource(GROUP, "v1", "crontabs") == catalog.resource(GROUP, "v1", "crontabs")
 
 
 def test_subresources_are_those_of_the_version() -> None:
@@ -56,12 +56,12 @@ def test_subresources_are_those_of_the_version() -> None:
 
 def test_defaults_are_set_and_the_whole_is_validated() -> None:
     [resource, _] = build_served_resources(definition())
-    its, obj = resource.rules, crontab()
-    its.default(obj)
+    rules, obj = resource.rules, crontab()
+    rules.default(obj)
     assert obj["spec"] == {"cronSpec": "* * * * */5", "image": "nginx", "replicas": 1, "minReplicas": 0}
-    assert its.validate(obj) == []
+    assert rules.validate(obj) == []
     obj["spec"] |= {"replicas": 20, "mode": "Odd"}
-    assert [str(each) for each in its.validate(obj)] == [
+    assert [str(error) for error in rules.validate(obj)] == [
         "spec.replicas: Invalid value: 20: spec.replicas in body should be less than or equal to 10",
         'spec.mode: Unsupported value: "Odd": supported values: "Fast", "Slow"',
         "<nil>: Invalid value: null: some validation rules were not checked because the object was invalid; "
@@ -69,13 +69,13 @@ def test_defaults_are_set_and_the_whole_is_validated() -> None:
     ]
 
 
-def test_an_update_is_held_against_what_stood() -> None:
+def test_an_update_is_validated_against_the_old_object() -> None:
     [resource, _] = build_served_resources(definition())
-    its = resource.rules
+    rules = resource.rules
     old, new = crontab(replicas=1, minReplicas=0), crontab(replicas=1, minReplicas=2, cronSpec="1 1 1 1 1")
     for obj in (old, new):
         obj["metadata"] |= {"uid": "1", "resourceVersion": "1"}
-    assert [each.detail for each in its.validate_update(new, old)] == ["too few", "cronSpec is immutable"]
+    assert [error.detail for error in rules.validate_update(new, old)] == ["too few", "cronSpec is immutable"]
 
 
 def test_the_generation_counts_the_desired_state() -> None:
@@ -92,18 +92,18 @@ def test_the_generation_counts_the_desired_state() -> None:
 
 def test_columns_are_read_by_their_paths() -> None:
     [resource, _] = build_served_resources(definition())
-    its = resource.rules
+    rules = resource.rules
     obj = crontab(replicas=3)
     obj["metadata"]["creationTimestamp"] = "2026-11-27T12:00:00Z"
-    assert [column.name for column in its.columns] == ["Name", "Spec", "Replicas", "Age"]
-    assert its.row(obj, 1795780860.0)[:3] == ["one", "* * * * */5", 3]
-    assert its.row(crontab(), 0.0)[2] is None
+    assert [column.name for column in rules.columns] == ["Name", "Spec", "Replicas", "Age"]
+    assert rules.row(obj, 1795780860.0)[:3] == ["one", "* * * * */5", 3]
+    assert rules.row(crontab(), 0.0)[2] is None
 
 
 def test_another_version_differs_by_its_name_alone() -> None:
     [_, beta] = build_served_resources(definition())
     assert beta.storage_resource.version == "v1"
-    read = beta.read(crontab())
+    read = beta.convert_stored(crontab())
     assert read["apiVersion"] == "stable.example.com/v1beta1"
     assert read["spec"]["cronSpec"] == "* * * * */5"
 

@@ -14,7 +14,7 @@ TEXT: dict[str, Any] = {"type": "string"}
 LID = {"type": "object", "properties": {"colour": TEXT}}
 
 
-def stored(value: dict[str, Any], **schema: Any) -> dict[str, Any]:
+def normalize_value(value: dict[str, Any], **schema: Any) -> dict[str, Any]:
     build_normalizer({"type": "object", PRESERVE_UNKNOWN_FIELDS: True, **schema})(value)
     return value
 
@@ -37,7 +37,7 @@ def stored(value: dict[str, Any], **schema: Any) -> dict[str, Any]:
 def test_a_null_stays_only_where_the_schema_allows_it(
     value: dict[str, Any], schema: dict[str, Any], left: dict[str, Any]
 ) -> None:
-    assert stored(value, **schema) == left
+    assert normalize_value(value, **schema) == left
 
 
 def test_objects_of_a_kind_without_defaults_lose_their_nulls_too() -> None:
@@ -51,23 +51,23 @@ def test_objects_of_a_kind_without_defaults_lose_their_nulls_too() -> None:
 
 
 def test_a_kind_without_columns_of_its_own_shows_name_and_age() -> None:
-    given = definition()
-    del given["spec"]["versions"][0]["additionalPrinterColumns"]
-    rules = build_served_resources(given)[0].rules
+    crd = definition()
+    del crd["spec"]["versions"][0]["additionalPrinterColumns"]
+    rules = build_served_resources(crd)[0].rules
     assert [(column.name, column.type) for column in rules.columns] == [("Name", "string"), ("Age", "date")]
     metadata = {"name": "x", "creationTimestamp": "2026-01-01T00:00:00Z"}
     assert rules.row({"metadata": metadata}, 1767225600.0 + 300) == ["x", "5m"]
 
 
 def test_a_column_shows_the_first_value_at_its_path() -> None:
-    given = definition()
+    crd = definition()
     columns = [
         {"name": "Host", "type": "string", "jsonPath": ".spec.hosts[*]"},
         {"name": "Half", "type": "integer", "jsonPath": ".spec.half"},
         {"name": "When", "type": "date", "jsonPath": ".spec.when"},
     ]
-    given["spec"]["versions"][0]["additionalPrinterColumns"] = columns
-    rules = build_served_resources(given)[0].rules
+    crd["spec"]["versions"][0]["additionalPrinterColumns"] = columns
+    rules = build_served_resources(crd)[0].rules
     obj = {"metadata": {"name": "x"}, "spec": {"hosts": ["a", "b"], "half": 1.5, "when": "soon"}}
     assert rules.row(obj, 0.0) == ["x", "a", 1, "<invalid>"]
     assert rules.columns[1].description == "Custom resource definition column (in JSONPath format): .spec.hosts[*]"

@@ -16,15 +16,15 @@ CLIENT = {"url": "https://example.com/convert"}
 PEM = "-----BEGIN CERTIFICATE-----\nAAAA\n-----END CERTIFICATE-----\n"
 
 
-def problems(path: str = "", value: Any = None, *, old: Any = None) -> list[str]:
+def errors_after_setting(path: str = "", value: Any = None, *, old: Any = None) -> list[str]:
     """The errors after ``value`` was put at ``path`` of a valid definition."""
     obj = definition()
     if path:
-        *above, last = path.split(".")
-        place: Any = obj
-        for step in above:
-            place = place[int(step) if step.isdigit() else step]
-        place[last] = value
+        *parents, last = path.split(".")
+        node: Any = obj
+        for step in parents:
+            node = node[int(step) if step.isdigit() else step]
+        node[last] = value
     RULES.default(obj)
     return [str(error) for error in (RULES.validate(obj) if old is None else RULES.validate_update(obj, old))]
 
@@ -34,8 +34,8 @@ def conversion(**webhook: Any) -> dict[str, Any]:
 
 
 def test_the_definition_of_the_tests_is_valid() -> None:
-    assert problems() == []
-    assert problems("spec.conversion", conversion()) == []
+    assert errors_after_setting() == []
+    assert errors_after_setting("spec.conversion", conversion()) == []
 
 
 @pytest.mark.parametrize(
@@ -66,18 +66,21 @@ def test_the_definition_of_the_tests_is_valid() -> None:
     ],
 )
 def test_a_conversion_is_complete(value: Any, message: str) -> None:
-    assert message in problems("spec.conversion", value)
+    assert message in errors_after_setting("spec.conversion", value)
 
 
 def test_an_established_definition_keeps_a_valid_bundle() -> None:
     good = {**CLIENT, "caBundle": base64.b64encode(PEM.encode()).decode()}
     bad = {**CLIENT, "caBundle": base64.b64encode(b"not a certificate").decode()}
-    assert problems("spec.conversion", conversion(clientConfig=bad)) == [], "a new one may get its bundle later"
+    assert errors_after_setting("spec.conversion", conversion(clientConfig=bad)) == [], (
+        "a new one may get its bundle later"
+    )
     old = deep_copy(definition()) | {"metadata": {**definition()["metadata"], "resourceVersion": "1"}}
-    found = problems("spec.conversion", conversion(clientConfig=bad), old=old)
-    assert any("unable to load root certificates" in text for text in found)
+    errors = errors_after_setting("spec.conversion", conversion(clientConfig=bad), old=old)
+    assert any("unable to load root certificates" in text for text in errors)
     assert not any(
-        "certificates" in text for text in problems("spec.conversion", conversion(clientConfig=good), old=old)
+        "certificates" in text
+        for text in errors_after_setting("spec.conversion", conversion(clientConfig=good), old=old)
     )
 
 
@@ -115,7 +118,9 @@ def test_an_established_definition_keeps_a_valid_bundle() -> None:
     ],
 )
 def test_the_versions_are_checked(path: str, value: Any, message: str) -> None:
-    assert any(text.startswith(message) for text in problems(path, value)), problems(path, value)
+    assert any(text.startswith(message) for text in errors_after_setting(path, value)), errors_after_setting(
+        path, value
+    )
 
 
 def test_the_groups_of_kubernetes_need_an_approval() -> None:

@@ -10,51 +10,60 @@ from orchestrator.api.cel.names import escape_field_name
 from orchestrator.api.custom.expressions import CelValidator, SlicedEvaluation, SliceExhausted
 
 
-def told(rule: str, new: Any, old: Any = None, *, kind: str = "object", **more: Any) -> list[str]:
-    schema = {"type": kind, **more.pop("schema", {}), "x-kubernetes-validations": [{"rule": rule, **more}]}
+def rule_errors(rule: str, new: Any, old: Any = None, *, kind: str = "object", **rule_fields: Any) -> list[str]:
+    schema = {
+        "type": kind,
+        **rule_fields.pop("schema", {}),
+        "x-kubernetes-validations": [{"rule": rule, **rule_fields}],
+    }
     root = {"type": "object", "properties": {"spec": schema}}
     before = None if old is None else {"spec": old}
-    return [str(fault) for fault in CelValidator(root).validate({"spec": new}, before)]
+    return [str(error) for error in CelValidator(root).validate({"spec": new}, before)]
 
 
 NUMBERS = {"properties": {"a": {"type": "integer"}, "b": {"type": "number"}}}
 
 
 def test_a_rule_that_holds_says_nothing_and_one_that_does_not_says_its_message() -> None:
-    assert told("self.a > 1", {"a": 2}, schema=NUMBERS) == []
-    assert told("self.a > 1", {"a": 1}, schema=NUMBERS, message="more") == ["spec: Invalid value: more"]
-    assert told("self.a > 1", {"a": 1}, schema=NUMBERS) == ["spec: Invalid value: failed rule: self.a > 1"]
+    assert rule_errors("self.a > 1", {"a": 2}, schema=NUMBERS) == []
+    assert rule_errors("self.a > 1", {"a": 1}, schema=NUMBERS, message="more") == ["spec: Invalid value: more"]
+    assert rule_errors("self.a > 1", {"a": 1}, schema=NUMBERS) == ["spec: Invalid value: failed rule: self.a > 1"]
 
 
 def test_a_message_may_be_made_by_an_expression() -> None:
-    said = told("self > 1", 1, kind="integer", messageExpression="'found ' + string(self)", message="other")
-    assert said == ["spec: Invalid value: 1: found 1"]
+    errors = rule_errors("self > 1", 1, kind="integer", messageExpression="'found ' + string(self)", message="other")
+    assert errors == ["spec: Invalid value: 1: found 1"]
 
 
-def test_transition_rules_are_asked_only_where_something_stood() -> None:
-    assert told("self == oldSelf", 2, kind="integer") == []
-    assert told("self == oldSelf", 2, 2, kind="integer") == []
-    assert told("self == oldSelf", 2, 1, kind="integer", message="fixed") == ["spec: Invalid value: 2: fixed"]
+def test_transition_rules_run_only_where_an_old_value_exists() -> None:
+    assert rule_errors("self == oldSelf", 2, kind="integer") == []
+    assert rule_errors("self == oldSelf", 2, 2, kind="integer") == []
+    assert rule_errors("self == oldSelf", 2, 1, kind="integer", message="fixed") == ["spec: Invalid value: 2: fixed"]
 
 
 def test_a_reason_and_a_path_of_the_rules_own() -> None:
-    said = told("has(self.a)", {}, schema=NUMBERS, reason="FieldValueRequired", fieldPath=".a", message="set a")
-    assert said == ["spec.a: Required value: set a"]
+    errors = rule_errors(
+        "has(self.a)", {}, schema=NUMBERS, reason="FieldValueRequired", fieldPath=".a", message="set a"
+    )
+    assert errors == ["spec.a: Required value: set a"]
 
 
 def test_numbers_of_the_schema_are_doubles_whatever_json_says() -> None:
-    assert told("self.b * 2.0 > 1.0", {"b": 1}, schema=NUMBERS) == []
+    assert rule_errors("self.b * 2.0 > 1.0", {"b": 1}, schema=NUMBERS) == []
 
 
 SINCE = {"type": "string", "format": "date-time"}
 WAIT = {"type": "string", "format": "duration"}
-BOTH: dict[str, Any] = {"properties": {"since": SINCE, "wait": WAIT, "name": {"type": "string"}}}
+TIME_FIELDS: dict[str, Any] = {"properties": {"since": SINCE, "wait": WAIT, "name": {"type": "string"}}}
 
 
 def test_times_and_durations_are_such_as_self() -> None:
-    assert told("self < timestamp('2027-01-01T00:00:00Z')", "2026-01-01T00:00:00Z", kind="string", schema=SINCE) == []
-    assert told("self < duration('2h')", "1h30m", kind="string", schema=WAIT) == []
-    assert told("self < duration('2h')", "3h", kind="string", schema=WAIT) != []
+    assert (
+        rule_errors("self < timestamp('2027-01-01T00:00:00Z')", "2026-01-01T00:00:00Z", kind="string", schema=SINCE)
+        == []
+    )
+    assert rule_errors("self < duration('2h')", "1h30m", kind="string", schema=WAIT) == []
+    assert rule_errors("self < duration('2h')", "3h", kind="string", schema=WAIT) != []
 
 
 @pytest.mark.parametrize(
@@ -69,28 +78,28 @@ def test_times_and_durations_are_such_as_self() -> None:
     ],
 )
 def test_times_inside_of_objects_are_times(rule: str) -> None:
-    assert told(rule, {"since": "2026-01-01T00:00:00Z", "wait": "1h30m"}, schema=BOTH) == []
+    assert rule_errors(rule, {"since": "2026-01-01T00:00:00Z", "wait": "1h30m"}, schema=TIME_FIELDS) == []
 
 
 def test_times_inside_of_lists_and_of_objects_in_objects_are_times() -> None:
     schema: dict[str, Any] = {
         "properties": {
-            "foo-bar": {"type": "object", **BOTH},
-            "list": {"type": "array", "items": {"type": "object", **BOTH}},
+            "foo-bar": {"type": "object", **TIME_FIELDS},
+            "list": {"type": "array", "items": {"type": "object", **TIME_FIELDS}},
             "perhaps": {**SINCE, "nullable": True},
         }
     }
     value = {"foo-bar": {"wait": "1h"}, "list": [{"wait": "2h", "name": "a"}, {"wait": "3h"}], "perhaps": None}
     rule = "self.list.all(each, each.wait > self.foo__dash__bar.wait) && self.list[0].name == 'a'"
-    assert told(f"{rule} && !has(self.perhaps)", value, schema=schema) == []
-    assert told("self.list.exists(each, has(each.since))", value, schema=schema) != []
+    assert rule_errors(f"{rule} && !has(self.perhaps)", value, schema=schema) == []
+    assert rule_errors("self.list.exists(each, has(each.since))", value, schema=schema) != []
 
 
 def test_the_old_object_has_its_times_too() -> None:
     rule = "self.since >= oldSelf.since"
     new, old = {"since": "2026-01-01T00:00:00Z"}, {"since": "2025-12-31T23:00:00-02:00"}
-    assert told(rule, new, old, schema=BOTH, message="back") == ["spec: Invalid value: back"]
-    assert told(rule, old, new, schema=BOTH) == []
+    assert rule_errors(rule, new, old, schema=TIME_FIELDS, message="back") == ["spec: Invalid value: back"]
+    assert rule_errors(rule, old, new, schema=TIME_FIELDS) == []
 
 
 @pytest.mark.parametrize(
@@ -99,12 +108,12 @@ def test_the_old_object_has_its_times_too() -> None:
 def test_an_old_object_that_the_schema_no_longer_allows_may_be_mended(old: Any) -> None:
     below = {"b": {"type": "number"}, "since": SINCE}
     lists = {"list": {"type": "array", "items": SINCE}, "map": {"type": "object", "additionalProperties": SINCE}}
-    assert told("oldSelf != self && self.b > 1.0", {"b": 2}, old, schema={"properties": below | lists}) == []
+    assert rule_errors("oldSelf != self && self.b > 1.0", {"b": 2}, old, schema={"properties": below | lists}) == []
 
 
 def test_a_message_sees_times_as_the_rule_does() -> None:
-    said = told("false", {"wait": "90s"}, schema=BOTH, messageExpression="'waits ' + string(self.wait)")
-    assert said == ["spec: Invalid value: waits 90s"]
+    errors = rule_errors("false", {"wait": "90s"}, schema=TIME_FIELDS, messageExpression="'waits ' + string(self.wait)")
+    assert errors == ["spec: Invalid value: waits 90s"]
 
 
 def test_elements_of_a_map_are_compared_by_their_keys() -> None:
@@ -118,7 +127,7 @@ def test_elements_of_a_map_are_compared_by_their_keys() -> None:
     root = {"type": "object", "properties": {"list": {"type": "array", "items": item, **keyed}}}
     old = {"list": [{"name": "a", "v": 1}, {"name": "b", "v": 5}]}
     new = {"list": [{"name": "b", "v": 4}, {"name": "a", "v": 2}]}
-    assert [str(each) for each in CelValidator(root).validate(new, old)] == ["list[0]: Invalid value: grows"]
+    assert [str(error) for error in CelValidator(root).validate(new, old)] == ["list[0]: Invalid value: grows"]
 
 
 @pytest.mark.parametrize(
@@ -133,12 +142,12 @@ def test_elements_of_a_map_are_compared_by_their_keys() -> None:
     ],
 )
 def test_kubernetes_functions_for_strings(rule: str, value: str) -> None:
-    assert told(rule, value, kind="string") == []
+    assert rule_errors(rule, value, kind="string") == []
 
 
 def test_functions_for_lists() -> None:
     assert (
-        told(
+        rule_errors(
             "self.sum() == 6 && self.min() == 1 && self.max() == 3",
             [1, 2, 3],
             kind="array",
@@ -148,9 +157,9 @@ def test_functions_for_lists() -> None:
     )
 
 
-def test_a_missing_field_is_a_fault_of_the_object_and_not_a_crash() -> None:
-    [said] = told("self.a > 1", {}, schema=NUMBERS, message="m")
-    assert said == 'spec: Invalid value: "object": no such key: a evaluating rule: m'
+def test_a_missing_field_is_a_validation_error_and_not_a_crash() -> None:
+    [error] = rule_errors("self.a > 1", {}, schema=NUMBERS, message="m")
+    assert error == 'spec: Invalid value: "object": no such key: a evaluating rule: m'
 
 
 @pytest.mark.parametrize(
@@ -166,7 +175,7 @@ def test_a_missing_field_is_a_fault_of_the_object_and_not_a_crash() -> None:
 )
 def test_names_that_are_none_in_cel_are_escaped(name: str, spelled: str) -> None:
     assert escape_field_name(name) == spelled
-    assert told(f"self.{spelled} == 1", {name: 1}, schema={"properties": {name: {"type": "integer"}}}) == []
+    assert rule_errors(f"self.{spelled} == 1", {name: 1}, schema={"properties": {name: {"type": "integer"}}}) == []
 
 
 def test_rules_below_maps_and_in_all_of() -> None:
@@ -178,52 +187,54 @@ def test_rules_below_maps_and_in_all_of() -> None:
             "list": {"type": "array", "items": {"type": "integer"}, "allOf": [{"items": rule}]},
         },
     }
-    found = CelValidator(schema).validate({"map": {"a": 1, "b": 2}, "list": [2, 1]}, None)
-    assert [str(each) for each in found] == ["map[a]: Invalid value: 1: more", "list[1]: Invalid value: 1: more"]
+    errors = CelValidator(schema).validate({"map": {"a": 1, "b": 2}, "list": [2, 1]}, None)
+    assert [str(error) for error in errors] == ["map[a]: Invalid value: 1: more", "list[1]: Invalid value: 1: more"]
 
 
 def test_what_an_update_leaves_as_it_was_is_not_refused() -> None:
-    assert told("self.a > 1", {"a": 1}, {"a": 1}, schema=NUMBERS) == []
-    assert told("self.a > 1", {"a": 1, "b": 1}, {"a": 1}, schema=NUMBERS) != []
-    assert told("self.a == oldSelf.a + 1", {"a": 1}, {"a": 1}, schema=NUMBERS) != []
+    assert rule_errors("self.a > 1", {"a": 1}, {"a": 1}, schema=NUMBERS) == []
+    assert rule_errors("self.a > 1", {"a": 1, "b": 1}, {"a": 1}, schema=NUMBERS) != []
+    assert rule_errors("self.a == oldSelf.a + 1", {"a": 1}, {"a": 1}, schema=NUMBERS) != []
     items = {"type": "array", "items": {"type": "integer", "x-kubernetes-validations": [{"rule": "self > 1"}]}}
     root = {"type": "object", "properties": {"list": items, "other": {"type": "integer"}}}
     assert CelValidator(root).validate({"list": [1], "other": 2}, {"list": [1], "other": 1}) == []
     assert len(CelValidator(root).validate({"list": [1, 2]}, {"list": [1]})) == 1
 
 
-def test_a_rule_with_an_optional_old_value_is_asked_for_new_ones_too() -> None:
+def test_a_rule_with_an_optional_old_value_runs_for_new_values_too() -> None:
     rule = "!oldSelf.hasValue() || self > oldSelf.value()"
     for new, old, holds in ((1, None, True), (2, 1, True), (1, 2, False)):
-        assert (told(rule, new, old, kind="integer", optionalOldSelf=True) == []) is holds
+        assert (rule_errors(rule, new, old, kind="integer", optionalOldSelf=True) == []) is holds
 
 
 def test_a_duplicate_has_no_message() -> None:
-    said = told("false", 1, kind="integer", reason="FieldValueDuplicate", message="twice")
-    assert said == ["spec: Duplicate value: 1"]
+    errors = rule_errors("false", 1, kind="integer", reason="FieldValueDuplicate", message="twice")
+    assert errors == ["spec: Duplicate value: 1"]
 
 
 def test_the_path_of_a_rule_may_name_a_key() -> None:
     schema = {"properties": {"x.y": {"type": "object", "additionalProperties": {"type": "string"}}}}
-    said = told("false", {"x.y": {}}, schema=schema, fieldPath=".['x.y']['k']"[1:], reason="FieldValueForbidden")
-    assert said == ["spec.x.y[k]: Forbidden: failed rule: false"]
+    errors = rule_errors(
+        "false", {"x.y": {}}, schema=schema, fieldPath=".['x.y']['k']"[1:], reason="FieldValueForbidden"
+    )
+    assert errors == ["spec.x.y[k]: Forbidden: failed rule: false"]
 
 
-LONG = {"properties": {"n": {"type": "array", "items": {"type": "integer"}}}}
+INTEGER_LIST = {"properties": {"n": {"type": "array", "items": {"type": "integer"}}}}
 
 
 def test_one_rule_may_not_cost_too_much() -> None:
     value = {"n": list(range(700))}
-    [said] = told("self.n.all(a, self.n.all(b, a < b + 1000))", value, schema=LONG, message="m")
-    why = "no further validation rules will be run due to call cost exceeds limit for rule: m"
-    assert said == f"spec: Invalid value: \"object\": 'operation cancelled: actual cost limit exceeded': {why}"
+    [error] = rule_errors("self.n.all(a, self.n.all(b, a < b + 1000))", value, schema=INTEGER_LIST, message="m")
+    reason = "no further validation rules will be run due to call cost exceeds limit for rule: m"
+    assert error == f"spec: Invalid value: \"object\": 'operation cancelled: actual cost limit exceeded': {reason}"
 
 
 def test_all_rules_together_may_not_cost_too_much() -> None:
     rule = {"rule": "self.n.all(a, self.n.all(b, a < b + 1000))"}
-    schema = {"type": "object", **LONG, "x-kubernetes-validations": [rule] * 20}
-    [said] = CelValidator(schema).validate({"n": list(range(350))}, None)
-    assert str(said).endswith(
+    schema = {"type": "object", **INTEGER_LIST, "x-kubernetes-validations": [rule] * 20}
+    [error] = CelValidator(schema).validate({"n": list(range(350))}, None)
+    assert str(error).endswith(
         "validation failed due to running out of cost budget, no further validation rules will be run"
     )
 
@@ -231,29 +242,29 @@ def test_all_rules_together_may_not_cost_too_much() -> None:
 @pytest.mark.parametrize("count", [3, 20])
 def test_rules_in_slices_find_the_same(count: int) -> None:
     """With three rules the budget is enough."""
-    rules = [{"rule": f"self.n.all(a, self.n.all(b, a < b + 1000 + {at}))"} for at in range(count)]
-    schema = {"type": "object", **LONG, "x-kubernetes-validations": [*rules, {"rule": "self.n.size() == 7"}]}
+    rules = [{"rule": f"self.n.all(a, self.n.all(b, a < b + 1000 + {index}))"} for index in range(count)]
+    schema = {"type": "object", **INTEGER_LIST, "x-kubernetes-validations": [*rules, {"rule": "self.n.size() == 7"}]}
     expressions, value, slices = CelValidator(schema), {"n": list(range(350))}, SlicedEvaluation()
     with pytest.raises(SliceExhausted), slices:
         expressions.validate(value, None)
     pauses = len(list(slices.evaluate_remaining()))
     with slices:
-        found = expressions.validate(value, None)
-    assert list(map(str, found)) == list(map(str, expressions.validate(value, None)))
+        errors = expressions.validate(value, None)
+    assert list(map(str, errors)) == list(map(str, expressions.validate(value, None)))
     assert pauses >= 2
 
 
-class Counted(dict[str, Any]):
+class AccessCountingDict(dict[str, Any]):
     """An object that counts how often it is read or compared."""
 
     asked = 0
 
     def get(self, name: str, default: Any = None) -> Any:
-        Counted.asked += 1
+        AccessCountingDict.asked += 1
         return super().get(name, default)
 
     def __eq__(self, other: object) -> bool:
-        Counted.asked += 1
+        AccessCountingDict.asked += 1
         return super().__eq__(other)
 
     __hash__ = None  # type: ignore[assignment]
@@ -264,8 +275,8 @@ class Counted(dict[str, Any]):
 )
 def test_the_work_for_an_update_grows_with_the_length_of_lists_and_not_with_its_square(kind: dict[str, Any]) -> None:
     item = {"type": "object", "properties": {"n": {"type": "integer"}}, "x-kubernetes-validations": [{"rule": "false"}]}
-    new, old = ([Counted(n=number) for number in range(300)] for _ in range(2))
-    Counted.asked = 0
+    new, old = ([AccessCountingDict(n=number) for number in range(300)] for _ in range(2))
+    AccessCountingDict.asked = 0
     rules = CelValidator({"type": "object", "properties": {"list": {"type": "array", "items": item, **kind}}})
     assert rules.validate({"list": new}, {"list": old}) == []
-    assert Counted.asked < 2000
+    assert AccessCountingDict.asked < 2000

@@ -1,4 +1,4 @@
-"""Rules that a CustomResourceDefinition may not have. The figures are those of kube-apiserver 1.37."""
+"""Rules that a CustomResourceDefinition may not have. The numbers are those of kube-apiserver 1.37."""
 
 from __future__ import annotations
 
@@ -9,19 +9,19 @@ import pytest
 from orchestrator.api.custom.schema_validation import is_cost_error, validate_schema
 from orchestrator.apimachinery.field import Path
 
-AT = Path("schema")
+SCHEMA_PATH = Path("schema")
 ADVICE = (
     "(try simplifying the rule, or adding maxItems, maxProperties, and maxLength where arrays, maps, and strings are"
     " declared)"
 )
 
 
-def told(schema: dict[str, Any], **rule: Any) -> list[str]:
-    """What is wrong with a rule on a field of this schema, without the path of the field."""
-    given = {"rule": "true", **rule}
-    root = {"type": "object", "properties": {"a": {**schema, "x-kubernetes-validations": [given]}}}
-    place = "schema.properties[a].x-kubernetes-validations[0]."
-    return [str(each).removeprefix(place) for each in validate_schema(root, AT)]
+def rule_errors(schema: dict[str, Any], **rule: Any) -> list[str]:
+    """Return the errors of a rule on a field of this schema, without the path of the field."""
+    validation = {"rule": "true", **rule}
+    root = {"type": "object", "properties": {"a": {**schema, "x-kubernetes-validations": [validation]}}}
+    prefix = "schema.properties[a].x-kubernetes-validations[0]."
+    return [str(error).removeprefix(prefix) for error in validate_schema(root, SCHEMA_PATH)]
 
 
 @pytest.mark.parametrize(
@@ -48,13 +48,13 @@ def told(schema: dict[str, Any], **rule: Any) -> list[str]:
         ),
     ],
 )
-def test_faults(rule: dict[str, Any], fault: str) -> None:
-    assert told({"type": "integer"}, **rule) == [fault]
+def test_an_invalid_rule_is_reported(rule: dict[str, Any], fault: str) -> None:
+    assert rule_errors({"type": "integer"}, **rule) == [fault]
 
 
 def test_a_rule_gives_a_bool() -> None:
-    [said] = told({"type": "integer"}, rule="self")
-    assert said.endswith("}: cel expression must evaluate to a bool")
+    [error] = rule_errors({"type": "integer"}, rule="self")
+    assert error.endswith("}: cel expression must evaluate to a bool")
 
 
 def test_old_items_of_a_list_are_known_only_by_their_keys() -> None:
@@ -62,10 +62,10 @@ def test_old_items_of_a_list_are_known_only_by_their_keys() -> None:
     item["x-kubernetes-validations"] = [{"rule": "self == oldSelf"}]  # type: ignore[assignment]
     items = {"type": "array", "maxItems": 2, "items": item}
     keyed = {**items, "x-kubernetes-list-type": "map", "x-kubernetes-list-map-keys": ["k"]}
-    [said] = validate_schema({"type": "object", "properties": {"a": items}}, AT)
-    where = "oldSelf cannot be used on the uncorrelatable portion of the schema within schema.properties[a]"
-    assert str(said).endswith(f'rule: Invalid value: "self == oldSelf": {where}')
-    assert validate_schema({"type": "object", "properties": {"a": keyed}}, AT) == []
+    [error] = validate_schema({"type": "object", "properties": {"a": items}}, SCHEMA_PATH)
+    detail = "oldSelf cannot be used on the uncorrelatable portion of the schema within schema.properties[a]"
+    assert str(error).endswith(f'rule: Invalid value: "self == oldSelf": {detail}')
+    assert validate_schema({"type": "object", "properties": {"a": keyed}}, SCHEMA_PATH) == []
 
 
 @pytest.mark.parametrize(
@@ -87,8 +87,8 @@ def test_old_items_of_a_list_are_known_only_by_their_keys() -> None:
     ],
 )
 def test_a_rule_that_could_cost_too_much(schema: dict[str, Any], rule: str, factor: str) -> None:
-    found = [each for each in told(schema, rule=rule) if each.startswith("rule: Forbidden: estimated")]
-    assert found == (
+    cost_errors = [error for error in rule_errors(schema, rule=rule) if error.startswith("rule: Forbidden: estimated")]
+    assert cost_errors == (
         [f"rule: Forbidden: estimated rule cost exceeds budget by factor of {factor} {ADVICE}"] if factor else []
     )
 
@@ -96,11 +96,13 @@ def test_a_rule_that_could_cost_too_much(schema: dict[str, Any], rule: str, fact
 def test_rules_that_could_cost_too_much_together() -> None:
     rule = {"rule": "self.all(x, x.contains('abc'))"}
     names = {"type": "array", "maxItems": 29, "items": {"type": "string"}, "x-kubernetes-validations": [rule]}
-    found = validate_schema({"type": "object", "properties": {f"f{number}": names for number in range(12)}}, AT)
-    assert [each.field for each in found[-5:]] == [
+    errors = validate_schema(
+        {"type": "object", "properties": {f"f{number}": names for number in range(12)}}, SCHEMA_PATH
+    )
+    assert [error.field for error in errors[-5:]] == [
         *(f"schema.properties[f{number}].x-kubernetes-validations[0].rule" for number in range(4)),
         "schema",
     ]
-    what = "x-kubernetes-validations estimated rule cost total for entire OpenAPIv3 schema"
-    assert found[-1].detail.startswith(f"{what} exceeds budget by factor of 1.")
-    assert not any(map(is_cost_error, found))
+    subject = "x-kubernetes-validations estimated rule cost total for entire OpenAPIv3 schema"
+    assert errors[-1].detail.startswith(f"{subject} exceeds budget by factor of 1.")
+    assert not any(map(is_cost_error, errors))

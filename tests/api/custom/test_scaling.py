@@ -4,7 +4,7 @@ from typing import Any
 
 import pytest
 
-from orchestrator.api.custom.scaling import scale_errors
+from orchestrator.api.custom.scaling import validate_scale_fields
 
 SCALE = {"specReplicasPath": ".spec.replicas", "statusReplicasPath": ".status.replicas"}
 
@@ -18,6 +18,6 @@ SCALE = {"specReplicasPath": ".spec.replicas", "statusReplicasPath": ".status.re
     ],
 )
 def test_replicas_that_no_scale_can_hold_are_refused_unless_they_are_stored(spec: Any, text: str) -> None:
-    (error,) = scale_errors(SCALE, {"spec": spec}, None)
+    (error,) = validate_scale_fields(SCALE, {"spec": spec}, None)
     assert str(error).endswith(text)
-    assert not list(scale_errors(SCALE, {"spec": spec}, {"spec": spec}))
+    assert not list(validate_scale_fields(SCALE, {"spec": spec}, {"spec": spec}))

@@ -11,15 +11,15 @@ from orchestrator.api.rules import find_rules
 from orchestrator.apimachinery.field import Path
 from tests.api.custom.definitions import SCHEMA, definition
 
-AT = Path("schema")
+SCHEMA_PATH = Path("schema")
 
 
-def told(**properties: Any) -> list[str]:
-    return [str(each) for each in validate_schema({"type": "object", "properties": properties}, AT)]
+def schema_errors(**properties: Any) -> list[str]:
+    return [str(error) for error in validate_schema({"type": "object", "properties": properties}, SCHEMA_PATH)]
 
 
-def test_the_schema_of_the_tests_is_well() -> None:
-    assert validate_schema(SCHEMA, AT) == []
+def test_the_schema_of_the_tests_is_valid() -> None:
+    assert validate_schema(SCHEMA, SCHEMA_PATH) == []
 
 
 @pytest.mark.parametrize(
@@ -30,7 +30,7 @@ def test_the_schema_of_the_tests_is_well() -> None:
     ],
 )
 def test_the_root_is_an_object(schema: dict[str, Any], text: str) -> None:
-    assert [str(each) for each in validate_schema(schema, AT)] == [text]
+    assert [str(error) for error in validate_schema(schema, SCHEMA_PATH)] == [text]
 
 
 @pytest.mark.parametrize(
@@ -53,7 +53,7 @@ def test_the_root_is_an_object(schema: dict[str, Any], text: str) -> None:
     ],
 )
 def test_what_is_not_structural_is_refused_where_it_stands(given: dict[str, Any], place: str) -> None:
-    assert [each.partition(": ")[0] for each in told(a=given)] == [place]
+    assert [error.partition(": ")[0] for error in schema_errors(a=given)] == [place]
 
 
 @pytest.mark.parametrize(
@@ -72,15 +72,15 @@ def test_what_is_not_structural_is_refused_where_it_stands(given: dict[str, Any]
     ],
 )
 def test_rules_may_use_the_libraries_of_kubernetes(rule: str) -> None:
-    assert told(a={"type": "string", "maxLength": 1000, "x-kubernetes-validations": [{"rule": rule}]}) == []
+    assert schema_errors(a={"type": "string", "maxLength": 1000, "x-kubernetes-validations": [{"rule": rule}]}) == []
 
 
-def test_a_definition_is_vetted_when_it_is_made() -> None:
+def test_a_definition_is_validated_when_it_is_created() -> None:
     bad = {"type": "object", "properties": {"a": {}}}
-    found = find_rules("apiextensions.k8s.io", "CustomResourceDefinition").validate(definition(schema=bad))
-    wanted = "spec.versions[0].schema.openAPIV3Schema.properties[a].type"
-    selected = "spec.versions[0].selectableFields[0].jsonPath"  # a field that the bad schema lacks
-    assert [each.field for each in found] == [wanted, selected]
+    errors = find_rules("apiextensions.k8s.io", "CustomResourceDefinition").validate(definition(schema=bad))
+    type_field = "spec.versions[0].schema.openAPIV3Schema.properties[a].type"
+    selectable_field = "spec.versions[0].selectableFields[0].jsonPath"  # a field that the bad schema lacks
+    assert [error.field for error in errors] == [type_field, selectable_field]
 
 
 @pytest.mark.parametrize("pattern", ["a**", "(?=b)", r"\C", r"(a)\1", "[a-z", "a{1001}"])
@@ -89,6 +89,6 @@ def test_a_pattern_has_to_be_one_of_go(pattern: str) -> None:
     declared = {"type": "object", "properties": {"a": {"type": "string"}}}
     nested = {**declared, "anyOf": [{"properties": {"a": {"pattern": pattern}}}]}
     for schema in ({"type": "object", "properties": {"a": text}}, nested):
-        [fault] = validate_schema(schema, Path("schema"))
-        assert fault.field.endswith("[a].pattern")
-        assert "must be a valid regular expression, but isn't: error parsing regexp: " in fault.detail
+        [error] = validate_schema(schema, Path("schema"))
+        assert error.field.endswith("[a].pattern")
+        assert "must be a valid regular expression, but isn't: error parsing regexp: " in error.detail

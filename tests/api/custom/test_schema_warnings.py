@@ -27,17 +27,17 @@ def test_a_set_has_simple_items() -> None:
     assert warn_ineffective_settings(lists) == [SETS.format('"array"'), SETS.format('"object"')]
 
 
-def test_an_update_is_told_only_what_it_brings() -> None:
-    its = find_rules("apiextensions.k8s.io", "CustomResourceDefinition")
+def test_an_update_gets_warnings_only_for_what_it_adds() -> None:
+    rules = find_rules("apiextensions.k8s.io", "CustomResourceDefinition")
 
-    def made(generation: int, **properties: Any) -> dict[str, Any]:
+    def make_definition(generation: int, **properties: Any) -> dict[str, Any]:
         obj = definition(schema={"type": "object", "properties": properties})
         obj["metadata"]["generation"] = generation
         return obj
 
-    old = made(1, a=TEXT)
-    assert its.warnings(old, None) == ['unrecognized format "colour"']
-    assert its.warnings(made(2, a=TEXT, b={"type": "string"}), old) == []
-    assert its.warnings(made(2, a=TEXT, b={"type": "number", "format": "int32"}), old) == [
+    old = make_definition(1, a=TEXT)
+    assert rules.warnings(old, None) == ['unrecognized format "colour"']
+    assert rules.warnings(make_definition(2, a=TEXT, b={"type": "string"}), old) == []
+    assert rules.warnings(make_definition(2, a=TEXT, b={"type": "number", "format": "int32"}), old) == [
         'unrecognized format "int32"'
     ]

@@ -5,7 +5,7 @@ import json
 
 import pytest
 
-from orchestrator.api.custom.scaling import scale_errors
+from orchestrator.api.custom.scaling import validate_scale_fields
 from orchestrator.api.custom.schema_validation import validate_schema
 from orchestrator.api.rules import find_rules
 from orchestrator.apimachinery.encoded import Object
@@ -31,23 +31,23 @@ NAMED = {"type": "object", "properties": {"name": {"type": "string"}}}
     ],
 )
 def test_the_errors_in_the_schema_of_a_field(schema: Object, fields: list[str]) -> None:
-    found = validate_schema({"type": "object", "properties": {"a": schema}}, Path("s"))
-    assert [each.field.removeprefix("s.properties[a].") for each in found] == fields
+    errors = validate_schema({"type": "object", "properties": {"a": schema}}, Path("s"))
+    assert [error.field.removeprefix("s.properties[a].") for error in errors] == fields
 
 
 def test_a_stored_definition_may_keep_the_errors_in_its_schema() -> None:
-    its, valid = find_rules("apiextensions.k8s.io", "CustomResourceDefinition"), json.loads(json.dumps(DEFINITION))
-    its.default(valid)
+    rules, valid = find_rules("apiextensions.k8s.io", "CustomResourceDefinition"), json.loads(json.dumps(DEFINITION))
+    rules.default(valid)
     valid["metadata"]["resourceVersion"] = "1"
     old = copy.deepcopy(valid)
     old["spec"]["versions"][0]["schema"]["openAPIV3Schema"][KEYS] = ["name"]
     new = copy.deepcopy(old)
     new["spec"]["names"]["shortNames"] = ["g"]
-    assert its.validate_update(new, old) == []
-    assert its.validate_update(new, valid)
+    assert rules.validate_update(new, old) == []
+    assert rules.validate_update(new, valid)
 
 
 @pytest.mark.parametrize(("replicas", "refused"), [(-1, True), (0, False), (1 << 31, True)])
 def test_replicas_must_fit_a_scale(replicas: int, refused: bool) -> None:
     scale = {"specReplicasPath": ".spec.replicas", "statusReplicasPath": ".status.replicas"}
-    assert bool(list(scale_errors(scale, {"spec": {"replicas": replicas}}, None))) is refused
+    assert bool(list(validate_scale_fields(scale, {"spec": {"replicas": replicas}}, None))) is refused

@@ -14,8 +14,8 @@ from orchestrator.apimachinery.field import Path
 ROOT = Path("spec")
 
 
-def told(value: Any, **schema: Any) -> list[str]:
-    return [str(fault) for fault in (*validate_value(value, schema, ROOT), *validate_unique_lists(value, schema, ROOT))]
+def value_errors(value: Any, **schema: Any) -> list[str]:
+    return [str(error) for error in (*validate_value(value, schema, ROOT), *validate_unique_lists(value, schema, ROOT))]
 
 
 @pytest.mark.parametrize(
@@ -45,8 +45,8 @@ def told(value: Any, **schema: Any) -> list[str]:
         (True, {"x-kubernetes-int-or-string": True}, 'spec: Invalid value: "boolean": spec in body must be of type integer,string: "boolean"'),
     ],
 )  # fmt: skip
-def test_a_fault_is_told_as_kubernetes_tells_it(value: Any, schema: dict[str, Any], text: str) -> None:
-    assert told(value, **schema) == [text]
+def test_an_error_has_the_message_of_kubernetes(value: Any, schema: dict[str, Any], text: str) -> None:
+    assert value_errors(value, **schema) == [text]
 
 
 def test_places_below_are_named() -> None:
@@ -57,25 +57,29 @@ def test_places_below_are_named() -> None:
         },
         "additionalProperties": {"type": "string"},
     }
-    found = told({"list": [{"n": 1}, {"n": "x"}], "other": 1}, **schema)
-    assert [each.partition(":")[0] for each in found] == ["spec.list[1].n", "spec.other"]
+    errors = value_errors({"list": [{"n": 1}, {"n": "x"}], "other": 1}, **schema)
+    assert [error.partition(":")[0] for error in errors] == ["spec.list[1].n", "spec.other"]
 
 
 def test_sets_and_maps_hold_nothing_twice() -> None:
-    assert told(["a", "b", "a"], type="array", **{"x-kubernetes-list-type": "set"}) == ['spec[2]: Duplicate value: "a"']
+    assert value_errors(["a", "b", "a"], type="array", **{"x-kubernetes-list-type": "set"}) == [
+        'spec[2]: Duplicate value: "a"'
+    ]
     keyed = {"x-kubernetes-list-type": "map", "x-kubernetes-list-map-keys": ["name"]}
-    assert told([{"name": "a", "v": 1}, {"name": "a", "v": 2}], type="array", **keyed) == [
+    assert value_errors([{"name": "a", "v": 1}, {"name": "a", "v": 2}], type="array", **keyed) == [
         'spec[1]: Duplicate value: {"name":"a"}'
     ]
 
 
 def test_null_is_a_value_only_where_it_may_be() -> None:
-    assert told(None, type="string", nullable=True) == []
-    assert told(None, type="string") == ['spec: Invalid value: "null": spec in body must be of type string: "null"']
+    assert value_errors(None, type="string", nullable=True) == []
+    assert value_errors(None, type="string") == [
+        'spec: Invalid value: "null": spec in body must be of type string: "null"'
+    ]
 
 
 def test_a_format_that_nobody_checks_is_a_word_for_people() -> None:
-    assert told("anything", type="string", format="colour") == []
+    assert value_errors("anything", type="string", format="colour") == []
 
 
 SERVICE = {
@@ -108,7 +112,7 @@ SERVICE = {
 )
 def test_an_update_keeps_what_was_invalid_before(new: dict[str, Any], invalid: list[str]) -> None:
     old = {"name": "long", "ports": [{"port": 1, "name": "b"}], "tags": ["xy"]}
-    assert [fault.field.removeprefix("spec.") for fault in validate_value(new, SERVICE, ROOT, old)] == invalid
+    assert [error.field.removeprefix("spec.") for error in validate_value(new, SERVICE, ROOT, old)] == invalid
 
 
 @pytest.mark.parametrize(
@@ -125,8 +129,8 @@ def test_an_update_keeps_what_was_invalid_before(new: dict[str, Any], invalid: l
     ],
 )
 def test_patterns_are_those_of_go(pattern: str, good: str, bad: str) -> None:
-    assert told(good, type="string", pattern=pattern) == []
-    assert len(told(bad, type="string", pattern=pattern)) == 1
+    assert value_errors(good, type="string", pattern=pattern) == []
+    assert len(value_errors(bad, type="string", pattern=pattern)) == 1
 
 
 @pytest.mark.parametrize(
@@ -134,34 +138,34 @@ def test_patterns_are_those_of_go(pattern: str, good: str, bad: str) -> None:
     [(0.3, 0.1, True), (0.35, 0.1, False), (9, 3, True), (10, 3, False), (2**60 + 1, 2, False), (1e300, 3, False)],
 )
 def test_fractions_are_multiples_despite_rounding(value: float, unit: float, fits: bool) -> None:
-    assert (told(value, type="number", multipleOf=unit) == []) == fits
+    assert (value_errors(value, type="number", multipleOf=unit) == []) == fits
 
 
 def test_null_has_to_be_in_the_list_of_values_too() -> None:
-    assert told(None, type="string", nullable=True, enum=["a"]) == [
+    assert value_errors(None, type="string", nullable=True, enum=["a"]) == [
         'spec: Unsupported value: null: supported values: "a"'
     ]
-    assert told(None, type="string", nullable=True, enum=["a", None]) == []
+    assert value_errors(None, type="string", nullable=True, enum=["a", None]) == []
 
 
 def test_an_integer_has_64_bits() -> None:
-    assert told(2**63 - 1, type="integer") == []
-    assert len(told(2**63, type="integer")) == 1
+    assert value_errors(2**63 - 1, type="integer") == []
+    assert len(value_errors(2**63, type="integer")) == 1
 
 
 def test_an_object_inside_another_says_what_it_is() -> None:
     schema = {"type": "object", "x-kubernetes-embedded-resource": True, "x-kubernetes-preserve-unknown-fields": True}
-    assert told({"apiVersion": "apps/v1", "kind": "Deployment"}, **schema) == []
-    assert told({}, **schema) == ["spec.apiVersion: Required value", "spec.kind: Required value"]
-    wrong = told({"apiVersion": "a/b/c", "kind": "pod!"}, **schema)
+    assert value_errors({"apiVersion": "apps/v1", "kind": "Deployment"}, **schema) == []
+    assert value_errors({}, **schema) == ["spec.apiVersion: Required value", "spec.kind: Required value"]
+    wrong = value_errors({"apiVersion": "a/b/c", "kind": "pod!"}, **schema)
     assert wrong[0] == 'spec.apiVersion: Invalid value: "a/b/c": unexpected GroupVersion string: a/b/c'
     assert wrong[1].startswith('spec.kind: Invalid value: "pod!": may have mixed case, but should otherwise match: ')
 
 
 def test_an_array_passes_as_a_string_only_if_the_string_has_a_known_format() -> None:
-    assert told(["a"], type="string", format="date-time") == []
-    assert told({"a": 1}, type="string", format="date-time") != []
+    assert value_errors(["a"], type="string", format="date-time") == []
+    assert value_errors({"a": 1}, type="string", format="date-time") != []
     for schema in ({"type": "string"}, {"type": "string", "format": "colour"}, {"type": "integer", "format": "int32"}):
-        assert told(["a"], **schema) == [
+        assert value_errors(["a"], **schema) == [
             f'spec: Invalid value: "array": spec in body must be of type {schema["type"]}: "array"'
         ]

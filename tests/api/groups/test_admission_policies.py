@@ -1,4 +1,4 @@
-"""What is wrong with admission policies and their bindings."""
+"""Validation of admission policies and their bindings."""
 
 from __future__ import annotations
 
@@ -15,16 +15,16 @@ PATCH = {"patchType": "JSONPatch", "jsonPatch": {"expression": "[JSONPatch{op: '
 MUTATING = {"matchConstraints": CONSTRAINTS, "mutations": [PATCH], "reinvocationPolicy": "Never"}
 
 
-def faults(kind: str, spec: dict[str, Any]) -> list[str]:
-    its = find_rules("admissionregistration.k8s.io", kind)
+def validation_errors(kind: str, spec: dict[str, Any]) -> list[str]:
+    rules = find_rules("admissionregistration.k8s.io", kind)
     obj: dict[str, Any] = {"metadata": {"name": "a"}, "spec": spec}
-    its.default(obj)
-    return [str(fault).removeprefix("spec.") for fault in its.validate(obj)]
+    rules.default(obj)
+    return [str(error).removeprefix("spec.") for error in rules.validate(obj)]
 
 
 def test_a_policy_needs_constraints_and_validations() -> None:
     text = "validations or auditAnnotations must contain at least one item"
-    assert faults("ValidatingAdmissionPolicy", {}) == [
+    assert validation_errors("ValidatingAdmissionPolicy", {}) == [
         "matchConstraints: Required value",
         f"validations: Required value: {text}",
         f"auditAnnotations: Required value: {text}",
@@ -87,9 +87,9 @@ def test_a_policy_needs_constraints_and_validations() -> None:
     ],
 )
 def test_validating_policies(changes: dict[str, Any], fault: str | None) -> None:
-    found = faults("ValidatingAdmissionPolicy", VALIDATING | changes)
-    assert len(found) == (fault is not None), found
-    assert fault is None or found[0].startswith(fault), found
+    errors = validation_errors("ValidatingAdmissionPolicy", VALIDATING | changes)
+    assert len(errors) == (fault is not None), errors
+    assert fault is None or errors[0].startswith(fault), errors
 
 
 @pytest.mark.parametrize(
@@ -114,9 +114,9 @@ def test_validating_policies(changes: dict[str, Any], fault: str | None) -> None
     ],
 )
 def test_mutating_policies(changes: dict[str, Any], fault: str | None) -> None:
-    found = faults("MutatingAdmissionPolicy", MUTATING | changes)
-    assert len(found) == (fault is not None), found
-    assert fault is None or found[0].startswith(fault), found
+    errors = validation_errors("MutatingAdmissionPolicy", MUTATING | changes)
+    assert len(errors) == (fault is not None), errors
+    assert fault is None or errors[0].startswith(fault), errors
 
 
 @pytest.mark.parametrize(
@@ -138,6 +138,8 @@ def test_mutating_policies(changes: dict[str, Any], fault: str | None) -> None:
     ],
 )
 def test_bindings(changes: dict[str, Any], fault: str | None) -> None:
-    found = faults("ValidatingAdmissionPolicyBinding", {"policyName": "p", "validationActions": ["Deny"], **changes})
-    assert len(found) == (fault is not None), found
-    assert fault is None or found[0].startswith(fault), found
+    errors = validation_errors(
+        "ValidatingAdmissionPolicyBinding", {"policyName": "p", "validationActions": ["Deny"], **changes}
+    )
+    assert len(errors) == (fault is not None), errors
+    assert fault is None or errors[0].startswith(fault), errors

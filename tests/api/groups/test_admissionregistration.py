@@ -1,4 +1,4 @@
-"""What is wrong with webhook configurations."""
+"""Validation of webhook configurations."""
 
 from __future__ import annotations
 
@@ -16,14 +16,14 @@ WEBHOOK = {
     "sideEffects": "None",
     "admissionReviewVersions": ["v1"],
 }
-LONG = "; desired format: https://host[/path]"
+FORMAT_HINT = "; desired format: https://host[/path]"
 
 
-def faults(**changes: Any) -> list[str]:
-    its = find_rules("admissionregistration.k8s.io", "MutatingWebhookConfiguration")
+def webhook_errors(**changes: Any) -> list[str]:
+    rules = find_rules("admissionregistration.k8s.io", "MutatingWebhookConfiguration")
     obj: dict[str, Any] = {"metadata": {"name": "a"}, "webhooks": [{**WEBHOOK, **changes}]}
-    its.default(obj)
-    return [str(fault).removeprefix("webhooks[0].") for fault in its.validate(obj)]
+    rules.default(obj)
+    return [str(error).removeprefix("webhooks[0].") for error in rules.validate(obj)]
 
 
 @pytest.mark.parametrize(
@@ -40,7 +40,7 @@ def faults(**changes: Any) -> list[str]:
         ({"admissionReviewVersions": []}, "admissionReviewVersions: Required value: must specify one of v1, v1beta1"),
         (
             {"clientConfig": {"url": "http://a"}},
-            f"clientConfig.url: Invalid value: \"http\": 'https' is the only allowed URL scheme{LONG}",
+            f"clientConfig.url: Invalid value: \"http\": 'https' is the only allowed URL scheme{FORMAT_HINT}",
         ),
         (
             {"clientConfig": {"url": "https://a?b"}},
@@ -71,10 +71,10 @@ def faults(**changes: Any) -> list[str]:
         ),
     ],
 )
-def test_each_fault_is_reported(changes: dict[str, Any], fault: str | None) -> None:
-    assert faults(**changes) == ([] if fault is None else [fault])
+def test_each_error_is_reported(changes: dict[str, Any], fault: str | None) -> None:
+    assert webhook_errors(**changes) == ([] if fault is None else [fault])
 
 
 def test_a_condition_that_does_not_compile_is_reported() -> None:
-    (found,) = faults(matchConditions=[{"name": "a", "expression": "object.a +"}])
-    assert found.startswith('matchConditions[0].expression: Invalid value: "object.a +": compilation failed: ERROR: ')
+    (error,) = webhook_errors(matchConditions=[{"name": "a", "expression": "object.a +"}])
+    assert error.startswith('matchConditions[0].expression: Invalid value: "object.a +": compilation failed: ERROR: ')

@@ -6,29 +6,29 @@ from typing import Any
 
 import pytest
 
-from tests.api.making import make
+from tests.api.create_steps import simulate_create
 
 NETWORKING = "networking.k8s.io/v1"
 LABEL = "a lowercase RFC 1123 subdomain must consist of"
 BACKEND = {"service": {"name": "s", "port": {"number": 80}}}
 
 
-def faults(kind: str, spec: dict[str, Any], api_version: str = NETWORKING, **metadata: Any) -> list[str]:
-    _, errors = make({"metadata": {"name": "x", **metadata}, "spec": spec}, api_version, kind)
+def validation_errors(kind: str, spec: dict[str, Any], api_version: str = NETWORKING, **metadata: Any) -> list[str]:
+    _, errors = simulate_create({"metadata": {"name": "x", **metadata}, "spec": spec}, api_version, kind)
     return [str(error) for error in errors]
 
 
-def ingress(**spec: Any) -> list[str]:
-    return faults("Ingress", {"defaultBackend": BACKEND, **spec})
+def ingress_errors(**spec: Any) -> list[str]:
+    return validation_errors("Ingress", {"defaultBackend": BACKEND, **spec})
 
 
-def path(path: str = "/", kind: str = "Prefix", **backend: Any) -> dict[str, Any]:
+def spec_with_path(path: str = "/", kind: str = "Prefix", **backend: Any) -> dict[str, Any]:
     return {"rules": [{"http": {"paths": [{"path": path, "pathType": kind, "backend": backend or BACKEND}]}}]}
 
 
 def test_hosts_and_secrets_of_tls_are_names() -> None:
-    found = ingress(tls=[{"hosts": ["ok.example.com", "*.example.com", "Bad_Host!"], "secretName": "bad name"}])
-    assert [text.partition(LABEL)[0] for text in found] == [
+    errors = ingress_errors(tls=[{"hosts": ["ok.example.com", "*.example.com", "Bad_Host!"], "secretName": "bad name"}])
+    assert [text.partition(LABEL)[0] for text in errors] == [
         'spec.tls[0].hosts[2]: Invalid value: "Bad_Host!": ',
         'spec.tls[0].secretName: Invalid value: "bad name": ',
     ]
@@ -41,34 +41,39 @@ def test_hosts_and_secrets_of_tls_are_names() -> None:
             {"rules": [{"host": "10.0.0.1"}]},
             '[0].host: Invalid value: "10.0.0.1": must be a DNS name, not an IP address',
         ),
-        (path("/a//b"), ".http.paths[0].path: Invalid value: \"/a//b\": must not contain '//'"),
-        (path("/a/.."), ".http.paths[0].path: Invalid value: \"/a/..\": cannot end with '/..'"),
-        (path("a"), '.http.paths[0].path: Invalid value: "a": must be an absolute path'),
+        (spec_with_path("/a//b"), ".http.paths[0].path: Invalid value: \"/a//b\": must not contain '//'"),
+        (spec_with_path("/a/.."), ".http.paths[0].path: Invalid value: \"/a/..\": cannot end with '/..'"),
+        (spec_with_path("a"), '.http.paths[0].path: Invalid value: "a": must be an absolute path'),
         (
-            path(service=BACKEND["service"], resource={"kind": "K", "name": "n"}),
+            spec_with_path(service=BACKEND["service"], resource={"kind": "K", "name": "n"}),
             '.http.paths[0].backend: Invalid value: "": cannot set both resource and service backends',
         ),
         (
-            path(service={"name": "s", "port": {"name": "web", "number": 80}}),
+            spec_with_path(service={"name": "s", "port": {"name": "web", "number": 80}}),
             '.http.paths[0].backend: Invalid value: "": cannot set both port name & port number',
         ),
-        (path(resource={"name": "n"}), ".http.paths[0].backend.resource.kind: Required value"),
+        (spec_with_path(resource={"name": "n"}), ".http.paths[0].backend.resource.kind: Required value"),
     ],
 )
 def test_rules_of_an_ingress(spec: dict[str, Any], text: str) -> None:
-    assert ingress(**spec)[0].removeprefix("spec.rules").removeprefix("[0].http").endswith(text.removeprefix(".http"))
+    assert (
+        ingress_errors(**spec)[0]
+        .removeprefix("spec.rules")
+        .removeprefix("[0].http")
+        .endswith(text.removeprefix(".http"))
+    )
 
 
 def test_a_backend_needs_a_service_or_a_resource() -> None:
-    assert faults("Ingress", {"defaultBackend": {}}) == [
+    assert validation_errors("Ingress", {"defaultBackend": {}}) == [
         'spec.defaultBackend: Invalid value: "": resource or service backend is required'
     ]
 
 
 def test_a_new_ingress_names_one_class() -> None:
     annotations = {"kubernetes.io/ingress.class": "a"}
-    found = faults("Ingress", {"defaultBackend": BACKEND, "ingressClassName": "b"}, annotations=annotations)
-    assert found == [
+    errors = validation_errors("Ingress", {"defaultBackend": BACKEND, "ingressClassName": "b"}, annotations=annotations)
+    assert errors == [
         'annotations.kubernetes.io/ingress.class: Invalid value: "a": '
         "must match `ingressClassName` when both are specified"
     ]
@@ -93,7 +98,7 @@ def test_a_new_ingress_names_one_class() -> None:
     ],
 )
 def test_an_ingress_class(spec: dict[str, Any], text: str) -> None:
-    assert faults("IngressClass", spec) == [text]
+    assert validation_errors("IngressClass", spec) == [text]
 
 
 @pytest.mark.parametrize(
@@ -127,7 +132,7 @@ def test_an_ingress_class(spec: dict[str, Any], text: str) -> None:
     ],
 )
 def test_a_rule_of_a_network_policy(rule: dict[str, Any], text: str) -> None:
-    assert faults("NetworkPolicy", {"podSelector": {}, "ingress": [rule]}) == [f"spec.ingress[0].{text}"]
+    assert validation_errors("NetworkPolicy", {"podSelector": {}, "ingress": [rule]}) == [f"spec.ingress[0].{text}"]
 
 
 @pytest.mark.parametrize(
@@ -139,15 +144,15 @@ def test_a_rule_of_a_network_policy(rule: dict[str, Any], text: str) -> None:
     ],
 )
 def test_a_service_range(cidrs: list[str], text: str) -> None:
-    (found,) = faults("ServiceCIDR", {"cidrs": cidrs})
-    assert text in found
+    (error,) = validation_errors("ServiceCIDR", {"cidrs": cidrs})
+    assert text in error
 
 
 def test_an_address_object_is_named_after_its_address() -> None:
     parent = {"resource": "services", "namespace": "default", "name": "s"}
-    assert not faults("IPAddress", {"parentRef": parent}, name="10.0.0.1")
-    assert "must be a valid IP address" in faults("IPAddress", {"parentRef": parent}, name="x")[0]
-    assert faults("IPAddress", {}, name="10.0.0.1") == ["spec.parentRef: Required value"]
+    assert not validation_errors("IPAddress", {"parentRef": parent}, name="10.0.0.1")
+    assert "must be a valid IP address" in validation_errors("IPAddress", {"parentRef": parent}, name="x")[0]
+    assert validation_errors("IPAddress", {}, name="10.0.0.1") == ["spec.parentRef: Required value"]
 
 
 @pytest.mark.parametrize(
@@ -163,5 +168,5 @@ def test_an_address_object_is_named_after_its_address() -> None:
 )
 def test_an_endpoint_slice(fields: dict[str, Any], text: str) -> None:
     body = {"metadata": {"name": "x"}, "addressType": "IPv4", "endpoints": [], **fields}
-    (found,) = make(body, "discovery.k8s.io/v1", "EndpointSlice")[1]
-    assert text in str(found)
+    (error,) = simulate_create(body, "discovery.k8s.io/v1", "EndpointSlice")[1]
+    assert text in str(error)

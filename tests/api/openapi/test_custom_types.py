@@ -37,8 +37,8 @@ def widget(**spec: Any) -> dict[str, Any]:
 
 
 def test_an_object_that_fits_is_kept_as_it_is() -> None:
-    given = widget(size=1, port="http", free={"a": {"b": []}}, labels={"a": ""}, parts=[{"name": ""}])
-    assert check_and_prune(given, TYPE).obj is given
+    obj = widget(size=1, port="http", free={"a": {"b": []}}, labels={"a": ""}, parts=[{"name": ""}])
+    assert check_and_prune(obj, TYPE).obj is obj
 
 
 def test_unknown_fields_are_pruned_and_named() -> None:
@@ -48,9 +48,9 @@ def test_unknown_fields_are_pruned_and_named() -> None:
 
 
 def test_wrong_types_are_left_to_the_schema_validator() -> None:
-    given = widget(size="large", parts="none", labels=[1], free=None)
-    outcome = check_and_prune(given, TYPE)
-    assert outcome.obj is given
+    obj = widget(size="large", parts="none", labels=[1], free=None)
+    outcome = check_and_prune(obj, TYPE)
+    assert outcome.obj is obj
     assert outcome.errors == []
 
 
@@ -65,7 +65,7 @@ def test_embedded_objects_have_metadata() -> None:
     assert outcome.obj == widget(template={"kind": "A", "metadata": {"name": "a"}})
 
 
-def test_merge_facts_and_defaults_are_known() -> None:
+def test_merge_metadata_and_defaults_are_known() -> None:
     spec = TYPE.fields["spec"].type
     assert (spec.fields["parts"].list_type, spec.fields["parts"].list_map_keys) == ("map", ("name",))
     assert spec.fields["size"].default == 3
@@ -76,7 +76,7 @@ def test_merge_facts_and_defaults_are_known() -> None:
 def test_a_list_can_keep_the_unknown_fields_of_its_elements() -> None:
     """One level deep: declared fields of an element are pruned by their own schema."""
     inner = {"type": "object", "properties": {"a": {"type": "object", "properties": {"b": {"type": "string"}}}}}
-    given = {
+    schema = {
         "type": "object",
         "properties": {
             "free": {"type": "array", "x-kubernetes-preserve-unknown-fields": True, "items": inner},
@@ -84,5 +84,5 @@ def test_a_list_can_keep_the_unknown_fields_of_its_elements() -> None:
         },
     }
     items = [{"x": 1, "a": {"b": "c", "y": 2}}]
-    outcome = check_and_prune({"free": items, "plain": items}, build_type_from_openapi(given))
+    outcome = check_and_prune({"free": items, "plain": items}, build_type_from_openapi(schema))
     assert outcome.obj == {"free": [{"x": 1, "a": {"b": "c"}}], "plain": [{"a": {"b": "c"}}]}

@@ -27,23 +27,23 @@ KIND = ("example.com", "v1", "Widget")
 
 
 @cache
-def document(path: str) -> dict[str, Any]:
-    made = build_openapi_v3(path, RESOURCES)
-    assert made is not None
-    return made
+def v3_document(path: str) -> dict[str, Any]:
+    document = build_openapi_v3(path, RESOURCES)
+    assert document is not None
+    return document
 
 
 @cache
-def second() -> dict[str, Any]:
+def v2_document() -> dict[str, Any]:
     return build_openapi_v2(RESOURCES)
 
 
-def custom(schema: dict[str, Any] | None, version: int = 3) -> dict[str, Any]:
+def custom_kind_document(schema: dict[str, Any] | None, version: int = 3) -> dict[str, Any]:
     if version == 2:
         return build_openapi_v2([WIDGETS], {KIND: schema})
-    made = build_openapi_v3("apis/example.com/v1", [WIDGETS], {KIND: schema})
-    assert made is not None
-    return made
+    document = build_openapi_v3("apis/example.com/v1", [WIDGETS], {KIND: schema})
+    assert document is not None
+    return document
 
 
 def test_the_root_leads_to_every_group_and_version() -> None:
@@ -64,43 +64,45 @@ def test_what_is_not_served_has_no_document() -> None:
 
 @pytest.mark.parametrize("path", sorted(build_openapi_v3_index(RESOURCES)["paths"]))
 def test_every_reference_of_a_document_leads_somewhere(path: str) -> None:
-    text = orjson.dumps(document(path)).decode()
-    wanted = set(re.findall(r"#/components/schemas/([\w.-]+)", text))
-    assert wanted <= document(path)["components"]["schemas"].keys()
+    text = orjson.dumps(v3_document(path)).decode()
+    references = set(re.findall(r"#/components/schemas/([\w.-]+)", text))
+    assert references <= v3_document(path)["components"]["schemas"].keys()
 
 
 def test_every_reference_of_version_2_leads_somewhere() -> None:
-    text = orjson.dumps(second()).decode()
-    assert set(re.findall(r"#/definitions/([\w.-]+)", text)) <= second()["definitions"].keys()
+    text = orjson.dumps(v2_document()).decode()
+    assert set(re.findall(r"#/definitions/([\w.-]+)", text)) <= v2_document()["definitions"].keys()
     assert "#/components" not in text
 
 
 def test_operations_have_names_of_their_own() -> None:
-    for found in (document("api/v1"), second()):
-        items = found["paths"].values()
-        names = [each["operationId"] for item in items for method, each in item.items() if method != "parameters"]
+    for document in (v3_document("api/v1"), v2_document()):
+        items = document["paths"].values()
+        names = [
+            operation["operationId"] for item in items for method, operation in item.items() if method != "parameters"
+        ]
         assert len(names) == len(set(names))
 
 
 def test_a_patch_tells_kubectl_that_the_server_validates() -> None:
-    patch = document("apis/apps/v1")["paths"]["/apis/apps/v1/namespaces/{namespace}/deployments/{name}"]["patch"]
+    patch = v3_document("apis/apps/v1")["paths"]["/apis/apps/v1/namespaces/{namespace}/deployments/{name}"]["patch"]
     assert patch["x-kubernetes-group-version-kind"] == {"group": "apps", "version": "v1", "kind": "Deployment"}
-    assert "fieldValidation" in [each["name"] for each in patch["parameters"]]
+    assert "fieldValidation" in [parameter["name"] for parameter in patch["parameters"]]
     assert "application/strategic-merge-patch+json" in patch["requestBody"]["content"]
     assert patch["operationId"] == "patchAppsV1NamespacedDeployment"
 
 
 def test_subresources_have_the_kind_of_their_body() -> None:
-    paths = document("api/v1")["paths"]
+    paths = v3_document("api/v1")["paths"]
     eviction = paths["/api/v1/namespaces/{namespace}/pods/{name}/eviction"]["post"]
     assert eviction["requestBody"]["content"]["*/*"]["schema"]["$ref"].endswith("policy.v1.Eviction")
     log = paths["/api/v1/namespaces/{namespace}/pods/{name}/log"]["get"]
-    assert "tailLines" in [each["name"] for each in log["parameters"]]
+    assert "tailLines" in [parameter["name"] for parameter in log["parameters"]]
     assert "/api/v1/namespaces/{namespace}/pods/{name}/proxy/{path}" in paths
 
 
-def test_components_carry_types_requirements_and_merge_facts() -> None:
-    schemas = document("api/v1")["components"]["schemas"]
+def test_components_carry_types_requirements_and_merge_metadata() -> None:
+    schemas = v3_document("api/v1")["components"]["schemas"]
     spec = schemas["io.k8s.api.core.v1.PodSpec"]
     assert spec["required"] == ["containers"]
     assert spec["properties"]["containers"] == {
@@ -121,12 +123,12 @@ def test_components_carry_types_requirements_and_merge_facts() -> None:
 
 def test_the_two_versions_differ_where_their_words_do() -> None:
     name = "io.k8s.apimachinery.pkg.api.resource.Quantity"
-    assert document("api/v1")["components"]["schemas"][name] == {"oneOf": [{"type": "string"}, {"type": "number"}]}
-    assert second()["definitions"][name] == {"type": "string"}
+    assert v3_document("api/v1")["components"]["schemas"][name] == {"oneOf": [{"type": "string"}, {"type": "number"}]}
+    assert v2_document()["definitions"][name] == {"type": "string"}
 
 
 def test_version_2_says_bodies_and_parameters_in_its_own_way() -> None:
-    create = second()["paths"]["/api/v1/namespaces/{namespace}/pods"]["post"]
+    create = v2_document()["paths"]["/api/v1/namespaces/{namespace}/pods"]["post"]
     body = create["parameters"][0]
     assert body == {
         "name": "body",
@@ -135,11 +137,13 @@ def test_version_2_says_bodies_and_parameters_in_its_own_way() -> None:
         "required": True,
     }
     assert create["responses"]["201"]["schema"]["$ref"] == "#/definitions/io.k8s.api.core.v1.Pod"
-    assert all("type" in each for each in create["parameters"][1:])
+    assert all("type" in parameter for parameter in create["parameters"][1:])
 
 
 def test_a_custom_kind_is_published_with_metadata_and_a_list() -> None:
-    schemas = custom({"type": "object", "properties": {"spec": {"type": "string"}}})["components"]["schemas"]
+    schemas = custom_kind_document({"type": "object", "properties": {"spec": {"type": "string"}}})["components"][
+        "schemas"
+    ]
     widget = schemas["com.example.v1.Widget"]
     assert set(widget["properties"]) == {"apiVersion", "kind", "metadata", "spec"}
     assert widget["x-kubernetes-group-version-kind"] == [{"group": "example.com", "version": "v1", "kind": "Widget"}]
@@ -147,16 +151,16 @@ def test_a_custom_kind_is_published_with_metadata_and_a_list() -> None:
 
 
 def test_a_custom_kind_has_no_strategic_patch() -> None:
-    paths = custom(None)["paths"]
+    paths = custom_kind_document(None)["paths"]
     patch = paths["/apis/example.com/v1/namespaces/{namespace}/widgets/{name}"]["patch"]
     assert "application/strategic-merge-patch+json" not in patch["requestBody"]["content"]
     assert "/apis/example.com/v1/namespaces/{namespace}/widgets/{name}/status" in paths
 
 
 def test_a_custom_kind_without_schema_is_any_object() -> None:
-    for version, place in ((2, "definitions"), (3, "components")):
-        found = custom(None, version)[place]
-        widget = (found["schemas"] if version == 3 else found)["com.example.v1.Widget"]
+    for version, section_name in ((2, "definitions"), (3, "components")):
+        section = custom_kind_document(None, version)[section_name]
+        widget = (section["schemas"] if version == 3 else section)["com.example.v1.Widget"]
         assert widget["type"] == "object"
         assert "properties" not in widget
 
@@ -168,8 +172,10 @@ def test_version_2_drops_what_it_cannot_say_of_a_custom_kind() -> None:
         "free": {"type": "object", "x-kubernetes-preserve-unknown-fields": True},
     }
     spec = {"type": "object", "required": ["choice", "nullable"], "properties": properties}
-    found = custom({"type": "object", "properties": {"spec": spec}}, 2)["definitions"]["com.example.v1.Widget"]
-    assert found["properties"]["spec"] == {
+    widget = custom_kind_document({"type": "object", "properties": {"spec": spec}}, 2)["definitions"][
+        "com.example.v1.Widget"
+    ]
+    assert widget["properties"]["spec"] == {
         "type": "object",
         "required": ["choice"],
         "properties": {
@@ -181,15 +187,15 @@ def test_version_2_drops_what_it_cannot_say_of_a_custom_kind() -> None:
 
 
 def test_version_2_of_a_custom_kind_with_unknown_fields_says_nothing_of_its_fields() -> None:
-    given = {"type": "object", "x-kubernetes-preserve-unknown-fields": True, "properties": {"a": {"type": "string"}}}
-    assert "properties" not in custom(given, 2)["definitions"]["com.example.v1.Widget"]
+    schema = {"type": "object", "x-kubernetes-preserve-unknown-fields": True, "properties": {"a": {"type": "string"}}}
+    assert "properties" not in custom_kind_document(schema, 2)["definitions"]["com.example.v1.Widget"]
 
 
 def test_type_and_metadata_of_a_custom_kind_have_the_descriptions_of_kubernetes() -> None:
     inner = {"type": "object", "x-kubernetes-embedded-resource": True, "required": ["kind"]}
-    for version, place in ((2, "definitions"), (3, "components")):
-        found = custom({"type": "object", "properties": {"inner": inner}}, version)[place]
-        widget = (found["schemas"] if version == 3 else found)["com.example.v1.Widget"]["properties"]
+    for version, section_name in ((2, "definitions"), (3, "components")):
+        section = custom_kind_document({"type": "object", "properties": {"inner": inner}}, version)[section_name]
+        widget = (section["schemas"] if version == 3 else section)["com.example.v1.Widget"]["properties"]
         assert widget["apiVersion"]["description"].startswith("APIVersion defines the versioned schema of this")
         assert widget["kind"]["description"].startswith("Kind is a string value representing the REST resource")
         assert widget["metadata"]["description"].startswith("Standard object's metadata. More info: https://")
@@ -199,9 +205,9 @@ def test_type_and_metadata_of_a_custom_kind_have_the_descriptions_of_kubernetes(
 
 def test_the_fields_of_metadata_are_described_in_both_versions() -> None:
     resources = load_schema().resources
-    third = build_openapi_v3("api/v1", resources)
-    assert third is not None
-    schemas = (third["components"]["schemas"], build_openapi_v2(resources)["definitions"])
-    for fields in [found["io.k8s.apimachinery.pkg.apis.meta.v1.ObjectMeta"]["properties"] for found in schemas]:
+    document = build_openapi_v3("api/v1", resources)
+    assert document is not None
+    schemas = (document["components"]["schemas"], build_openapi_v2(resources)["definitions"])
+    for fields in [section["io.k8s.apimachinery.pkg.apis.meta.v1.ObjectMeta"]["properties"] for section in schemas]:
         assert all(field["description"] for field in fields.values())
     assert schemas[0]["io.k8s.apimachinery.pkg.apis.meta.v1.ObjectMeta"]["properties"]["labels"]["type"] == "object"

@@ -18,75 +18,75 @@ def swagger() -> dict[str, Any]:
 
 
 @cache
-def written() -> bytes:
+def encoded_swagger() -> bytes:
     return encode_document(swagger())
 
 
-def fields(message: bytes) -> dict[int, list[Any]]:
+def decode_fields(message: bytes) -> dict[int, list[Any]]:
     """Decodes a message without a schema: field number -> values in order."""
-    found: dict[int, list[Any]] = {}
-    at = 0
-    while at < len(message):
-        key, at = _varint(message, at)
-        value, at = _varint(message, at)
+    values_by_number: dict[int, list[Any]] = {}
+    offset = 0
+    while offset < len(message):
+        key, offset = _read_varint(message, offset)
+        value, offset = _read_varint(message, offset)
         if key & 7 == 2:
-            content = message[at : at + value]
-            at += value
-            found.setdefault(key >> 3, []).append(content)
+            content = message[offset : offset + value]
+            offset += value
+            values_by_number.setdefault(key >> 3, []).append(content)
         else:
-            assert key & 7 == 0, f"wire type {key & 7} at {at}"
-            found.setdefault(key >> 3, []).append(value)
-    return found
+            assert key & 7 == 0, f"wire type {key & 7} at {offset}"
+            values_by_number.setdefault(key >> 3, []).append(value)
+    return values_by_number
 
 
-def _varint(message: bytes, at: int) -> tuple[int, int]:
+def _read_varint(message: bytes, offset: int) -> tuple[int, int]:
     value = shift = 0
     while True:
-        byte = message[at]
-        at += 1
+        byte = message[offset]
+        offset += 1
         value |= (byte & 0x7F) << shift
         shift += 7
         if byte < 0x80:
-            return value, at
+            return value, offset
 
 
-def pairs(content: bytes) -> dict[str, dict[int, list[Any]]]:
-    return {one[1][0].decode(): fields(one[2][0]) for one in map(fields, fields(content)[1])}
+def decode_named_pairs(content: bytes) -> dict[str, dict[int, list[Any]]]:
+    return {pair[1][0].decode(): decode_fields(pair[2][0]) for pair in map(decode_fields, decode_fields(content)[1])}
 
 
-def definitions() -> dict[str, dict[int, list[Any]]]:
-    return pairs(fields(written())[9][0])
+def decode_definitions() -> dict[str, dict[int, list[Any]]]:
+    return decode_named_pairs(decode_fields(encoded_swagger())[9][0])
 
 
-def paths() -> dict[str, dict[int, list[Any]]]:
-    listed = fields(fields(written())[8][0])[2]
-    return {one[1][0].decode(): fields(one[2][0]) for one in map(fields, listed)}
+def decode_paths() -> dict[str, dict[int, list[Any]]]:
+    listed = decode_fields(decode_fields(encoded_swagger())[8][0])[2]
+    return {pair[1][0].decode(): decode_fields(pair[2][0]) for pair in map(decode_fields, listed)}
 
 
 def test_every_definition_and_path_is_there_under_its_name() -> None:
-    assert list(definitions()) == list(swagger()["definitions"])
-    assert list(paths()) == list(swagger()["paths"])
-    assert fields(written())[1] == [b"2.0"]
+    assert list(decode_definitions()) == list(swagger()["definitions"])
+    assert list(decode_paths()) == list(swagger()["paths"])
+    assert decode_fields(encoded_swagger())[1] == [b"2.0"]
 
 
 def test_a_list_says_what_its_items_are_and_which_kind_it_is() -> None:
-    pod_list = definitions()["io.k8s.api.core.v1.PodList"]
-    items = pairs(pod_list[25][0])["items"]
-    assert fields(items[22][0])[1] == [b"array"]
-    reference = fields(fields(items[23][0])[1][0])
+    pod_list = decode_definitions()["io.k8s.api.core.v1.PodList"]
+    items = decode_named_pairs(pod_list[25][0])["items"]
+    assert decode_fields(items[22][0])[1] == [b"array"]
+    reference = decode_fields(decode_fields(items[23][0])[1][0])
     assert reference[1] == [b"#/definitions/io.k8s.api.core.v1.Pod"]
-    extension = fields(pod_list[31][0])
+    extension = decode_fields(pod_list[31][0])
     assert extension[1] == [b"x-kubernetes-group-version-kind"]
-    assert fields(extension[2][0])[2] == [b'[{"group":"","version":"v1","kind":"PodList"}]']
+    assert decode_fields(extension[2][0])[2] == [b'[{"group":"","version":"v1","kind":"PodList"}]']
 
 
 def test_an_operation_says_its_parameters_where_they_are() -> None:
-    path = paths()["/api/v1/namespaces/{namespace}/pods/{name}"]
-    patch = fields(path[8][0])
+    path = decode_paths()["/api/v1/namespaces/{namespace}/pods/{name}"]
+    patch = decode_fields(path[8][0])
     assert patch[5] == [b"patchCoreV1NamespacedPod"]
-    parameters = [fields(fields(each)[1][0]) for each in patch[8]]
-    assert fields(parameters[0][1][0])[2] == [b"body"]
-    query = fields(fields(parameters[1][2][0])[3][0])
+    parameters = [decode_fields(decode_fields(parameter)[1][0]) for parameter in patch[8]]
+    assert decode_fields(parameters[0][1][0])[2] == [b"body"]
+    query = decode_fields(decode_fields(parameters[1][2][0])[3][0])
     assert (query[2], query[4]) == ([b"query"], [b"dryRun"])
 
 

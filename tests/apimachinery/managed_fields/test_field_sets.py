@@ -21,7 +21,7 @@ KEYS = st.sampled_from(["f:a", "f:b", 'k:{"name":"x"}', 'v:"y"'])
 PATHS = st.sets(st.lists(KEYS, min_size=1, max_size=3).map(tuple), max_size=6)
 
 
-def tree(members: set[tuple[str, ...]]) -> dict[str, Any]:
+def build_field_set(members: set[tuple[str, ...]]) -> dict[str, Any]:
     result: dict[str, Any] = {}
     for path in members:
         node: dict[str, Any] = {}
@@ -33,18 +33,18 @@ def tree(members: set[tuple[str, ...]]) -> dict[str, Any]:
 
 @given(PATHS, PATHS)
 def test_sets_of_fields_behave_as_sets_of_paths(left: set[tuple[str, ...]], right: set[tuple[str, ...]]) -> None:
-    one, two = tree(left), tree(right)
-    assert set(iter_member_paths(union(one, two))) == left | right
-    assert set(iter_member_paths(difference(one, two))) == left - right
-    assert set(iter_member_paths(intersection(one, two))) == left & right
+    left_set, right_set = build_field_set(left), build_field_set(right)
+    assert set(iter_member_paths(union(left_set, right_set))) == left | right
+    assert set(iter_member_paths(difference(left_set, right_set))) == left - right
+    assert set(iter_member_paths(intersection(left_set, right_set))) == left & right
 
 
 @given(PATHS, PATHS)
 def test_without_also_removes_the_descendants_of_a_member(
     left: set[tuple[str, ...]], right: set[tuple[str, ...]]
 ) -> None:
-    kept = {path for path in left if not any(path[: len(gone)] == gone for gone in right)}
-    assert set(iter_member_paths(remove_subtrees(tree(left), tree(right)))) == kept
+    remaining = {path for path in left if not any(path[: len(removed)] == removed for removed in right)}
+    assert set(iter_member_paths(remove_subtrees(build_field_set(left), build_field_set(right)))) == remaining
 
 
 def test_paths_read_as_structured_merge_diff_writes_them() -> None:
@@ -55,6 +55,6 @@ def test_paths_read_as_structured_merge_diff_writes_them() -> None:
 
 def test_a_set_is_written_in_the_order_of_kubernetes() -> None:
     ports = ['k:{"port":443}', 'k:{"port":80}']
-    found = sort_field_set({"v:x": {}, ports[0]: {}, ports[1]: {"f:name": {}, ".": {}, "f:image": {}}, "f:b": {}})
-    assert list(found) == ["f:b", ports[1], ports[0], "v:x"]
-    assert list(found[ports[1]]) == [".", "f:image", "f:name"]
+    ordered = sort_field_set({"v:x": {}, ports[0]: {}, ports[1]: {"f:name": {}, ".": {}, "f:image": {}}, "f:b": {}})
+    assert list(ordered) == ["f:b", ports[1], ports[0], "v:x"]
+    assert list(ordered[ports[1]]) == [".", "f:image", "f:name"]

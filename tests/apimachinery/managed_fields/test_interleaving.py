@@ -20,6 +20,6 @@ from orchestrator.apimachinery.managed_fields.interleaving import interleave
 def test_shared_elements_keep_the_applied_order_and_live_ones_precede_their_successor(
     live: str, applied: str, merged: str
 ) -> None:
-    wanted = dict.fromkeys(applied.lower())
-    found = interleave([(one, one) for one in live], list(wanted), str.upper, wanted)
-    assert "".join(found) == merged
+    applied_keys = dict.fromkeys(applied.lower())
+    elements = interleave([(key, key) for key in live], list(applied_keys), str.upper, applied_keys)
+    assert "".join(elements) == merged

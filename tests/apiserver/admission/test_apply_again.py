@@ -48,7 +48,7 @@ def manifest(spec: dict[str, Any]) -> dict[str, Any]:
     }
 
 
-async def furnish(api: ApiServerHarness) -> None:
+async def create_priority_class_and_limit_range(api: ApiServerHarness) -> None:
     await api.create("priorityclasses", {"metadata": {"name": "high"}, "value": 7, "preemptionPolicy": "Never"})
     limits = {"type": "Container", "default": {"memory": "1Gi"}, "defaultRequest": {"cpu": "10m"}}
     await api.create("limitranges", {"metadata": {"name": "l"}, "spec": {"limits": [limits]}})
@@ -57,7 +57,7 @@ async def furnish(api: ApiServerHarness) -> None:
 @pytest.mark.parametrize("spec", SPECS.values(), ids=SPECS)
 async def test_server_side_apply_of_the_same_pod_changes_nothing(spec: dict[str, Any]) -> None:
     async with start_api_server() as api:
-        await furnish(api)
+        await create_priority_class_and_limit_range(api)
         options = Options(field_manager="me")
         first = await api.patch("pods", "p", manifest(spec), PatchType.APPLY, options=options)
         again = await api.patch("pods", "p", manifest(spec), PatchType.APPLY, options=options)
@@ -69,7 +69,7 @@ async def test_server_side_apply_of_the_same_pod_changes_nothing(spec: dict[str,
 async def test_the_patch_of_a_client_that_applies_the_same_pod_changes_nothing(spec: dict[str, Any]) -> None:
     """kubectl sends the fields of the manifest that differ from the stored object; here it is all of them."""
     async with start_api_server() as api:
-        await furnish(api)
+        await create_priority_class_and_limit_range(api)
         first = await api.create("pods", manifest(spec))
         again = await api.patch("pods", "p", {"spec": manifest(spec)["spec"]}, PatchType.STRATEGIC)
         assert (first.code, again.code) == (201, 200), body_of(again)
@@ -78,7 +78,7 @@ async def test_the_patch_of_a_client_that_applies_the_same_pod_changes_nothing(s
 
 async def test_an_update_keeps_the_priority_that_its_class_gave() -> None:
     async with start_api_server() as api:
-        await furnish(api)
+        await create_priority_class_and_limit_range(api)
         created = body_of(await api.create("pods", manifest({"priorityClassName": "high"})))
         for field in ("priority", "preemptionPolicy"):
             del created["spec"][field]
@@ -90,5 +90,5 @@ async def test_a_toleration_that_a_user_set_cannot_be_removed() -> None:
     async with start_api_server() as api:
         created = body_of(await api.create("pods", manifest({"tolerations": [{"key": "busy", "operator": "Exists"}]})))
         created["spec"]["tolerations"] = []
-        answer = body_of(await api.update("pods", created))
-        assert "existing toleration can not be modified except its tolerationSeconds" in answer["message"]
+        status = body_of(await api.update("pods", created))
+        assert "existing toleration can not be modified except its tolerationSeconds" in status["message"]

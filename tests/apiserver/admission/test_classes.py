@@ -16,27 +16,29 @@ RESIZE = (
 )
 
 
-async def make(api: ApiServerHarness, group: str, plural: str, body: dict[str, Any]) -> Response:
+async def create_object(api: ApiServerHarness, group: str, plural: str, body: dict[str, Any]) -> Response:
     namespace = "default" if plural == "ingresses" else ""
     return await api.ask(Request(Verb.CREATE, Target(group, "v1", plural, namespace), encode(body)))
 
 
-async def runtime_class(api: ApiServerHarness, **fields: Any) -> None:
-    made = await make(api, "node.k8s.io", "runtimeclasses", {"metadata": {"name": "vm"}, "handler": "vm", **fields})
-    assert made.code == 201, body_of(made)
+async def create_runtime_class(api: ApiServerHarness, **fields: Any) -> None:
+    response = await create_object(
+        api, "node.k8s.io", "runtimeclasses", {"metadata": {"name": "vm"}, "handler": "vm", **fields}
+    )
+    assert response.code == 201, body_of(response)
 
 
 async def test_a_pod_cannot_name_a_runtime_class_that_does_not_exist() -> None:
     async with start_api_server() as api:
-        answer = body_of(await api.create("pods", pod("p", runtimeClassName="none")))
-        assert answer["message"] == 'pods "p" is forbidden: pod rejected: RuntimeClass "none" not found'
+        status = body_of(await api.create("pods", pod("p", runtimeClassName="none")))
+        assert status["message"] == 'pods "p" is forbidden: pod rejected: RuntimeClass "none" not found'
 
 
 async def test_a_pod_gets_the_overhead_and_the_scheduling_of_its_runtime_class() -> None:
     async with start_api_server() as api:
         toleration = {"key": "vm", "operator": "Exists", "effect": "NoSchedule"}
         scheduling = {"nodeSelector": {"vm": "yes"}, "tolerations": [toleration]}
-        await runtime_class(api, overhead={"podFixed": {"cpu": "250m"}}, scheduling=scheduling)
+        await create_runtime_class(api, overhead={"podFixed": {"cpu": "250m"}}, scheduling=scheduling)
         spec = body_of(await api.create("pods", pod("p", runtimeClassName="vm", nodeSelector={"a": "b"})))["spec"]
         assert (spec["overhead"], spec["nodeSelector"]) == ({"cpu": "250m"}, {"a": "b", "vm": "yes"})
         assert toleration in spec["tolerations"]
@@ -70,16 +72,16 @@ async def test_a_pod_gets_the_overhead_and_the_scheduling_of_its_runtime_class()
 async def test_a_pod_cannot_contradict_its_runtime_class(overhead: Any, spec: dict[str, Any], why: str) -> None:
     async with start_api_server() as api:
         fields = {} if overhead is None else {"overhead": overhead}
-        await runtime_class(api, scheduling={"nodeSelector": {"vm": "yes"}}, **fields)
-        answer = await api.create("pods", pod("p", **spec))
-        assert (answer.code, body_of(answer)["message"]) == (403, f'pods "p" is forbidden: {why}')
+        await create_runtime_class(api, scheduling={"nodeSelector": {"vm": "yes"}}, **fields)
+        response = await api.create("pods", pod("p", **spec))
+        assert (response.code, body_of(response)["message"]) == (403, f'pods "p" is forbidden: {why}')
 
 
 async def test_the_same_overhead_in_other_words_is_no_contradiction() -> None:
     async with start_api_server() as api:
-        await runtime_class(api, overhead={"podFixed": {"cpu": "1"}})
-        answer = await api.create("pods", pod("p", runtimeClassName="vm", overhead={"cpu": "1000m"}))
-        assert answer.code == 201
+        await create_runtime_class(api, overhead={"podFixed": {"cpu": "1"}})
+        response = await api.create("pods", pod("p", runtimeClassName="vm", overhead={"cpu": "1000m"}))
+        assert response.code == 201
 
 
 async def test_a_runtime_class_is_validated() -> None:
@@ -90,20 +92,20 @@ async def test_a_runtime_class_is_validated() -> None:
             "overhead": {"podFixed": {"cpu": "-1"}},
             "scheduling": {"nodeSelector": {"a b": "c"}, "tolerations": [{"operator": "Equal"}]},
         }
-        answer = body_of(await make(api, "node.k8s.io", "runtimeclasses", body))
-        fields = [cause["field"] for cause in answer["details"]["causes"]]
+        status = body_of(await create_object(api, "node.k8s.io", "runtimeclasses", body))
+        fields = [cause["field"] for cause in status["details"]["causes"]]
         assert fields == ["overhead.limits[cpu]", "scheduling.nodeSelector", "scheduling.tolerations[0].operator"]
 
 
 def test_a_toleration_that_another_covers_is_left_out() -> None:
-    every = {"operator": "Exists"}
-    one = {"key": "a", "operator": "Exists", "effect": "NoExecute", "tolerationSeconds": 5}
-    longer = {**one, "tolerationSeconds": 9}
+    universal = {"operator": "Exists"}
+    short = {"key": "a", "operator": "Exists", "effect": "NoExecute", "tolerationSeconds": 5}
+    longer = {**short, "tolerationSeconds": 9}
     equal = {"key": "a", "operator": "Equal", "value": "b", "effect": "NoExecute"}
-    assert merge_tolerations([one, every]) == [every]
-    assert merge_tolerations([one, longer]) == [longer]
-    assert merge_tolerations([one, dict(one)]) == [one]
-    assert merge_tolerations([one, equal]) == [one, equal]
+    assert merge_tolerations([short, universal]) == [universal]
+    assert merge_tolerations([short, longer]) == [longer]
+    assert merge_tolerations([short, dict(short)]) == [short]
+    assert merge_tolerations([short, equal]) == [short, equal]
 
 
 def ingress(**spec: Any) -> dict[str, Any]:
@@ -111,20 +113,20 @@ def ingress(**spec: Any) -> dict[str, Any]:
     return {"metadata": {"name": "i"}, "spec": {"defaultBackend": backend, **spec}}
 
 
-async def ingress_class(api: ApiServerHarness, name: str, default: str) -> None:
+async def create_ingress_class(api: ApiServerHarness, name: str, default: str) -> None:
     metadata = {"name": name, "annotations": {DEFAULT_INGRESS: default}}
     body = {"metadata": metadata, "spec": {"controller": "example.com/c"}}
-    assert (await make(api, "networking.k8s.io", "ingressclasses", body)).code == 201
+    assert (await create_object(api, "networking.k8s.io", "ingressclasses", body)).code == 201
 
 
 async def test_an_ingress_without_class_gets_the_newest_default_one() -> None:
     async with start_api_server() as api:
-        await ingress_class(api, "old", "true")
+        await create_ingress_class(api, "old", "true")
         await api.system.clock.sleep(2)
         for name, default in (("newer", "true"), ("new", "true"), ("none", "false")):
-            await ingress_class(api, name, default)
-        made = body_of(await make(api, "networking.k8s.io", "ingresses", ingress()))
-        assert made["spec"]["ingressClassName"] == "new"
+            await create_ingress_class(api, name, default)
+        created = body_of(await create_object(api, "networking.k8s.io", "ingresses", ingress()))
+        assert created["spec"]["ingressClassName"] == "new"
 
 
 @pytest.mark.parametrize(
@@ -132,46 +134,46 @@ async def test_an_ingress_without_class_gets_the_newest_default_one() -> None:
 )
 async def test_an_ingress_keeps_the_class_that_it_names(spec: dict[str, Any], annotations: dict[str, str]) -> None:
     async with start_api_server() as api:
-        await ingress_class(api, "default", "true")
+        await create_ingress_class(api, "default", "true")
         body = ingress(**spec)
         body["metadata"]["annotations"] = annotations
-        made = body_of(await make(api, "networking.k8s.io", "ingresses", body))
-        assert made["spec"].get("ingressClassName") == spec.get("ingressClassName")
+        created = body_of(await create_object(api, "networking.k8s.io", "ingresses", body))
+        assert created["spec"].get("ingressClassName") == spec.get("ingressClassName")
 
 
-async def claim(api: ApiServerHarness, phase: str = "Bound", **storage_class: Any) -> dict[str, Any]:
+async def create_claim(api: ApiServerHarness, phase: str = "Bound", **storage_class: Any) -> dict[str, Any]:
     body = {"metadata": {"name": "fast"}, "provisioner": "example.com/p", **storage_class}
-    await make(api, "storage.k8s.io", "storageclasses", body)
+    await create_object(api, "storage.k8s.io", "storageclasses", body)
     resources = {"requests": {"storage": "1Gi"}}
     spec = {"accessModes": ["ReadWriteOnce"], "resources": resources, "storageClassName": "fast", "volumeName": "v"}
-    made = body_of(await api.create("persistentvolumeclaims", {"metadata": {"name": "c"}, "spec": spec}))
-    made["status"] = {"phase": phase}
-    bound: dict[str, Any] = body_of(await api.update("persistentvolumeclaims", made, "status"))
+    created = body_of(await api.create("persistentvolumeclaims", {"metadata": {"name": "c"}, "spec": spec}))
+    created["status"] = {"phase": phase}
+    bound: dict[str, Any] = body_of(await api.update("persistentvolumeclaims", created, "status"))
     return bound
 
 
-def larger(size: str) -> dict[str, Any]:
+def resize_patch(size: str) -> dict[str, Any]:
     return {"spec": {"resources": {"requests": {"storage": size}}}}
 
 
 @pytest.mark.parametrize("allowed", [None, False])
 async def test_a_claim_grows_only_where_its_class_allows_it(allowed: bool | None) -> None:
     async with start_api_server() as api:
-        await claim(api, **({} if allowed is None else {"allowVolumeExpansion": allowed}))
-        answer = body_of(await api.patch("persistentvolumeclaims", "c", larger("2Gi")))
-        assert answer["message"] == f'persistentvolumeclaims "c" is forbidden: {RESIZE}'
-        assert (await api.patch("persistentvolumeclaims", "c", larger("1024Mi"))).code == 200
+        await create_claim(api, **({} if allowed is None else {"allowVolumeExpansion": allowed}))
+        status = body_of(await api.patch("persistentvolumeclaims", "c", resize_patch("2Gi")))
+        assert status["message"] == f'persistentvolumeclaims "c" is forbidden: {RESIZE}'
+        assert (await api.patch("persistentvolumeclaims", "c", resize_patch("1024Mi"))).code == 200
 
 
 async def test_a_bound_claim_of_an_expandable_class_grows() -> None:
     async with start_api_server() as api:
-        await claim(api, allowVolumeExpansion=True)
-        grown = body_of(await api.patch("persistentvolumeclaims", "c", larger("2Gi")))
+        await create_claim(api, allowVolumeExpansion=True)
+        grown = body_of(await api.patch("persistentvolumeclaims", "c", resize_patch("2Gi")))
         assert grown["spec"]["resources"]["requests"]["storage"] == "2Gi"
 
 
 async def test_a_claim_that_is_not_bound_cannot_grow() -> None:
     async with start_api_server() as api:
-        await claim(api, phase="Pending", allowVolumeExpansion=True)
-        answer = body_of(await api.patch("persistentvolumeclaims", "c", larger("2Gi")))
-        assert "spec is immutable after creation except resources.requests" in answer["message"]
+        await create_claim(api, phase="Pending", allowVolumeExpansion=True)
+        status = body_of(await api.patch("persistentvolumeclaims", "c", resize_patch("2Gi")))
+        assert "spec is immutable after creation except resources.requests" in status["message"]

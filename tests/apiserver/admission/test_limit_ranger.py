@@ -2,7 +2,7 @@ from __future__ import annotations
 
 from typing import Any
 
-from orchestrator.apiserver.admission.limit_ranger import pod_resources
+from orchestrator.apiserver.admission.limit_ranger import sum_pod_resources
 
 
 def container(cpu: str, **fields: Any) -> dict[str, Any]:
@@ -12,9 +12,9 @@ def container(cpu: str, **fields: Any) -> dict[str, Any]:
 def test_a_pod_needs_what_its_containers_need_at_the_same_time() -> None:
     sidecar = container("200m", restartPolicy="Always")
     spec = {"containers": [container("1"), container("1")], "initContainers": [container("3"), sidecar]}
-    assert pod_resources(spec)["requests"] == {"cpu": "3"}
+    assert sum_pod_resources(spec)["requests"] == {"cpu": "3"}
     spec["initContainers"].reverse()  # then the first one runs beside the sidecar
-    assert pod_resources(spec)["requests"] == {"cpu": "3200m"}
+    assert sum_pod_resources(spec)["requests"] == {"cpu": "3200m"}
 
 
 def test_the_resources_of_a_pod_itself_replace_the_sum_of_its_containers() -> None:
@@ -23,4 +23,4 @@ def test_the_resources_of_a_pod_itself_replace_the_sum_of_its_containers() -> No
         "resources": {"requests": {"cpu": "4"}, "limits": {"memory": "1Gi"}},
         "overhead": {"cpu": "500m", "memory": "1Gi"},
     }
-    assert pod_resources(spec) == {"requests": {"cpu": "4500m", "memory": "1Gi"}, "limits": {"memory": "2Gi"}}
+    assert sum_pod_resources(spec) == {"requests": {"cpu": "4500m", "memory": "1Gi"}, "limits": {"memory": "2Gi"}}

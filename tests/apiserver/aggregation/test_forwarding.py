@@ -21,7 +21,7 @@ from orchestrator.apiserver.aggregation.front_proxy import CLIENT_NAME, FrontPro
 from orchestrator.apiserver.aggregation.reading import read_aggregated_document
 from orchestrator.apiserver.config import ServerConfig
 from orchestrator.client.protocol import Identity, Target
-from orchestrator.pki.certificates import make_ca, make_client_cert, make_serving_cert, server_context
+from orchestrator.pki.certificates import build_server_tls_context, make_ca, make_client_cert, make_serving_cert
 from tests.apiserver.harness import ApiServerHarness
 
 pytestmark = pytest.mark.real_loop
@@ -45,7 +45,7 @@ DESCRIPTION = {
 AGGREGATED = {"Accept": "application/json;g=apidiscovery.k8s.io;v=v2;as=APIGroupDiscoveryList"}
 
 
-async def extension(request: web.BaseRequest) -> web.StreamResponse:
+async def handle_extension_request(request: web.BaseRequest) -> web.StreamResponse:
     """The server of the API group. Its response contains the request and the identity of the caller."""
     assert request.transport is not None
     certificate = request.transport.get_extra_info("peercert")
@@ -56,8 +56,8 @@ async def extension(request: web.BaseRequest) -> web.StreamResponse:
     remote = [[name, value] for name, value in request.headers.items() if name.startswith("X-Remote-")]
     subject = dict(pair for part in certificate["subject"] for pair in part)
     body = (await request.read()).decode()
-    said = {"path": request.raw_path, "host": request.host, "remote": remote, "client": subject["commonName"]}
-    return web.json_response({**said, "body": body}, status=201 if body else 200)
+    echo = {"path": request.raw_path, "host": request.host, "remote": remote, "client": subject["commonName"]}
+    return web.json_response({**echo, "body": body}, status=201 if body else 200)
 
 
 class AggregationHarness(NamedTuple):
@@ -66,8 +66,8 @@ class AggregationHarness(NamedTuple):
     service: dict[str, Any]
     proxy: FrontProxy | None
 
-    async def json(self, path: str, **more: Any) -> Any:
-        async with self.session.get(path, **more) as response:
+    async def json(self, path: str, **options: Any) -> Any:
+        async with self.session.get(path, **options) as response:
             return await response.json(content_type=None)
 
     async def discovered(self) -> dict[str, Any]:
@@ -79,15 +79,15 @@ class AggregationHarness(NamedTuple):
         """Register the group and wait for the next condition of its APIService."""
         assert (await self.api.create("apiservices", self.service)).code == 201
         while True:
-            held = await self.api.get("apiservices", NAME)
-            if (held.get("status") or {}).get("conditions"):
-                return {key: held["status"]["conditions"][0][key] for key in ("status", "reason", "message")}
+            stored = await self.api.get("apiservices", NAME)
+            if (stored.get("status") or {}).get("conditions"):
+                return {key: stored["status"]["conditions"][0][key] for key in ("status", "reason", "message")}
             await asyncio.sleep(0)
 
 
 @asynccontextmanager
-async def serving(tls: ssl.SSLContext) -> AsyncIterator[int]:
-    runner = web.ServerRunner(web.Server(extension), shutdown_timeout=0.1)
+async def run_extension_server(tls: ssl.SSLContext) -> AsyncIterator[int]:
+    runner = web.ServerRunner(web.Server(handle_extension_request), shutdown_timeout=0.1)
     await runner.setup()
     await web.TCPSite(runner, LOOPBACK, 0, ssl_context=tls).start()
     try:
@@ -101,12 +101,16 @@ async def start_aggregation(folder: Path, *, authorize: bool = False) -> AsyncIt
     now = datetime.datetime.now(datetime.UTC)
     proxies, authority = make_ca(now, "proxies"), make_ca(now, "own")
     client = make_client_cert(proxies, now, CLIENT_NAME)
-    tls = server_context(make_serving_cert(authority, now, ["sample-api.default.svc"]), proxies, folder)
+    tls = build_server_tls_context(make_serving_cert(authority, now, ["sample-api.default.svc"]), proxies, folder)
     tls.verify_mode = ssl.CERT_REQUIRED
     config = ServerConfig(
         authorize=authorize, front_proxy=FrontProxy(proxies.certificate.decode(), client.certificate, client.key)
     )
-    async with serving(tls) as port, ApiServerHarness.start(config) as api, api.serve_http(config) as api_port:
+    async with (
+        run_extension_server(tls) as port,
+        ApiServerHarness.start(config) as api,
+        api.serve_http(config) as api_port,
+    ):
         await add_service(api, port)
         async with aiohttp.ClientSession(f"http://{LOOPBACK}:{api_port}") as session:
             yield AggregationHarness(session, api, api_service(authority.certificate), config.front_proxy)
@@ -137,11 +141,11 @@ def api_service(authorities: bytes) -> dict[str, Any]:
 
 
 async def test_requests_reach_the_server_with_the_identity_of_the_user(tmp_path: Path) -> None:
-    async with start_aggregation(tmp_path) as at:
-        assert await at.available() == {"status": "True", "reason": "Passed", "message": "all checks passed"}
+    async with start_aggregation(tmp_path) as harness:
+        assert await harness.available() == {"status": "True", "reason": "Passed", "message": "all checks passed"}
         forged = {"X-Remote-Group": "system:masters", "X-Remote-Extra-Scopes": "all"}
         url = URL(f"{FLUNDERS}?dryRun=All&a=%2F", encoded=True)
-        async with at.session.post(url, data=b"{}", headers=forged) as response:
+        async with harness.session.post(url, data=b"{}", headers=forged) as response:
             assert response.status == 201
             assert await response.json() == {
                 "path": f"{FLUNDERS}?dryRun=All&a=%2F",
@@ -153,93 +157,103 @@ async def test_requests_reach_the_server_with_the_identity_of_the_user(tmp_path:
 
 
 async def test_components_read_from_the_server_with_their_own_identity(tmp_path: Path) -> None:
-    async with start_aggregation(tmp_path) as at:
-        await at.available()
-        who, clock = Identity("system:serviceaccount:kube-system:reader", ("a",)), at.api.system.clock
+    async with start_aggregation(tmp_path) as harness:
+        await harness.available()
+        identity, clock = Identity("system:serviceaccount:kube-system:reader", ("a",)), harness.api.system.clock
         target = Target(GROUP, "v1alpha1", "flunders", "default", "*", "ripe/ness")
-        found = await read_aggregated_document(at.api.api, who, at.proxy, clock, target, {"labelSelector": "a=b,c"})
-        assert found["path"] == f"{FLUNDERS}/*/ripe%2Fness?labelSelector=a%3Db,c"
-        assert found["remote"] == [["X-Remote-User", who.user], ["X-Remote-Group", "a"]]
+        echo = await read_aggregated_document(
+            harness.api.api, identity, harness.proxy, clock, target, {"labelSelector": "a=b,c"}
+        )
+        assert echo["path"] == f"{FLUNDERS}/*/ripe%2Fness?labelSelector=a%3Db,c"
+        assert echo["remote"] == [["X-Remote-User", identity.user], ["X-Remote-Group", "a"]]
         with pytest.raises(StatusError, match="service unavailable"):
             await read_aggregated_document(
-                at.api.api, who, at.proxy, clock, Target("gone.example.com", "v1", "flunders"), {}
+                harness.api.api, identity, harness.proxy, clock, Target("gone.example.com", "v1", "flunders"), {}
             )
 
 
 async def test_the_caller_needs_permission(tmp_path: Path) -> None:
-    async with start_aggregation(tmp_path, authorize=True) as at:
-        await at.available()
-        async with at.session.get(FLUNDERS) as response:
+    async with start_aggregation(tmp_path, authorize=True) as harness:
+        await harness.available()
+        async with harness.session.get(FLUNDERS) as response:
             message = (await response.json())["message"]
             assert response.status == 403
-        why = 'cannot list resource "flunders" in API group "wardle.example.com" in the namespace "default"'
-        assert message == f'flunders.wardle.example.com is forbidden: User "system:anonymous" {why}'
+        reason = 'cannot list resource "flunders" in API group "wardle.example.com" in the namespace "default"'
+        assert message == f'flunders.wardle.example.com is forbidden: User "system:anonymous" {reason}'
 
 
 async def test_discovery_lists_the_group(tmp_path: Path) -> None:
-    async with start_aggregation(tmp_path) as at:
-        await at.available()
-        names = [group["name"] for group in (await at.json("/apis"))["groups"]]
+    async with start_aggregation(tmp_path) as harness:
+        await harness.available()
+        names = [group["name"] for group in (await harness.json("/apis"))["groups"]]
         assert names.index("storagemigration.k8s.io") < names.index(GROUP) < names.index("metrics.k8s.io")
         [item] = [
-            one for one in (await at.json("/apis", headers=AGGREGATED))["items"] if one["metadata"]["name"] == GROUP
+            entry
+            for entry in (await harness.json("/apis", headers=AGGREGATED))["items"]
+            if entry["metadata"]["name"] == GROUP
         ]
         [version] = item["versions"]
         [flunders] = version["resources"]
         assert (version["freshness"], flunders["resource"], flunders["scope"]) == ("Current", "flunders", "Namespaced")
-        assert [one["subresource"] for one in flunders["subresources"]] == ["status"]
-        assert (await at.json(f"/apis/{GROUP}"))["preferredVersion"]["version"] == "v1alpha1"
-        assert await at.json(ROOT) == RESOURCES
+        assert [entry["subresource"] for entry in flunders["subresources"]] == ["status"]
+        assert (await harness.json(f"/apis/{GROUP}"))["preferredVersion"]["version"] == "v1alpha1"
+        assert await harness.json(ROOT) == RESOURCES
         path = f"/openapi/v3{ROOT}"
-        assert (await at.json("/openapi/v3"))["paths"][ROOT[1:]] == {"serverRelativeURL": path}
-        assert (await at.json(path))["path"] == path
+        assert (await harness.json("/openapi/v3"))["paths"][ROOT[1:]] == {"serverRelativeURL": path}
+        assert (await harness.json(path))["path"] == path
 
 
 async def test_the_openapi_document_has_its_types(tmp_path: Path) -> None:
-    async with start_aggregation(tmp_path) as at:
-        before = await at.json("/openapi/v2")
-        await at.available()
-        found = await at.json("/openapi/v2")
-        assert found["paths"].keys() - before["paths"].keys() == {f"{ROOT}/flunders"}
-        assert found["definitions"].keys() - before["definitions"].keys() == {"example.Flunder"}
-        assert found["definitions"][OWN_META] == before["definitions"][OWN_META]
+    async with start_aggregation(tmp_path) as harness:
+        before = await harness.json("/openapi/v2")
+        await harness.available()
+        after = await harness.json("/openapi/v2")
+        assert after["paths"].keys() - before["paths"].keys() == {f"{ROOT}/flunders"}
+        assert after["definitions"].keys() - before["definitions"].keys() == {"example.Flunder"}
+        assert after["definitions"][OWN_META] == before["definitions"][OWN_META]
         protobuf = {"Accept": "application/com.github.proto-openapi.spec.v2@v1.0+protobuf"}
-        async with at.session.get("/openapi/v2", headers=protobuf) as response:
+        async with harness.session.get("/openapi/v2", headers=protobuf) as response:
             assert b"example.Flunder" in await response.read()
 
 
 async def test_a_deleted_group_is_served_no_more(tmp_path: Path) -> None:
-    async with start_aggregation(tmp_path) as at:
-        await at.available()
-        await at.api.delete("apiservices", NAME)
-        async with at.session.get(FLUNDERS) as response:
+    async with start_aggregation(tmp_path) as harness:
+        await harness.available()
+        await harness.api.delete("apiservices", NAME)
+        async with harness.session.get(FLUNDERS) as response:
             assert response.status == 404
-        assert GROUP not in [group["name"] for group in (await at.json("/apis"))["groups"]]
+        assert GROUP not in [group["name"] for group in (await harness.json("/apis"))["groups"]]
 
 
-def at_port(service: str, port: int) -> dict[str, Any]:
+def service_reference(service: str, port: int) -> dict[str, Any]:
     return {"service": {"namespace": "default", "name": service, "port": port}}
 
 
 @pytest.mark.parametrize(
     ("change", "reason", "message"),
     [
-        (at_port("none", 1), "ServiceNotFound", 'service/none in "default" is not present'),
-        (at_port("sample-api", 1), "ServicePortError", 'service/sample-api in "default" is not listening on port 1'),
+        (service_reference("none", 1), "ServiceNotFound", 'service/none in "default" is not present'),
+        (
+            service_reference("sample-api", 1),
+            "ServicePortError",
+            'service/sample-api in "default" is not listening on port 1',
+        ),
         ({"caBundle": ""}, "FailedDiscoveryCheck", "certificate signed by unknown authority"),
     ],
 )
 async def test_a_server_that_cannot_be_reached_is_unavailable(
     tmp_path: Path, change: dict[str, Any], reason: str, message: str
 ) -> None:
-    async with start_aggregation(tmp_path) as at:
-        at.service["spec"].update(change)
-        found = await at.available()
-        assert (found["status"], found["reason"]) == ("False", reason)
-        assert message in found["message"]
-        async with at.session.get(FLUNDERS) as response:
+    async with start_aggregation(tmp_path) as harness:
+        harness.service["spec"].update(change)
+        condition = await harness.available()
+        assert (condition["status"], condition["reason"]) == ("False", reason)
+        assert message in condition["message"]
+        async with harness.session.get(FLUNDERS) as response:
             assert (response.status, (await response.json())["message"]) == (503, "service unavailable")
         [item] = [
-            one for one in (await at.json("/apis", headers=AGGREGATED))["items"] if one["metadata"]["name"] == GROUP
+            entry
+            for entry in (await harness.json("/apis", headers=AGGREGATED))["items"]
+            if entry["metadata"]["name"] == GROUP
         ]
         assert item["versions"] == [{"version": "v1alpha1", "resources": [], "freshness": "Stale"}]

@@ -30,36 +30,38 @@ rules:
 """
 
 
-class Served:
+class AuditedServer:
     def __init__(self, api: ApiServerHarness, session: aiohttp.ClientSession) -> None:
         self.api = api
         self.session = session
 
 
 @asynccontextmanager
-async def served(folder: Path, *, authorize: bool = False) -> AsyncIterator[Served]:
+async def start_audited_server(folder: Path, *, authorize: bool = False) -> AsyncIterator[AuditedServer]:
     """An API server with its HTTPS front end and an audit log, which is complete when the context ends."""
     (folder / "policy.yaml").write_text(POLICY)
     audit = AuditSettings(read_policy(folder / "policy.yaml"), LogSettings(str(folder / "audit.log")))
     config = ServerConfig(authorize=authorize, audit=audit)
     async with start_api_server(config) as api:
-        made = HttpServer(api.api, config)
-        actor = await api.system.spawn(partial(lambda: made), name="door")
-        async with aiohttp.ClientSession(f"http://127.0.0.1:{made.port}") as session:
-            yield Served(api, session)
+        server = HttpServer(api.api, config)
+        actor = await api.system.spawn(partial(lambda: server), name="door")
+        async with aiohttp.ClientSession(f"http://127.0.0.1:{server.port}") as session:
+            yield AuditedServer(api, session)
         await api.system.stop_actor(actor)
 
 
-def events(folder: Path, stage: str = "ResponseComplete", **wanted: Any) -> list[Any]:
+def read_events(folder: Path, stage: str = "ResponseComplete", **expected: Any) -> list[Any]:
     lines = [json.loads(line) for line in (folder / "audit.log").read_text().splitlines()]
-    return [one for one in lines if one["stage"] == stage and all(one[key] == wanted[key] for key in wanted)]
+    return [
+        event for event in lines if event["stage"] == stage and all(event[key] == expected[key] for key in expected)
+    ]
 
 
 async def test_writes_of_components_are_recorded(tmp_path: Path) -> None:
-    async with served(tmp_path) as s:
-        await s.api.create("configmaps", config_map("a", x="1"))
-        await s.api.create("configmaps", config_map("a", x="1"))
-    first, second = events(tmp_path, verb="create")
+    async with start_audited_server(tmp_path) as server:
+        await server.api.create("configmaps", config_map("a", x="1"))
+        await server.api.create("configmaps", config_map("a", x="1"))
+    first, second = read_events(tmp_path, verb="create")
     assert first["user"] == {"username": "admin", "groups": ["system:masters", "system:authenticated"]}
     assert first["requestURI"] == "/api/v1/namespaces/default/configmaps"
     assert first["objectRef"] == {"resource": "configmaps", "namespace": "default", "name": "a", "apiVersion": "v1"}
@@ -67,17 +69,17 @@ async def test_writes_of_components_are_recorded(tmp_path: Path) -> None:
     assert "managedFields" not in first["responseObject"]["metadata"]
     assert first["responseStatus"] == {"metadata": {}, "code": 201}
     assert (second["responseStatus"]["reason"], second["responseStatus"]["code"]) == ("AlreadyExists", 409)
-    assert len(events(tmp_path, "RequestReceived", auditID=first["auditID"])) == 1
+    assert len(read_events(tmp_path, "RequestReceived", auditID=first["auditID"])) == 1
 
 
 async def test_a_request_by_https_says_where_it_is_from(tmp_path: Path) -> None:
     headers = {"User-Agent": "me", "X-Forwarded-For": "192.0.2.1, nonsense", "Audit-Id": "chosen"}
     async with (
-        served(tmp_path) as s,
-        s.session.get("/api/v1/namespaces/default/pods?limit=1", headers=headers) as answer,
+        start_audited_server(tmp_path) as server,
+        server.session.get("/api/v1/namespaces/default/pods?limit=1", headers=headers) as response,
     ):
-        assert answer.headers["Audit-Id"] == "chosen"
-    [event] = events(tmp_path, auditID="chosen")
+        assert response.headers["Audit-Id"] == "chosen"
+    [event] = read_events(tmp_path, auditID="chosen")
     assert (event["level"], event["verb"], event["userAgent"]) == ("Metadata", "list", "me")
     assert event["requestURI"] == "/api/v1/namespaces/default/pods?limit=1"
     assert event["sourceIPs"] == ["192.0.2.1", "127.0.0.1"]
@@ -97,45 +99,48 @@ async def test_a_request_by_https_says_where_it_is_from(tmp_path: Path) -> None:
     ],
 )
 async def test_every_answer_is_recorded_once(tmp_path: Path, path: str, code: int, decision: str) -> None:
-    async with served(tmp_path, authorize=True) as s, s.session.get(path) as answer:
-        assert answer.status == code
-    [event] = events(tmp_path, requestURI=path)
+    async with start_audited_server(tmp_path, authorize=True) as server, server.session.get(path) as response:
+        assert response.status == code
+    [event] = read_events(tmp_path, requestURI=path)
     assert event["responseStatus"]["code"] == code
     assert event["annotations"]["authorization.k8s.io/decision"] == decision
-    assert len(events(tmp_path, "RequestReceived", requestURI=path)) == 1
+    assert len(read_events(tmp_path, "RequestReceived", requestURI=path)) == 1
 
 
 async def test_a_caller_who_is_unknown_is_recorded(tmp_path: Path) -> None:
-    async with served(tmp_path) as s, s.session.get("/api/v1/nodes", headers={"Authorization": "Bearer x"}) as answer:
-        assert answer.status == 401
-    [event] = events(tmp_path, "ResponseStarted")
+    async with (
+        start_audited_server(tmp_path) as server,
+        server.session.get("/api/v1/nodes", headers={"Authorization": "Bearer x"}) as response,
+    ):
+        assert response.status == 401
+    [event] = read_events(tmp_path, "ResponseStarted")
     assert (event["user"], event["verb"], event["responseStatus"]["reason"]) == ({}, "list", "Unauthorized")
 
 
 async def test_an_impersonated_user_stands_beside_the_caller(tmp_path: Path) -> None:
     headers = {"Impersonate-User": "jane"}
-    async with served(tmp_path) as s, s.session.get("/api/v1/nodes", headers=headers):
+    async with start_audited_server(tmp_path) as server, server.session.get("/api/v1/nodes", headers=headers):
         pass
-    [event] = events(tmp_path, requestURI="/api/v1/nodes")
+    [event] = read_events(tmp_path, requestURI="/api/v1/nodes")
     assert event["user"]["username"] == "system:anonymous"
     assert event["impersonatedUser"]["username"] == "jane"
 
 
 async def test_a_watch_has_a_start_and_an_end(tmp_path: Path) -> None:
     path = "/api/v1/namespaces/default/configmaps?watch=true&fieldSelector=metadata.name%3Da"
-    async with served(tmp_path) as s, s.session.get(path) as answer:
-        assert answer.status == 200
-    [started] = events(tmp_path, "ResponseStarted")
-    [ended] = events(tmp_path, auditID=started["auditID"])
+    async with start_audited_server(tmp_path) as server, server.session.get(path) as response:
+        assert response.status == 200
+    [started] = read_events(tmp_path, "ResponseStarted")
+    [ended] = read_events(tmp_path, auditID=started["auditID"])
     assert started["verb"] == ended["verb"] == "watch"
     assert started["objectRef"] == ended["objectRef"]
     assert started["responseStatus"] == ended["responseStatus"] == {"metadata": {}, "code": 200}
 
 
 async def test_nothing_is_recorded_of_what_no_rule_wants(tmp_path: Path) -> None:
-    async with served(tmp_path) as s:
-        await s.api.get("serviceaccounts", "default")
-        await s.api.get("configmaps", "a")
+    async with start_audited_server(tmp_path) as server:
+        await server.api.get("serviceaccounts", "default")
+        await server.api.get("configmaps", "a")
     text = (tmp_path / "audit.log").read_text()
     assert "configmaps" in text
     assert "serviceaccounts" not in text
@@ -147,9 +152,9 @@ async def test_the_annotations_of_admission_are_recorded(tmp_path: Path) -> None
     constraints["resourceRules"][0]["resources"] = ["configmaps"]
     spec = {"matchConstraints": constraints, "validations": [check], "failurePolicy": "Fail"}
     binding = {"policyName": "p", "validationActions": ["Audit"]}
-    async with served(tmp_path) as s:
-        await s.api.create("validatingadmissionpolicies", {"metadata": {"name": "p"}, "spec": spec})
-        await s.api.create("validatingadmissionpolicybindings", {"metadata": {"name": "b"}, "spec": binding})
-        assert (await s.api.create("configmaps", config_map("a"))).code == 201
-    event = events(tmp_path, verb="create")[-1]
+    async with start_audited_server(tmp_path) as server:
+        await server.api.create("validatingadmissionpolicies", {"metadata": {"name": "p"}, "spec": spec})
+        await server.api.create("validatingadmissionpolicybindings", {"metadata": {"name": "b"}, "spec": binding})
+        assert (await server.api.create("configmaps", config_map("a"))).code == 201
+    event = read_events(tmp_path, verb="create")[-1]
     assert "validation.policy.admission.k8s.io/validation_failure" in event["annotations"]

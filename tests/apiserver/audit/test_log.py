@@ -10,7 +10,7 @@ LINE = b"x" * (MEGABYTE // 2 + 1)
 """Two such lines do not fit into a file of 1 MB."""
 
 
-class Time:
+class TickingClock:
     def __init__(self) -> None:
         self.now = 1_800_000_000.0
 
@@ -19,9 +19,9 @@ class Time:
         return self.now
 
 
-def written(folder: Path, *lines: bytes, clock: Time | None = None, **more: int) -> list[str]:
-    """The names of the files after ``lines`` were written."""
-    log = AuditLog(LogSettings(str(folder / "audit.log"), 1, **more), clock or Time())
+def write_lines(folder: Path, *lines: bytes, clock: TickingClock | None = None, **settings: int) -> list[str]:
+    """Write ``lines`` to an audit log, and return the names of the files in ``folder``."""
+    log = AuditLog(LogSettings(str(folder / "audit.log"), 1, **settings), clock or TickingClock())
     for line in lines:
         log.put(lambda line=line: line)  # type: ignore[misc]
     log.close()
@@ -29,40 +29,40 @@ def written(folder: Path, *lines: bytes, clock: Time | None = None, **more: int)
 
 
 def test_lines_are_appended_and_private(tmp_path: Path) -> None:
-    written(tmp_path, b"a\n", b"b\n")
-    written(tmp_path, b"c\n")
+    write_lines(tmp_path, b"a\n", b"b\n")
+    write_lines(tmp_path, b"c\n")
     path = tmp_path / "audit.log"
     assert path.read_bytes() == b"a\nb\nc\n"
     assert path.stat().st_mode & 0o777 == 0o600
 
 
 def test_a_full_file_is_kept_under_the_time(tmp_path: Path) -> None:
-    names = written(tmp_path, LINE, b"second")
+    names = write_lines(tmp_path, LINE, b"second")
     assert names == ["audit.log"]
-    assert written(tmp_path, LINE) == ["audit-2027-01-15T08-00-01.000.log", "audit.log"]
+    assert write_lines(tmp_path, LINE) == ["audit-2027-01-15T08-00-01.000.log", "audit.log"]
     assert (tmp_path / "audit.log").read_bytes() == LINE
 
 
 def test_only_so_many_old_files_are_kept(tmp_path: Path) -> None:
-    names = written(tmp_path, LINE, LINE, LINE, LINE, LINE, max_backups=2)
+    names = write_lines(tmp_path, LINE, LINE, LINE, LINE, LINE, max_backups=2)
     assert len(names) == 3
 
 
 def test_old_files_are_deleted_by_age(tmp_path: Path) -> None:
-    clock = Time()
-    written(tmp_path, LINE, LINE, clock=clock)
+    clock = TickingClock()
+    write_lines(tmp_path, LINE, LINE, clock=clock)
     clock.now += 3 * DAY_SECONDS
     (tmp_path / "audit-other.log").touch()
-    assert len(written(tmp_path, LINE, clock=clock, max_days=2)) == 3
+    assert len(write_lines(tmp_path, LINE, clock=clock, max_days=2)) == 3
     assert (tmp_path / "audit-other.log").exists()
 
 
 def test_old_files_are_compressed(tmp_path: Path) -> None:
-    old, new = written(tmp_path, LINE, LINE, compress=True)
+    old, new = write_lines(tmp_path, LINE, LINE, compress=True)
     assert (new, old[-7:]) == ("audit.log", ".log.gz")
     assert gzip.decompress((tmp_path / old).read_bytes()) == LINE
 
 
 def test_a_full_disk_stops_nothing(tmp_path: Path) -> None:
     (tmp_path / "audit.log").mkdir()
-    assert written(tmp_path, b"a", b"b") == ["audit.log"]
+    assert write_lines(tmp_path, b"a", b"b") == ["audit.log"]

@@ -6,15 +6,15 @@ from typing import Any
 import pytest
 import yaml
 
-from orchestrator.apiserver.audit.policy import AuditLevel, Policy, read_policy
+from orchestrator.apiserver.audit.policy import AuditLevel, AuditPolicy, read_policy
 from orchestrator.apiserver.authorization.rbac import RequestAttributes
 from orchestrator.client.protocol import Identity
 
 JANE = Identity("jane", ("dev", "system:authenticated"))
 
 
-def policy(folder: Path, *rules: dict[str, Any], **more: Any) -> Policy:
-    document = {"apiVersion": "audit.k8s.io/v1", "kind": "Policy", "rules": list(rules), **more}
+def load_policy(folder: Path, *rules: dict[str, Any], **fields: Any) -> AuditPolicy:
+    document = {"apiVersion": "audit.k8s.io/v1", "kind": "Policy", "rules": list(rules), **fields}
     path = folder / "policy.yaml"
     path.write_text(yaml.safe_dump(document))
     return read_policy(path)
@@ -52,22 +52,22 @@ def policy(folder: Path, *rules: dict[str, Any], **more: Any) -> Policy:
     ],
 )
 def test_a_rule_matches(tmp_path: Path, rule: dict[str, Any], asked: RequestAttributes, matches: bool) -> None:
-    found = policy(tmp_path, {"level": "Metadata", **rule}).decide(JANE, asked)
-    assert (found.level is AuditLevel.Metadata) is matches
+    decision = load_policy(tmp_path, {"level": "Metadata", **rule}).decide(JANE, asked)
+    assert (decision.level is AuditLevel.Metadata) is matches
 
 
 def test_the_first_matching_rule_counts(tmp_path: Path) -> None:
     rules = [{"level": "None", "verbs": ["get"]}, {"level": "Request", "omitStages": ["RequestReceived"]}]
-    made = policy(tmp_path, *rules, omitStages=["Panic"], omitManagedFields=True)
-    assert made.decide(JANE, RequestAttributes("get", "", "v1", "pods")).level is AuditLevel.None_
-    found = made.decide(JANE, RequestAttributes("list", "", "v1", "pods"))
-    assert (found.level, found.managed_fields) == (AuditLevel.Request, False)
-    assert found.omitted == {"Panic", "RequestReceived"}
+    policy = load_policy(tmp_path, *rules, omitStages=["Panic"], omitManagedFields=True)
+    assert policy.decide(JANE, RequestAttributes("get", "", "v1", "pods")).level is AuditLevel.None_
+    decision = policy.decide(JANE, RequestAttributes("list", "", "v1", "pods"))
+    assert (decision.level, decision.managed_fields) == (AuditLevel.Request, False)
+    assert decision.omitted_stages == {"Panic", "RequestReceived"}
 
 
 def test_nobody_matches_no_users(tmp_path: Path) -> None:
-    made = policy(tmp_path, {"level": "None", "users": ["jane"]}, {"level": "Metadata"})
-    assert made.decide(None, RequestAttributes("get", "", "v1", "pods")).level is AuditLevel.Metadata
+    policy = load_policy(tmp_path, {"level": "None", "users": ["jane"]}, {"level": "Metadata"})
+    assert policy.decide(None, RequestAttributes("get", "", "v1", "pods")).level is AuditLevel.Metadata
 
 
 @pytest.mark.parametrize(
@@ -90,7 +90,7 @@ def test_nobody_matches_no_users(tmp_path: Path) -> None:
 )
 def test_a_wrong_policy_is_refused(tmp_path: Path, rules: list[Any], message: str) -> None:
     with pytest.raises(ValueError, match=message):
-        policy(tmp_path, *rules)
+        load_policy(tmp_path, *rules)
 
 
 @pytest.mark.parametrize(("text", "message"), [("a: [", "is not YAML"), ("- a", "expected a mapping")])

@@ -12,9 +12,9 @@ import pytest
 from orchestrator.apiserver.audit.policy import read_policy
 from orchestrator.apiserver.audit.settings import AuditSettings, WebhookSettings
 from orchestrator.apiserver.config import ServerConfig
-from orchestrator.apiserver.webhook_service import read_service
+from orchestrator.apiserver.webhook_service import load_webhook_kubeconfig
+from tests.apiserver.external_service import ExternalService, run_external_service
 from tests.apiserver.harness import ApiServerHarness, config_map, start_api_server
-from tests.apiserver.outside import Outside, outside
 
 pytestmark = pytest.mark.real_loop
 POLICY = """
@@ -27,53 +27,55 @@ rules:
 
 
 @asynccontextmanager
-async def audited(folder: Path, program: Outside, **more: Any) -> AsyncIterator[ApiServerHarness]:
-    """A server that sends its events to ``program``."""
+async def start_audited_server(
+    folder: Path, service: ExternalService, **settings: Any
+) -> AsyncIterator[ApiServerHarness]:
+    """Start an API server that sends its audit events to ``service``."""
     (folder / "policy.yaml").write_text(POLICY)
-    webhook = WebhookSettings(read_service(program.kubeconfig(folder, "/audit")), **more)
+    webhook = WebhookSettings(load_webhook_kubeconfig(service.kubeconfig(folder, "/audit")), **settings)
     async with start_api_server(
         ServerConfig(audit=AuditSettings(read_policy(folder / "policy.yaml"), webhook=webhook))
     ) as api:
         yield api
 
 
-def names(program: Outside) -> list[list[str]]:
+def object_names_by_batch(service: ExternalService) -> list[list[str]]:
     """The objects of the events in each batch."""
-    assert all((body["kind"], body["apiVersion"]) == ("EventList", "audit.k8s.io/v1") for _, body in program.asked)
-    return [[event["objectRef"]["name"] for event in body["items"]] for _, body in program.asked]
+    assert all((body["kind"], body["apiVersion"]) == ("EventList", "audit.k8s.io/v1") for _, body in service.asked)
+    return [[event["objectRef"]["name"] for event in body["items"]] for _, body in service.asked]
 
 
 async def test_events_are_sent_in_batches_and_the_rest_at_the_end(tmp_path: Path) -> None:
-    async with outside(tmp_path) as program:
-        program.answers["/audit"] = lambda body: 200
-        async with audited(tmp_path, program, max_size=2) as api:
+    async with run_external_service(tmp_path) as service:
+        service.answers["/audit"] = lambda body: 200
+        async with start_audited_server(tmp_path, service, max_size=2) as api:
             for name in "abc":
                 assert (await api.create("configmaps", config_map(name))).code == 201
-        assert sorted(name for batch in names(program) for name in batch) == ["a", "b", "c"]
-        assert max(map(len, names(program))) == 2
+        assert sorted(name for batch in object_names_by_batch(service) for name in batch) == ["a", "b", "c"]
+        assert max(map(len, object_names_by_batch(service))) == 2
 
 
 async def test_an_event_does_not_wait_for_others_for_ever(tmp_path: Path) -> None:
-    async with outside(tmp_path) as program:
-        arrived = program.expect("/audit")
-        async with audited(tmp_path, program, max_wait_seconds=0.01) as api:
+    async with run_external_service(tmp_path) as service:
+        arrived = service.expect("/audit")
+        async with start_audited_server(tmp_path, service, max_wait_seconds=0.01) as api:
             await api.create("configmaps", config_map("a"))
             await arrived.wait()
-            assert names(program) == [["a"]]
+            assert object_names_by_batch(service) == [["a"]]
 
 
 async def test_a_failed_batch_is_sent_again(tmp_path: Path) -> None:
-    async with outside(tmp_path) as program:
-        arrived = program.expect("/audit", 500, 503, 200)
-        async with audited(tmp_path, program, max_size=1, first_backoff_seconds=0.01) as api:
+    async with run_external_service(tmp_path) as service:
+        arrived = service.expect("/audit", 500, 503, 200)
+        async with start_audited_server(tmp_path, service, max_size=1, first_backoff_seconds=0.01) as api:
             await api.create("configmaps", config_map("a"))
             await arrived.wait()
-        assert names(program) == [["a"]] * 3
+        assert object_names_by_batch(service) == [["a"]] * 3
 
 
 async def test_requests_are_served_while_the_webhook_is_gone(tmp_path: Path) -> None:
-    async with outside(tmp_path) as program:
-        program.answers["/audit"] = lambda body: 500
-        async with audited(tmp_path, program, max_size=1, buffer_size=2) as api:
+    async with run_external_service(tmp_path) as service:
+        service.answers["/audit"] = lambda body: 500
+        async with start_audited_server(tmp_path, service, max_size=1, buffer_size=2) as api:
             for name in "abcdef":
                 assert (await api.create("configmaps", config_map(name))).code == 201

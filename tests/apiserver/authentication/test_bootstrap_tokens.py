@@ -15,30 +15,35 @@ from tests.apiserver.harness import ApiServerHarness, body_of, request, start_ap
 TOKEN = "abcdef.0123456789abcdef"
 
 
-async def review(api: ApiServerHarness, token: str) -> Any:
-    asked = {"apiVersion": "authentication.k8s.io/v1", "kind": "TokenReview", "spec": {"token": token}}
-    return body_of(await api.ask(request(Verb.CREATE, "tokenreviews", body=asked, namespace="")))["status"]
+async def review_token(api: ApiServerHarness, token: str) -> Any:
+    token_review = {"apiVersion": "authentication.k8s.io/v1", "kind": "TokenReview", "spec": {"token": token}}
+    return body_of(await api.ask(request(Verb.CREATE, "tokenreviews", body=token_review, namespace="")))["status"]
 
 
-async def keep(api: ApiServerHarness, kind: str = "bootstrap.kubernetes.io/token", **data: str) -> None:
-    whole = {"token-id": "abcdef", "token-secret": "0123456789abcdef", "usage-bootstrap-authentication": "true", **data}
-    encoded = {name.replace("_", "-"): base64.b64encode(text.encode()).decode() for name, text in whole.items()}
+async def create_token_secret(api: ApiServerHarness, kind: str = "bootstrap.kubernetes.io/token", **data: str) -> None:
+    fields = {
+        "token-id": "abcdef",
+        "token-secret": "0123456789abcdef",
+        "usage-bootstrap-authentication": "true",
+        **data,
+    }
+    encoded = {name.replace("_", "-"): base64.b64encode(text.encode()).decode() for name, text in fields.items()}
     secret = {"metadata": {"name": "bootstrap-token-abcdef"}, "type": kind, "data": encoded}
     assert (await api.create("secrets", secret, namespace="kube-system")).code == 201
 
 
 async def test_a_token_is_a_user_with_groups() -> None:
     async with start_api_server() as api:
-        await keep(
+        await create_token_secret(
             api, auth_extra_groups="system:bootstrappers:worker", expiration=rfc3339(api.system.clock.time() + 9)
         )
-        found = await review(api, TOKEN)
+        status = await review_token(api, TOKEN)
         groups = ["system:bootstrappers", "system:bootstrappers:worker", "system:authenticated"]
-        assert found["user"] == {"username": "system:bootstrap:abcdef", "groups": groups}
-        assert "user" in await review(api, "abcdef.0123456789abcdee")
-        assert "authenticated" not in await review(api, "abcdef.0123456789abcdee")
+        assert status["user"] == {"username": "system:bootstrap:abcdef", "groups": groups}
+        assert "user" in await review_token(api, "abcdef.0123456789abcdee")
+        assert "authenticated" not in await review_token(api, "abcdef.0123456789abcdee")
         await api.system.clock.sleep(10)
-        assert "authenticated" not in await review(api, TOKEN)
+        assert "authenticated" not in await review_token(api, TOKEN)
 
 
 @pytest.mark.parametrize(
@@ -53,11 +58,11 @@ async def test_a_token_is_a_user_with_groups() -> None:
 )
 async def test_a_secret_that_is_no_valid_token_authenticates_nobody(data: dict[str, str]) -> None:
     async with start_api_server() as api:
-        await keep(api, **data)
-        assert "authenticated" not in await review(api, TOKEN)
+        await create_token_secret(api, **data)
+        assert "authenticated" not in await review_token(api, TOKEN)
 
 
 async def test_bootstrap_tokens_can_be_refused() -> None:
     async with start_api_server(ServerConfig(bootstrap_tokens=False)) as api:
-        await keep(api)
-        assert "authenticated" not in await review(api, TOKEN)
+        await create_token_secret(api)
+        assert "authenticated" not in await review_token(api, TOKEN)

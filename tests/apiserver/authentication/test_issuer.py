@@ -15,9 +15,9 @@ from cryptography.hazmat.primitives.asymmetric import rsa
 
 from orchestrator.apiserver.authentication.configuration import load_authentication_config
 from orchestrator.apiserver.config import ServerConfig
-from tests.apiserver.authentication.test_bootstrap_tokens import review
+from tests.apiserver.authentication.test_bootstrap_tokens import review_token
+from tests.apiserver.external_service import ExternalService, run_external_service
 from tests.apiserver.harness import start_api_server
-from tests.apiserver.outside import Outside, outside
 
 pytestmark = pytest.mark.real_loop
 KEYS = {name: rsa.generate_private_key(65537, 2048) for name in ("a", "b")}
@@ -25,40 +25,40 @@ USERNAME = {"username": {"claim": "sub", "prefix": "oidc:"}, "groups": {"claim":
 
 
 @pytest.fixture
-async def issuer(tmp_path: Path) -> AsyncIterator[Outside]:
-    async with outside(tmp_path) as made:
-        serve(made, "a")
-        yield made
+async def issuer(tmp_path: Path) -> AsyncIterator[ExternalService]:
+    async with run_external_service(tmp_path) as service:
+        publish_keys(service, "a")
+        yield service
 
 
-def serve(made: Outside, *names: str) -> None:
+def publish_keys(service: ExternalService, *names: str) -> None:
     """Publish the keys."""
     keys = [json.loads(jwt.algorithms.RSAAlgorithm.to_jwk(KEYS[name].public_key())) | {"kid": name} for name in names]
-    made.answers["/keys"] = lambda _: {"keys": keys}
-    document = {"issuer": made.url, "jwks_uri": f"{made.url}/keys"}
-    made.answers["/.well-known/openid-configuration"] = lambda _: document
+    service.answers["/keys"] = lambda _: {"keys": keys}
+    document = {"issuer": service.url, "jwks_uri": f"{service.url}/keys"}
+    service.answers["/.well-known/openid-configuration"] = lambda _: document
 
 
-def token(made: Outside, key: str = "a", *, signer: str = "", **claims: Any) -> str:
-    body = {"iss": made.url, "aud": "podium", "sub": "jane", "exp": time.time() + 60, "groups": ["dev"], **claims}
+def sign_token(service: ExternalService, key: str = "a", *, signer: str = "", **claims: Any) -> str:
+    body = {"iss": service.url, "aud": "podium", "sub": "jane", "exp": time.time() + 60, "groups": ["dev"], **claims}
     return jwt.encode(body, KEYS[signer or key], "RS256", headers={"kid": key})
 
 
-def config(made: Outside, folder: Path, mappings: Any = None, **more: Any) -> ServerConfig:
-    issuer = {"url": made.url, "audiences": ["podium"], "certificateAuthority": made.authority}
-    entry = {"issuer": issuer, "claimMappings": mappings or USERNAME, **more}
+def config_with_issuer(service: ExternalService, folder: Path, mappings: Any = None, **fields: Any) -> ServerConfig:
+    issuer = {"url": service.url, "audiences": ["podium"], "certificateAuthority": service.authority}
+    entry = {"issuer": issuer, "claimMappings": mappings or USERNAME, **fields}
     head = {"apiVersion": "apiserver.config.k8s.io/v1", "kind": "AuthenticationConfiguration"}
     (folder / "authn.yaml").write_text(yaml.safe_dump({**head, "jwt": [entry]}))
     return ServerConfig(authentication=load_authentication_config(folder / "authn.yaml"))
 
 
-async def test_a_token_names_user_and_groups(issuer: Outside, tmp_path: Path) -> None:
-    async with start_api_server(config(issuer, tmp_path)) as api:
-        found = await review(api, token(issuer, jti="t"))
+async def test_a_token_names_user_and_groups(issuer: ExternalService, tmp_path: Path) -> None:
+    async with start_api_server(config_with_issuer(issuer, tmp_path)) as api:
+        status = await review_token(api, sign_token(issuer, jti="t"))
         extra = {"authentication.kubernetes.io/credential-id": ["JTI=t"]}
         groups = ["oidc:dev", "system:authenticated"]
-        assert found["user"] == {"username": "oidc:jane", "groups": groups, "extra": extra}
-        await review(api, token(issuer))
+        assert status["user"] == {"username": "oidc:jane", "groups": groups, "extra": extra}
+        await review_token(api, sign_token(issuer))
     assert [path for path, _ in issuer.asked] == ["/.well-known/openid-configuration", "/keys"], "keys are kept"
 
 
@@ -76,37 +76,39 @@ async def test_a_token_names_user_and_groups(issuer: Outside, tmp_path: Path) ->
         ({"iss": "https://other.example.com"}, "this server reads no tokens"),
     ],
 )
-async def test_a_wrong_token_is_refused(issuer: Outside, tmp_path: Path, claims: dict[str, Any], why: str) -> None:
-    async with start_api_server(config(issuer, tmp_path)) as api:
-        found = await review(api, token(issuer, **claims))
-        assert "authenticated" not in found
-        assert why in found["error"]
+async def test_a_wrong_token_is_refused(
+    issuer: ExternalService, tmp_path: Path, claims: dict[str, Any], why: str
+) -> None:
+    async with start_api_server(config_with_issuer(issuer, tmp_path)) as api:
+        status = await review_token(api, sign_token(issuer, **claims))
+        assert "authenticated" not in status
+        assert why in status["error"]
 
 
-async def test_an_unsigned_token_is_refused(issuer: Outside, tmp_path: Path) -> None:
-    async with start_api_server(config(issuer, tmp_path)) as api:
+async def test_an_unsigned_token_is_refused(issuer: ExternalService, tmp_path: Path) -> None:
+    async with start_api_server(config_with_issuer(issuer, tmp_path)) as api:
         body = {"iss": issuer.url, "aud": "podium", "sub": "jane", "exp": time.time() + 60}
-        assert "unsupported signing algorithm" in (await review(api, jwt.encode(body, None, "none")))["error"]
+        assert "unsupported signing algorithm" in (await review_token(api, jwt.encode(body, None, "none")))["error"]
         symmetric = jwt.encode(body, "x" * 32, "HS256", headers={"kid": "a"})
-        assert "unsupported signing algorithm" in (await review(api, symmetric))["error"]
+        assert "unsupported signing algorithm" in (await review_token(api, symmetric))["error"]
 
 
-async def test_a_new_key_is_fetched(issuer: Outside, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+async def test_a_new_key_is_fetched(issuer: ExternalService, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("orchestrator.apiserver.authentication.issuer.REFRESH_SECONDS", 0.0)
-    async with start_api_server(config(issuer, tmp_path)) as api:
-        assert (await review(api, token(issuer)))["authenticated"]
-        assert "error" in await review(api, token(issuer, "b"))
-        serve(issuer, "a", "b")
-        assert (await review(api, token(issuer, "b")))["authenticated"]
+    async with start_api_server(config_with_issuer(issuer, tmp_path)) as api:
+        assert (await review_token(api, sign_token(issuer)))["authenticated"]
+        assert "error" in await review_token(api, sign_token(issuer, "b"))
+        publish_keys(issuer, "a", "b")
+        assert (await review_token(api, sign_token(issuer, "b")))["authenticated"]
 
 
-async def test_an_issuer_that_does_not_answer_is_named(issuer: Outside, tmp_path: Path) -> None:
+async def test_an_issuer_that_does_not_answer_is_named(issuer: ExternalService, tmp_path: Path) -> None:
     issuer.answers.clear()
-    async with start_api_server(config(issuer, tmp_path)) as api:
-        assert "the server answered 404" in (await review(api, token(issuer)))["error"]
+    async with start_api_server(config_with_issuer(issuer, tmp_path)) as api:
+        assert "the server answered 404" in (await review_token(api, sign_token(issuer)))["error"]
 
 
-async def test_expressions_map_and_check_claims(issuer: Outside, tmp_path: Path) -> None:
+async def test_expressions_map_and_check_claims(issuer: ExternalService, tmp_path: Path) -> None:
     mappings = {
         "username": {"expression": "claims.sub + '@' + claims.realm.name"},
         "groups": {"expression": "claims.roles.split(',')"},
@@ -115,26 +117,28 @@ async def test_expressions_map_and_check_claims(issuer: Outside, tmp_path: Path)
     }
     rules = [{"expression": "claims.realm.level > 1", "message": "level too low"}]
     users = [{"expression": "!user.username.startsWith('system:')", "message": "reserved"}]
-    made = config(issuer, tmp_path, mappings, claimValidationRules=rules, userValidationRules=users)
-    async with start_api_server(made) as api:
-        found = await review(api, token(issuer, roles="a,b", realm={"name": "r", "level": 2}))
+    config = config_with_issuer(issuer, tmp_path, mappings, claimValidationRules=rules, userValidationRules=users)
+    async with start_api_server(config) as api:
+        status = await review_token(api, sign_token(issuer, roles="a,b", realm={"name": "r", "level": 2}))
         groups = ["a", "b", "system:authenticated"]
         user = {"username": "jane@r", "uid": "jane", "groups": groups, "extra": {"example.com/realm": ["r"]}}
-        assert found["user"] == user
-        for claims, why in (
+        assert status["user"] == user
+        for claims, expected_error in (
             ({"realm": {"name": "r", "level": 1}}, "level too low"),
             ({"realm": {"name": "r", "level": 2}, "sub": "system:x"}, "reserved"),
             ({}, "error evaluating"),
         ):
-            assert why in (await review(api, token(issuer, roles="a", **claims)))["error"]
+            assert expected_error in (await review_token(api, sign_token(issuer, roles="a", **claims)))["error"]
 
 
-async def test_a_claim_may_be_required(issuer: Outside, tmp_path: Path) -> None:
-    made = config(issuer, tmp_path, claimValidationRules=[{"claim": "hd", "requiredValue": "example.com"}])
-    async with start_api_server(made) as api:
-        assert "required claim hd not present" in (await review(api, token(issuer)))["error"]
-        assert "does not match" in (await review(api, token(issuer, hd="other")))["error"]
-        assert (await review(api, token(issuer, hd="example.com")))["authenticated"]
+async def test_a_claim_may_be_required(issuer: ExternalService, tmp_path: Path) -> None:
+    config = config_with_issuer(
+        issuer, tmp_path, claimValidationRules=[{"claim": "hd", "requiredValue": "example.com"}]
+    )
+    async with start_api_server(config) as api:
+        assert "required claim hd not present" in (await review_token(api, sign_token(issuer)))["error"]
+        assert "does not match" in (await review_token(api, sign_token(issuer, hd="other")))["error"]
+        assert (await review_token(api, sign_token(issuer, hd="example.com")))["authenticated"]
 
 
 @pytest.mark.parametrize(

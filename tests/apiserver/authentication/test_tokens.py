@@ -17,10 +17,10 @@ CLAIMS = TokenClaims("default", "web", "1", audiences=("api",), id="t")
 def test_a_token_is_verified_once_and_still_expires() -> None:
     signer = TokenSigner(key_pem(new_key()), "https://issuer")
     token = signer.sign(CLAIMS, 100, 200)
-    assert signer.read(token, 100) is signer.read(token, 199)
-    for now, why in ((200, "has expired"), (99, "not yet valid")):
-        with pytest.raises(InvalidToken, match=why):
-            signer.read(token, now)
+    assert signer.verify_token(token, 100) is signer.verify_token(token, 199)
+    for now, message in ((200, "has expired"), (99, "not yet valid")):
+        with pytest.raises(InvalidToken, match=message):
+            signer.verify_token(token, now)
 
 
 def test_a_wrong_token_is_refused_each_time(monkeypatch: pytest.MonkeyPatch) -> None:
@@ -30,8 +30,8 @@ def test_a_wrong_token_is_refused_each_time(monkeypatch: pytest.MonkeyPatch) -> 
     forged = TokenSigner(key_pem(new_key()), "https://issuer").sign(CLAIMS, 100, 200)
     for _ in range(2):
         with pytest.raises(InvalidToken, match="Signature verification failed"):
-            signer.read(forged, 150)
-        assert all(signer.read(token, 150) == CLAIMS for token in good)
+            signer.verify_token(forged, 150)
+        assert all(signer.verify_token(token, 150) == CLAIMS for token in good)
 
 
 KEYS = {
@@ -48,7 +48,7 @@ def test_keys_of_each_type_sign(algorithm: str) -> None:
         key.private_bytes(Encoding.PEM, PrivateFormat.TraditionalOpenSSL, NoEncryption()), "https://issuer"
     )
     token = signer.sign(CLAIMS, 100, 200)
-    assert signer.read(token, 150) == CLAIMS
+    assert signer.verify_token(token, 150) == CLAIMS
     [public] = signer.jwks()["keys"]
     assert (public["alg"], public["kid"]) == (algorithm, jwt.get_unverified_header(token)["kid"])
     assert jwt.PyJWK(public).key == key.public_key()

@@ -6,32 +6,32 @@ from typing import Any
 import pytest
 
 from orchestrator.apiserver.config import ServerConfig
-from orchestrator.apiserver.flags import server_settings
-from tests.apiserver.authentication.test_bootstrap_tokens import review
+from orchestrator.apiserver.flags import build_server_settings
+from tests.apiserver.authentication.test_bootstrap_tokens import review_token
+from tests.apiserver.external_service import run_external_service
 from tests.apiserver.harness import start_api_server
-from tests.apiserver.outside import outside
 
 pytestmark = pytest.mark.real_loop
 
 
-def known(body: Any) -> Any:
+def handle_token_review(body: Any) -> Any:
     if body["spec"]["token"] != "good":
         return {"status": {"authenticated": False, "error": "who is that?"}}
     return {"status": {"authenticated": True, "user": {"username": "jane", "groups": ["dev"], "uid": "7"}}}
 
 
 async def test_a_service_outside_knows_tokens(tmp_path: Path) -> None:
-    async with outside(tmp_path) as program:
-        program.answers["/authenticate"] = known
-        path = str(program.kubeconfig(tmp_path, "/authenticate"))
-        settings = server_settings({"authentication-token-webhook-config-file": path})
+    async with run_external_service(tmp_path) as service:
+        service.answers["/authenticate"] = handle_token_review
+        path = str(service.kubeconfig(tmp_path, "/authenticate"))
+        settings = build_server_settings({"authentication-token-webhook-config-file": path})
         async with start_api_server(ServerConfig(**settings)) as api:
-            found = await review(api, "good")
-            assert found["user"] == {"username": "jane", "uid": "7", "groups": ["dev", "system:authenticated"]}
-            await review(api, "good")
-            assert len(program.asked) == 1, "the answer is kept"
-            assert (await review(api, "bad"))["error"] == "who is that?"
-            program.answers["/authenticate"] = lambda _: {"status": {"authenticated": "yes"}}
-            assert "the response is invalid" in (await review(api, "odd"))["error"]
-            program.answers.clear()
-            assert "the server answered 404" in (await review(api, "worse"))["error"]
+            status = await review_token(api, "good")
+            assert status["user"] == {"username": "jane", "uid": "7", "groups": ["dev", "system:authenticated"]}
+            await review_token(api, "good")
+            assert len(service.asked) == 1, "the answer is kept"
+            assert (await review_token(api, "bad"))["error"] == "who is that?"
+            service.answers["/authenticate"] = lambda _: {"status": {"authenticated": "yes"}}
+            assert "the response is invalid" in (await review_token(api, "odd"))["error"]
+            service.answers.clear()
+            assert "the server answered 404" in (await review_token(api, "worse"))["error"]

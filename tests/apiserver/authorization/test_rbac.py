@@ -14,11 +14,11 @@ JANE = Identity("jane", ("dev", "system:authenticated"))
 
 
 def rule(verbs: str, groups: str, resources: str, *names: str) -> dict[str, Any]:
-    made: dict[str, Any] = {"verbs": verbs.split(), "apiGroups": groups.split(","), "resources": resources.split()}
-    return made | ({"resourceNames": list(names)} if names else {})
+    fields: dict[str, Any] = {"verbs": verbs.split(), "apiGroups": groups.split(","), "resources": resources.split()}
+    return fields | ({"resourceNames": list(names)} if names else {})
 
 
-def index(*rules: dict[str, Any], namespace: str = "", subject: str = "jane") -> RbacAuthorizer:
+def build_authorizer(*rules: dict[str, Any], namespace: str = "", subject: str = "jane") -> RbacAuthorizer:
     rbac = RbacAuthorizer()
     rbac.put("ClusterRole", {"metadata": {"name": "r"}, "rules": list(rules)})
     metadata = {"name": "b", "namespace": namespace} if namespace else {"name": "b"}
@@ -29,38 +29,38 @@ def index(*rules: dict[str, Any], namespace: str = "", subject: str = "jane") ->
 
 
 def test_a_bound_rule_allows_and_says_why() -> None:
-    rbac = index(rule("get list", "", "pods"))
+    rbac = build_authorizer(rule("get list", "", "pods"))
     reason = rbac.allows(JANE, RequestAttributes("get", "", "v1", "pods", namespace="x"))
     assert reason == 'RBAC: allowed by ClusterRoleBinding "b" of ClusterRole "r" to User "jane"'
 
 
 def test_what_no_rule_names_is_not_allowed() -> None:
-    assert index(rule("get", "", "pods")).allows(JANE, RequestAttributes("delete", "", "v1", "pods")) is None
+    assert build_authorizer(rule("get", "", "pods")).allows(JANE, RequestAttributes("delete", "", "v1", "pods")) is None
 
 
 def test_a_rolebinding_holds_in_its_namespace_only() -> None:
-    rbac = index(rule("get", "", "pods"), namespace="here")
+    rbac = build_authorizer(rule("get", "", "pods"), namespace="here")
     assert rbac.allows(JANE, RequestAttributes("get", "", "v1", "pods", namespace="here")) is not None
     assert rbac.allows(JANE, RequestAttributes("get", "", "v1", "pods", namespace="there")) is None
 
 
 def test_a_rule_with_names_allows_these_names_only() -> None:
-    rbac = index(rule("get", "", "secrets", "one"))
+    rbac = build_authorizer(rule("get", "", "secrets", "one"))
     assert rbac.allows(JANE, RequestAttributes("get", "", "v1", "secrets", name="one")) is not None
     assert rbac.allows(JANE, RequestAttributes("get", "", "v1", "secrets", name="two")) is None
 
 
 def test_a_subresource_has_to_be_named() -> None:
-    rbac = index(rule("get", "", "pods"))
+    rbac = build_authorizer(rule("get", "", "pods"))
     assert rbac.allows(JANE, RequestAttributes("get", "", "v1", "pods", "log")) is None
 
 
 def test_a_deleted_binding_allows_no_more() -> None:
-    rbac = index(rule("get", "", "pods"))
-    asked = RequestAttributes("get", "", "v1", "pods")
-    assert rbac.allows(JANE, asked) is not None
+    rbac = build_authorizer(rule("get", "", "pods"))
+    attributes = RequestAttributes("get", "", "v1", "pods")
+    assert rbac.allows(JANE, attributes) is not None
     rbac.drop("ClusterRoleBinding", "", "b")
-    assert rbac.allows(JANE, asked) is None
+    assert rbac.allows(JANE, attributes) is None
 
 
 def test_a_superuser_needs_no_rule() -> None:
@@ -74,4 +74,4 @@ def test_what_is_granted_must_be_held() -> None:
     owned = [PolicyRule.from_object(rule("get list", "", "pods"))]
     assert find_uncovered_permissions(owned, [PolicyRule.from_object(rule("get", "", "pods"))]) == []
     missing = find_uncovered_permissions(owned, [PolicyRule.from_object(rule("get delete", "", "pods"))])
-    assert [sorted(one.verbs) for one in missing] == [["delete"]]
+    assert [sorted(permission.verbs) for permission in missing] == [["delete"]]

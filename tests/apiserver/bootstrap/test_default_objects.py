@@ -16,7 +16,7 @@ from orchestrator.apiserver.bootstrap.roles import AUTO_UPDATE, RBAC, build_poli
 from orchestrator.apiserver.config import ServerConfig
 from orchestrator.apiserver.keys import object_key
 from orchestrator.apiserver.server import ApiServer
-from orchestrator.apiserver.storage import StoreClient, encoded_of
+from orchestrator.apiserver.storage import StoreClient, to_encoded_object
 from orchestrator.store.log.memory_log import MemoryLog
 from orchestrator.store.protocol import Change, SetQuota
 from orchestrator.store.store import Store
@@ -29,10 +29,10 @@ READER = object_key(RBAC, "roles", "kube-system", "extension-apiserver-authentic
 READERS = object_key(RBAC, "rolebindings", "kube-system", "system::extension-apiserver-authentication-reader")
 WIDGETS = build_policy_rule(("get", "example.com", "widgets"))
 JANE = build_rbac_subject("User", "jane")
-MINE = {"matchLabels": {"mine": "true"}}
+USER_SELECTOR = {"matchLabels": {"mine": "true"}}
 
 
-class Stopped:
+class StoppedCluster:
     """The store of a cluster whose API server is not running."""
 
     def __init__(self, system: System, store: Ref[Any]) -> None:
@@ -55,23 +55,23 @@ class Stopped:
 
     async def read(self, key: str) -> Object:
         (value,) = (await self.storage.get([key])).values
-        return encoded_of(value).decode()
+        return to_encoded_object(value).decode()
 
     async def change(self, key: str, metadata: Object | None = None, **fields: Any) -> None:
-        held = await self.read(key)
-        new = held | fields | {"metadata": held["metadata"] | (metadata or {})}
+        stored = await self.read(key)
+        new = stored | fields | {"metadata": stored["metadata"] | (metadata or {})}
         await self.storage.commit([Change(key, encode(new).parts())])
 
 
 @pytest.fixture
-async def cluster() -> AsyncIterator[Stopped]:
+async def cluster() -> AsyncIterator[StoppedCluster]:
     async with System(seed=1) as system:
-        made = Stopped(system, await system.spawn(Store, MemoryLog(), name="store"))
-        await made.run_once()
-        yield made
+        stopped = StoppedCluster(system, await system.spawn(Store, MemoryLog(), name="store"))
+        await stopped.run_once()
+        yield stopped
 
 
-async def test_a_start_writes_nothing_if_nothing_is_missing(cluster: Stopped) -> None:
+async def test_a_start_writes_nothing_if_nothing_is_missing(cluster: StoppedCluster) -> None:
     assert await cluster.run_once() == 0
 
 
@@ -85,27 +85,27 @@ async def test_a_start_writes_nothing_if_nothing_is_missing(cluster: Stopped) ->
     ],
 )
 async def test_defaults_are_added_once_after_what_users_added(
-    cluster: Stopped, key: str, field: str, own: Object
+    cluster: StoppedCluster, key: str, field: str, own: Object
 ) -> None:
     default = await cluster.read(key)
     await cluster.change(key, **{field: [own]})
     assert [await cluster.run_once(), await cluster.run_once()] == [1, 0]
-    found = await cluster.read(key)
-    assert found[field] == [own, *default[field]]
-    assert found["metadata"]["uid"] == default["metadata"]["uid"]
+    stored = await cluster.read(key)
+    assert stored[field] == [own, *default[field]]
+    assert stored["metadata"]["uid"] == default["metadata"]["uid"]
 
 
-async def test_an_added_permission_is_in_force_from_the_first_request(cluster: Stopped) -> None:
+async def test_an_added_permission_is_in_force_from_the_first_request(cluster: StoppedCluster) -> None:
     await cluster.change(SCHEDULER, rules=None)
     assert (await (await cluster.start()).as_("system:kube-scheduler").list("pods")).code == 200
 
 
-async def test_a_rule_that_a_wider_one_covers_is_not_missing(cluster: Stopped) -> None:
+async def test_a_rule_that_a_wider_one_covers_is_not_missing(cluster: StoppedCluster) -> None:
     await cluster.change(SCHEDULER, rules=[build_policy_rule(("*", "*", "*"))])
     assert await cluster.run_once() == 0
 
 
-async def test_labels_and_annotations_are_added_and_keep_their_values(cluster: Stopped) -> None:
+async def test_labels_and_annotations_are_added_and_keep_their_values(cluster: StoppedCluster) -> None:
     own = {f"{RBAC}/aggregate-to-admin": "false", "team": "a"}
     await cluster.change(EDIT, {"labels": own, "annotations": None})
     await cluster.run_once()
@@ -115,7 +115,7 @@ async def test_labels_and_annotations_are_added_and_keep_their_values(cluster: S
 
 
 @pytest.mark.parametrize("annotation", [AUTO_UPDATE, FORMER_AUTO_UPDATE])
-async def test_protected_objects_stay_as_they_are(cluster: Stopped, annotation: str) -> None:
+async def test_protected_objects_stay_as_they_are(cluster: StoppedCluster, annotation: str) -> None:
     protected = {"annotations": {annotation: "false"}, "labels": None}
     await cluster.change(SCHEDULER, protected, rules=[])
     await cluster.change(READERS, protected, subjects=[])
@@ -123,30 +123,33 @@ async def test_protected_objects_stay_as_they_are(cluster: Stopped, annotation: 
     assert await cluster.run_once() == 0
 
 
-async def test_an_aggregated_role_gets_its_selector_but_no_rules(cluster: Stopped) -> None:
+async def test_an_aggregated_role_gets_its_selector_but_no_rules(cluster: StoppedCluster) -> None:
     (default,) = (await cluster.read(EDIT))["aggregationRule"]["clusterRoleSelectors"]
-    await cluster.change(EDIT, aggregationRule={"clusterRoleSelectors": [MINE]}, rules=[WIDGETS])
+    await cluster.change(EDIT, aggregationRule={"clusterRoleSelectors": [USER_SELECTOR]}, rules=[WIDGETS])
     assert [await cluster.run_once(), await cluster.run_once()] == [1, 0]
-    found = await cluster.read(EDIT)
-    assert (found["aggregationRule"], found["rules"]) == ({"clusterRoleSelectors": [MINE, default]}, [WIDGETS])
+    stored = await cluster.read(EDIT)
+    assert (stored["aggregationRule"], stored["rules"]) == (
+        {"clusterRoleSelectors": [USER_SELECTOR, default]},
+        [WIDGETS],
+    )
 
 
-async def test_a_role_with_rules_of_its_own_stops_being_aggregated(cluster: Stopped) -> None:
-    await cluster.change(SCHEDULER, aggregationRule={"clusterRoleSelectors": [MINE]})
+async def test_a_role_with_rules_of_its_own_stops_being_aggregated(cluster: StoppedCluster) -> None:
+    await cluster.change(SCHEDULER, aggregationRule={"clusterRoleSelectors": [USER_SELECTOR]})
     await cluster.run_once()
     assert "aggregationRule" not in await cluster.read(SCHEDULER)
 
 
-async def test_a_binding_to_another_role_is_replaced_without_its_subjects(cluster: Stopped) -> None:
+async def test_a_binding_to_another_role_is_replaced_without_its_subjects(cluster: StoppedCluster) -> None:
     default = await cluster.read(BINDING)
     await cluster.change(BINDING, roleRef=default["roleRef"] | {"name": "view"}, subjects=[JANE])
     await cluster.run_once()
-    found = await cluster.read(BINDING)
-    assert (found["roleRef"], found["subjects"]) == (default["roleRef"], default["subjects"])
-    assert found["metadata"]["uid"] != default["metadata"]["uid"]
+    stored = await cluster.read(BINDING)
+    assert (stored["roleRef"], stored["subjects"]) == (default["roleRef"], default["subjects"])
+    assert stored["metadata"]["uid"] != default["metadata"]["uid"]
 
 
-async def test_members_that_start_together_write_a_role_once(cluster: Stopped) -> None:
+async def test_members_that_start_together_write_a_role_once(cluster: StoppedCluster) -> None:
     default = await cluster.read(SCHEDULER)
     await cluster.change(SCHEDULER, rules=[])
     before = await cluster.revision()
@@ -157,23 +160,23 @@ async def test_members_that_start_together_write_a_role_once(cluster: Stopped) -
 
 
 async def test_a_change_between_the_read_and_the_write_is_kept(
-    cluster: Stopped, monkeypatch: pytest.MonkeyPatch
+    cluster: StoppedCluster, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     default = await cluster.read(SCHEDULER)
     await cluster.change(SCHEDULER, rules=[])
     commit = StoreClient.commit
 
-    async def overtaken(storage: StoreClient, changes: list[Change]) -> Any:
+    async def commit_after_other_write(storage: StoreClient, changes: list[Change]) -> Any:
         monkeypatch.setattr(StoreClient, "commit", commit)
         await cluster.change(SCHEDULER, rules=[WIDGETS])
         return await commit(storage, changes)
 
-    monkeypatch.setattr(StoreClient, "commit", overtaken)
+    monkeypatch.setattr(StoreClient, "commit", commit_after_other_write)
     await cluster.run_once()
     assert (await cluster.read(SCHEDULER))["rules"] == [WIDGETS, *default["rules"]]
 
 
-async def test_a_server_starts_on_a_full_store_and_updates_roles_at_a_later_start(cluster: Stopped) -> None:
+async def test_a_server_starts_on_a_full_store_and_updates_roles_at_a_later_start(cluster: StoppedCluster) -> None:
     await cluster.change(SCHEDULER, rules=[])
     await cluster.storage.store.ask(SetQuota(1))
     assert await cluster.run_once() == 0

@@ -18,6 +18,6 @@ from orchestrator.apiserver.conversion.converter import MAX_OBJECTS, MAX_REVIEW_
     ],
 )
 def test_a_review_has_a_bounded_size(sizes: list[int], lengths: list[int]) -> None:
-    found = list(split_into_reviews(sizes))
-    assert [len(part) for part in found] == lengths
-    assert [place for part in found for place in part] == list(range(len(sizes)))
+    batches = list(split_into_reviews(sizes))
+    assert [len(batch) for batch in batches] == lengths
+    assert [index for batch in batches for index in batch] == list(range(len(sizes)))

@@ -28,7 +28,7 @@ async def api() -> AsyncIterator[ApiServerHarness]:
         yield api
 
 
-async def add(api: ApiServerHarness, name: str, shares: int) -> tuple[str, str]:
+async def create_schema_and_level(api: ApiServerHarness, name: str, shares: int) -> tuple[str, str]:
     """A schema with a level of its own, for the user of this name."""
     limited = {"nominalConcurrencyShares": shares, "borrowingLimitPercent": 0, "limitResponse": {"type": "Reject"}}
     level = {"metadata": {"name": name}, "spec": {"type": "Limited", "limited": limited}}
@@ -39,9 +39,9 @@ async def add(api: ApiServerHarness, name: str, shares: int) -> tuple[str, str]:
     spec = {"priorityLevelConfiguration": {"name": name}, "matchingPrecedence": 5, "rules": [rule]}
     uids = []
     for plural, obj in (("flowschemas", {"metadata": {"name": name}, "spec": spec}), (LEVELS, level)):
-        answer = await api.create(plural, obj)
-        assert answer.code == 201, body_of(answer)
-        uids.append(body_of(answer)["metadata"]["uid"])
+        response = await api.create(plural, obj)
+        assert response.code == 201, body_of(response)
+        uids.append(body_of(response)["metadata"]["uid"])
     return uids[0], uids[1]
 
 
@@ -50,23 +50,23 @@ LEVELS = "prioritylevelconfigurations"
 
 @pytest.mark.parametrize("path", ["/version", "/api/v1/namespaces", "/api/v1/pods?watch=true&timeoutSeconds=1"])
 async def test_a_response_names_schema_and_level(api: ApiServerHarness, path: str) -> None:
-    made = HttpServer(api.api, ServerConfig(authorize=False))
-    actor = await api.system.spawn(partial(lambda: made), name="door")
-    uids = await add(api, "jane", 10)
-    async with aiohttp.ClientSession(f"http://127.0.0.1:{made.port}") as session:
-        async with session.get(path, headers={"Impersonate-User": "jane"}) as answer:
-            assert tuple(answer.headers[name] for name in HEADERS) == uids
-        async with session.get(path) as answer:
-            assert answer.headers[HEADERS[0]] not in ("", uids[0])
-        async with session.get("/metrics") as answer:
-            lines = (await answer.text()).splitlines()
+    server = HttpServer(api.api, ServerConfig(authorize=False))
+    actor = await api.system.spawn(partial(lambda: server), name="door")
+    uids = await create_schema_and_level(api, "jane", 10)
+    async with aiohttp.ClientSession(f"http://127.0.0.1:{server.port}") as session:
+        async with session.get(path, headers={"Impersonate-User": "jane"}) as response:
+            assert tuple(response.headers[name] for name in HEADERS) == uids
+        async with session.get(path) as response:
+            assert response.headers[HEADERS[0]] not in ("", uids[0])
+        async with session.get("/metrics") as response:
+            lines = (await response.text()).splitlines()
             assert 'apiserver_flowcontrol_nominal_limit_seats{priority_level="jane"} 24.0' in lines
             assert 'apiserver_flowcontrol_dispatched_requests_total{priority_level="jane"} 1.0' in lines
     await api.system.stop_actor(actor)
 
 
 async def test_a_level_without_seats_refuses(api: ApiServerHarness) -> None:
-    await add(api, "jane", 0)
+    await create_schema_and_level(api, "jane", 0)
     jane = ApiServerHarness(api.system, api.api, Identity("jane", remote=True))
     refused = await jane.list("pods")
     assert (refused.code, body_of(refused)["reason"]) == (429, "TooManyRequests")
@@ -82,23 +82,23 @@ async def test_a_level_without_seats_refuses(api: ApiServerHarness) -> None:
 
 
 async def test_a_schema_says_whether_its_level_exists(api: ApiServerHarness) -> None:
-    await add(api, "jane", 1)
+    await create_schema_and_level(api, "jane", 1)
     jane = ApiServerHarness(api.system, api.api, Identity("jane", ("system:authenticated",), remote=True))
 
-    async def missing() -> str:
+    async def read_dangling_status() -> str:
         await jane.list("pods")
         await jane.list("pods")
         [condition] = (await api.get("flowschemas", "jane"))["status"]["conditions"]
         return str(condition["status"])
 
-    assert await missing() == "False"
+    assert await read_dangling_status() == "False"
     await api.delete(LEVELS, "jane")
-    assert await missing() == "True"
+    assert await read_dangling_status() == "True"
 
 
 async def test_flow_control_can_be_turned_off() -> None:
     async with start_api_server(ServerConfig(authorize=False, seats=0)) as api:
-        await add(api, "jane", 0)
+        await create_schema_and_level(api, "jane", 0)
         assert (await ApiServerHarness(api.system, api.api, Identity("jane", remote=True)).list("pods")).code == 200
 
 
@@ -111,8 +111,8 @@ async def test_default_objects_follow_the_version_unless_users_change_them() -> 
         api = ApiServerHarness(system, first)
         for name in ("service-accounts", "global-default"):
             await api.patch("flowschemas", name, {"spec": {"matchingPrecedence": 77}})
-        mine = {"metadata": {"annotations": {AUTO_UPDATE: "false"}}}
-        await api.patch("flowschemas", "global-default", mine)
+        opt_out = {"metadata": {"annotations": {AUTO_UPDATE: "false"}}}
+        await api.patch("flowschemas", "global-default", opt_out)
         spec = (await api.get("flowschemas", "catch-all"))["spec"]
         old = {"metadata": {"name": "endpoint-controller", "annotations": {AUTO_UPDATE: "true"}}, "spec": spec}
         assert (await api.create("flowschemas", old)).code == 201

@@ -8,49 +8,51 @@ from typing import Any
 import pytest
 
 from orchestrator.apimachinery.errors import StatusError
-from orchestrator.apiserver.flowcontrol.levels import PriorityLevel, PriorityLevelSet, deal_hand
+from orchestrator.apiserver.flowcontrol.levels import PriorityLevel, PriorityLevelSet, choose_shuffle_shard
 
 
-def level(name: str, shares: int, *, queues: int = 0, hand: int = 1, length: int = 2, **more: Any) -> dict[str, Any]:
+def level(name: str, shares: int, *, queues: int = 0, hand: int = 1, length: int = 2, **fields: Any) -> dict[str, Any]:
     queuing = {"queues": queues, "handSize": hand, "queueLengthLimit": length}
     response = {"type": "Queue", "queuing": queuing} if queues else {"type": "Reject"}
-    limited = {"nominalConcurrencyShares": shares, "limitResponse": response, **more}
+    limited = {"nominalConcurrencyShares": shares, "limitResponse": response, **fields}
     return {"metadata": {"name": name, "uid": name}, "spec": {"type": "Limited", "limited": limited}}
 
 
-def made(total: int, *objects: dict[str, Any]) -> PriorityLevelSet:
+def make_levels(total: int, *objects: dict[str, Any]) -> PriorityLevelSet:
     levels = PriorityLevelSet(total)
     levels.configure(objects)
     return levels
 
 
-def taken(levels: PriorityLevelSet, name: str) -> list[PriorityLevel]:
-    """All seats that the level gets at once."""
-    found = []
+def take_all_seats(levels: PriorityLevelSet, name: str) -> list[PriorityLevel]:
+    """Take all seats that the level can get without waiting."""
+    seats = []
     while (seat := levels.take_nowait(levels.by_name[name])) is not None:
-        found.append(seat)
-    return found
+        seats.append(seat)
+    return seats
 
 
 def test_levels_share_the_seats() -> None:
-    levels = made(10, level("a", 30), level("b", 10))
-    assert (len(taken(levels, "a")), len(taken(levels, "b"))) == (8, 3)
+    levels = make_levels(10, level("a", 30), level("b", 10))
+    assert (len(take_all_seats(levels, "a")), len(take_all_seats(levels, "b"))) == (8, 3)
 
 
 def test_idle_seats_are_lent_up_to_the_limits() -> None:
     lender = level("a", 10, lendablePercent=50)
-    levels = made(20, lender, level("b", 10), level("c", 10, borrowingLimitPercent=10))
-    assert len(taken(levels, "c")) == 8, "seven of its own and one more"
-    assert len(taken(levels, "b")) == 7 + 3
-    assert len(taken(levels, "a")) == 3
+    levels = make_levels(20, lender, level("b", 10), level("c", 10, borrowingLimitPercent=10))
+    assert len(take_all_seats(levels, "c")) == 8, "seven of its own and one more"
+    assert len(take_all_seats(levels, "b")) == 7 + 3
+    assert len(take_all_seats(levels, "a")) == 3
 
 
 async def test_a_lent_seat_returns_to_its_level_first() -> None:
-    levels = made(2, level("a", 10, queues=1, lendablePercent=100, borrowingLimitPercent=0), level("b", 10, queues=1))
+    levels = make_levels(
+        2, level("a", 10, queues=1, lendablePercent=100, borrowingLimitPercent=0), level("b", 10, queues=1)
+    )
     a, b = levels.by_name["a"], levels.by_name["b"]
-    own, lent = taken(levels, "b")
+    own, lent = take_all_seats(levels, "b")
     assert (own, lent) == (b, a)
-    waiting = [asyncio.create_task(levels.take(one, "f")) for one in (b, a)]
+    waiting = [asyncio.create_task(levels.take(priority_level, "f")) for priority_level in (b, a)]
     await asyncio.sleep(0)
     levels.release(lent, b)
     assert await waiting[1] is a
@@ -63,15 +65,15 @@ async def test_a_lent_seat_returns_to_its_level_first() -> None:
 
 
 async def test_a_flood_of_one_flow_leaves_others_their_turn() -> None:
-    levels = made(1, level("a", 1, queues=64, hand=2, length=20))
+    levels = make_levels(1, level("a", 1, queues=64, hand=2, length=20))
     a = levels.by_name["a"]
     seat = levels.take_nowait(a)
     order: list[str] = []
 
     async def ask(flow: str) -> None:
-        held = await levels.take(a, flow)
+        granted_seat = await levels.take(a, flow)
         order.append(flow)
-        levels.release(held, a)
+        levels.release(granted_seat, a)
 
     tasks = [asyncio.create_task(ask("flood")) for _ in range(30)]
     await asyncio.sleep(0)
@@ -84,15 +86,15 @@ async def test_a_flood_of_one_flow_leaves_others_their_turn() -> None:
 
 
 async def test_a_full_queue_and_a_level_without_queues_refuse() -> None:
-    levels = made(2, level("a", 1, queues=1, length=1), level("b", 1))
+    levels = make_levels(2, level("a", 1, queues=1, length=1), level("b", 1))
     a, b = levels.by_name["a"], levels.by_name["b"]
-    taken(levels, "a")
-    taken(levels, "b")
+    take_all_seats(levels, "a")
+    take_all_seats(levels, "b")
     first = asyncio.create_task(levels.take(a, "f"))
     await asyncio.sleep(0)
-    for one in (a, b):
+    for priority_level in (a, b):
         with pytest.raises(StatusError) as refused:
-            await levels.take(one, "f")
+            await levels.take(priority_level, "f")
         assert (refused.value.code, refused.value.status["details"]["retryAfterSeconds"]) == (429, 1)
     first.cancel()
     await asyncio.gather(first, return_exceptions=True)
@@ -101,8 +103,8 @@ async def test_a_full_queue_and_a_level_without_queues_refuse() -> None:
 
 
 async def test_waiting_has_an_end() -> None:
-    levels = made(1, level("a", 1, queues=1))
-    taken(levels, "a")
+    levels = make_levels(1, level("a", 1, queues=1))
+    take_all_seats(levels, "a")
     with pytest.raises(StatusError) as refused:
         await levels.take(levels.by_name["a"], "f")
     assert refused.value.code == 429
@@ -110,12 +112,12 @@ async def test_waiting_has_an_end() -> None:
 
 def test_an_exempt_level_has_no_limit() -> None:
     exempt = {"metadata": {"name": "e"}, "spec": {"type": "Exempt", "exempt": {"nominalConcurrencyShares": 0}}}
-    levels = made(1, exempt, level("a", 1))
+    levels = make_levels(1, exempt, level("a", 1))
     assert all(levels.take_nowait(levels.by_name["e"]) for _ in range(100))
 
 
 def test_a_flow_is_always_dealt_the_same_hand() -> None:
-    hand = deal_hand("jane", 64, 6)
-    assert hand == deal_hand("jane", 64, 6)
+    hand = choose_shuffle_shard("jane", 64, 6)
+    assert hand == choose_shuffle_shard("jane", 64, 6)
     assert len(set(hand)) == 6
-    assert set(deal_hand("jane", 3, 6)) == {0, 1, 2}
+    assert set(choose_shuffle_shard("jane", 3, 6)) == {0, 1, 2}

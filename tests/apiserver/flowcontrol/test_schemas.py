@@ -33,16 +33,16 @@ def account(namespace: str) -> Identity:
     ],
 )
 def test_the_default_schemas_tell_requests_apart(who: Identity, asked: RequestAttributes, name: str, flow: str) -> None:
-    found = match_flow_schema(SCHEMAS, who, asked)
-    assert found is not None
-    assert (found.name, found.get_flow_name(who, asked)) == (name, flow)
+    schema = match_flow_schema(SCHEMAS, who, asked)
+    assert schema is not None
+    assert (schema.name, schema.get_flow_name(who, asked)) == (name, flow)
 
 
 def test_a_rule_may_be_for_namespaces_or_for_cluster_scoped_objects() -> None:
     rule = {"verbs": ["*"], "apiGroups": [""], "resources": ["*"], "namespaces": ["a"]}
     rules = [{"subjects": [{"kind": "User", "user": {"name": "*"}}], "resourceRules": [rule]}]
     schema = read_schema({"metadata": {"name": "s"}, "spec": {"rules": rules}})
-    who = Identity("jane")
-    assert match_flow_schema([schema], who, RequestAttributes("get", "", "v1", "pods", "", "a"))
-    assert not match_flow_schema([schema], who, RequestAttributes("get", "", "v1", "pods", "", "b"))
-    assert not match_flow_schema([schema], who, RequestAttributes("get", "", "v1", "nodes"))
+    identity = Identity("jane")
+    assert match_flow_schema([schema], identity, RequestAttributes("get", "", "v1", "pods", "", "a"))
+    assert not match_flow_schema([schema], identity, RequestAttributes("get", "", "v1", "pods", "", "b"))
+    assert not match_flow_schema([schema], identity, RequestAttributes("get", "", "v1", "nodes"))

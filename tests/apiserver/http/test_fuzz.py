@@ -22,7 +22,7 @@ pytestmark = [pytest.mark.slow, pytest.mark.real_loop]
 
 SEED = 37
 REQUESTS = 2000
-ANSWER_SECONDS = 20.0
+RESPONSE_SECONDS = 20.0
 TEXTS = (
     "",
     "x",
@@ -103,16 +103,16 @@ HEADERS = (
 )
 
 
-def corpus() -> list[Case]:
+def build_corpus() -> list[Case]:
     return [case for make in GROUPS.values() for case in make()]
 
 
-def places(value: Any) -> Iterator[tuple[Any, Any]]:
+def iter_slots(value: Any) -> Iterator[tuple[Any, Any]]:
     """Every container and key of a document."""
     items = value.items() if isinstance(value, dict) else enumerate(value) if isinstance(value, list) else ()
     for key, inner in list(items):
         yield value, key
-        yield from places(inner)
+        yield from iter_slots(inner)
 
 
 def mutated_body(body: Any, source: random.Random) -> bytes:
@@ -121,9 +121,9 @@ def mutated_body(body: Any, source: random.Random) -> bytes:
     else:
         document = json.loads(json.dumps(body))
         for _ in range(source.randrange(3)):
-            found = list(places(document))
-            if found:
-                holder, key = source.choice(found)
+            slots = list(iter_slots(document))
+            if slots:
+                holder, key = source.choice(slots)
                 holder[key] = deepcopy(source.choice(VALUES))
         raw = bytearray(json.dumps(document).encode())
     if raw and source.random() < 0.15:
@@ -133,18 +133,18 @@ def mutated_body(body: Any, source: random.Random) -> bytes:
 
 
 def mutated_path(path: str, source: random.Random) -> str:
-    where, _, query = path.partition("?")
+    base_path, _, query = path.partition("?")
     if source.random() < 0.25:
-        parts = where.split("/")
+        parts = base_path.split("/")
         parts[source.randrange(1, len(parts))] = source.choice(SEGMENTS)
-        where = "/".join(parts)
+        base_path = "/".join(parts)
     if source.random() < 0.3:
         name = source.choice([*FIELDS, "dryRun", "watch", "pretty", "orphanDependents", "includeObject", "follow"])
         query = f"{query}&{name}={quote(source.choice(TEXTS))}"
-    return f"{where}?{query}" if query else where
+    return f"{base_path}?{query}" if query else base_path
 
 
-def request_of(case: Case, source: random.Random) -> bytes:
+def build_mutated_request(case: Case, source: random.Random) -> bytes:
     method = source.choice(("GET", "POST", "PUT", "PATCH", "DELETE")) if source.random() < 0.1 else case.method
     headers = {"Content-Type": "application/json"} | case.headers
     if source.random() < 0.25:
@@ -156,32 +156,34 @@ def request_of(case: Case, source: random.Random) -> bytes:
     return "\r\n".join(head).encode() + body
 
 
-async def code_of(port: int, request: bytes) -> tuple[int, bytes]:
+async def send_raw_request(port: int, request: bytes) -> tuple[int, bytes]:
     """The status code and the first bytes of the response; 0 if the connection was closed without one."""
-    async with asyncio.timeout(ANSWER_SECONDS):
+    async with asyncio.timeout(RESPONSE_SECONDS):
         reader, writer = await asyncio.open_connection("127.0.0.1", port)
         try:
             writer.write(request)
             await writer.drain()
-            answer = await reader.read(2000)
+            response = await reader.read(2000)
         except ConnectionError:
             return 0, b""
         finally:
             writer.close()
-    return (int(answer.split(None, 2)[1]) if answer else 0), answer
+    return (int(response.split(None, 2)[1]) if response else 0), response
 
 
 async def test_no_request_is_answered_with_an_error_of_ours() -> None:
     source = random.Random(SEED)
-    cases = corpus()
+    cases = build_corpus()
     config = ServerConfig(authorize=False)
-    wrong: list[tuple[bytes, bytes]] = []
+    failures: list[tuple[bytes, bytes]] = []
     async with start_api_server(config) as api, api.serve_http(config) as port:
         for case in setup():
-            await code_of(port, request_of(case, random.Random(0)))
+            await send_raw_request(port, build_mutated_request(case, random.Random(0)))
         for position in range(REQUESTS):
-            request = request_of(cases[position % len(cases)] if position % 2 else source.choice(cases), source)
-            code, answer = await code_of(port, request)
+            request = build_mutated_request(
+                cases[position % len(cases)] if position % 2 else source.choice(cases), source
+            )
+            code, response = await send_raw_request(port, request)
             if code >= 500 and code not in (503, 504):
-                wrong.append((request[:700], answer))
-    assert not wrong, f"seed {SEED}: {len(wrong)} answers, the first: {wrong[0]}"
+                failures.append((request[:700], response))
+    assert not failures, f"seed {SEED}: {len(failures)} answers, the first: {failures[0]}"

@@ -28,6 +28,6 @@ def test_series_without_end_become_one() -> None:
     requests = RequestMetrics()
     for number in range(metrics.MAX_SERIES + 5):
         requests.observe(("get", "", "v1", f"r{number}", "", 200), 1.0)
-    found = [line for line in render_lines(requests) if line.startswith("apiserver_request_total")]
-    assert len(found) == metrics.MAX_SERIES + 1
-    assert found[-1].endswith(" 5.0")
+    totals = [line for line in render_lines(requests) if line.startswith("apiserver_request_total")]
+    assert len(totals) == metrics.MAX_SERIES + 1
+    assert totals[-1].endswith(" 5.0")

@@ -18,16 +18,16 @@ from orchestrator.client.protocol import Target
     ],
 )
 def test_a_path_names_a_resource(path: str, target: Target) -> None:
-    found = parse_resource_path(path)
-    assert found is not None
-    assert found.target == target
+    parsed = parse_resource_path(path)
+    assert parsed is not None
+    assert parsed.target == target
 
 
 @pytest.mark.parametrize("rest", ["", "/", "/a/b", "/a/proxy/b/"])
 def test_a_proxied_path_keeps_its_rest(rest: str) -> None:
-    found = parse_resource_path(f"/api/v1/namespaces/proxy/pods/https:p:443/proxy{rest}")
-    assert found is not None
-    assert (found.target, found.rest) == (Target("", "v1", "pods", "proxy", "https:p:443", "proxy"), rest)
+    parsed = parse_resource_path(f"/api/v1/namespaces/proxy/pods/https:p:443/proxy{rest}")
+    assert parsed is not None
+    assert (parsed.target, parsed.rest) == (Target("", "v1", "pods", "proxy", "https:p:443", "proxy"), rest)
 
 
 @pytest.mark.parametrize("path", ["/", "/version", "/api/v1", "/apis", "/apis/apps/v1", "/openapi/v3/apis/apps/v1"])

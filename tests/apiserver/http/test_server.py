@@ -14,15 +14,15 @@ from orchestrator.apiserver.config import ServerConfig
 from orchestrator.apiserver.http.server import STOP_SECONDS
 from orchestrator.ui.routes import list_ui_routes
 from tests.api.custom.definitions import definition
-from tests.apiserver.harness import ApiServerHarness, config_map, define, start_api_server
+from tests.apiserver.harness import ApiServerHarness, config_map, install_crd, start_api_server
 
 pytestmark = pytest.mark.real_loop
 TABLE = {"Accept": "application/json;as=Table;v=v1;g=meta.k8s.io"}
 
 
 @asynccontextmanager
-async def door() -> AsyncIterator[aiohttp.ClientSession]:
-    """A session with the door of a server that authorizes everybody."""
+async def open_http_session() -> AsyncIterator[aiohttp.ClientSession]:
+    """Open a session with an HTTP server that authorizes every request."""
     async with start_http_server() as (session, _):
         yield session
 
@@ -38,28 +38,28 @@ async def start_http_server() -> AsyncIterator[tuple[aiohttp.ClientSession, ApiS
         yield session, api
 
 
-async def fetch(session: aiohttp.ClientSession, path: str, method: str = "GET", **more: Any) -> tuple[int, Any]:
-    async with session.request(method, path, **more) as response:
+async def fetch(session: aiohttp.ClientSession, path: str, method: str = "GET", **options: Any) -> tuple[int, Any]:
+    async with session.request(method, path, **options) as response:
         return response.status, json.loads(await response.read())
 
 
 async def test_an_object_travels_as_json() -> None:
-    async with door() as session:
-        where = "/api/v1/namespaces/default/configmaps"
-        code, made = await fetch(session, where, "POST", json=config_map("a", x="1"))
-        assert (code, made["kind"], made["data"]) == (201, "ConfigMap", {"x": "1"})
-        assert await fetch(session, f"{where}/a") == (200, made)
+    async with open_http_session() as session:
+        path = "/api/v1/namespaces/default/configmaps"
+        code, created = await fetch(session, path, "POST", json=config_map("a", x="1"))
+        assert (code, created["kind"], created["data"]) == (201, "ConfigMap", {"x": "1"})
+        assert await fetch(session, f"{path}/a") == (200, created)
 
 
 async def test_a_list_may_be_a_table() -> None:
-    async with door() as session:
+    async with open_http_session() as session:
         _, table = await fetch(session, "/api/v1/namespaces", headers=TABLE)
         assert table["kind"] == "Table"
         assert table["rows"][0]["cells"][0] == "default"
 
 
 async def test_a_body_that_is_too_large_is_refused() -> None:
-    async with door() as session:
+    async with open_http_session() as session:
         code, status = await fetch(
             session, "/api/v1/namespaces/default/configmaps", "POST", data=io.BytesIO(b"x" * 3_200_000)
         )
@@ -67,14 +67,14 @@ async def test_a_body_that_is_too_large_is_refused() -> None:
 
 
 async def test_an_unknown_content_type_is_refused() -> None:
-    async with door() as session:
+    async with open_http_session() as session:
         headers = {"Content-Type": "text/html"}
         code, status = await fetch(session, "/api/v1/namespaces", "POST", data=b"<p>", headers=headers)
         assert (code, status["reason"]) == (415, "UnsupportedMediaType")
 
 
 async def test_initial_events_end_with_their_bookmark() -> None:
-    async with door() as session:
+    async with open_http_session() as session:
         query = "watch=true&timeoutSeconds=1&sendInitialEvents=true&resourceVersionMatch=NotOlderThan"
         async with session.get(f"/api/v1/namespaces?{query}&allowWatchBookmarks=true") as response:
             lines = [json.loads(await response.content.readline()) for _ in range(5)]
@@ -85,25 +85,25 @@ async def test_initial_events_end_with_their_bookmark() -> None:
 @pytest.mark.parametrize("selector", ["", "&labelSelector=a%3Db"])
 async def test_a_watch_from_an_expired_revision_gets_an_error_event(selector: str) -> None:
     async with start_http_server() as (session, api):
-        where = "/api/v1/namespaces/default/configmaps"
-        _, first = await fetch(session, where, "POST", json=config_map("a"))
-        await fetch(session, where, "POST", json=config_map("b"))
+        path = "/api/v1/namespaces/default/configmaps"
+        _, first = await fetch(session, path, "POST", json=config_map("a"))
+        await fetch(session, path, "POST", json=config_map("b"))
         await api.compact()
         code, event = await fetch(
-            session, f"{where}?watch=true&resourceVersion={first['metadata']['resourceVersion']}{selector}"
+            session, f"{path}?watch=true&resourceVersion={first['metadata']['resourceVersion']}{selector}"
         )
         assert (code, event["type"], event["object"]["kind"]) == (200, "ERROR", "Status")
         assert (event["object"]["code"], event["object"]["reason"]) == (410, "Expired")
 
 
 async def test_a_watch_from_a_revision_that_does_not_exist_yet_gets_an_error_event() -> None:
-    async with door() as session:
+    async with open_http_session() as session:
         query = "watch=true&resourceVersion=999999&sendInitialEvents=true&resourceVersionMatch=NotOlderThan"
         code, event = await fetch(session, f"/api/v1/namespaces?{query}")
         assert (code, event["type"], event["object"]["code"]) == (200, "ERROR", 504)
 
 
-async def test_a_watch_ends_in_order_when_the_door_stops() -> None:
+async def test_a_watch_ends_in_order_when_the_http_server_stops() -> None:
     async with start_http_server() as (session, api), session.get("/api/v1/namespaces?watch=true") as response:
         await response.content.readline()
         async with asyncio.timeout(STOP_SECONDS):
@@ -113,7 +113,7 @@ async def test_a_watch_ends_in_order_when_the_door_stops() -> None:
 
 
 async def test_aggregated_discovery_is_named_in_its_content_type() -> None:
-    async with door() as session:
+    async with open_http_session() as session:
         accept = "application/json;g=apidiscovery.k8s.io;v=v2;as=APIGroupDiscoveryList,application/json"
         async with session.get("/apis", headers={"Accept": accept}) as response:
             assert response.headers["Content-Type"] == accept.partition(",")[0]
@@ -121,12 +121,12 @@ async def test_aggregated_discovery_is_named_in_its_content_type() -> None:
 
 @pytest.mark.parametrize("path", ["/healthz", "/livez", "/readyz", "/livez/ping"])
 async def test_a_healthy_server_says_ok(path: str) -> None:
-    async with door() as session, session.get(path) as response:
+    async with open_http_session() as session, session.get(path) as response:
         assert await response.text() == "ok"
 
 
 async def test_requests_and_actors_are_counted_in_the_metrics() -> None:
-    async with door() as session:
+    async with open_http_session() as session:
         await fetch(session, "/api/v1/namespaces/default")
         async with session.get("/metrics") as response:
             lines = (await response.text()).splitlines()
@@ -136,18 +136,18 @@ async def test_requests_and_actors_are_counted_in_the_metrics() -> None:
 
 
 async def test_a_request_line_may_have_hundreds_of_kilobytes() -> None:
-    async with door() as session:
-        code, found = await fetch(session, f"/api/v1/namespaces/default/configmaps?command={'x' * 500_000}")
-        assert (code, found["kind"]) == (200, "ConfigMapList")
+    async with open_http_session() as session:
+        code, listing = await fetch(session, f"/api/v1/namespaces/default/configmaps?command={'x' * 500_000}")
+        assert (code, listing["kind"]) == (200, "ConfigMapList")
 
 
 async def test_health_checks_are_metrics_too() -> None:
-    async with door() as session, session.get("/metrics/slis") as response:
+    async with open_http_session() as session, session.get("/metrics/slis") as response:
         assert 'kubernetes_healthcheck{name="etcd",type="readyz"} 1.0\n' in await response.text()
 
 
 async def test_a_default_of_a_custom_kind_shows_in_objects_that_were_read_before() -> None:
-    async with door() as session:
+    async with open_http_session() as session:
         names = {"plural": "mugs", "singular": "mug", "kind": "Mug", "listKind": "MugList"}
         schema: dict[str, Any] = {"type": "object", "properties": {"size": {"type": "string"}}}
         version = {"name": "v1", "served": True, "storage": True, "schema": {"openAPIV3Schema": schema}}
@@ -157,39 +157,42 @@ async def test_a_default_of_a_custom_kind_shows_in_objects_that_were_read_before
         await fetch(session, definitions, "POST", json=definition)
         established = {"status": {"conditions": [{"type": "Established", "status": "True"}]}}
         merge = {"Content-Type": "application/merge-patch+json"}
-        where = f"{definitions}/mugs.example.com"
-        await fetch(session, f"{where}/status", "PATCH", data=json.dumps(established), headers=merge)
+        path = f"{definitions}/mugs.example.com"
+        await fetch(session, f"{path}/status", "PATCH", data=json.dumps(established), headers=merge)
         mugs = "/apis/example.com/v1/mugs"
         mug = {"apiVersion": "example.com/v1", "kind": "Mug", "metadata": {"name": "one"}}
         assert "size" not in (await fetch(session, mugs, "POST", json=mug))[1]
         assert "size" not in (await fetch(session, f"{mugs}/one"))[1]
         schema["properties"]["size"]["default"] = "small"
-        await fetch(session, where, "PATCH", data=json.dumps({"spec": {"versions": [version]}}), headers=merge)
+        await fetch(session, path, "PATCH", data=json.dumps({"spec": {"versions": [version]}}), headers=merge)
         assert (await fetch(session, f"{mugs}/one"))[1]["size"] == "small"
         assert (await fetch(session, mugs))[1]["items"][0]["size"] == "small"
 
 
 async def test_the_warning_of_a_deprecation_comes_first() -> None:
     body = {"metadata": {"name": "a"}, "x": 1}
-    async with door() as session, session.post("/api/v1/namespaces/default/endpoints", json=body) as response:
+    async with (
+        open_http_session() as session,
+        session.post("/api/v1/namespaces/default/endpoints", json=body) as response,
+    ):
         first, second = response.headers.getall("Warning")
         assert "is deprecated" in first
         assert "unknown field" in second
 
 
 async def test_a_deleted_collection_is_listed_in_the_requested_version() -> None:
-    async with door() as session:
+    async with open_http_session() as session:
         event = {"metadata": {"name": "e"}, "message": "text", "involvedObject": {"namespace": "default"}}
         await fetch(session, "/api/v1/namespaces/default/events", "POST", json=event)
-        _, gone = await fetch(session, "/apis/events.k8s.io/v1/namespaces/default/events", "DELETE")
-        assert [item["note"] for item in gone["items"]] == ["text"]
+        _, deleted = await fetch(session, "/apis/events.k8s.io/v1/namespaces/default/events", "DELETE")
+        assert [item["note"] for item in deleted["items"]] == ["text"]
 
 
 @pytest.mark.slow
 async def test_a_strategic_patch_of_a_custom_object_is_refused_before_its_options() -> None:
     async with start_http_server() as (session, api):
         defined = definition()
-        await define(api, defined)
-        where = f"/apis/{defined['spec']['group']}/v1/namespaces/default/crontabs/a?fieldValidation=Maybe"
+        await install_crd(api, defined)
+        path = f"/apis/{defined['spec']['group']}/v1/namespaces/default/crontabs/a?fieldValidation=Maybe"
         headers = {"Content-Type": "application/strategic-merge-patch+json"}
-        assert (await fetch(session, where, "PATCH", data=b"{}", headers=headers))[0] == 415
+        assert (await fetch(session, path, "PATCH", data=b"{}", headers=headers))[0] == 415

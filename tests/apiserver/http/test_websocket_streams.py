@@ -7,18 +7,20 @@ import pytest
 
 from orchestrator.apiserver.http.websocket_streams import offered_subprotocols
 from tests.apiserver.harness import config_map
-from tests.apiserver.http.test_server import door, fetch, start_http_server
+from tests.apiserver.http.test_server import fetch, open_http_session, start_http_server
 
 pytestmark = pytest.mark.real_loop
-WHERE = "/api/v1/namespaces/default/configmaps"
+CONFIG_MAPS = "/api/v1/namespaces/default/configmaps"
 
 
 async def test_a_watch_sends_each_event_as_a_text_message() -> None:
-    async with door() as session:
-        async with session.ws_connect(f"{WHERE}?watch=true&resourceVersion=0", protocols=["binary.k8s.io"]) as socket:
+    async with open_http_session() as session:
+        async with session.ws_connect(
+            f"{CONFIG_MAPS}?watch=true&resourceVersion=0", protocols=["binary.k8s.io"]
+        ) as socket:
             assert socket.protocol == "binary.k8s.io"
-            await fetch(session, WHERE, "POST", json=config_map("a"))
-            await fetch(session, WHERE, "POST", json=config_map("b"))
+            await fetch(session, CONFIG_MAPS, "POST", json=config_map("a"))
+            await fetch(session, CONFIG_MAPS, "POST", json=config_map("b"))
             events = [json.loads(await socket.receive_str()) for _ in range(2)]
         assert [(event["type"], event["object"]["metadata"]["name"]) for event in events] == [
             ("ADDED", "a"),
@@ -34,20 +36,20 @@ def test_the_protocol_with_the_token_is_not_offered_back() -> None:
 
 async def test_a_watch_from_an_expired_revision_sends_an_error_event() -> None:
     async with start_http_server() as (session, api):
-        _, first = await fetch(session, WHERE, "POST", json=config_map("a"))
-        await fetch(session, WHERE, "POST", json=config_map("b"))
+        _, first = await fetch(session, CONFIG_MAPS, "POST", json=config_map("a"))
+        await fetch(session, CONFIG_MAPS, "POST", json=config_map("b"))
         await api.compact()
         revision = first["metadata"]["resourceVersion"]
-        async with session.ws_connect(f"{WHERE}?watch=true&resourceVersion={revision}") as socket:
+        async with session.ws_connect(f"{CONFIG_MAPS}?watch=true&resourceVersion={revision}") as socket:
             event = json.loads(await socket.receive_str())
             assert (event["type"], event["object"]["code"]) == ("ERROR", 410)
             assert (await socket.receive()).type is aiohttp.WSMsgType.CLOSE
 
 
 async def test_the_page_asks_why() -> None:
-    async with door() as session:
-        code, answer = await fetch(session, "/podium/v1/why?path=/api/v1/namespaces/default/pods/nobody")
-        assert (code, answer["sentence"].partition(",")[0]) == (200, "pod/nobody does not exist in default")
+    async with open_http_session() as session:
+        code, explanation = await fetch(session, "/podium/v1/why?path=/api/v1/namespaces/default/pods/nobody")
+        assert (code, explanation["sentence"].partition(",")[0]) == (200, "pod/nobody does not exist in default")
         assert (await fetch(session, "/podium/v1/why?path=/api/v1/namespaces/default/services/kubernetes"))[1] == {
             "sentence": "",
             "next": "",
@@ -57,22 +59,22 @@ async def test_the_page_asks_why() -> None:
 
 
 async def test_the_page_reads_earlier_versions_even_of_what_is_gone() -> None:
-    async with door() as session:
-        await fetch(session, WHERE, "POST", json=config_map("a", x="1"))
-        await fetch(session, f"{WHERE}/a", "PUT", json=config_map("a", x="2"))
-        path = f"/podium/v1/history?path={WHERE}/a"
-        _, found = await fetch(session, path)
-        assert [one["object"]["data"]["x"] for one in found["versions"]] == ["1", "2"]
-        assert found["exists"]
-        await fetch(session, f"{WHERE}/a", "DELETE")
-        _, found = await fetch(session, path)
-        assert found["versions"][-1]["object"]["data"] == {"x": "2"}
-        assert not found["exists"]
+    async with open_http_session() as session:
+        await fetch(session, CONFIG_MAPS, "POST", json=config_map("a", x="1"))
+        await fetch(session, f"{CONFIG_MAPS}/a", "PUT", json=config_map("a", x="2"))
+        path = f"/podium/v1/history?path={CONFIG_MAPS}/a"
+        _, history = await fetch(session, path)
+        assert [version["object"]["data"]["x"] for version in history["versions"]] == ["1", "2"]
+        assert history["exists"]
+        await fetch(session, f"{CONFIG_MAPS}/a", "DELETE")
+        _, history = await fetch(session, path)
+        assert history["versions"][-1]["object"]["data"] == {"x": "2"}
+        assert not history["exists"]
         assert (await fetch(session, "/podium/v1/history?path=/api/v1/pods"))[0] == 400
 
 
 async def test_the_web_page_needs_no_login_and_its_data_does() -> None:
-    async with door() as session:
+    async with open_http_session() as session:
         async with session.get("/ui/workloads") as response:
             assert response.status == 200
             assert "script-src 'self'" in response.headers["Content-Security-Policy"]

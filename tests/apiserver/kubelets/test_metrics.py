@@ -7,8 +7,8 @@ from typing import Any
 import msgspec
 from prometheus_client.parser import text_string_to_metric_families
 
-from orchestrator.apiserver.kubelets.container_metrics import container_metrics
-from orchestrator.apiserver.kubelets.pod_metrics import kubelet_metrics, resource_metrics
+from orchestrator.apiserver.kubelets.container_metrics import build_cadvisor_metrics
+from orchestrator.apiserver.kubelets.pod_metrics import build_kubelet_metrics, build_resource_metrics
 from orchestrator.apiserver.kubelets.summary import build_summary
 from orchestrator.client.nodes.usage import (
     CgroupStats,
@@ -56,57 +56,59 @@ POD: dict[str, Any] = {
 }
 
 
-def series(text: bytes) -> dict[str, tuple[dict[str, str], float, float | None]]:
+def parse_samples(text: bytes) -> dict[str, tuple[dict[str, str], float, float | None]]:
     """The last sample of each name: its labels, value and time."""
     families = text_string_to_metric_families(text.decode())
-    return {one.name: (one.labels, one.value, one.timestamp) for family in families for one in family.samples}
+    return {
+        sample.name: (sample.labels, sample.value, sample.timestamp) for family in families for sample in family.samples
+    }
 
 
 def test_metrics_server_finds_the_node_and_its_containers() -> None:
-    found = series(resource_metrics(USAGE))
-    assert found["node_cpu_usage_seconds_total"] == ({}, 60.0, 1000.25)
-    assert found["node_memory_working_set_bytes"] == ({}, 4096.0, 1000.25)
-    assert found["container_cpu_usage_seconds_total"] == (CONTAINER, 2.0, 1000.25)
-    assert found["container_memory_working_set_bytes"] == (CONTAINER, 1024.0, 1000.25)
-    assert found["container_start_time_seconds"] == (CONTAINER, 900.5, None)
-    assert found["pod_cpu_usage_seconds_total"] == ({"namespace": "default", "pod": "web"}, 2.0, 1000.25)
+    samples = parse_samples(build_resource_metrics(USAGE))
+    assert samples["node_cpu_usage_seconds_total"] == ({}, 60.0, 1000.25)
+    assert samples["node_memory_working_set_bytes"] == ({}, 4096.0, 1000.25)
+    assert samples["container_cpu_usage_seconds_total"] == (CONTAINER, 2.0, 1000.25)
+    assert samples["container_memory_working_set_bytes"] == (CONTAINER, 1024.0, 1000.25)
+    assert samples["container_start_time_seconds"] == (CONTAINER, 900.5, None)
+    assert samples["pod_cpu_usage_seconds_total"] == ({"namespace": "default", "pod": "web"}, 2.0, 1000.25)
 
 
 def test_a_container_has_the_labels_of_cadvisor() -> None:
-    found = series(container_metrics(USAGE, [POD]))
+    samples = parse_samples(build_cadvisor_metrics(USAGE, [POD]))
     labels = {**CONTAINER, "id": "/kubepods/podu1/abc", "image": "nginx", "name": "abc"}
-    assert found["container_cpu_usage_seconds_total"] == ({**labels, "cpu": "total"}, 2.0, 1000.25)
-    assert found["container_memory_rss"] == (labels, 512.0, 1000.25)
-    assert found["container_cpu_cfs_throttled_seconds_total"][1] == 3.0
-    assert found["container_spec_cpu_quota"][1] == 50_000.0
-    assert found["machine_cpu_cores"][1] == 2.0
+    assert samples["container_cpu_usage_seconds_total"] == ({**labels, "cpu": "total"}, 2.0, 1000.25)
+    assert samples["container_memory_rss"] == (labels, 512.0, 1000.25)
+    assert samples["container_cpu_cfs_throttled_seconds_total"][1] == 3.0
+    assert samples["container_spec_cpu_quota"][1] == 50_000.0
+    assert samples["machine_cpu_cores"][1] == 2.0
     network = {"id": "/kubepods/podu1", "interface": "eth0", "namespace": "default", "pod": "web"}
-    assert found["container_network_receive_bytes_total"] == (network, 7.0, 1000.25)
+    assert samples["container_network_receive_bytes_total"] == (network, 7.0, 1000.25)
 
 
 def test_a_claim_that_fills_up_is_seen() -> None:
-    found = series(kubelet_metrics(USAGE, [POD]))
+    samples = parse_samples(build_kubelet_metrics(USAGE, [POD]))
     labels = {"namespace": "default", "persistentvolumeclaim": "db"}
-    assert found["kubelet_volume_stats_available_bytes"] == (labels, 80.0, None)
-    assert found["kubelet_volume_stats_inodes_used"] == (labels, 6.0, None)
+    assert samples["kubelet_volume_stats_available_bytes"] == (labels, 80.0, None)
+    assert samples["kubelet_volume_stats_inodes_used"] == (labels, 6.0, None)
 
 
 def test_the_ends_of_containers_have_their_kind_code_and_reason() -> None:
     usage = msgspec.structs.replace(USAGE, terminations=((ContainerTermination("init_container", 1, "Error"), 2),))
     labels = {"container_type": "init_container", "exit_code": "1", "reason": "Error"}
-    assert series(kubelet_metrics(usage, []))["kubelet_terminated_containers_total"] == (labels, 2.0, None)
+    assert parse_samples(build_kubelet_metrics(usage, []))["kubelet_terminated_containers_total"] == (labels, 2.0, None)
 
 
 def test_the_summary_has_totals_and_current_rates() -> None:
     rate = {"containers": [{"name": "c", "usage": {"cpu": "250m", "memory": "1Ki"}}]}
-    found = build_summary(USAGE, [POD], {("default", "web"): rate})
-    [pod] = found["pods"]
+    summary = build_summary(USAGE, [POD], {("default", "web"): rate})
+    [pod] = summary["pods"]
     assert (pod["cpu"]["usageNanoCores"], pod["cpu"]["usageCoreNanoSeconds"]) == (250_000_000, 2_000_000_000)
     assert pod["containers"][0]["memory"]["rssBytes"] == 512
     assert (pod["network"]["name"], pod["network"]["rxBytes"]) == ("eth0", 7)
     assert pod["memory"]["rssBytes"] == 512
     memory = {"workingSetBytes": 4096, "usageBytes": 4196, "rssBytes": 3000, "availableBytes": 4096}
-    assert found["node"]["memory"].items() >= memory.items()
-    assert found["node"]["fs"]["inodesUsed"] == 6
+    assert summary["node"]["memory"].items() >= memory.items()
+    assert summary["node"]["fs"]["inodesUsed"] == 6
     [volume] = pod["volume"]
     assert (volume["pvcRef"]["name"], volume["availableBytes"]) == ("db", 80)

@@ -20,7 +20,7 @@ from orchestrator.apiserver.kubelets.port import KubeletPort
 from orchestrator.client.client import Client
 from orchestrator.client.kinds import NODES, PODS, SERVICEACCOUNTS, Kind
 from orchestrator.cluster.identities import build_node_identity
-from orchestrator.pki.certificates import make_ca, make_client_cert, make_serving_cert, server_context
+from orchestrator.pki.certificates import build_server_tls_context, make_ca, make_client_cert, make_serving_cert
 from tests.apiserver.kubelet import StreamKubelet
 from tests.controllers.control_plane import start_control_plane
 
@@ -51,8 +51,10 @@ class KubeletPortHarness(NamedTuple):
         reference = {"apiGroup": ROLES.group, "kind": "ClusterRole", "name": account}
         subjects = [{"kind": "ServiceAccount", "name": account, "namespace": "default"}]
         await self.client.create(BINDINGS, {"metadata": {"name": account}, "roleRef": reference, "subjects": subjects})
-        made = await self.client.create_sub(SERVICEACCOUNTS, account, "default", "token", {"spec": {"audiences": []}})
-        return str(made["status"]["token"])
+        token_request = await self.client.create_sub(
+            SERVICEACCOUNTS, account, "default", "token", {"spec": {"audiences": []}}
+        )
+        return str(token_request["status"]["token"])
 
 
 @asynccontextmanager
@@ -60,19 +62,24 @@ async def start_kubelet_port(folder: Path) -> AsyncIterator[KubeletPortHarness]:
     now = datetime.datetime.now(datetime.UTC)
     ca = make_ca(now)
     make_client_cert(ca, now, "root", ["system:masters"]).save(folder, "admin")
-    tls = partial(server_context, make_serving_cert(ca, now, [LOOPBACK]), ca, folder)
+    tls = partial(build_server_tls_context, make_serving_cert(ca, now, [LOOPBACK]), ca, folder)
     admin, anybody = (ssl.create_default_context(cadata=ca.certificate.decode()) for _ in range(2))
     admin.load_cert_chain(folder / "admin.crt", folder / "admin.key")
-    async with start_control_plane() as at:
-        kubelet = await at.system.spawn(StreamKubelet)
+    async with start_control_plane() as control_plane:
+        kubelet = await control_plane.system.spawn(StreamKubelet)
         with socket.create_server((LOOPBACK, 0)) as listener:
             listener.setblocking(False)
-            backend, client = Backend(node="here", kubelet=kubelet), at.client_of(build_node_identity("here"))
-            port = await at.system.spawn(KubeletPort, at.api, client, backend, listener, tls, restart=temporary)
-            await add_pod(at.client)
+            backend, client = (
+                Backend(node="here", kubelet=kubelet),
+                control_plane.client_of(build_node_identity("here")),
+            )
+            port = await control_plane.system.spawn(
+                KubeletPort, control_plane.api, client, backend, listener, tls, restart=temporary
+            )
+            await add_pod(control_plane.client)
             async with aiohttp.ClientSession(f"https://{LOOPBACK}:{listener.getsockname()[1]}") as session:
-                yield KubeletPortHarness(at.client, session, admin, anybody)
-            await at.system.stop_actor(port)
+                yield KubeletPortHarness(control_plane.client, session, admin, anybody)
+            await control_plane.system.stop_actor(port)
 
 
 async def add_pod(client: Client) -> None:
@@ -85,49 +92,52 @@ async def add_pod(client: Client) -> None:
 
 
 async def test_nobody_is_answered_without_valid_credentials(tmp_path: Path) -> None:
-    async with start_kubelet_port(tmp_path) as at:
+    async with start_kubelet_port(tmp_path) as harness:
         for path in ("/healthz", "/metrics/resource", "/pods", "/containerLogs/default/web/c", "/unknown"):
-            assert await at.get(path) == (401, "Unauthorized")
-            assert await at.get(path, "forged") == (401, "Unauthorized")
+            assert await harness.get(path) == (401, "Unauthorized")
+            assert await harness.get(path, "forged") == (401, "Unauthorized")
 
 
 async def test_a_token_opens_what_its_role_names(tmp_path: Path) -> None:
-    async with start_kubelet_port(tmp_path) as at:
-        scraper = await at.token("scraper", "metrics")
-        assert (await at.get("/metrics/resource", scraper))[0] == 200
-        assert (await at.get("/metrics/cadvisor", scraper))[0] == 200
+    async with start_kubelet_port(tmp_path) as harness:
+        scraper = await harness.token("scraper", "metrics")
+        assert (await harness.get("/metrics/resource", scraper))[0] == 200
+        assert (await harness.get("/metrics/cadvisor", scraper))[0] == 200
         user = "system:serviceaccount:default:scraper"
         for path, names in (("/stats/summary", "stats"), ("/pods", "pods proxy"), ("/exec/default/web/c", "proxy")):
-            why = f"Forbidden (user={user}, verb=get, resource=nodes, subresource(s)=[{names}])\n"
-            assert await at.get(path, scraper) == (403, why)
-        reader = await at.token("reader", "pods")
-        assert '"name":"web"' in (await at.get("/pods", reader))[1]
+            message = f"Forbidden (user={user}, verb=get, resource=nodes, subresource(s)=[{names}])\n"
+            assert await harness.get(path, scraper) == (403, message)
+        reader = await harness.token("reader", "pods")
+        assert '"name":"web"' in (await harness.get("/pods", reader))[1]
 
 
 async def test_a_client_certificate_opens_logs_and_programs(tmp_path: Path) -> None:
-    async with start_kubelet_port(tmp_path) as at:
-        assert await at.get("/healthz", admin=True) == (200, "ok")
-        assert (await at.get("/runningpods", admin=True))[0] == 200
-        assert await at.get("/containerLogs/default/web/c", admin=True) == (200, "line 1\nline 2\n")
-        assert await at.get("/containerLogs/default/web/d", admin=True) == (
+    async with start_kubelet_port(tmp_path) as harness:
+        assert await harness.get("/healthz", admin=True) == (200, "ok")
+        assert (await harness.get("/runningpods", admin=True))[0] == 200
+        assert await harness.get("/containerLogs/default/web/c", admin=True) == (200, "line 1\nline 2\n")
+        assert await harness.get("/containerLogs/default/web/d", admin=True) == (
             404,
             'container "d" not found in pod "web"\n',
         )
-        assert await at.get("/exec/default/web/other/c", admin=True) == (404, 'pod "web" does not exist\n')
-        assert (await at.session.post("/pods", ssl=at.admin)).status == 405
-        assert [data async for data in spoken(at, "/exec/default/web/c?command=echo&command=hi&output=1")] == [
+        assert await harness.get("/exec/default/web/other/c", admin=True) == (404, 'pod "web" does not exist\n')
+        assert (await harness.session.post("/pods", ssl=harness.admin)).status == 405
+        assert [
+            data
+            async for data in iter_websocket_messages(harness, "/exec/default/web/c?command=echo&command=hi&output=1")
+        ] == [
             b"\x01echo hi\n",
             b'\x03{"metadata":{},"status":"Success"}',
         ]
-        forwarded = spoken(at, "/portForward/default/web?port=80", b"\x00abc")
+        forwarded = iter_websocket_messages(harness, "/portForward/default/web?port=80", b"\x00abc")
         assert [await anext(forwarded) for _ in range(3)] == [b"\x00P\x00", b"\x01P\x00", b"\x00ABC"]
         await forwarded.aclose()
 
 
-async def spoken(at: KubeletPortHarness, path: str, *sent: bytes) -> Any:
+async def iter_websocket_messages(harness: KubeletPortHarness, path: str, *sent: bytes) -> Any:
     """The messages of a WebSocket."""
-    async with at.session.ws_connect(path, ssl=at.admin, protocols=("v4.channel.k8s.io",)) as talk:
+    async with harness.session.ws_connect(path, ssl=harness.admin, protocols=("v4.channel.k8s.io",)) as websocket:
         for data in sent:
-            await talk.send_bytes(data)
-        async for message in talk:
+            await websocket.send_bytes(data)
+        async for message in websocket:
             yield message.data

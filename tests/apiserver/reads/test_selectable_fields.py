@@ -8,12 +8,12 @@ from typing import Any
 import msgspec
 
 from orchestrator.client.protocol import Options, Verb
-from tests.apiserver.harness import ApiServerHarness, body_of, define, request, start_api_server
+from tests.apiserver.harness import ApiServerHarness, body_of, install_crd, request, start_api_server
 
 
 def version(name: str, field: str, default: str, *, stored: bool) -> dict[str, Any]:
     """A version with ``field`` as a selectable field. Only this version has a default for it."""
-    fields = {one: {"type": "string"} for one in ("old", "new")}
+    fields = {field_name: {"type": "string"} for field_name in ("old", "new")}
     fields[field] = {"type": "string", "default": default}
     spec = {"type": "object", "default": {}, "properties": fields}
     return {
@@ -36,43 +36,45 @@ WIDGETS: dict[str, Any] = {
 }
 
 
-async def create(api: ApiServerHarness, name: str, **spec: str) -> None:
+async def create_widget(api: ApiServerHarness, name: str, **spec: str) -> None:
     """Create a widget by a request in ``v2``, so that it gets the defaults of this version. Reads apply those of the
     stored version."""
-    asked = request(Verb.CREATE, "widgets", body={"metadata": {"name": name}, "spec": spec})
-    target = msgspec.structs.replace(asked.target, version="v2")
-    assert (await api.ask(msgspec.structs.replace(asked, target=target))).code == 201
+    base_request = request(Verb.CREATE, "widgets", body={"metadata": {"name": name}, "spec": spec})
+    target = msgspec.structs.replace(base_request.target, version="v2")
+    assert (await api.ask(msgspec.structs.replace(base_request, target=target))).code == 201
 
 
-async def names(api: ApiServerHarness, served: str, selector: str) -> list[str] | str:
-    asked = request(Verb.LIST, "widgets", options=Options(field_selector=selector))
-    target = msgspec.structs.replace(asked.target, version=served)
-    answer = await api.ask(msgspec.structs.replace(asked, target=target))
-    if answer.code >= 400:
-        return str(body_of(answer)["message"])
-    return [item.decode_metadata()["name"] for item in answer.items or ()]
+async def list_widget_names(api: ApiServerHarness, served: str, selector: str) -> list[str] | str:
+    base_request = request(Verb.LIST, "widgets", options=Options(field_selector=selector))
+    target = msgspec.structs.replace(base_request.target, version=served)
+    response = await api.ask(msgspec.structs.replace(base_request, target=target))
+    if response.code >= 400:
+        return str(body_of(response)["message"])
+    return [item.decode_metadata()["name"] for item in response.items or ()]
 
 
 async def test_each_version_selects_its_own_fields() -> None:
     async with start_api_server() as api:
-        await define(api, WIDGETS)
-        await create(api, "plain")
-        await create(api, "other", new="c")
+        await install_crd(api, WIDGETS)
+        await create_widget(api, "plain")
+        await create_widget(api, "other", new="c")
         assert (await api.create("widgets", {"metadata": {"name": "old"}, "spec": {"old": "z"}})).code == 201
-        assert await names(api, "v1", "spec.old=a") == ["other", "plain"]
-        assert await names(api, "v2", "spec.new=b") == ["plain"]
-        assert await names(api, "v2", "spec.new!=b") == ["old", "other"]
-        assert await names(api, "v2", "spec.old=a") == "field label not supported: spec.old"
+        assert await list_widget_names(api, "v1", "spec.old=a") == ["other", "plain"]
+        assert await list_widget_names(api, "v2", "spec.new=b") == ["plain"]
+        assert await list_widget_names(api, "v2", "spec.new!=b") == ["old", "other"]
+        assert await list_widget_names(api, "v2", "spec.old=a") == "field label not supported: spec.old"
 
 
 async def test_a_watch_selects_in_its_own_version() -> None:
     async with start_api_server() as api:
-        await define(api, WIDGETS)
-        asked = request(Verb.WATCH, "widgets", options=Options(field_selector="spec.new=b", resource_version="1"))
+        await install_crd(api, WIDGETS)
+        base_request = request(
+            Verb.WATCH, "widgets", options=Options(field_selector="spec.new=b", resource_version="1")
+        )
         frames: asyncio.Queue[Any] = asyncio.Queue()
-        target = msgspec.structs.replace(asked.target, version="v2")
-        assert (await api.watch_with(msgspec.structs.replace(asked, target=target), frames)).code == 200
-        await create(api, "plain")
+        target = msgspec.structs.replace(base_request.target, version="v2")
+        assert (await api.watch_with(msgspec.structs.replace(base_request, target=target), frames)).code == 200
+        await create_widget(api, "plain")
         await api.patch("widgets", "plain", {"spec": {"new": "c"}})
         events = []
         while len(events) < 2:

@@ -16,7 +16,7 @@ def test_pods_are_selected_by_phase_also_without_one(status: dict | None, matche
     pods = load_schema().resource("", "v1", "pods")
     assert pods is not None
     pod = {"apiVersion": "v1", "kind": "Pod", "metadata": {"name": "a", "namespace": "b"}, "spec": {"containers": []}}
-    made = encode(pod if status is None else {**pod, "status": status})
+    encoded = encode(pod if status is None else {**pod, "status": status})
     unsettled = "status.phase!=Running,status.phase!=Succeeded"
     for text in (unsettled, f"{unsettled},spec.nodeName=", f"{unsettled},metadata.namespace=b"):
-        assert parse_selectors(pods, Options(field_selector=text)).matches(made) is matches
+        assert parse_selectors(pods, Options(field_selector=text)).matches(encoded) is matches

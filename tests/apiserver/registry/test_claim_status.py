@@ -24,26 +24,26 @@ ON_NODE = {"matchFields": [BY_NAME]}
 
 @pytest.fixture
 async def api() -> AsyncIterator[ApiServerHarness]:
-    async with start_api_server() as made:
-        await grant(made, "status", "get update patch")
-        yield made
+    async with start_api_server() as harness:
+        await grant(harness, "status", "get update patch")
+        yield harness
 
 
-def report(driver: str, **more: Any) -> Object:
-    return {"driver": driver, "pool": "p", "device": "d", **more}
+def device_entry(driver: str, **fields: Any) -> Object:
+    return {"driver": driver, "pool": "p", "device": "d", **fields}
 
 
 def allocation(*terms: Object) -> Object:
     selector = {"nodeSelector": {"nodeSelectorTerms": list(terms)}} if terms else {}
-    return {"devices": {"results": [report(driver, request="gpu") for driver in (GPU, NIC)]}, **selector}
+    return {"devices": {"results": [device_entry(driver, request="gpu") for driver in (GPU, NIC)]}, **selector}
 
 
-async def allocated_claim(api: ApiServerHarness, terms: tuple[Object, ...] = (ON_NODE,), **status: Any) -> None:
+async def create_allocated_claim(api: ApiServerHarness, terms: tuple[Object, ...] = (ON_NODE,), **status: Any) -> None:
     assert (await api.create(CLAIMS, claim("c"))).code == 201
-    assert (await change(api, allocation=allocation(*terms), **status)).code == 200
+    assert (await patch_claim_status(api, allocation=allocation(*terms), **status)).code == 200
 
 
-async def change(api: ApiServerHarness, **status: Any) -> Response:
+async def patch_claim_status(api: ApiServerHarness, **status: Any) -> Response:
     return await api.patch(CLAIMS, "c", {"status": status}, subresource="status")
 
 
@@ -58,20 +58,20 @@ async def grant(api: ApiServerHarness, subresource: str, verbs: str, *names: str
     assert (await api.create(resource, binding, namespace=namespace)).code == 201
 
 
-def writer(api: ApiServerHarness, user: str = "jane", *nodes: str) -> ApiServerHarness:
+def as_writer(api: ApiServerHarness, user: str = "jane", *nodes: str) -> ApiServerHarness:
     return ApiServerHarness(
         api.system, api.api, Identity(user, ("writers",), extra={NODE_NAME: list(nodes)} if nodes else {})
     )
 
 
-def causes(response: Response) -> list[tuple[str, str]]:
+def error_causes(response: Response) -> list[tuple[str, str]]:
     assert response.code == 422
-    return [(each["field"], each["message"]) for each in body_of(response)["details"]["causes"]]
+    return [(cause["field"], cause["message"]) for cause in body_of(response)["details"]["causes"]]
 
 
 async def test_an_allocation_is_refused_in_the_words_of_kubernetes(api: ApiServerHarness) -> None:
     await api.create(CLAIMS, claim("c"))
-    assert causes(await change(writer(api), allocation=allocation())) == [
+    assert error_causes(await patch_claim_status(as_writer(api), allocation=allocation())) == [
         (
             "status.allocation",
             'Forbidden: changing status.allocation or status.reservedFor requires resource="resourceclaims/binding", '
@@ -84,54 +84,56 @@ async def test_an_allocation_is_refused_in_the_words_of_kubernetes(api: ApiServe
 
 @pytest.mark.parametrize("status", [{"reservedFor": [CONSUMER]}, {"allocation": None}])
 async def test_binding_needs_a_permission_for_all_claims_of_the_cluster(api: ApiServerHarness, status: Object) -> None:
-    await allocated_claim(api)
+    await create_allocated_claim(api)
     await grant(api, "binding", "patch", namespace="default")
     await grant(api, "binding", "patch", "c")
-    assert (await change(writer(api), **status)).code == 422
+    assert (await patch_claim_status(as_writer(api), **status)).code == 422
     await grant(api, "binding", "patch")
-    assert (await change(writer(api), **status)).code == 200
+    assert (await patch_claim_status(as_writer(api), **status)).code == 200
 
 
 async def test_the_verb_is_that_of_the_request(api: ApiServerHarness) -> None:
-    await allocated_claim(api)
+    await create_allocated_claim(api)
     await grant(api, "binding", "update")
     await grant(api, "driver", "arbitrary-node:update")
-    status = {"reservedFor": [CONSUMER], "devices": [report(GPU)]}
-    assert [field for field, _ in causes(await change(writer(api), **status))] == [
+    status = {"reservedFor": [CONSUMER], "devices": [device_entry(GPU)]}
+    assert [field for field, _ in error_causes(await patch_claim_status(as_writer(api), **status))] == [
         "status.allocation",
         "status.devices",
     ]
     current = await api.get(CLAIMS, "c")
-    assert (await writer(api).update(CLAIMS, current | {"status": current["status"] | status}, "status")).code == 200
+    assert (await as_writer(api).update(CLAIMS, current | {"status": current["status"] | status}, "status")).code == 200
 
 
 @pytest.mark.parametrize("dry_run", [False, True])
 async def test_an_apply_is_checked_as_a_patch(api: ApiServerHarness, dry_run: bool) -> None:
-    await allocated_claim(api)
-    body = {"apiVersion": "resource.k8s.io/v1", "kind": "ResourceClaim", "status": {"devices": [report(GPU)]}}
+    await create_allocated_claim(api)
+    body = {"apiVersion": "resource.k8s.io/v1", "kind": "ResourceClaim", "status": {"devices": [device_entry(GPU)]}}
     options = Options(field_manager="driver", dry_run=dry_run)
-    asked = request(
+    apply_request = request(
         Verb.PATCH, CLAIMS, "c", body=body, subresource="status", patch_type=PatchType.APPLY, options=options
     )
-    assert (await writer(api).ask(asked)).code == 422
+    assert (await as_writer(api).ask(apply_request)).code == 422
     await grant(api, "driver", "arbitrary-node:patch")
-    assert (await writer(api).ask(asked)).code == 200
+    assert (await as_writer(api).ask(apply_request)).code == 200
 
 
 @pytest.mark.parametrize("empty", [None, []])
 async def test_another_order_of_devices_and_empty_lists_are_no_change(
     api: ApiServerHarness, empty: list[Object] | None
 ) -> None:
-    await allocated_claim(api, devices=[report(GPU), report(NIC)])
+    await create_allocated_claim(api, devices=[device_entry(GPU), device_entry(NIC)])
     current = await api.get(CLAIMS, "c")
-    current["status"] |= {"devices": [report(NIC, conditions=empty), report(GPU)], "reservedFor": empty}
+    current["status"] |= {"devices": [device_entry(NIC, conditions=empty), device_entry(GPU)], "reservedFor": empty}
     current["status"]["allocation"]["devices"]["config"] = empty
-    assert (await writer(api).update(CLAIMS, current, "status")).code == 200
+    assert (await as_writer(api).update(CLAIMS, current, "status")).code == 200
 
 
 async def test_each_driver_is_refused_in_the_words_of_kubernetes(api: ApiServerHarness) -> None:
-    await allocated_claim(api)
-    assert causes(await change(writer(api, ACCOUNT, "n1"), devices=[report(NIC), report(GPU)])) == [
+    await create_allocated_claim(api)
+    assert error_causes(
+        await patch_claim_status(as_writer(api, ACCOUNT, "n1"), devices=[device_entry(NIC), device_entry(GPU)])
+    ) == [
         (
             "status.devices",
             'Forbidden: changing status.devices requires resource="resourceclaims/driver", '
@@ -146,17 +148,17 @@ async def test_each_driver_is_refused_in_the_words_of_kubernetes(api: ApiServerH
 @pytest.mark.parametrize(
     ("devices", "code"),
     [
-        ([report(NIC), report(GPU, data={"ready": True})], 200),
-        ([report(NIC)], 200),
-        ([report(NIC, data={"ready": True}), report(GPU)], 422),
-        ([report(GPU)], 422),
-        ([report(NIC), report(NIC), report(GPU)], 422),
+        ([device_entry(NIC), device_entry(GPU, data={"ready": True})], 200),
+        ([device_entry(NIC)], 200),
+        ([device_entry(NIC, data={"ready": True}), device_entry(GPU)], 422),
+        ([device_entry(GPU)], 422),
+        ([device_entry(NIC), device_entry(NIC), device_entry(GPU)], 422),
     ],
 )
 async def test_a_driver_changes_only_its_own_entries(api: ApiServerHarness, devices: list[Object], code: int) -> None:
-    await allocated_claim(api, devices=[report(GPU), report(NIC)])
+    await create_allocated_claim(api, devices=[device_entry(GPU), device_entry(NIC)])
     await grant(api, "driver", "arbitrary-node:patch", GPU, namespace="default")
-    assert (await change(writer(api), devices=devices)).code == code
+    assert (await patch_claim_status(as_writer(api), devices=devices)).code == code
 
 
 @pytest.mark.parametrize(
@@ -177,43 +179,43 @@ async def test_a_driver_changes_only_its_own_entries(api: ApiServerHarness, devi
 async def test_the_associated_verb_is_for_accounts_on_the_one_node_of_the_claim(
     api: ApiServerHarness, who: tuple[str, ...], terms: tuple[Object, ...], code: int
 ) -> None:
-    await allocated_claim(api, terms)
+    await create_allocated_claim(api, terms)
     await grant(api, "driver", "associated-node:patch")
-    assert (await change(writer(api, *who), devices=[report(GPU)])).code == code
+    assert (await patch_claim_status(as_writer(api, *who), devices=[device_entry(GPU)])).code == code
 
 
 async def test_the_arbitrary_verb_also_serves_on_the_node_of_the_claim(api: ApiServerHarness) -> None:
-    await allocated_claim(api)
+    await create_allocated_claim(api)
     await grant(api, "driver", "arbitrary-node:patch")
-    assert (await change(writer(api, ACCOUNT, "n1"), devices=[report(GPU)])).code == 200
+    assert (await patch_claim_status(as_writer(api, ACCOUNT, "n1"), devices=[device_entry(GPU)])).code == 200
 
 
 async def test_missing_permissions_come_before_the_other_errors(api: ApiServerHarness) -> None:
-    await allocated_claim(api)
-    found = causes(await change(writer(api), reservedFor=[CONSUMER, CONSUMER]))
-    assert [field for field, _ in found] == ["status.allocation", "status.reservedFor[1]"]
+    await create_allocated_claim(api)
+    causes = error_causes(await patch_claim_status(as_writer(api), reservedFor=[CONSUMER, CONSUMER]))
+    assert [field for field, _ in causes] == ["status.allocation", "status.reservedFor[1]"]
 
 
 @pytest.mark.parametrize(
     "user", ["system:kube-scheduler", "system:serviceaccount:kube-system:resource-claim-controller"]
 )
 async def test_the_default_roles_bind_and_deallocate_but_report_no_devices(api: ApiServerHarness, user: str) -> None:
-    await allocated_claim(api, devices=[report(GPU)])
-    assert (await change(api.as_(user), reservedFor=[CONSUMER])).code == 200
-    assert (await change(api.as_(user), devices=None)).code == 422
+    await create_allocated_claim(api, devices=[device_entry(GPU)])
+    assert (await patch_claim_status(api.as_(user), reservedFor=[CONSUMER])).code == 200
+    assert (await patch_claim_status(api.as_(user), devices=None)).code == 422
     assert (await api.as_(user).update(CLAIMS, await api.get(CLAIMS, "c") | {"status": {}}, "status")).code == 200
 
 
 async def test_deallocation_drops_what_the_drivers_reported(api: ApiServerHarness) -> None:
-    await allocated_claim(api, devices=[report(GPU), report(NIC)])
-    assert (await change(api.as_("system:kube-scheduler"), allocation=None)).code == 200
+    await create_allocated_claim(api, devices=[device_entry(GPU), device_entry(NIC)])
+    assert (await patch_claim_status(api.as_("system:kube-scheduler"), allocation=None)).code == 200
     assert not (await api.get(CLAIMS, "c")).get("status")
 
 
-@pytest.mark.parametrize("stray", [report("other.example.com"), report(GPU, shareID=SHARE)])
+@pytest.mark.parametrize("stray", [device_entry("other.example.com"), device_entry(GPU, shareID=SHARE)])
 async def test_deallocation_refuses_a_device_that_was_never_allocated(api: ApiServerHarness, stray: Object) -> None:
-    await allocated_claim(api, devices=[report(GPU)])
+    await create_allocated_claim(api, devices=[device_entry(GPU)])
     before = await api.get(CLAIMS, "c")
-    found = causes(await change(api, allocation=None, devices=[report(GPU), stray]))
-    assert [field for field, _ in found] == ["status.devices[0]"]
+    causes = error_causes(await patch_claim_status(api, allocation=None, devices=[device_entry(GPU), stray]))
+    assert [field for field, _ in causes] == ["status.devices[0]"]
     assert await api.get(CLAIMS, "c") == before

@@ -12,31 +12,36 @@ BOTH = ("IPv4", "IPv6")
 WEB = {"selector": {"app": "web"}}
 
 
-def settled(spec: dict[str, Any], before: dict[str, Any] | None = None, *configured: str) -> tuple[str, list[str]]:
-    made = {**WEB, **spec}
-    assert resolve_ip_families(made, before or {}, configured or ("IPv4",)) == []
-    return made["ipFamilyPolicy"], made["ipFamilies"]
+def resolve_valid_spec(
+    spec: dict[str, Any], before: dict[str, Any] | None = None, *configured: str
+) -> tuple[str, list[str]]:
+    resolved = {**WEB, **spec}
+    assert resolve_ip_families(resolved, before or {}, configured or ("IPv4",)) == []
+    return resolved["ipFamilyPolicy"], resolved["ipFamilies"]
 
 
-def refused(spec: dict[str, Any], before: dict[str, Any] | None = None, *configured: str) -> list[str]:
+def resolution_errors(spec: dict[str, Any], before: dict[str, Any] | None = None, *configured: str) -> list[str]:
     return [str(error) for error in resolve_ip_families({**WEB, **spec}, before or {}, configured or ("IPv4",))]
 
 
 def test_a_service_has_one_family_unless_it_asks_for_both() -> None:
-    assert settled({}) == settled({}, None, *BOTH) == ("SingleStack", ["IPv4"])
-    assert settled({"ipFamilyPolicy": "PreferDualStack"}) == ("PreferDualStack", ["IPv4"])
-    assert settled({"ipFamilyPolicy": "PreferDualStack"}, None, *BOTH) == ("PreferDualStack", ["IPv4", "IPv6"])
-    wanted = {"ipFamilyPolicy": "RequireDualStack", "ipFamilies": ["IPv6"]}
-    assert settled(wanted, None, *BOTH) == ("RequireDualStack", ["IPv6", "IPv4"])
+    assert resolve_valid_spec({}) == resolve_valid_spec({}, None, *BOTH) == ("SingleStack", ["IPv4"])
+    assert resolve_valid_spec({"ipFamilyPolicy": "PreferDualStack"}) == ("PreferDualStack", ["IPv4"])
+    assert resolve_valid_spec({"ipFamilyPolicy": "PreferDualStack"}, None, *BOTH) == (
+        "PreferDualStack",
+        ["IPv4", "IPv6"],
+    )
+    requested = {"ipFamilyPolicy": "RequireDualStack", "ipFamilies": ["IPv6"]}
+    assert resolve_valid_spec(requested, None, *BOTH) == ("RequireDualStack", ["IPv6", "IPv4"])
 
 
 def test_a_preference_that_was_stored_without_families_is_completed() -> None:
-    held = {"ipFamilyPolicy": "PreferDualStack", "clusterIP": "10.96.0.9", "clusterIPs": ["10.96.0.9"]}
-    assert settled(held, {**WEB, **held}) == ("PreferDualStack", ["IPv4"])
+    stored = {"ipFamilyPolicy": "PreferDualStack", "clusterIP": "10.96.0.9", "clusterIPs": ["10.96.0.9"]}
+    assert resolve_valid_spec(stored, {**WEB, **stored}) == ("PreferDualStack", ["IPv4"])
 
 
 def test_a_headless_service_without_selector_may_have_both_anywhere() -> None:
-    assert settled({"clusterIP": "None", "selector": None}) == ("RequireDualStack", ["IPv4", "IPv6"])
+    assert resolve_valid_spec({"clusterIP": "None", "selector": None}) == ("RequireDualStack", ["IPv4", "IPv6"])
 
 
 @pytest.mark.parametrize(
@@ -70,15 +75,19 @@ def test_a_headless_service_without_selector_may_have_both_anywhere() -> None:
     ],
 )
 def test_wishes_that_the_cluster_cannot_fulfil_are_refused_as_by_kubernetes(spec: dict[str, Any], text: str) -> None:
-    assert refused(spec) == [text]
+    assert resolution_errors(spec) == [text]
 
 
 def test_only_a_change_to_one_family_gives_up_the_second() -> None:
-    held = {"clusterIPs": ["10.96.0.9", "fd00::9"], "ipFamilies": ["IPv4", "IPv6"], "ipFamilyPolicy": "PreferDualStack"}
-    spec = {**WEB, **held, "ipFamilyPolicy": "SingleStack"}
-    assert resolve_ip_families(spec, held, BOTH) == []
+    stored = {
+        "clusterIPs": ["10.96.0.9", "fd00::9"],
+        "ipFamilies": ["IPv4", "IPv6"],
+        "ipFamilyPolicy": "PreferDualStack",
+    }
+    spec = {**WEB, **stored, "ipFamilyPolicy": "SingleStack"}
+    assert resolve_ip_families(spec, stored, BOTH) == []
     assert (spec["clusterIPs"], spec["ipFamilies"]) == (["10.96.0.9"], ["IPv4"])
-    assert refused({**held, "clusterIPs": ["10.96.0.9"]}, held, *BOTH) == [
+    assert resolution_errors({**stored, "clusterIPs": ["10.96.0.9"]}, stored, *BOTH) == [
         'spec.ipFamilyPolicy: Invalid value: "PreferDualStack": '
         "must be 'SingleStack' to release the secondary cluster IP"
     ]

@@ -22,38 +22,38 @@ DER = serialization.Encoding.DER
 UID = "8a5b"
 
 
-def stub(key: Any) -> str:
-    made = x509.CertificateSigningRequestBuilder().subject_name(x509.Name([])).sign(key, hashes.SHA256())
-    return base64.b64encode(made.public_bytes(DER)).decode()
+def make_stub_csr(key: Any) -> str:
+    csr = x509.CertificateSigningRequestBuilder().subject_name(x509.Name([])).sign(key, hashes.SHA256())
+    return base64.b64encode(csr.public_bytes(DER)).decode()
 
 
 def pod_request(**spec: Any) -> Object:
-    who = {"podName": "p", "podUID": UID, "serviceAccountName": "default", "serviceAccountUID": "1"}
-    whole = {"signerName": "example.com/s", **who, "nodeName": "n", "nodeUID": "2", **spec}
-    return {"metadata": {"name": "r"}, "spec": whole}
+    pod_identity = {"podName": "p", "podUID": UID, "serviceAccountName": "default", "serviceAccountUID": "1"}
+    full_spec = {"signerName": "example.com/s", **pod_identity, "nodeName": "n", "nodeUID": "2", **spec}
+    return {"metadata": {"name": "r"}, "spec": full_spec}
 
 
-def message(answer: Any) -> str:
-    text: str = body_of(answer).get("message", "")
+def status_message(response: Any) -> str:
+    text: str = body_of(response).get("message", "")
     return text
 
 
 async def test_a_request_has_to_be_signed_by_its_key() -> None:
     key = new_key()
-    broken = bytearray(base64.b64decode(stub(key)))
+    broken = bytearray(base64.b64decode(make_stub_csr(key)))
     broken[-1] ^= 1
     async with start_api_server() as api:
         for spec, expected in (
             ({}, "exactly one of (stubPKCS10Request) or (pkixPublicKey, proofOfPossession) must be set"),
             ({"stubPKCS10Request": "AAAA"}, "must be a valid PKCS#10 CSR"),
             ({"stubPKCS10Request": base64.b64encode(broken).decode()}, "invalid signature"),
-            ({"stubPKCS10Request": stub(rsa.generate_private_key(65537, 2048))}, "modulus size 3072 or 4096"),
-            ({"stubPKCS10Request": stub(key)}, ""),
+            ({"stubPKCS10Request": make_stub_csr(rsa.generate_private_key(65537, 2048))}, "modulus size 3072 or 4096"),
+            ({"stubPKCS10Request": make_stub_csr(key)}, ""),
         ):
-            assert expected in message(await api.create(PCR, pod_request(**spec))), spec
+            assert expected in status_message(await api.create(PCR, pod_request(**spec))), spec
 
 
-def issued(key: Any, now: float, *, hours: int = 2) -> Object:
+def issued_status(key: Any, now: float, *, hours: int = 2) -> Object:
     """The status with a certificate for ``key``."""
     begin = datetime.datetime.fromtimestamp(int(now), datetime.UTC)
     ca = serialization.load_pem_private_key(make_ca(begin).key, None)
@@ -74,28 +74,32 @@ def condition(kind: str, now: float) -> Object:
     return {"type": kind, "status": "True", "reason": "R", "message": "m", "lastTransitionTime": rfc3339(now)}
 
 
-async def decided(api: ApiServerHarness, status: Object) -> str:
-    return message(await api.patch(PCR, "r", {"status": status}, subresource="status"))
+async def patch_request_status(api: ApiServerHarness, status: Object) -> str:
+    return status_message(await api.patch(PCR, "r", {"status": status}, subresource="status"))
 
 
 async def test_a_certificate_is_issued_once_and_for_the_requested_key() -> None:
     key = new_key()
     async with start_api_server() as api:
-        assert (await api.create(PCR, pod_request(stubPKCS10Request=stub(key)))).code == 201
+        assert (await api.create(PCR, pod_request(stubPKCS10Request=make_stub_csr(key)))).code == 201
         now = api.system.clock.time()
-        good = issued(key, now)
-        assert "was not issued to the requested public key" in await decided(api, issued(new_key(), now))
-        assert "must be <= spec.maxExpirationSeconds" in await decided(api, issued(key, now, hours=48))
-        assert "NotAfter time encoded" in await decided(api, {**good, "notAfter": rfc3339(now)})
-        assert "at least 10 minutes after" in await decided(api, {**good, "beginRefreshAt": rfc3339(now)})
-        assert "must be present" in await decided(api, {**good, "notBefore": None})
-        assert "immutable unless transitioning" in await decided(api, {"notBefore": rfc3339(now)})
-        assert "is not permitted to" in await decided(await signer(api, "update"), good)
-        assert not await decided(await signer(api, "sign"), good)
-        assert "immutable after" in await decided(api, {"conditions": [condition("Denied", now)]})
+        good = issued_status(key, now)
+        assert "was not issued to the requested public key" in await patch_request_status(
+            api, issued_status(new_key(), now)
+        )
+        assert "must be <= spec.maxExpirationSeconds" in await patch_request_status(
+            api, issued_status(key, now, hours=48)
+        )
+        assert "NotAfter time encoded" in await patch_request_status(api, {**good, "notAfter": rfc3339(now)})
+        assert "at least 10 minutes after" in await patch_request_status(api, {**good, "beginRefreshAt": rfc3339(now)})
+        assert "must be present" in await patch_request_status(api, {**good, "notBefore": None})
+        assert "immutable unless transitioning" in await patch_request_status(api, {"notBefore": rfc3339(now)})
+        assert "is not permitted to" in await patch_request_status(await create_signer_user(api, "update"), good)
+        assert not await patch_request_status(await create_signer_user(api, "sign"), good)
+        assert "immutable after" in await patch_request_status(api, {"conditions": [condition("Denied", now)]})
 
 
-async def signer(api: ApiServerHarness, verb: str) -> ApiServerHarness:
+async def create_signer_user(api: ApiServerHarness, verb: str) -> ApiServerHarness:
     """A user who may write the status, and who has the permission ``verb`` for all signers of the domain."""
     rules = [
         {"apiGroups": ["certificates.k8s.io"], "resources": ["*"], "verbs": ["patch", "create"]},
@@ -120,8 +124,8 @@ async def test_a_bundle_of_a_signer_needs_the_permission_to_attest(verb: str, co
     certificate = make_ca(datetime.datetime(2030, 1, 1, tzinfo=datetime.UTC)).certificate.decode()
     spec = {"signerName": "example.com/s", "trustBundle": certificate}
     async with start_api_server() as api:
-        user = await signer(api, verb)
-        answer = await user.create("clustertrustbundles", {"metadata": {"name": "example.com:s:a"}, "spec": spec})
-        assert answer.code == code, message(answer)
+        user = await create_signer_user(api, verb)
+        response = await user.create("clustertrustbundles", {"metadata": {"name": "example.com:s:a"}, "spec": spec})
+        assert response.code == code, status_message(response)
         plain = {"metadata": {"name": "a"}, "spec": {"trustBundle": certificate}}
         assert (await user.create("clustertrustbundles", plain)).code == 201

@@ -17,32 +17,32 @@ def container(name: str = "c", **fields: Any) -> dict[str, Any]:
 
 
 async def resize(api: ApiServerHarness, *containers: dict[str, Any]) -> Any:
-    """The resized pod, or the refusal."""
+    """Resize the pod. Returns the resized pod, or the error status."""
     return body_of(await api.patch("pods", "web", {"spec": {"containers": containers}}, subresource="resize"))
 
 
-async def sized(api: ApiServerHarness, requests: dict[str, str], limits: dict[str, str]) -> Any:
-    """The same with other resources, which otherwise stay as they are."""
+async def resize_resources(api: ApiServerHarness, requests: dict[str, str], limits: dict[str, str]) -> Any:
+    """Resize the pod to these requests and limits. Other resources stay as they are."""
     resources = {"requests": REQUESTS | requests, "limits": LIMITS | limits}
     return await resize(api, container(resources=resources))
 
 
-async def started(api: ApiServerHarness) -> None:
+async def create_node_and_pod(api: ApiServerHarness) -> None:
     await api.create("nodes", {"metadata": {"name": "n"}})
     status = {"allocatable": {"cpu": "2", "memory": "1Gi"}}
     await api.patch("nodes", "n", {"status": status}, subresource="status")
-    made = await api.create("pods", pod("web", nodeName="n", containers=[container()]))
-    assert made.code == 201, made
+    response = await api.create("pods", pod("web", nodeName="n", containers=[container()]))
+    assert response.code == 201, response
 
 
 async def test_only_resources_change_and_the_generation_tells() -> None:
     async with start_api_server() as api:
-        await started(api)
+        await create_node_and_pod(api)
         resources = {"requests": REQUESTS | {"cpu": "150m"}, "limits": LIMITS}
-        found = await resize(api, container(image="other", resources=resources))
-        [one] = found["spec"]["containers"]
-        assert (one["image"], one["resources"]["requests"]["cpu"]) == ("nginx", "150m")
-        assert found["metadata"]["generation"] == 2
+        resized = await resize(api, container(image="other", resources=resources))
+        [resized_container] = resized["spec"]["containers"]
+        assert (resized_container["image"], resized_container["resources"]["requests"]["cpu"]) == ("nginx", "150m")
+        assert resized["metadata"]["generation"] == 2
         by_the_pod = await api.patch("pods", "web", {"spec": {"containers": [container()]}})
         assert by_the_pod.code == 422
 
@@ -58,42 +58,42 @@ async def test_only_resources_change_and_the_generation_tells() -> None:
 )
 async def test_a_resize_is_validated(resources: dict[str, Any], why: str) -> None:
     async with start_api_server() as api:
-        await started(api)
-        refusal = await resize(api, container(resources=resources))
-        assert refusal["code"] == 422
-        assert why in refusal["message"]
+        await create_node_and_pod(api)
+        error = await resize(api, container(resources=resources))
+        assert error["code"] == 422
+        assert why in error["message"]
 
 
 async def test_containers_stay() -> None:
     async with start_api_server() as api:
-        await started(api)
-        refusal = await resize(api, container(), container("d"))
-        assert "containers may not be added or removed on resize" in refusal["message"]
+        await create_node_and_pod(api)
+        error = await resize(api, container(), container("d"))
+        assert "containers may not be added or removed on resize" in error["message"]
 
 
 async def test_a_node_that_is_too_small_for_ever_is_named_at_once() -> None:
     async with start_api_server() as api:
-        await started(api)
-        refusal = await sized(api, {"cpu": "3"}, {"cpu": "3"})
-        why = "node didn't have enough allocatable resources: cpu, requested: 3000, allocatable: 2000"
-        assert (refusal["code"], refusal["details"]["causes"]) == (403, [{"reason": "NodeCapacity"}])
-        assert refusal["message"].endswith(why)
+        await create_node_and_pod(api)
+        error = await resize_resources(api, {"cpu": "3"}, {"cpu": "3"})
+        detail = "node didn't have enough allocatable resources: cpu, requested: 3000, allocatable: 2000"
+        assert (error["code"], error["details"]["causes"]) == (403, [{"reason": "NodeCapacity"}])
+        assert error["message"].endswith(detail)
 
 
 async def test_quotas_and_limit_ranges_hold_for_resizes() -> None:
     async with start_api_server() as api:
-        await started(api)
+        await create_node_and_pod(api)
         limit = {"type": "Container", "min": {"cpu": "50m"}, "max": {"cpu": "1"}}
         await api.create("limitranges", {"metadata": {"name": "l"}, "spec": {"limits": [limit]}})
-        refusal = await sized(api, {"cpu": "1500m"}, {"cpu": "1500m"})
-        assert "maximum cpu usage per Container is 1" in refusal["message"]
-        refusal = await sized(api, {"cpu": "10m"}, {"cpu": "20m"})
-        why = "minimum cpu usage per Container is 50m, but request is 10m"
-        assert refusal["message"] == f'pods "web" is forbidden: {why}'
+        error = await resize_resources(api, {"cpu": "1500m"}, {"cpu": "1500m"})
+        assert "maximum cpu usage per Container is 1" in error["message"]
+        error = await resize_resources(api, {"cpu": "10m"}, {"cpu": "20m"})
+        detail = "minimum cpu usage per Container is 50m, but request is 10m"
+        assert error["message"] == f'pods "web" is forbidden: {detail}'
         hard = {"requests.cpu": "500m"}
         await api.create("resourcequotas", {"metadata": {"name": "q"}, "spec": {"hard": hard}})
         status = {"hard": hard, "used": {"requests.cpu": "100m"}}
         await api.patch("resourcequotas", "q", {"status": status}, subresource="status")
-        refusal = await sized(api, {"cpu": "800m"}, {"cpu": "900m"})
-        assert "exceeded quota: q, requested: requests.cpu=700m, used: requests.cpu=100m" in refusal["message"]
-        assert (await sized(api, {"cpu": "200m"}, {}))["metadata"]["generation"] == 2
+        error = await resize_resources(api, {"cpu": "800m"}, {"cpu": "900m"})
+        assert "exceeded quota: q, requested: requests.cpu=700m, used: requests.cpu=100m" in error["message"]
+        assert (await resize_resources(api, {"cpu": "200m"}, {}))["metadata"]["generation"] == 2

@@ -9,27 +9,30 @@ import pytest
 
 from orchestrator.apimachinery.errors import StatusError
 from orchestrator.apiserver.registry.allocator import ServiceAllocator
-from orchestrator.apiserver.registry.services import reserve_service
+from orchestrator.apiserver.registry.services import reserve_addresses_and_ports
 from tests.apiserver.harness import body_of, start_api_server
 
 
-def balanced(name: str, **spec: Any) -> dict[str, Any]:
+def load_balancer_service(name: str, **spec: Any) -> dict[str, Any]:
     needed = {"type": "LoadBalancer", "externalTrafficPolicy": "Local", "ports": [{"port": 80}]}
     return {"metadata": {"name": name}, "spec": needed | spec}
 
 
 async def test_load_balancers_get_a_port_for_health_checks_while_they_need_it() -> None:
     async with start_api_server() as api:
-        made = body_of(await api.create("services", balanced("web")))["spec"]
-        port = made["healthCheckNodePort"]
+        created = body_of(await api.create("services", load_balancer_service("web")))["spec"]
+        port = created["healthCheckNodePort"]
         assert 30000 <= port <= 32767
-        assert port != made["ports"][0]["nodePort"]
-        kept = body_of(await api.patch("services", "web", {"metadata": {"labels": {"a": "b"}}}))["spec"]
-        assert kept["healthCheckNodePort"] == port
+        assert port != created["ports"][0]["nodePort"]
+        patched = body_of(await api.patch("services", "web", {"metadata": {"labels": {"a": "b"}}}))["spec"]
+        assert patched["healthCheckNodePort"] == port
         changed = await api.patch("services", "web", {"spec": {"externalTrafficPolicy": "Cluster"}})
         assert changed.code == 200
         assert "healthCheckNodePort" not in body_of(changed)["spec"]
-        codes = [(await api.create("services", balanced(name, healthCheckNodePort=port))).code for name in ("a", "b")]
+        codes = [
+            (await api.create("services", load_balancer_service(name, healthCheckNodePort=port))).code
+            for name in ("a", "b")
+        ]
         assert codes == [201, 422], "the first gets the port that was given back"
 
 
@@ -40,12 +43,12 @@ def with_node_ports(name: str, *node_ports: int, **spec: Any) -> dict[str, Any]:
 
 def test_a_refused_service_releases_the_node_ports_of_its_earlier_ports() -> None:
     allocator = ServiceAllocator("10.96.0.0/24", 30001, 30002, random.Random(1))
-    allocator.take_port("holder", 30002)
+    allocator.reserve_port("holder", 30002)
     service = with_node_ports("refused", 30002)
     service["spec"]["ports"].insert(0, {"name": "any", "port": 80})
     with pytest.raises(StatusError, match="already allocated"):
-        reserve_service(allocator, "refused", service, None)
-    assert allocator.take_port("next") == 30001
+        reserve_addresses_and_ports(allocator, "refused", service, None)
+    assert allocator.reserve_port("next") == 30001
 
 
 async def test_a_refused_duplicate_releases_nothing_of_the_existing_service() -> None:

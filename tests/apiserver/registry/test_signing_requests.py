@@ -19,8 +19,8 @@ CONDITION = {"type": "ApprovalPatch", "status": "True", "reason": "e2e"}
 
 
 def signing_request() -> Object:
-    made = x509.CertificateSigningRequestBuilder().subject_name(x509.Name([])).sign(new_key(), hashes.SHA256())
-    text = base64.b64encode(made.public_bytes(serialization.Encoding.PEM)).decode()
+    csr = x509.CertificateSigningRequestBuilder().subject_name(x509.Name([])).sign(new_key(), hashes.SHA256())
+    text = base64.b64encode(csr.public_bytes(serialization.Encoding.PEM)).decode()
     spec = {"request": text, "signerName": "example.com/signer", "usages": ["client auth"]}
     return {"metadata": {"name": "r"}, "spec": spec}
 
@@ -37,9 +37,9 @@ async def test_a_patch_of_the_approval_adds_its_condition_and_keeps_the_rest_of_
         if kind is PatchType.APPLY:
             document = {"apiVersion": "certificates.k8s.io/v1", "kind": "CertificateSigningRequest", **document}
         options = Options(field_manager="e2e")
-        answer = await api.patch(CSR, "r", document, kind, subresource="approval", options=options)
-        status = body_of(answer)["status"]
-        assert (answer.code, [one["reason"] for one in status["conditions"]]) == (200, ["e2e"])
+        response = await api.patch(CSR, "r", document, kind, subresource="approval", options=options)
+        status = body_of(response)["status"]
+        assert (response.code, [condition["reason"] for condition in status["conditions"]]) == (200, ["e2e"])
         assert status["certificate"] == issued["status"]["certificate"]
         assert (await api.get(CSR, "r"))["status"] == status
 

@@ -8,33 +8,37 @@ from orchestrator.client.kinds import NODES, PODS, SERVICEACCOUNTS
 from tests.controllers.control_plane import ControlPlaneHarness, start_control_plane
 
 
-async def token_of(s: ControlPlaneHarness, kind: str, name: str) -> str:
+async def request_bound_token(harness: ControlPlaneHarness, kind: str, name: str) -> str:
     spec = {"boundObjectRef": {"kind": kind, "apiVersion": "v1", "name": name}}
     body = {"apiVersion": "authentication.k8s.io/v1", "kind": "TokenRequest", "spec": spec}
-    made: Object = await s.client.create_sub(SERVICEACCOUNTS, "default", "default", "token", body)
-    token: str = made["status"]["token"]
+    token_request: Object = await harness.client.create_sub(SERVICEACCOUNTS, "default", "default", "token", body)
+    token: str = token_request["status"]["token"]
     return token
 
 
 async def test_a_token_of_a_pod_names_its_node_with_the_uid() -> None:
-    async with start_control_plane() as s:
-        await s.client.create(SERVICEACCOUNTS, {"metadata": {"name": "default", "namespace": "default"}})
-        node = await s.client.create(NODES, {"metadata": {"name": "n"}})
+    async with start_control_plane() as harness:
+        await harness.client.create(SERVICEACCOUNTS, {"metadata": {"name": "default", "namespace": "default"}})
+        node = await harness.client.create(NODES, {"metadata": {"name": "n"}})
         spec = {"nodeName": "n", "containers": [{"name": "c", "image": "x"}]}
-        await s.client.create(PODS, {"metadata": {"name": "p", "namespace": "default"}, "spec": spec})
-        token = await token_of(s, "Pod", "p")
-        extra = (await s.api.ask(Authenticate(token=token))).identity.extra
+        await harness.client.create(PODS, {"metadata": {"name": "p", "namespace": "default"}, "spec": spec})
+        token = await request_bound_token(harness, "Pod", "p")
+        extra = (await harness.api.ask(Authenticate(token=token))).identity.extra
         assert extra["authentication.kubernetes.io/node-name"] == ["n"]
         assert extra["authentication.kubernetes.io/node-uid"] == [node["metadata"]["uid"]]
-        await s.client.delete(NODES, "n")
-        assert (await s.api.ask(Authenticate(token=token))).identity.user == "system:serviceaccount:default:default"
+        await harness.client.delete(NODES, "n")
+        assert (
+            await harness.api.ask(Authenticate(token=token))
+        ).identity.user == "system:serviceaccount:default:default"
 
 
 async def test_a_token_of_a_node_ends_with_it() -> None:
-    async with start_control_plane() as s:
-        await s.client.create(SERVICEACCOUNTS, {"metadata": {"name": "default", "namespace": "default"}})
-        await s.client.create(NODES, {"metadata": {"name": "n"}})
-        token = await token_of(s, "Node", "n")
-        assert (await s.api.ask(Authenticate(token=token))).identity.user == "system:serviceaccount:default:default"
-        await s.client.delete(NODES, "n")
-        assert (await s.api.ask(Authenticate(token=token))).identity is None
+    async with start_control_plane() as harness:
+        await harness.client.create(SERVICEACCOUNTS, {"metadata": {"name": "default", "namespace": "default"}})
+        await harness.client.create(NODES, {"metadata": {"name": "n"}})
+        token = await request_bound_token(harness, "Node", "n")
+        assert (
+            await harness.api.ask(Authenticate(token=token))
+        ).identity.user == "system:serviceaccount:default:default"
+        await harness.client.delete(NODES, "n")
+        assert (await harness.api.ask(Authenticate(token=token))).identity is None

@@ -58,11 +58,11 @@ def test_a_service_port_is_selected_by_number() -> None:
 
 
 def test_only_ready_endpoints_of_pods_in_the_namespace_count() -> None:
-    def endpoint(number: int, namespace: str = "n", **more: Any) -> dict[str, Any]:
+    def endpoint(number: int, namespace: str = "n", **fields: Any) -> dict[str, Any]:
         target = {"kind": "Pod", "namespace": namespace, "name": f"p{number}"}
-        return {"addresses": [f"10.0.0.{number}"], "targetRef": target, **more}
+        return {"addresses": [f"10.0.0.{number}"], "targetRef": target, **fields}
 
-    found = {
+    endpoint_slice = {
         "metadata": {"namespace": "n", "labels": {"kubernetes.io/service-name": "s"}},
         "ports": [{"name": "web", "port": 8080}, {"name": "admin", "port": 8081}],
         "endpoints": [
@@ -72,8 +72,8 @@ def test_only_ready_endpoints_of_pods_in_the_namespace_count() -> None:
             endpoint(4, targetRef=None),
         ],
     }
-    assert list(iter_endpoint_candidates([found], "s", "web")) == [EndpointCandidate("10.0.0.1", 8080, "p1")]
-    assert not list(iter_endpoint_candidates([found], "other", "web"))
+    assert list(iter_endpoint_candidates([endpoint_slice], "s", "web")) == [EndpointCandidate("10.0.0.1", 8080, "p1")]
+    assert not list(iter_endpoint_candidates([endpoint_slice], "other", "web"))
 
 
 @pytest.mark.parametrize("address", ["10.64.0.1", "192.0.2.1", "2001:db8::1"])

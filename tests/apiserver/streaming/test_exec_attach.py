@@ -6,10 +6,10 @@ import pytest
 from multidict import MultiDict
 
 from orchestrator.apiserver.admission.plugins import Plugin
-from orchestrator.apiserver.streaming.exec_attach import connect_options
+from orchestrator.apiserver.streaming.exec_attach import parse_connect_options
 from orchestrator.apiserver.writes.write import Operation, Write
 from tests.apiserver.streaming.test_proxy import start_pod_proxy
-from tests.apiserver.streaming.test_remote_spdy import upgraded
+from tests.apiserver.streaming.test_remote_spdy import open_spdy_connection
 
 
 @pytest.mark.parametrize(
@@ -23,7 +23,7 @@ from tests.apiserver.streaming.test_remote_spdy import upgraded
 )  # fmt: skip
 def test_admission_sees_the_options_that_are_set(kind: str, query: str, options: dict[str, Any]) -> None:
     pairs = MultiDict([tuple(pair.split("=")) for pair in query.split("&")])  # type: ignore[misc]
-    assert connect_options(pairs, kind) == options
+    assert parse_connect_options(pairs, kind) == options
 
 
 @pytest.mark.real_loop
@@ -34,7 +34,10 @@ async def test_a_plugin_can_tell_an_interactive_session() -> None:
         if write.action.operation == Operation.CONNECT:
             seen.append(write.new)
 
-    async with start_pod_proxy(Plugin("Test", note)) as at, upgraded(at, "attach?stdin=1&stdout=1") as (head, _):
+    async with (
+        start_pod_proxy(Plugin("Test", note)) as harness,
+        open_spdy_connection(harness, "attach?stdin=1&stdout=1") as (head, _),
+    ):
         assert "101" in head
-    given = {"stdin": True, "stdout": True, "container": "c"}
-    assert seen == [{"apiVersion": "v1", "kind": "PodAttachOptions", **given}]
+    options = {"stdin": True, "stdout": True, "container": "c"}
+    assert seen == [{"apiVersion": "v1", "kind": "PodAttachOptions", **options}]

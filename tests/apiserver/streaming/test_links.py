@@ -8,7 +8,7 @@ import pytest
 from orchestrator.apiserver.streaming.links import LinkRewriter
 
 PREFIX = "/api/v1/namespaces/n/pods/p/proxy"
-PLACE = LinkRewriter(PREFIX, "10.0.0.1:8080", "127.0.0.1:6443")
+REWRITER = LinkRewriter(PREFIX, "10.0.0.1:8080", "127.0.0.1:6443")
 
 
 @pytest.mark.parametrize(
@@ -25,7 +25,7 @@ PLACE = LinkRewriter(PREFIX, "10.0.0.1:8080", "127.0.0.1:6443")
     ],
 )
 def test_a_link_to_the_backend_leads_through_the_proxy(url: str, link: str) -> None:
-    assert PLACE.rewrite_url(url) == link
+    assert REWRITER.rewrite_url(url) == link
 
 
 def test_only_urls_in_html_change() -> None:
@@ -35,12 +35,12 @@ def test_only_urls_in_html_change() -> None:
     changed = f"""<!DOCTYPE html>
 <a class=x HREF='{PREFIX}/a?b=1&amp;c=2'>/a</a> <a href={PREFIX}/b>b</a><img src="{PREFIX}/i.png"/><p title="/t">
 <!-- <a href="/c"> --><script>"<a href='/d'>"</script><a href="e">é</a> <b"""
-    assert PLACE.rewrite_body(page.encode(), "") == changed.encode()
+    assert REWRITER.rewrite_body(page.encode(), "") == changed.encode()
 
 
 def test_a_compressed_page_stays_compressed() -> None:
     page, changed = b'<a href="/a">', f'<a href="{PREFIX}/a">'.encode()
-    assert gzip.decompress(PLACE.rewrite_body(gzip.compress(page), "gzip")) == changed
-    assert zlib.decompress(PLACE.rewrite_body(zlib.compress(page), "deflate")) == changed
-    assert PLACE.rewrite_body(page, "br") == page
-    assert PLACE.rewrite_body(page, "gzip") == page
+    assert gzip.decompress(REWRITER.rewrite_body(gzip.compress(page), "gzip")) == changed
+    assert zlib.decompress(REWRITER.rewrite_body(zlib.compress(page), "deflate")) == changed
+    assert REWRITER.rewrite_body(page, "br") == page
+    assert REWRITER.rewrite_body(page, "gzip") == page

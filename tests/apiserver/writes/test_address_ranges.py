@@ -24,7 +24,7 @@ SERVERS = 2
 
 
 @asynccontextmanager
-async def desks() -> AsyncIterator[list[ApiServerHarness]]:
+async def start_servers() -> AsyncIterator[list[ApiServerHarness]]:
     async with System(seed=1) as system:
         store = await system.spawn(child(Store, MemoryLog(), name="store", mailbox=Mailbox(8192), later=8192))
         servers = [
@@ -39,77 +39,79 @@ def service(name: str, **spec: Any) -> dict[str, Any]:
     return {"metadata": {"name": name}, "spec": {"ports": [{"port": 80}], "type": "NodePort", **spec}}
 
 
-async def guard(harness: ApiServerHarness) -> Any:
+async def read_ranges_guard(harness: ApiServerHarness) -> Any:
     return (await harness.system.ref("store").ask(Get([SERVICE_RANGES_KEY]))).values[0]
 
 
-async def both(one: ApiServerHarness, other: ApiServerHarness, **spec: Any) -> tuple[Response, Response]:
+async def create_concurrently(
+    first: ApiServerHarness, second: ApiServerHarness, **spec: Any
+) -> tuple[Response, Response]:
     return await asyncio.gather(
-        one.create("services", service("a", **spec)), other.create("services", service("b", **spec))
+        first.create("services", service("a", **spec)), second.create("services", service("b", **spec))
     )
 
 
 async def test_services_made_at_once_at_two_servers_have_addresses_and_ports_of_their_own() -> None:
-    async with desks() as made:
-        answers = await asyncio.gather(
-            *[made[number % SERVERS].create("services", service(f"s-{number}")) for number in range(40)]
+    async with start_servers() as harnesses:
+        responses = await asyncio.gather(
+            *[harnesses[number % SERVERS].create("services", service(f"s-{number}")) for number in range(40)]
         )
-        specs = [body_of(answer)["spec"] for answer in answers]
-        assert [answer.code for answer in answers] == [201] * 40
+        specs = [body_of(response)["spec"] for response in responses]
+        assert [response.code for response in responses] == [201] * 40
         assert len({spec["clusterIP"] for spec in specs}) == 40
         assert len({spec["ports"][0]["nodePort"] for spec in specs}) == 40
-        assert len({answer.revision for answer in answers}) == 40, "a watch can be resumed after each of them"
+        assert len({response.revision for response in responses}) == 40, "a watch can be resumed after each of them"
 
 
-async def test_an_address_asked_for_at_two_servers_at_once_is_given_to_one() -> None:
-    async with desks() as (one, other):
-        answers = await both(one, other, clusterIP="10.96.0.20")
-        assert sorted(answer.code for answer in answers) == [201, 422]
-        refused = next(body_of(answer) for answer in answers if answer.code == 422)
+async def test_an_address_requested_at_two_servers_at_once_is_given_to_one() -> None:
+    async with start_servers() as (first, second):
+        responses = await create_concurrently(first, second, clusterIP="10.96.0.20")
+        assert sorted(response.code for response in responses) == [201, 422]
+        refused = next(body_of(response) for response in responses if response.code == 422)
         assert "provided IP is already allocated" in refused["message"]
 
 
-async def test_a_node_port_asked_for_at_two_servers_at_once_is_given_to_one() -> None:
-    async with desks() as (one, other):
-        answers = await both(one, other, ports=[{"port": 80, "nodePort": 30007}])
-        assert sorted(answer.code for answer in answers) == [201, 422]
+async def test_a_node_port_requested_at_two_servers_at_once_is_given_to_one() -> None:
+    async with start_servers() as (first, second):
+        responses = await create_concurrently(first, second, ports=[{"port": 80, "nodePort": 30007}])
+        assert sorted(response.code for response in responses) == [201, 422]
 
 
 async def test_a_name_that_is_taken_is_refused_and_what_came_with_it_is_made() -> None:
-    async with desks() as (one, _):
-        await one.create("services", service("a"))
-        again, beside = await both(one, one)
+    async with start_servers() as (first, _):
+        await first.create("services", service("a"))
+        again, beside = await create_concurrently(first, first)
         assert (again.code, body_of(again)["reason"]) == (409, "AlreadyExists")
         assert beside.code == 201
 
 
 async def test_an_update_that_takes_a_port_is_guarded_too() -> None:
-    async with desks() as (one, other):
-        for harness, name in ((one, "a"), (other, "b")):
+    async with start_servers() as (first, second):
+        for harness, name in ((first, "a"), (second, "b")):
             await harness.create("services", service(name, type="ClusterIP"))
 
         async def open_port(harness: ApiServerHarness, name: str) -> int:
-            found = await harness.get("services", name)
-            found["spec"]["type"], found["spec"]["ports"] = "NodePort", [{"port": 80, "nodePort": 30007}]
-            return (await harness.update("services", found)).code
+            stored = await harness.get("services", name)
+            stored["spec"]["type"], stored["spec"]["ports"] = "NodePort", [{"port": 80, "nodePort": 30007}]
+            return (await harness.update("services", stored)).code
 
-        assert sorted(await asyncio.gather(open_port(one, "a"), open_port(other, "b"))) == [200, 422]
+        assert sorted(await asyncio.gather(open_port(first, "a"), open_port(second, "b"))) == [200, 422]
 
 
 async def test_what_takes_nothing_leaves_the_guard_alone() -> None:
-    async with desks() as (one, _):
-        await one.create("services", service("a"))
-        before = await guard(one)
-        await one.create("services", service("headless", clusterIP="None", type="ClusterIP"))
-        await one.patch("services", "a", {"metadata": {"labels": {"x": "y"}}})
-        await one.delete("services", "a")
-        assert await guard(one) == before
+    async with start_servers() as (first, _):
+        await first.create("services", service("a"))
+        before = await read_ranges_guard(first)
+        await first.create("services", service("headless", clusterIP="None", type="ClusterIP"))
+        await first.patch("services", "a", {"metadata": {"labels": {"x": "y"}}})
+        await first.delete("services", "a")
+        assert await read_ranges_guard(first) == before
 
 
 async def test_an_address_that_another_server_took_back_is_given_again() -> None:
-    async with desks() as (one, other):
+    async with start_servers() as (first, second):
         for _ in range(3):
-            for harness in (one, other):
+            for harness in (first, second):
                 assert (await harness.create("services", service("a", clusterIP="10.96.0.20"))).code == 201
                 assert (await harness.delete("services", "a")).code == 200
-                await one.system.clock.sleep(0.1)
+                await first.system.clock.sleep(0.1)

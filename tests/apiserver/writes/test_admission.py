@@ -27,13 +27,13 @@ DEPLOYMENT = {
 
 
 @asynccontextmanager
-async def served(*plugins: Plugin, config: ServerConfig | None = None) -> AsyncIterator[ApiServerHarness]:
+async def start_with_plugins(*plugins: Plugin, config: ServerConfig | None = None) -> AsyncIterator[ApiServerHarness]:
     """An API server with these additional admission plugins."""
     async with ApiServerHarness.start(config, plugins=plugins, nodes=lambda name: api.store) as api:
         yield api
 
 
-async def furnish(api: ApiServerHarness) -> None:
+async def create_sample_objects(api: ApiServerHarness) -> None:
     await api.create("serviceaccounts", {"metadata": {"name": "default"}})
     await api.create("configmaps", config_map("a", x="1"))
     await api.create("deployments", DEPLOYMENT)
@@ -42,20 +42,20 @@ async def furnish(api: ApiServerHarness) -> None:
     await api.create("pods", pod("bound", nodeName="n1"))
 
 
-def target(verb: Verb, resource: str, name: str = "", **more: Any) -> Request:
-    return request(verb, resource, name, **more)
+def make_request(verb: Verb, resource: str, name: str = "", **fields: Any) -> Request:
+    return request(verb, resource, name, **fields)
 
 
 REQUESTS: dict[str, tuple[Operation, Request]] = {
-    "create": (Operation.CREATE, target(Verb.CREATE, "configmaps", body=config_map("b"))),
-    "update": (Operation.UPDATE, target(Verb.UPDATE, "configmaps", "a", body=config_map("a", x="2"))),
+    "create": (Operation.CREATE, make_request(Verb.CREATE, "configmaps", body=config_map("b"))),
+    "update": (Operation.UPDATE, make_request(Verb.UPDATE, "configmaps", "a", body=config_map("a", x="2"))),
     "merge patch": (
         Operation.UPDATE,
-        target(Verb.PATCH, "configmaps", "a", body={"data": {"x": "3"}}, patch_type=PatchType.MERGE),
+        make_request(Verb.PATCH, "configmaps", "a", body={"data": {"x": "3"}}, patch_type=PatchType.MERGE),
     ),
     "apply": (
         Operation.UPDATE,
-        target(
+        make_request(
             Verb.PATCH,
             "configmaps",
             "a",
@@ -66,7 +66,7 @@ REQUESTS: dict[str, tuple[Operation, Request]] = {
     ),
     "status": (
         Operation.UPDATE,
-        target(
+        make_request(
             Verb.PATCH,
             "pods",
             "bound",
@@ -77,7 +77,7 @@ REQUESTS: dict[str, tuple[Operation, Request]] = {
     ),
     "binding": (
         Operation.CREATE,
-        target(
+        make_request(
             Verb.CREATE,
             "pods",
             "free",
@@ -87,7 +87,7 @@ REQUESTS: dict[str, tuple[Operation, Request]] = {
     ),
     "scale": (
         Operation.UPDATE,
-        target(
+        make_request(
             Verb.PATCH,
             "deployments",
             "d",
@@ -98,10 +98,10 @@ REQUESTS: dict[str, tuple[Operation, Request]] = {
     ),
     "eviction": (
         Operation.CREATE,
-        target(Verb.CREATE, "pods", "evicted", subresource="eviction", body={"metadata": {"name": "evicted"}}),
+        make_request(Verb.CREATE, "pods", "evicted", subresource="eviction", body={"metadata": {"name": "evicted"}}),
     ),
-    "delete": (Operation.DELETE, target(Verb.DELETE, "configmaps", "a")),
-    "delete of a collection": (Operation.DELETE, target(Verb.DELETECOLLECTION, "configmaps")),
+    "delete": (Operation.DELETE, make_request(Verb.DELETE, "configmaps", "a")),
+    "delete of a collection": (Operation.DELETE, make_request(Verb.DELETECOLLECTION, "configmaps")),
 }
 
 
@@ -119,74 +119,74 @@ async def refuse_outside(write: Write) -> None:
 @pytest.mark.parametrize("outside", [True, False], ids=["outside", "inside"])
 async def test_a_plugin_can_refuse_every_verb(asked: str, mutates: bool, outside: bool) -> None:
     operation, message = REQUESTS[asked]
-    on = False
+    enabled = False
     seen: list[Operation] = []
 
-    def handles(found: Operation, resource: Any, subresource: str) -> bool:
-        return found is operation
+    def handles(actual_operation: Operation, resource: Any, subresource: str) -> bool:
+        return actual_operation is operation
 
     def run(write: Write) -> Any:
-        if not on:
-            return _nothing() if outside else None
+        if not enabled:
+            return _allow_write() if outside else None
         seen.append(write.action.operation)
         return refuse_outside(write) if outside else refuse(write)
 
-    async with served(Plugin("Test", run, handles, mutates=mutates, outside=outside)) as api:
-        await furnish(api)
-        before = await everything(api)
-        on = True
-        answer = await api.ask(message)
-        assert (answer.code, body_of(answer)["reason"]) == (403, "Forbidden")
-        assert "not today" in body_of(answer)["message"]
+    async with start_with_plugins(Plugin("Test", run, handles, mutates=mutates, outside=outside)) as api:
+        await create_sample_objects(api)
+        before = await list_all_objects(api)
+        enabled = True
+        response = await api.ask(message)
+        assert (response.code, body_of(response)["reason"]) == (403, "Forbidden")
+        assert "not today" in body_of(response)["message"]
         assert seen[0] is operation
-        on = False
-        assert await everything(api) == before
+        enabled = False
+        assert await list_all_objects(api) == before
 
 
-async def _nothing() -> None:
+async def _allow_write() -> None:
     return None
 
 
-async def everything(api: ApiServerHarness) -> list[Any]:
+async def list_all_objects(api: ApiServerHarness) -> list[Any]:
     return [item for plural in ("configmaps", "pods", "deployments") for item in (await api.list(plural)).items or ()]
 
 
-def label(write: Write) -> None:
+def add_seen_label(write: Write) -> None:
     if write.new is not None and "metadata" in write.new:
         write.new["metadata"]["labels"] = (write.new["metadata"].get("labels") or {}) | {"seen": "yes"}
 
 
-async def label_outside(write: Write) -> None:
+async def add_seen_label_outside(write: Write) -> None:
     await asyncio.sleep(1.0)
-    label(write)
+    add_seen_label(write)
 
 
 @pytest.mark.parametrize("asked", ["create", "update", "merge patch", "apply", "status", "binding"])
-@pytest.mark.parametrize("run", [label, label_outside])
+@pytest.mark.parametrize("run", [add_seen_label, add_seen_label_outside])
 async def test_a_plugin_can_change_what_is_written(asked: str, run: Any) -> None:
     message = REQUESTS[asked][1]
-    plugin = Plugin("Test", run, mutates=True, outside=run is label_outside)
-    async with served(plugin) as api:
-        await furnish(api)
-        answer = await api.ask(message)
-        assert answer.code < 300
+    plugin = Plugin("Test", run, mutates=True, outside=run is add_seen_label_outside)
+    async with start_with_plugins(plugin) as api:
+        await create_sample_objects(api)
+        response = await api.ask(message)
+        assert response.code < 300
         name = message.target.name or "b"
-        found = await api.get(message.target.resource, name)
-        assert found["metadata"]["labels"]["seen"] == "yes"
+        stored = await api.get(message.target.resource, name)
+        assert stored["metadata"]["labels"]["seen"] == "yes"
 
 
 async def test_built_in_plugins_see_what_was_changed_outside() -> None:
-    async def another_account(write: Write) -> None:
+    async def add_sidecar(write: Write) -> None:
         assert write.new is not None
         write.new["spec"]["containers"].append({"name": "sidecar", "image": "i"})
 
     def handles(operation: Operation, resource: Any, subresource: str) -> bool:
         return resource.kind == "Pod"
 
-    async with served(Plugin("Test", another_account, handles, mutates=True, outside=True)) as api:
+    async with start_with_plugins(Plugin("Test", add_sidecar, handles, mutates=True, outside=True)) as api:
         await api.create("serviceaccounts", {"metadata": {"name": "default"}})
-        made = body_of(await api.create("pods", pod("p")))
-        mounts = [[one["name"] for one in each["volumeMounts"]] for each in made["spec"]["containers"]]
+        created = body_of(await api.create("pods", pod("p")))
+        mounts = [[mount["name"] for mount in container["volumeMounts"]] for container in created["spec"]["containers"]]
         assert len(mounts) == 2
         assert mounts[0] == mounts[1]
 
@@ -197,8 +197,8 @@ async def test_reviews_tokens_and_connections_pass_admission() -> None:
     def note(write: Write) -> None:
         seen.append((write.action.operation, write.call.subresource or write.resource.kind))
 
-    async with served(Plugin("Test", note)) as api:
-        await furnish(api)
+    async with start_with_plugins(Plugin("Test", note)) as api:
+        await create_sample_objects(api)
         seen.clear()
         review = request(Verb.CREATE, "selfsubjectreviews", body={}, namespace="")
         target = type(review.target)("authentication.k8s.io", "v1", "selfsubjectreviews")
@@ -210,49 +210,54 @@ async def test_reviews_tokens_and_connections_pass_admission() -> None:
 
 
 async def test_a_dry_run_asks_only_those_without_side_effects() -> None:
-    asked: list[str] = []
+    calls: list[str] = []
 
-    async def one(write: Write) -> None:
-        asked.append("pure")
+    async def record_pure_call(write: Write) -> None:
+        calls.append("pure")
 
-    async def other(write: Write) -> None:
-        asked.append("with side effects")
+    async def record_side_effect_call(write: Write) -> None:
+        calls.append("with side effects")
 
-    plugins = Plugin("Pure", one, outside=True), Plugin("Other", other, outside=True, side_effects=True)
-    async with served(*plugins) as api:
+    plugins = (
+        Plugin("Pure", record_pure_call, outside=True),
+        Plugin("Other", record_side_effect_call, outside=True, side_effects=True),
+    )
+    async with start_with_plugins(*plugins) as api:
         await api.create("configmaps", config_map("a"), options=Options(dry_run=True))
-        assert asked == ["pure"]
+        assert calls == ["pure"]
         await api.create("configmaps", config_map("a"))
-        assert asked == ["pure", "pure", "with side effects"]
+        assert calls == ["pure", "pure", "with side effects"]
 
 
-def of_slow_ones(operation: Operation, resource: Any, subresource: str) -> bool:
+def is_config_map_or_service(operation: Operation, resource: Any, subresource: str) -> bool:
     return resource.kind in ("ConfigMap", "Service")
 
 
-async def wait_if_asked(write: Write) -> None:
+async def wait_if_labelled_slow(write: Write) -> None:
     labels = ((write.new or {}).get("metadata") or {}).get("labels") or {}
     if "slow" in labels:
         await asyncio.sleep(SLOW_SECONDS)
 
 
-SLOW = Plugin("Slow", wait_if_asked, of_slow_ones, outside=True)
+SLOW = Plugin("Slow", wait_if_labelled_slow, is_config_map_or_service, outside=True)
 
 
 async def test_a_write_that_waits_outside_holds_up_no_other_of_the_same_object() -> None:
-    async with served(SLOW) as api:
+    async with start_with_plugins(SLOW) as api:
         await api.create("configmaps", config_map("a", x="0"))
-        began = api.system.clock.monotonic()
+        started_at = api.system.clock.monotonic()
         body = {"metadata": {"labels": {"slow": "yes"}}, "data": {"slow": "1"}}
         slow = asyncio.create_task(api.patch("configmaps", "a", body))
         await asyncio.sleep(0.1)
         for number in range(20):
             assert (await api.patch("configmaps", "a", {"data": {"x": str(number)}})).code == 200
-        assert api.system.clock.monotonic() - began < 1.0
+        assert api.system.clock.monotonic() - started_at < 1.0
         assert (await slow).code == 200
-        found = await api.get("configmaps", "a")
-        assert found["data"] == {"x": "19", "slow": "1"}
-        assert api.system.clock.monotonic() - began >= 2 * SLOW_SECONDS, "the object had changed, so it began again"
+        stored = await api.get("configmaps", "a")
+        assert stored["data"] == {"x": "19", "slow": "1"}
+        assert api.system.clock.monotonic() - started_at >= 2 * SLOW_SECONDS, (
+            "the object had changed, so it began again"
+        )
 
 
 async def test_nobody_outside_sees_an_object_that_is_not_committed() -> None:
@@ -268,21 +273,21 @@ async def test_nobody_outside_sees_an_object_that_is_not_committed() -> None:
     def updates(operation: Operation, resource: Any, subresource: str) -> bool:
         return resource.kind == "ConfigMap" and operation is Operation.UPDATE
 
-    async with served(Plugin("Look", look, updates, outside=True, concerns=concerns)) as api:
+    async with start_with_plugins(Plugin("Look", look, updates, outside=True, concerns=concerns)) as api:
         await api.create("configmaps", config_map("a"))
         patches = [{"data": {"look" if number == 20 else f"k{number}": "x"}} for number in range(40)]
-        answers = await asyncio.gather(*[api.patch("configmaps", "a", patch) for patch in patches])
-        assert {answer.code for answer in answers} == {200}
+        responses = await asyncio.gather(*[api.patch("configmaps", "a", patch) for patch in patches])
+        assert {response.code for response in responses} == {200}
         assert len((await api.get("configmaps", "a"))["data"]) == 40
         assert seen
-        assert max(seen) < max(answer.revision for answer in answers)
+        assert max(seen) < max(response.revision for response in responses)
 
 
 async def test_a_write_at_a_revision_is_a_conflict_when_the_object_changed_while_it_waited() -> None:
-    async with served(SLOW) as api:
-        held = body_of(await api.create("configmaps", config_map("a", x="0")))
-        held["metadata"]["labels"] = {"slow": "yes"}
-        slow = asyncio.create_task(api.update("configmaps", held))
+    async with start_with_plugins(SLOW) as api:
+        created = body_of(await api.create("configmaps", config_map("a", x="0")))
+        created["metadata"]["labels"] = {"slow": "yes"}
+        slow = asyncio.create_task(api.update("configmaps", created))
         await asyncio.sleep(0.1)
         await api.patch("configmaps", "a", {"data": {"x": "1"}})
         assert (await slow).code == 409
@@ -307,7 +312,7 @@ async def test_reserved_addresses_are_given_back_on_every_way_out(end: str) -> N
         return resource.kind == "Service"
 
     config = ServerConfig(service_cidr="10.96.0.0/29", node_port_first=30000, node_port_last=30000)
-    async with served(Plugin("Test", plugin, handles, outside=True), config=config) as api:
+    async with start_with_plugins(Plugin("Test", plugin, handles, outside=True), config=config) as api:
         spec = {"type": "NodePort", "ports": [{"port": 80}]}
         if end == "taken":
             headless = {"ports": [{"port": 80}], "clusterIP": "None"}
@@ -322,14 +327,14 @@ async def test_reserved_addresses_are_given_back_on_every_way_out(end: str) -> N
 
 
 async def test_patches_without_a_revision_are_never_conflicts_and_none_is_lost() -> None:
-    async with served() as api:
+    async with start_with_plugins() as api:
         await api.create("configmaps", config_map("a"))
 
         async def client(number: int) -> list[Response]:
             return [await api.patch("configmaps", "a", {"data": {f"{number}-{n}": "x"}}) for n in range(5)]
 
-        answers = await asyncio.gather(*map(client, range(64)))
-        assert {answer.code for held in answers for answer in held} == {200}
+        responses = await asyncio.gather(*map(client, range(64)))
+        assert {response.code for client_responses in responses for response in client_responses} == {200}
         assert len((await api.get("configmaps", "a"))["data"]) == 64 * 5
 
 
@@ -338,24 +343,24 @@ async def test_a_generated_name_survives_an_answer_from_outside_that_comes_at_on
         return None
 
     plugins = Plugin("First", at_once, mutates=True, outside=True), Plugin("Second", at_once, outside=True)
-    async with served(*plugins) as api:
+    async with start_with_plugins(*plugins) as api:
         await api.create("serviceaccounts", {"metadata": {"name": "default"}})
-        answers = await api.batch(*(request(Verb.CREATE, "pods", body=pod()) for _ in range(20)))
-        assert [answer.code for answer in answers] == [201] * 20
-        names = {body_of(answer)["metadata"]["name"] for answer in answers}
+        responses = await api.batch(*(request(Verb.CREATE, "pods", body=pod()) for _ in range(20)))
+        assert [response.code for response in responses] == [201] * 20
+        names = {body_of(response)["metadata"]["name"] for response in responses}
         assert len(names) == 20
         for name in names:
             assert (await api.delete("pods", name)).code == 200
 
 
 async def test_requests_that_wait_outside_hold_no_concurrency_slot() -> None:
-    async with served(SLOW, config=ServerConfig(authorize=False)) as api:
+    async with start_with_plugins(SLOW, config=ServerConfig(authorize=False)) as api:
         jane = api.as_("jane", "system:authenticated")
         slow = {"metadata": {"labels": {"slow": "yes"}}}
         crowd = [{"metadata": slow["metadata"] | {"name": f"m{n}"}} for n in range(MAX_RUNNING_PER_USER + 20)]
-        waiting = [asyncio.create_task(jane.create("configmaps", each)) for each in crowd]
+        waiting = [asyncio.create_task(jane.create("configmaps", body)) for body in crowd]
         await asyncio.sleep(0.1)
-        began = api.system.clock.monotonic()
+        started_at = api.system.clock.monotonic()
         assert (await jane.create("configmaps", config_map("quick"))).code == 201
-        assert api.system.clock.monotonic() - began < 1.0
-        assert {answer.code for answer in await asyncio.gather(*waiting)} == {201}
+        assert api.system.clock.monotonic() - started_at < 1.0
+        assert {response.code for response in await asyncio.gather(*waiting)} == {201}

@@ -24,8 +24,11 @@ def binding(name: str, node: str) -> dict[str, Any]:
     }
 
 
-def report(name: str, *addresses: str) -> dict[str, Any]:
-    containers = [{"name": each, "ready": True, "containerID": f"docker://{name}.{each}"} for each in ("one", "two")]
+def status_report(name: str, *addresses: str) -> dict[str, Any]:
+    containers = [
+        {"name": container_name, "ready": True, "containerID": f"docker://{name}.{container_name}"}
+        for container_name in ("one", "two")
+    ]
     containers[0]["state"] = {"running": {"startedAt": "2026-01-01T00:00:00Z"}}
     containers[1]["state"] = {"terminated": {"exitCode": 0, "containerID": f"docker://{name}.two"}}
     return {
@@ -35,7 +38,7 @@ def report(name: str, *addresses: str) -> dict[str, Any]:
             "hostIP": "10.0.0.1",
             "hostIPs": [{"ip": "10.0.0.1"}],
             "podIP": addresses[0],
-            "podIPs": [{"ip": each} for each in addresses],
+            "podIPs": [{"ip": address} for address in addresses],
             "containerStatuses": containers,
         },
     }
@@ -43,34 +46,44 @@ def report(name: str, *addresses: str) -> dict[str, Any]:
 
 @pytest.mark.parametrize(
     ("alike", "one", "other"),
-    [(BINDING, binding("a", "x"), binding("b", "y")), (STATUS, report("a", "::1", "::2"), report("b", "::3", "::4"))],
+    [
+        (BINDING, binding("a", "x"), binding("b", "y")),
+        (STATUS, status_report("a", "::1", "::2"), status_report("b", "::3", "::4")),
+    ],
     ids=["binding", "status"],
 )
-def test_the_quick_way_finds_the_same_texts(alike: Any, one: dict[str, Any], other: dict[str, Any]) -> None:
-    rest, texts = alike.read(encode_part(one))
+def test_the_fast_path_finds_the_same_placeholders(alike: Any, one: dict[str, Any], other: dict[str, Any]) -> None:
+    rest, placeholders = alike.read(encode_part(one))
     expected: list[str] = []
-    assert extract_placeholders(one, compile_paths([path.split(".") for path in alike.texts]), expected)
-    assert texts == expected
+    assert extract_placeholders(one, compile_paths([path.split(".") for path in alike.request_paths]), expected)
+    assert placeholders == expected
     assert decode_part(rest) == one
     assert alike.read(encode_part(other))[0] == rest
 
 
 def test_what_a_report_repeats_is_taken_out_of_the_status_before() -> None:
-    texts, others = (STATUS.read(encode_part(report(name, f"10.0.0.{name}")))[1] for name in "12")
-    before = {name: report(name, f"10.0.0.{name}")["status"] | {"phase": "Pending"} for name in "12"}
-    first, second = STATUS.repeated(encode_part(before["1"]), texts), STATUS.repeated(encode_part(before["2"]), others)
+    placeholders, other_placeholders = (
+        STATUS.split_body(encode_part(status_report(name, f"10.0.0.{name}")))[1] for name in "12"
+    )
+    before = {name: status_report(name, f"10.0.0.{name}")["status"] | {"phase": "Pending"} for name in "12"}
+    first, second = (
+        STATUS.split_current_status(encode_part(before["1"]), placeholders),
+        STATUS.split_current_status(encode_part(before["2"]), other_placeholders),
+    )
     assert (first[0], first[1], second[1]) == (second[0], ["10.0.0.1"], ["10.0.0.2"])
-    assert STATUS.repeated(encode_part(before["2"]), texts) is None, "the patch changes its addresses"
-    assert STATUS.repeated(encode_part({"phase": "Pending"}), texts) is None
+    assert STATUS.split_current_status(encode_part(before["2"]), placeholders) is None, (
+        "the patch changes its addresses"
+    )
+    assert STATUS.split_current_status(encode_part({"phase": "Pending"}), placeholders) is None
     del before["1"]["containerStatuses"][1]["state"]
-    assert STATUS.repeated(encode_part(before["1"]), texts)[0] != first[0], "a text was absent"
+    assert STATUS.split_current_status(encode_part(before["1"]), placeholders)[0] != first[0], "a text was absent"
 
 
 def test_other_bodies_are_left_to_the_general_way() -> None:
     unusual = binding("a", "x")
     unusual["metadata"]["annotations"] = {"a": "b"}
     nameless = binding("", "x")
-    starting = report("a", "::1")
+    starting = status_report("a", "::1")
     del starting["status"]["podIP"]
-    assert [BINDING.read(encode_part(body)) for body in (unusual, nameless, [])] == [None] * 3
-    assert STATUS.read(encode_part(starting)) is None
+    assert [BINDING.split_body(encode_part(body)) for body in (unusual, nameless, [])] == [None] * 3
+    assert STATUS.split_body(encode_part(starting)) is None

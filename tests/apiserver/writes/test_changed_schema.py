@@ -8,7 +8,7 @@ from typing import Any
 
 import pytest
 
-from tests.apiserver.harness import ApiServerHarness, body_of, define, start_api_server
+from tests.apiserver.harness import ApiServerHarness, body_of, install_crd, start_api_server
 
 NAME = "widgets.example.com"
 OLD: dict[str, Any] = {"size": {"type": "integer"}, "gone": {"type": "string"}, "tag": {"type": "string"}}
@@ -28,12 +28,12 @@ async def api() -> AsyncIterator[ApiServerHarness]:
     """The schema of the kind has changed since the object ``a`` was stored."""
     names = {"plural": "widgets", "singular": "widget", "kind": "Widget", "listKind": "WidgetList"}
     spec = {"group": "example.com", "scope": "Namespaced", "names": names, "versions": versions(OLD)}
-    async with start_api_server() as made:
-        await define(made, {"metadata": {"name": NAME}, "spec": spec})
-        await made.create("widgets", {"metadata": {"name": "a"}, "spec": {"size": 9, "gone": "x"}})
-        await made.patch("customresourcedefinitions", NAME, {"spec": {"versions": versions(NEW)}})
+    async with start_api_server() as harness:
+        await install_crd(harness, {"metadata": {"name": NAME}, "spec": spec})
+        await harness.create("widgets", {"metadata": {"name": "a"}, "spec": {"size": 9, "gone": "x"}})
+        await harness.patch("customresourcedefinitions", NAME, {"spec": {"versions": versions(NEW)}})
         await asyncio.sleep(1.0)
-        yield made
+        yield harness
 
 
 async def test_they_are_read_as_the_schema_wants_them_today(api: ApiServerHarness) -> None:

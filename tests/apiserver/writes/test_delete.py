@@ -7,8 +7,8 @@ from tests.apiserver.harness import body_of, config_map, pod, request, start_api
 async def test_a_delete_answers_with_a_success() -> None:
     async with start_api_server() as api:
         await api.create("configmaps", config_map("a"))
-        answer = body_of(await api.delete("configmaps", "a"))
-        assert (answer["status"], answer["details"]["name"]) == ("Success", "a")
+        status = body_of(await api.delete("configmaps", "a"))
+        assert (status["status"], status["details"]["name"]) == ("Success", "a")
         assert (await api.get("configmaps", "a"))["code"] == 404
 
 
@@ -41,10 +41,10 @@ async def test_a_bound_pod_has_its_grace_and_goes_with_grace_zero() -> None:
 
 async def test_a_pod_is_marked_before_it_is_removed() -> None:
     async with start_api_server() as api:
-        made = body_of(await api.create("pods", pod("p")))["metadata"]
-        removed = await api.delete("pods", "p", precondition_resource_version=made["resourceVersion"])
+        metadata = body_of(await api.create("pods", pod("p")))["metadata"]
+        removed = await api.delete("pods", "p", precondition_resource_version=metadata["resourceVersion"])
         assert body_of(removed)["metadata"]["deletionTimestamp"]
-        assert removed.revision == int(made["resourceVersion"]) + 2
+        assert removed.revision == int(metadata["resourceVersion"]) + 2
 
 
 async def test_a_precondition_on_the_uid_is_held() -> None:
@@ -72,5 +72,5 @@ async def test_a_collection_is_deleted_by_its_selector() -> None:
             body["metadata"]["labels"] = {"l": label}
             await api.create("configmaps", body)
         await api.ask(request(Verb.DELETECOLLECTION, "configmaps", options=Options(label_selector="l=x")))
-        left = await api.list("configmaps")
-        assert [item.decode_metadata()["name"] for item in left.items or ()] == ["b"]
+        remaining = await api.list("configmaps")
+        assert [item.decode_metadata()["name"] for item in remaining.items or ()] == ["b"]

@@ -6,9 +6,9 @@ import msgspec
 import pytest
 
 from orchestrator.apimachinery.encoded import Object
-from orchestrator.apiserver.http.encoding.bodies import encode_body, encode_patch
+from orchestrator.apiserver.http.encoding.bodies import body_to_msgpack, patch_to_msgpack
 from orchestrator.client.protocol import Options, PatchType, Request, Response, Verb
-from tests.apiserver.harness import ApiServerHarness, body_of, define, request, start_api_server
+from tests.apiserver.harness import ApiServerHarness, body_of, install_crd, request, start_api_server
 
 SPEC = '"selector": {"matchLabels": {"a": "b"}}, "template": {"metadata": {"labels": {"a": "b"}}}'
 VERSION: Object = {
@@ -28,11 +28,11 @@ WIDGETS: Object = {
 }
 
 
-async def create(api: ApiServerHarness, resource: str, text: str, validation: str = "Strict") -> Response:
+async def create_from_json(api: ApiServerHarness, resource: str, text: str, validation: str = "Strict") -> Response:
     options = Options(field_validation=validation)
-    encoded, problems, order = encode_body(text.encode(), "application/json", "Deployment")
-    asked = request(Verb.CREATE, resource, options=options)
-    return await api.ask(msgspec.structs.replace(asked, body=encoded, problems=problems, order=order))
+    encoded, problems, order = body_to_msgpack(text.encode(), "application/json", "Deployment")
+    base_request = request(Verb.CREATE, resource, options=options)
+    return await api.ask(msgspec.structs.replace(base_request, body=encoded, problems=problems, order=order))
 
 
 @pytest.mark.parametrize(
@@ -52,26 +52,26 @@ async def create(api: ApiServerHarness, resource: str, text: str, validation: st
 async def test_the_errors_of_a_typed_object_are_in_the_order_of_the_text(spec: str, errors: str) -> None:
     async with start_api_server() as api:
         text = f'{{"metadata": {{"name": "a"}}, "spec": {{{spec}, {SPEC}}}}}'
-        answer = await create(api, "deployments", text)
-        assert (answer.code, body_of(answer)["message"].partition("strict decoding error: ")[2]) == (400, errors)
-        warned = await create(api, "deployments", text, "Warn")
+        response = await create_from_json(api, "deployments", text)
+        assert (response.code, body_of(response)["message"].partition("strict decoding error: ")[2]) == (400, errors)
+        warned = await create_from_json(api, "deployments", text, "Warn")
         assert ", ".join(warned.warnings) == errors
 
 
 async def test_duplicates_in_an_applied_custom_object_are_found() -> None:
     async with start_api_server() as api:
-        await define(api, WIDGETS)
+        await install_crd(api, WIDGETS)
         text = b"apiVersion: example.com/v1\nkind: Widget\nmetadata: {name: a}\nspec:\n  foo: 1\n  foo: 2\n"
-        encoded, problems, order = encode_patch(text, PatchType.APPLY)
+        encoded, problems, order = patch_to_msgpack(text, PatchType.APPLY)
 
         async def apply(validation: str) -> Response:
             options = Options(field_validation=validation, field_manager="me")
-            asked: Request = request(Verb.PATCH, "widgets", "a", options=options, patch_type=PatchType.APPLY)
-            return await api.ask(msgspec.structs.replace(asked, body=encoded, problems=problems, order=order))
+            base_request: Request = request(Verb.PATCH, "widgets", "a", options=options, patch_type=PatchType.APPLY)
+            return await api.ask(msgspec.structs.replace(base_request, body=encoded, problems=problems, order=order))
 
-        why = 'error converting YAML to JSON: yaml: unmarshal errors:\n  line 6: key "foo" already set in map'
+        message = 'error converting YAML to JSON: yaml: unmarshal errors:\n  line 6: key "foo" already set in map'
         refused = await apply("Strict")
-        assert (refused.code, body_of(refused)["message"]) == (400, f"error strict decoding YAML: {why}")
+        assert (refused.code, body_of(refused)["message"]) == (400, f"error strict decoding YAML: {message}")
         assert (await api.get("widgets", "a"))["code"] == 404
-        made = await apply("Warn")
-        assert (made.code, made.warnings) == (201, (why,))
+        created = await apply("Warn")
+        assert (created.code, created.warnings) == (201, (message,))

@@ -13,7 +13,7 @@ def with_metadata(**metadata: object) -> Object:
     return body
 
 
-def fields(status: Object) -> list[str]:
+def cause_fields(status: Object) -> list[str]:
     return [cause["field"] for cause in status["details"]["causes"]]
 
 
@@ -31,7 +31,7 @@ def fields(status: Object) -> list[str]:
 async def test_a_patch_with_invalid_metadata_is_refused(change: Object, field: str) -> None:
     async with start_api_server() as api:
         await api.create("configmaps", config_map("a"))
-        assert fields(body_of(await api.patch("configmaps", "a", {"metadata": change}))) == [f"metadata.{field}"]
+        assert cause_fields(body_of(await api.patch("configmaps", "a", {"metadata": change}))) == [f"metadata.{field}"]
 
 
 @pytest.mark.parametrize(("version", "created"), [("abc", True), ("0", True), ("9" * 20, True), ("7", False)])

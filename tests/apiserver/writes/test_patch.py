@@ -63,5 +63,5 @@ async def test_an_object_with_an_item_without_its_key_stays_open_to_apply() -> N
     body = {"apiVersion": "v1", "kind": "ServiceAccount", "metadata": {"name": "a", "labels": {"a": "b"}}}
     async with start_api_server() as api:
         await api.create("serviceaccounts", {"metadata": {"name": "a"}, "secrets": [{}]})
-        answer = await api.patch("serviceaccounts", "a", body, PatchType.APPLY, options=Options(field_manager="me"))
-        assert answer.code == 200
+        response = await api.patch("serviceaccounts", "a", body, PatchType.APPLY, options=Options(field_manager="me"))
+        assert response.code == 200

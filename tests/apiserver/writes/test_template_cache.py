@@ -13,83 +13,83 @@ from orchestrator.apiserver.writes.template_cache import WriteTemplateCache
 from orchestrator.client.protocol import PatchType, Response, Verb
 from orchestrator.store.protocol import Range, RangeReply
 from tests.apiserver.harness import ApiServerHarness, body_of, pod, request, start_api_server
-from tests.apiserver.writes.generated import Writers, ended, event, status
+from tests.apiserver.writes.random_writes import RandomWriter, running_pod_status, scheduled_event, succeeded_pod_status
 
 
-class FromTheSameMoment(LoopClock):
-    """Wall time begins at the same moment in each cluster."""
+class FixedStartClock(LoopClock):
+    """A clock whose wall time starts at the same timestamp in each cluster."""
 
     def __init__(self) -> None:
         super().__init__()
-        began = self.monotonic()
-        self.time = lambda: 1_767_225_600.0 + self.monotonic() - began
+        started_at = self.monotonic()
+        self.time = lambda: 1_767_225_600.0 + self.monotonic() - started_at
 
 
-async def stored(seed: int, writes: int, *, reuse: bool) -> tuple[list[Any], dict[int, int], int]:
+async def run_random_writes(seed: int, writes: int, *, reuse: bool) -> tuple[list[Any], dict[int, int], int]:
     """The content of the store after ``writes`` writes, the number of responses by status code, and how many writes
     used a template."""
     hits = 0
-    finish = WriteTemplateCache.apply_template
+    apply_template = WriteTemplateCache.apply_template
 
-    def counted(self: WriteTemplateCache, write: Any) -> bool:
+    def count_hit(self: WriteTemplateCache, write: Any) -> bool:
         nonlocal hits
-        found = finish(self, write)
-        hits += found
-        return found
+        is_hit = apply_template(self, write)
+        hits += is_hit
+        return is_hit
 
-    WriteTemplateCache.apply_template = counted  # type: ignore[method-assign]
+    WriteTemplateCache.apply_template = count_hit  # type: ignore[method-assign]
     try:
-        async with start_api_server(ServerConfig(reuse_equal_writes=reuse), clock=FromTheSameMoment()) as api:
-            writers = Writers(api, seed)
+        async with start_api_server(ServerConfig(reuse_equal_writes=reuse), clock=FixedStartClock()) as api:
+            writers = RandomWriter(api, seed)
             await writers.write(writes)
             reply: RangeReply = await api.system.ref("store").ask(Range(""))
     finally:
-        WriteTemplateCache.apply_template = finish  # type: ignore[method-assign]
+        WriteTemplateCache.apply_template = apply_template  # type: ignore[method-assign]
     return [(value.key, value.parts, value.mod_revision, value.fields) for value in reply.values], writers.codes, hits
 
 
-async def differences(seed: int, writes: int) -> None:
-    without, codes, none = await stored(seed, writes, reuse=False)
-    found, codes_with, hits = await stored(seed, writes, reuse=True)
-    assert (codes_with, none) == (codes, 0)
+async def compare_with_and_without_templates(seed: int, writes: int) -> None:
+    without, codes, hits_without = await run_random_writes(seed, writes, reuse=False)
+    with_templates, codes_with, hits = await run_random_writes(seed, writes, reuse=True)
+    assert (codes_with, hits_without) == (codes, 0)
     assert hits > writes / 10
-    for left, right in zip(found, without, strict=True):
+    for left, right in zip(with_templates, without, strict=True):
         assert left == right
 
 
 @pytest.mark.parametrize("seed", range(2))
 async def test_generated_writes_store_the_same_bytes_with_and_without_templates(seed: int) -> None:
-    await differences(seed, 150)
+    await compare_with_and_without_templates(seed, 150)
 
 
 @pytest.mark.slow
 async def test_ten_thousand_generated_writes_store_the_same_bytes() -> None:
     for seed in range(100, 110):
-        await differences(seed, 1000)
+        await compare_with_and_without_templates(seed, 1000)
 
 
 @pytest.fixture
 def hits(monkeypatch: pytest.MonkeyPatch) -> list[str]:
     """The names of what was made from a template."""
     names: list[str] = []
-    finish = WriteTemplateCache.apply_template
+    apply_template = WriteTemplateCache.apply_template
 
-    def counted(self: WriteTemplateCache, write: Any) -> bool:
-        found = finish(self, write)
-        if found:
+    def record_hit(self: WriteTemplateCache, write: Any) -> bool:
+        is_hit = apply_template(self, write)
+        if is_hit:
             names.append(write.name)
-        return found
+        return is_hit
 
-    monkeypatch.setattr(WriteTemplateCache, "apply_template", counted)
+    monkeypatch.setattr(WriteTemplateCache, "apply_template", record_hit)
     return names
 
 
-async def reported(api: ApiServerHarness, name: str, address: str, **more: Any) -> Response:
-    """The answer to the first status that a kubelet reports of a new pod."""
-    made = body_of(await api.create("pods", pod(name)))["metadata"]
+async def report_first_status(api: ApiServerHarness, name: str, address: str, **fields: Any) -> Response:
+    """Create a pod, report its first status as a kubelet does, and return the response."""
+    metadata = body_of(await api.create("pods", pod(name)))["metadata"]
     body = {
-        "metadata": {"uid": made["uid"], "resourceVersion": made["resourceVersion"]},
-        "status": status(made["uid"], address, **more),
+        "metadata": {"uid": metadata["uid"], "resourceVersion": metadata["resourceVersion"]},
+        "status": running_pod_status(metadata["uid"], address, **fields),
     }
     return await api.patch("pods", name, body, subresource="status")
 
@@ -97,26 +97,28 @@ async def reported(api: ApiServerHarness, name: str, address: str, **more: Any) 
 async def test_pods_of_one_template_share_theirs_whatever_their_addresses(hits: list[str]) -> None:
     async with start_api_server() as api:
         for number in (2, 20, 200, 250):
-            answer = await reported(api, f"p{number}", f"10.64.{number}.9")
-            entry = next(e for e in body_of(answer)["metadata"]["managedFields"] if e.get("subresource") == "status")
+            response = await report_first_status(api, f"p{number}", f"10.64.{number}.9")
+            entry = next(e for e in body_of(response)["metadata"]["managedFields"] if e.get("subresource") == "status")
             assert f'k:{{"ip":"10.64.{number}.9"}}' in entry["fieldsV1"]["f:status"]["f:podIPs"]
         assert hits == ["p200", "p250"]
 
 
 async def test_the_last_reports_of_deleted_pods_share_a_template(hits: list[str]) -> None:
-    async def tell(api: ApiServerHarness, metadata: Any, new: dict[str, Any]) -> Any:
-        asked = {name: metadata[name] for name in ("uid", "resourceVersion")}
-        return await api.patch("pods", metadata["name"], {"metadata": asked, "status": new}, subresource="status")
+    async def patch_status(api: ApiServerHarness, metadata: Any, new: dict[str, Any]) -> Any:
+        preconditions = {name: metadata[name] for name in ("uid", "resourceVersion")}
+        return await api.patch(
+            "pods", metadata["name"], {"metadata": preconditions, "status": new}, subresource="status"
+        )
 
     async with start_api_server() as api:
         names = [f"p{number}" for number in range(5)]
         for name in names:
-            made = body_of(await api.create("pods", pod(name, nodeName="node-1")))["metadata"]
-            await tell(api, made, status(made["uid"], f"10.64.{name[1]}.9"))
+            created = body_of(await api.create("pods", pod(name, nodeName="node-1")))["metadata"]
+            await patch_status(api, created, running_pod_status(created["uid"], f"10.64.{name[1]}.9"))
         hits.clear()
         for name in names:
             deleted = body_of(await api.delete("pods", name))["metadata"]
-            last = body_of(await tell(api, deleted, ended(deleted["uid"], f"10.64.{name[1]}.9")))
+            last = body_of(await patch_status(api, deleted, succeeded_pod_status(deleted["uid"], f"10.64.{name[1]}.9")))
             [container] = last["status"]["containerStatuses"]
             assert container["state"]["terminated"]["containerID"] == f"sim://{deleted['uid']}.c.0"
             assert last["status"]["podIP"] == f"10.64.{name[1]}.9"
@@ -128,22 +130,24 @@ async def test_the_last_reports_of_deleted_pods_share_a_template(hits: list[str]
 @pytest.mark.parametrize(
     ("more", "code"), [({"podIP": 7}, 422), ({"containerStatuses": 3}, 422), ({"podIP": "no address"}, 200)]
 )
-async def test_a_fault_in_a_status_is_reported_after_a_good_one(more: dict[str, Any], code: int) -> None:
+async def test_an_error_in_a_status_is_reported_after_a_good_status(more: dict[str, Any], code: int) -> None:
     async with start_api_server() as api:
         for name in ("good", "better", "best"):
-            await reported(api, name, "10.0.0.7")
-        assert (await reported(api, "other", "10.0.0.7", **more)).code == code
+            await report_first_status(api, name, "10.0.0.7")
+        assert (await report_first_status(api, "other", "10.0.0.7", **more)).code == code
 
 
 async def test_a_status_for_another_pod_of_the_same_name_is_refused(hits: list[str]) -> None:
     async with start_api_server() as api:
-        await reported(api, "a", "10.0.0.7")
-        await reported(api, "c", "10.0.0.9")
-        made = body_of(await api.create("pods", pod("b")))["metadata"]
+        await report_first_status(api, "a", "10.0.0.7")
+        await report_first_status(api, "c", "10.0.0.9")
+        metadata = body_of(await api.create("pods", pod("b")))["metadata"]
         for wrong in ({"uid": "another"}, {"resourceVersion": "1"}):
-            body = {"metadata": {key: made[key] for key in ("uid", "resourceVersion")} | wrong}
-            answer = await api.patch("pods", "b", body | {"status": status("x", "10.0.0.8")}, subresource="status")
-            assert answer.code in (409, 422)
+            body = {"metadata": {key: metadata[key] for key in ("uid", "resourceVersion")} | wrong}
+            response = await api.patch(
+                "pods", "b", body | {"status": running_pod_status("x", "10.0.0.8")}, subresource="status"
+            )
+            assert response.code in (409, 422)
         assert hits == []
 
 
@@ -171,42 +175,42 @@ async def test_a_template_ends_when_an_object_changes_that_admission_looks_at(hi
 
 async def test_a_pod_is_bound_from_a_template_only_under_its_own_name_and_uid(hits: list[str]) -> None:
     async with start_api_server() as api:
-        made = [body_of(await api.create("pods", pod())) for _ in range(5)]
-        names = [each["metadata"]["name"] for each in made]
+        created = [body_of(await api.create("pods", pod())) for _ in range(5)]
+        names = [item["metadata"]["name"] for item in created]
         hits.clear()
         codes = []
-        for number, uid in enumerate(("", "", "", "another", made[4]["metadata"]["uid"])):
+        for number, uid in enumerate(("", "", "", "another", created[4]["metadata"]["uid"])):
             name = names[number]
             metadata = {"name": name} | ({"uid": uid} if uid else {})
             body = {"metadata": metadata, "target": {"name": f"node-{number}"}}
-            asked = request(Verb.CREATE, "pods", name, body=body, subresource="binding")
-            codes.append((await api.ask(asked)).code)
+            binding = request(Verb.CREATE, "pods", name, body=body, subresource="binding")
+            codes.append((await api.ask(binding)).code)
         assert codes == [201, 201, 201, 409, 201]
         assert hits == [names[2]]
         bound = [(await api.get("pods", name))["spec"].get("nodeName") for name in names]
         assert bound == ["node-0", "node-1", "node-2", None, "node-4"]
-        found = await api.list("pods", field_selector="spec.nodeName=node-2")
-        assert [each.decode()["metadata"]["name"] for each in found.items or ()] == [names[2]]
+        listed = await api.list("pods", field_selector="spec.nodeName=node-2")
+        assert [item.decode()["metadata"]["name"] for item in listed.items or ()] == [names[2]]
 
 
 async def test_a_merge_patch_of_another_form_takes_all_stages(hits: list[str]) -> None:
     async with start_api_server() as api:
-        await reported(api, "a", "10.0.0.7")
-        await reported(api, "c", "10.0.0.9")
+        await report_first_status(api, "a", "10.0.0.7")
+        await report_first_status(api, "c", "10.0.0.9")
         await api.create("pods", pod("b"))
-        patch = {"status": status("x", "10.0.0.8")}
+        patch = {"status": running_pod_status("x", "10.0.0.8")}
         for kind in (PatchType.STRATEGIC, PatchType.MERGE):
-            answer = await api.patch("pods", "b", patch, kind, subresource="status")
-            assert body_of(answer)["status"]["podIP"] == "10.0.0.8"
+            response = await api.patch("pods", "b", patch, kind, subresource="status")
+            assert body_of(response)["status"]["podIP"] == "10.0.0.8"
         assert hits == []
 
 
 async def test_renewals_of_leases_share_a_template(hits: list[str]) -> None:
-    async with start_api_server(clock=FromTheSameMoment()) as api:
+    async with start_api_server(clock=FixedStartClock()) as api:
 
-        async def renew(name: str, *, moment: str = "", **more: Any) -> Response:
-            moment = moment or rfc3339_micro(api.system.clock.time())
-            return await api.patch("leases", name, {"spec": {"renewTime": moment}, **more})
+        async def renew(name: str, *, timestamp: str = "", **fields: Any) -> Response:
+            timestamp = timestamp or rfc3339_micro(api.system.clock.time())
+            return await api.patch("leases", name, {"spec": {"renewTime": timestamp}, **fields})
 
         names = ["n1", "n20", "n300", "n4000"]
         for name in names:
@@ -214,11 +218,11 @@ async def test_renewals_of_leases_share_a_template(hits: list[str]) -> None:
             metadata = {"name": name, "ownerReferences": [owner]}
             await api.create("leases", {"metadata": metadata, "spec": {"holderIdentity": f"{name}.example"}})
         for _ in range(2):
-            moments = [body_of(await renew(name))["spec"]["renewTime"] for name in names]
-            for name, moment in zip(names, moments, strict=True):
+            timestamps = [body_of(await renew(name))["spec"]["renewTime"] for name in names]
+            for name, timestamp in zip(names, timestamps, strict=True):
                 assert (await api.get("leases", name))["spec"] == {
                     "holderIdentity": f"{name}.example",
-                    "renewTime": moment,
+                    "renewTime": timestamp,
                 }
         assert hits[:2] == ["n300", "n4000"]
         entries = (await api.get("leases", "n300"))["metadata"]["managedFields"]
@@ -226,14 +230,14 @@ async def test_renewals_of_leases_share_a_template(hits: list[str]) -> None:
         hits.clear()
         second = rfc3339_micro(api.system.clock.time())[:19]
         for wrong in (f"{second}.12345Z", f"{second}", "soon", f"{second}.123456+01:00"):
-            await renew("n1", moment=wrong)
+            await renew("n1", timestamp=wrong)
         await renew("n1", metadata={"labels": {"a": "b"}})
         assert hits == []
-        assert (await renew("n1", moment="soon")).code == 422
+        assert (await renew("n1", timestamp="soon")).code == 422
 
 
 async def test_a_template_of_renewals_outlives_the_second_in_which_it_was_made(hits: list[str]) -> None:
-    async with start_api_server(clock=FromTheSameMoment()) as api:
+    async with start_api_server(clock=FixedStartClock()) as api:
         await api.create("leases", {"metadata": {"name": "n1"}, "spec": {"holderIdentity": "n1"}})
         for count in range(6):
             await api.system.clock.sleep(10.0)
@@ -248,12 +252,12 @@ async def test_a_template_of_renewals_outlives_the_second_in_which_it_was_made(h
 async def test_events_about_several_objects_share_a_template(hits: list[str]) -> None:
     async with start_api_server() as api:
         for number in (1, 20, 300, 4000):
-            await api.create("events", event(f"e{number}", f"web-{number}"))
+            await api.create("events", scheduled_event(f"e{number}", f"web-{number}"))
         assert hits == ["e300", "e4000"]
-        assert (await api.create("events", event("a/b", "web-4"))).code == 422
-        assert (await api.create("events", event("e1", "web-1"))).code == 409
-        found = await api.get("events", "e300")
-        assert found["involvedObject"]["uid"] == "uid-web-300"
-        assert found["message"] == "assigned default/web-300"
+        assert (await api.create("events", scheduled_event("a/b", "web-4"))).code == 422
+        assert (await api.create("events", scheduled_event("e1", "web-1"))).code == 409
+        stored_event = await api.get("events", "e300")
+        assert stored_event["involvedObject"]["uid"] == "uid-web-300"
+        assert stored_event["message"] == "assigned default/web-300"
         listed = await api.list("events", field_selector="involvedObject.name=web-20")
         assert [item.decode()["metadata"]["name"] for item in listed.items or ()] == ["e20"]

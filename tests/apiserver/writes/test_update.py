@@ -10,44 +10,44 @@ async def test_an_old_revision_is_a_conflict() -> None:
         await api.create("configmaps", config_map("a"))
         stale = config_map("a", x="1")
         stale["metadata"]["resourceVersion"] = "1"
-        answer = await api.update("configmaps", stale)
-        assert (answer.code, body_of(answer)["reason"]) == (409, "Conflict")
+        response = await api.update("configmaps", stale)
+        assert (response.code, body_of(response)["reason"]) == (409, "Conflict")
 
 
 async def test_an_update_that_changes_nothing_is_not_written() -> None:
     async with start_api_server() as api:
-        made = await api.create("configmaps", config_map("a", x="1"))
+        created = await api.create("configmaps", config_map("a", x="1"))
         same = await api.update("configmaps", config_map("a", x="1"))
-        assert (same.code, same.revision) == (200, made.revision)
+        assert (same.code, same.revision) == (200, created.revision)
 
 
 async def test_a_status_update_leaves_the_spec_and_its_bytes() -> None:
     async with start_api_server() as api:
-        made = await api.create("pods", pod("p"))
-        changed = body_of(made) | {"status": {"phase": "Running"}}
+        created = await api.create("pods", pod("p"))
+        changed = body_of(created) | {"status": {"phase": "Running"}}
         changed["spec"]["containers"][0]["image"] = "other"
-        answer = await api.update("pods", changed, subresource="status")
-        assert made.object is not None
-        assert answer.object is not None
-        assert answer.object.rest == made.object.rest
-        assert body_of(answer)["status"]["phase"] == "Running"
+        response = await api.update("pods", changed, subresource="status")
+        assert created.object is not None
+        assert response.object is not None
+        assert response.object.rest == created.object.rest
+        assert body_of(response)["status"]["phase"] == "Running"
 
 
 async def test_a_spec_update_leaves_the_status() -> None:
     async with start_api_server() as api:
-        made = body_of(await api.create("pods", pod("p")))
-        made["status"] = {"phase": "Failed"}
-        made["metadata"]["labels"] = {"a": "b"}
-        answer = body_of(await api.update("pods", made))
-        assert answer["status"]["phase"] == "Pending"
-        assert answer["metadata"]["labels"] == {"a": "b"}
+        created = body_of(await api.create("pods", pod("p")))
+        created["status"] = {"phase": "Failed"}
+        created["metadata"]["labels"] = {"a": "b"}
+        updated = body_of(await api.update("pods", created))
+        assert updated["status"]["phase"] == "Pending"
+        assert updated["metadata"]["labels"] == {"a": "b"}
 
 
 async def test_a_merge_patch_changes_what_it_names() -> None:
     async with start_api_server() as api:
         await api.create("configmaps", config_map("a", x="1", y="2"))
-        answer = await api.patch("configmaps", "a", {"data": {"x": None, "z": "3"}})
-        assert body_of(answer)["data"] == {"y": "2", "z": "3"}
+        response = await api.patch("configmaps", "a", {"data": {"x": None, "z": "3"}})
+        assert body_of(response)["data"] == {"y": "2", "z": "3"}
 
 
 async def test_a_json_patch_whose_test_fails_is_unprocessable() -> None:
@@ -62,18 +62,18 @@ async def test_scale_changes_the_replicas_of_its_workload() -> None:
         template = {"metadata": {"labels": {"a": "b"}}, "spec": {"containers": [{"name": "c", "image": "i"}]}}
         spec = {"replicas": 1, "selector": {"matchLabels": {"a": "b"}}, "template": template}
         await api.create("deployments", {"metadata": {"name": "d"}, "spec": spec})
-        answer = await api.patch("deployments", "d", {"spec": {"replicas": 4}}, subresource="scale")
-        assert body_of(answer)["spec"] == {"replicas": 4}
+        response = await api.patch("deployments", "d", {"spec": {"replicas": 4}}, subresource="scale")
+        assert body_of(response)["spec"] == {"replicas": 4}
         assert (await api.get("deployments", "d"))["spec"]["replicas"] == 4
 
 
 async def test_a_namespace_is_dropped_from_an_object_that_has_none() -> None:
     """Some tools set the same namespace on all objects of a manifest."""
     async with start_api_server() as api:
-        given = {"metadata": {"name": "fast", "namespace": "default"}, "value": 1}
-        made = body_of(await api.create("priorityclasses", given))
-        assert "namespace" not in made["metadata"]
-        updated = await api.update("priorityclasses", given | {"description": "d"})
+        body = {"metadata": {"name": "fast", "namespace": "default"}, "value": 1}
+        created = body_of(await api.create("priorityclasses", body))
+        assert "namespace" not in created["metadata"]
+        updated = await api.update("priorityclasses", body | {"description": "d"})
         assert (updated.code, "namespace" in body_of(updated)["metadata"]) == (200, False)
         patched = await api.patch("priorityclasses", "fast", {"metadata": {"namespace": "other"}})
         assert (patched.code, "namespace" in body_of(patched)["metadata"]) == (200, False)
@@ -82,20 +82,20 @@ async def test_a_namespace_is_dropped_from_an_object_that_has_none() -> None:
 async def test_a_configuration_without_metadata_is_applied() -> None:
     async with start_api_server() as api:
         await api.create("configmaps", config_map("a", x="1"))
-        body, mine = {"metadata": None, "data": {"y": "2"}}, Options(field_manager="me")
-        answer = await api.patch("configmaps", "a", body, PatchType.APPLY, options=mine)
-        assert (answer.code, body_of(answer)["data"]) == (200, {"x": "1", "y": "2"})
+        body, options = {"metadata": None, "data": {"y": "2"}}, Options(field_manager="me")
+        response = await api.patch("configmaps", "a", body, PatchType.APPLY, options=options)
+        assert (response.code, body_of(response)["data"]) == (200, {"x": "1", "y": "2"})
 
 
 async def test_a_definition_is_replaced_only_by_who_names_its_revision() -> None:
     async with start_api_server() as api:
-        made = body_of(await api.create("customresourcedefinitions", definition()))
-        unversioned = made | {"metadata": {"name": made["metadata"]["name"]}}
+        created = body_of(await api.create("customresourcedefinitions", definition()))
+        unversioned = created | {"metadata": {"name": created["metadata"]["name"]}}
         for part in ("", "status"):
             refused = await api.update("customresourcedefinitions", unversioned, subresource=part)
             assert refused.code == 422
             assert "resourceVersion: Invalid value: 0: must be specified for an update" in body_of(refused)["message"]
-        assert (await api.update("customresourcedefinitions", made)).code == 200
+        assert (await api.update("customresourcedefinitions", created)).code == 200
 
 
 async def test_a_patch_may_remove_the_revision_only_where_an_update_needs_none() -> None:
@@ -111,8 +111,8 @@ async def test_an_apply_with_a_revision_that_is_no_number_is_a_bad_request() -> 
     async with start_api_server() as api:
         await api.create("configmaps", config_map("a"))
         body = {"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "a", "resourceVersion": "x"}}
-        answer = await api.patch("configmaps", "a", body, PatchType.APPLY, options=Options(field_manager="me"))
-        assert (answer.code, body_of(answer)["message"]) == (400, 'strconv.ParseUint: parsing "x": invalid syntax')
+        response = await api.patch("configmaps", "a", body, PatchType.APPLY, options=Options(field_manager="me"))
+        assert (response.code, body_of(response)["message"]) == (400, 'strconv.ParseUint: parsing "x": invalid syntax')
 
 
 async def test_a_status_update_leaves_the_owners_of_a_pod_with_their_manager() -> None:
@@ -120,5 +120,5 @@ async def test_a_status_update_leaves_the_owners_of_a_pod_with_their_manager() -
         owned = pod("p")
         owned["metadata"]["ownerReferences"] = [{"apiVersion": "v1", "kind": "Node", "name": "n", "uid": "u"}]
         await api.create("pods", owned)
-        answer = body_of(await api.update("pods", pod("p") | {"status": {"phase": "Failed"}}, subresource="status"))
-        assert "f:ownerReferences" in answer["metadata"]["managedFields"][0]["fieldsV1"]["f:metadata"]
+        updated = body_of(await api.update("pods", pod("p") | {"status": {"phase": "Failed"}}, subresource="status"))
+        assert "f:ownerReferences" in updated["metadata"]["managedFields"][0]["fieldsV1"]["f:metadata"]

@@ -43,29 +43,29 @@ POD: dict[str, Any] = {
 }
 
 
-def has(lines: list[str], *words: str) -> bool:
+def has_line(lines: list[str], *words: str) -> bool:
     """Whether a line consists of these words, separated by any amount of space."""
     return " ".join(words) in [" ".join(line.split()) for line in lines]
 
 
 def test_a_pod_shows_its_node_its_controller_and_its_containers() -> None:
     lines = pod.describe_pod(POD, [EVENT], now=60.0)
-    assert has(lines, "Node:", "node-1/10.0.0.1")
-    assert has(lines, "Controlled By:", "ReplicaSet/web")
-    assert has(lines, "Labels:", "a=1")
-    assert has(lines, "State:", "Waiting")
-    assert has(lines, "Reason: CrashLoopBackOff")
-    assert has(lines, "Exit Code: 1")
-    assert has(lines, "Restart Count:", "3")
-    assert has(lines, "Liveness:", "http-get http://:80/ok delay=0s timeout=1s period=10s #success=1 #failure=3")
-    assert has(lines, "Ready", "False", "ContainersNotReady", "web is not")
-    assert has(lines, "Normal", "Started", "10s", "it runs")
+    assert has_line(lines, "Node:", "node-1/10.0.0.1")
+    assert has_line(lines, "Controlled By:", "ReplicaSet/web")
+    assert has_line(lines, "Labels:", "a=1")
+    assert has_line(lines, "State:", "Waiting")
+    assert has_line(lines, "Reason: CrashLoopBackOff")
+    assert has_line(lines, "Exit Code: 1")
+    assert has_line(lines, "Restart Count:", "3")
+    assert has_line(lines, "Liveness:", "http-get http://:80/ok delay=0s timeout=1s period=10s #success=1 #failure=3")
+    assert has_line(lines, "Ready", "False", "ContainersNotReady", "web is not")
+    assert has_line(lines, "Normal", "Started", "10s", "it runs")
 
 
 def test_an_environment_variable_shows_the_name_of_a_secret_not_its_value() -> None:
     lines = pod.describe_pod(POD, [], now=60.0)
-    assert has(lines, "PASSWORD:", "<set to the key 'k' in secret 's'>")
-    assert has(lines, "Events:", "<none>")
+    assert has_line(lines, "PASSWORD:", "<set to the key 'k' in secret 's'>")
+    assert has_line(lines, "Events:", "<none>")
 
 
 def test_the_values_of_a_page_are_aligned() -> None:
@@ -83,12 +83,12 @@ def test_a_node_shows_the_sum_of_the_requests_of_its_pods() -> None:
     }
     done = {**POD, "status": {"phase": "Succeeded"}}
     lines = node.describe_node(obj, None, [POD, POD, done], [], now=60.0)
-    assert has(lines, "Roles:", "control-plane")
-    assert has(lines, "Taints:", "a:NoSchedule")
-    assert has(lines, "Unschedulable:", "true")
-    assert has(lines, "Non-terminated Pods (2 in total):")
-    assert has(lines, "cpu", "1 (50%)", "0 (0%)")
-    assert has(lines, "memory", "128Mi (100%)", "0 (0%)")
+    assert has_line(lines, "Roles:", "control-plane")
+    assert has_line(lines, "Taints:", "a:NoSchedule")
+    assert has_line(lines, "Unschedulable:", "true")
+    assert has_line(lines, "Non-terminated Pods (2 in total):")
+    assert has_line(lines, "cpu", "1 (50%)", "0 (0%)")
+    assert has_line(lines, "memory", "128Mi (100%)", "0 (0%)")
 
 
 def test_a_service_shows_the_ready_addresses_of_each_port_and_counts_the_rest() -> None:
@@ -99,11 +99,11 @@ def test_a_service_shows_the_ready_addresses_of_each_port_and_counts_the_rest() 
     endpoints = [{"addresses": [f"10.0.0.{number}"], "conditions": {"ready": number != 5}} for number in range(1, 14)]
     slices = [{"ports": [{"name": "http", "port": 8080}], "endpoints": endpoints}]
     lines = service.describe_service(obj, slices, [], now=0.0)
-    shown = next(line for line in lines if line.startswith("Endpoints:"))
-    assert "10.0.0.1:8080," in shown
-    assert "10.0.0.5:8080" not in shown
-    assert shown.endswith(" + 2 more...")
-    assert has(lines, "TargetPort:", "8080/TCP")
+    endpoints_line = next(line for line in lines if line.startswith("Endpoints:"))
+    assert "10.0.0.1:8080," in endpoints_line
+    assert "10.0.0.5:8080" not in endpoints_line
+    assert endpoints_line.endswith(" + 2 more...")
+    assert has_line(lines, "TargetPort:", "8080/TCP")
 
 
 def replica_set(name: str, revision: str) -> dict[str, Any]:
@@ -123,16 +123,16 @@ def test_a_deployment_shows_its_new_and_old_replica_sets() -> None:
         "status": {"updatedReplicas": 1, "replicas": 2},
     }
     lines = workload.describe_workload(obj, [replica_set("old", "1"), replica_set("new", "2")], [], now=0.0)
-    assert has(lines, "Replicas:", "2 desired | 1 updated | 2 total | 0 available | 0 unavailable")
-    assert has(lines, "OldReplicaSets:", "old (1/2 replicas created)")
-    assert has(lines, "NewReplicaSet:", "new (1/2 replicas created)")
-    assert has(lines, "Selector:", "app=web")
+    assert has_line(lines, "Replicas:", "2 desired | 1 updated | 2 total | 0 available | 0 unavailable")
+    assert has_line(lines, "OldReplicaSets:", "old (1/2 replicas created)")
+    assert has_line(lines, "NewReplicaSet:", "new (1/2 replicas created)")
+    assert has_line(lines, "Selector:", "app=web")
 
 
 def test_a_secret_shows_only_the_sizes_of_its_values() -> None:
     obj = {"kind": "Secret", "metadata": {"name": "s"}, "data": {"password": "c2VjcmV0"}}
     lines = generic.describe_object(obj, [], now=0.0)
-    assert has(lines, "password:", "6 bytes")
+    assert has_line(lines, "password:", "6 bytes")
     assert not any("c2VjcmV0" in line for line in lines)
 
 
@@ -145,6 +145,6 @@ def test_other_kinds_show_their_fields_and_keep_the_keys_of_maps() -> None:
         "data": {"aB": "c"},
     }
     lines = generic.describe_object(obj, [], now=0.0)
-    assert has(lines, "Max Replicas:", "3")
-    assert has(lines, "-", "A:", "1")
-    assert has(lines, "aB:", "c")
+    assert has_line(lines, "Max Replicas:", "3")
+    assert has_line(lines, "-", "A:", "1")
+    assert has_line(lines, "aB:", "c")

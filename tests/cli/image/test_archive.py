@@ -17,26 +17,26 @@ from orchestrator.cli.image.archive import FULL_NAME_ANNOTATION, REFERENCE_ANNOT
 LAYER = b"a layer"
 
 
-def described(content: bytes, folder: Path) -> dict[str, Any]:
-    """Store a blob; its descriptor."""
+def store_blob(content: bytes, folder: Path) -> dict[str, Any]:
+    """Store a blob and return its descriptor."""
     digest = f"{len(content):064x}"
     (folder / "blobs/sha256").mkdir(parents=True, exist_ok=True)
     (folder / "blobs/sha256" / digest).write_bytes(content)
     return {"digest": f"sha256:{digest}", "size": len(content)}
 
 
-def layout(folder: Path, notes: dict[str, str], *architectures: str) -> Path:
+def write_oci_layout(folder: Path, annotations: dict[str, str], *architectures: str) -> Path:
     """An OCI layout with one image, by way of an index if ``architectures`` are given."""
-    config, layer = described(b"{}", folder), described(LAYER, folder)
-    image = described(json.dumps({"config": config, "layers": [layer]}).encode(), folder)
+    config, layer = store_blob(b"{}", folder), store_blob(LAYER, folder)
+    image = store_blob(json.dumps({"config": config, "layers": [layer]}).encode(), folder)
     if architectures:
-        each = [{**image, "platform": {"architecture": name}} for name in architectures]
-        image = described(json.dumps({"manifests": each}).encode(), folder)
-    (folder / "index.json").write_text(json.dumps({"manifests": [{**image, "annotations": notes}]}))
+        manifests = [{**image, "platform": {"architecture": name}} for name in architectures]
+        image = store_blob(json.dumps({"manifests": manifests}).encode(), folder)
+    (folder / "index.json").write_text(json.dumps({"manifests": [{**image, "annotations": annotations}]}))
     return folder
 
 
-def manifest_of(path: Path) -> Any:
+def read_manifest(path: Path) -> Any:
     with tarfile.open(path) as tar:
         [image] = json.load(tar.extractfile("manifest.json"))  # type: ignore[arg-type]
         assert tar.extractfile(image["Layers"][0]).read() == LAYER  # type: ignore[union-attr]
@@ -63,29 +63,29 @@ def test_an_archive_of_docker_save_is_sent_as_it_is(tmp_path: Path) -> None:
     ],
 )
 def test_an_oci_layout_gets_a_manifest(tmp_path: Path, notes: dict[str, str], option: str, name: str) -> None:
-    folder = layout(tmp_path / "web", notes, "arm64", "amd64")
+    folder = write_oci_layout(tmp_path / "web", notes, "arm64", "amd64")
     with prepare_archive(folder, "web", option, "amd64") as ready:
-        assert manifest_of(ready)["RepoTags"] == [name]
+        assert read_manifest(ready)["RepoTags"] == [name]
     packed = tmp_path / "web.tgz"
     with tarfile.open(packed, "w:gz") as tar:
         tar.add(folder, ".")
     with prepare_archive(packed, "web", option, "amd64") as ready:
-        assert manifest_of(ready)["RepoTags"] == [name]
+        assert read_manifest(ready)["RepoTags"] == [name]
 
 
 def test_what_is_no_image_is_refused_with_a_reason(tmp_path: Path) -> None:
     text = tmp_path / "web.yaml"
     text.write_text("kind: Pod")
     (tmp_path / "empty").mkdir()
-    unnamed = layout(tmp_path / "unnamed", {})
-    foreign = layout(tmp_path / "foreign", {}, "arm64", "unknown")
-    for path, why in (
+    unnamed = write_oci_layout(tmp_path / "unnamed", {})
+    foreign = write_oci_layout(tmp_path / "foreign", {}, "arm64", "unknown")
+    for path, message in (
         (text, "t is no tar archive, plain or compressed with gzip, bzip2 or xz"),
         (tmp_path / "empty", "t: expected an archive of docker save or an OCI layout, found nothing"),
         (unnamed, "t: the image has no name; add one with --name NAME:TAG"),
     ):
-        with pytest.raises(CommandError) as refusal, prepare_archive(path, "t", "", "amd64"):
+        with pytest.raises(CommandError) as error, prepare_archive(path, "t", "", "amd64"):
             pass
-        assert str(refusal.value) == why
+        assert str(error.value) == message
     with pytest.raises(CommandError, match="the image is for arm64, and the nodes are amd64"):
         prepare_archive(foreign, "t", "web:1", "amd64").__enter__()

@@ -15,12 +15,12 @@ pytestmark = pytest.mark.real_loop
 COLUMNS = ("Namespace", "Name", "Age")
 
 
-def picture(*names: str) -> ClusterSnapshot:
+def make_snapshot(*names: str) -> ClusterSnapshot:
     rows = tuple(Row(f"default/{name}", ("default", name, "1m")) for name in names)
     return ClusterSnapshot("podium · 2 pods", {"Pods": TablePage(COLUMNS, rows, 7), "Nodes": TablePage(("Name",), ())})
 
 
-class Lines:
+class FakeLogStream:
     def __init__(self, *lines: str) -> None:
         self.lines, self.closed = lines, False
 
@@ -31,26 +31,26 @@ class Lines:
         self.closed = True
 
 
-def shown(app: TopApp) -> list[str]:
+def get_visible_pod_names(app: TopApp) -> list[str]:
     table = app.query_one("#table-Pods", DataTable)
     return [table.get_row_at(number)[1].plain for number in range(table.row_count)]
 
 
 async def test_rows_are_filtered_and_a_log_is_followed() -> None:
-    found, lines = [picture("web-1", "[red]db[/red]")], Lines("[bold]hello[/bold]")
-    app = TopApp(lambda: found[0], lambda pod: lines)  # type: ignore[arg-type,return-value]
+    snapshots, lines = [make_snapshot("web-1", "[red]db[/red]")], FakeLogStream("[bold]hello[/bold]")
+    app = TopApp(lambda: snapshots[0], lambda pod: lines)  # type: ignore[arg-type,return-value]
     async with app.run_test(size=(100, 30)) as pilot:
         await app.workers.wait_for_complete()
         await pilot.pause()
-        assert shown(app) == ["web-1", "[red]db[/red]"]
+        assert get_visible_pod_names(app) == ["web-1", "[red]db[/red]"]
         assert "7 more pods" in str(app.query_one("#note", Static).render())
         await pilot.press("slash", *"DB")
-        assert shown(app) == ["[red]db[/red]"]
+        assert get_visible_pod_names(app) == ["[red]db[/red]"]
         await pilot.press("escape")
-        assert len(shown(app)) == 2
+        assert len(get_visible_pod_names(app)) == 2
         app.query_one("#table-Pods", DataTable).focus()
         await pilot.press("down")
-        found[0] = picture("new", "web-1", "[red]db[/red]")
+        snapshots[0] = make_snapshot("new", "web-1", "[red]db[/red]")
         app.refresh_snapshot()
         await app.workers.wait_for_complete()
         await pilot.pause()
@@ -64,11 +64,11 @@ async def test_rows_are_filtered_and_a_log_is_followed() -> None:
         assert lines.closed
 
 
-async def test_an_error_is_shown_until_the_server_answers_again() -> None:
+async def test_an_error_is_displayed_until_the_server_responds_again() -> None:
     def fail() -> ClusterSnapshot:
         raise OSError("connection refused")
 
-    app = TopApp(fail, lambda pod: Lines())  # type: ignore[arg-type,return-value]
+    app = TopApp(fail, lambda pod: FakeLogStream())  # type: ignore[arg-type,return-value]
     async with app.run_test() as pilot:
         await app.workers.wait_for_complete()
         await pilot.pause()
@@ -79,8 +79,8 @@ def test_a_table_of_the_server_gets_usage_before_the_age() -> None:
     columns = [{"name": "Name"}, {"name": "Status"}, {"name": "Age"}, {"name": "IP", "priority": 1}]
     row = {"cells": ["web", "Running", "5m", "10.0.0.1"], "object": {"metadata": {"name": "web", "namespace": "a"}}}
     table = {"columnDefinitions": columns, "rows": [row], "metadata": {"remainingItemCount": 3}}
-    found = build_page(table, {"a/web": ["12m", "34Mi"]}, namespaces=True)
-    assert found.columns == ("Namespace", "Name", "Status", "CPU", "Memory", "Age")
-    assert found.rows == (Row("a/web", ("a", "web", "Running", "12m", "34Mi", "5m")),)
-    assert found.missing == 3
-    assert [filter_rows(found, text) != [] for text in ("WEB run", "web gone", "")] == [True, False, True]
+    page = build_page(table, {"a/web": ["12m", "34Mi"]}, namespaces=True)
+    assert page.columns == ("Namespace", "Name", "Status", "CPU", "Memory", "Age")
+    assert page.rows == (Row("a/web", ("a", "web", "Running", "12m", "34Mi", "5m")),)
+    assert page.omitted_rows == 3
+    assert [filter_rows(page, text) != [] for text in ("WEB run", "web gone", "")] == [True, False, True]

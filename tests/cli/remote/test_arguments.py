@@ -4,46 +4,50 @@ import pytest
 
 from orchestrator.cli.errors import CommandError
 from orchestrator.cli.remote.arguments import Selection, parse_selections, select_objects, select_one_object
-from tests.cli.resources import DEPLOYMENTS, NODES, PODS, SERVICES, session
+from tests.cli.resources import DEPLOYMENTS, NODES, PODS, SERVICES, make_session
 
 
 def test_a_type_selects_all_its_objects_and_further_arguments_are_names() -> None:
-    assert parse_selections(session(), ["po"]) == [Selection(PODS)]
-    assert parse_selections(session(), ["pod", "a", "b"]) == [Selection(PODS, ("a", "b"))]
+    assert parse_selections(make_session(), ["po"]) == [Selection(PODS)]
+    assert parse_selections(make_session(), ["pod", "a", "b"]) == [Selection(PODS, ("a", "b"))]
 
 
 def test_several_types_and_categories_are_selections_in_order() -> None:
-    assert parse_selections(session(), ["no,po"]) == [Selection(NODES), Selection(PODS)]
-    assert [found.resource for found in parse_selections(session(), ["all"])] == [PODS, SERVICES, DEPLOYMENTS]
+    assert parse_selections(make_session(), ["no,po"]) == [Selection(NODES), Selection(PODS)]
+    assert [selection.resource for selection in parse_selections(make_session(), ["all"])] == [
+        PODS,
+        SERVICES,
+        DEPLOYMENTS,
+    ]
 
 
 def test_consecutive_objects_of_one_type_share_a_selection() -> None:
-    found = parse_selections(session(), ["pod/a", "po/b", "deploy/web", "pod/c"])
-    assert found == [Selection(PODS, ("a", "b")), Selection(DEPLOYMENTS, ("web",)), Selection(PODS, ("c",))]
+    selections = parse_selections(make_session(), ["pod/a", "po/b", "deploy/web", "pod/c"])
+    assert selections == [Selection(PODS, ("a", "b")), Selection(DEPLOYMENTS, ("web",)), Selection(PODS, ("c",))]
 
 
 @pytest.mark.parametrize("words", [[], ["pod/a", "b"], ["pod/"], ["po,no", "a"]])
 def test_missing_types_and_mixed_forms_are_refused(words: list[str]) -> None:
     with pytest.raises(CommandError):
-        parse_selections(session(), words)
+        parse_selections(make_session(), words)
 
 
 def test_one_object_may_leave_out_the_usual_type() -> None:
-    assert select_one_object(session(), ["web"], default="pods") == (PODS, "web")
-    assert select_one_object(session(), ["deploy/web"], default="pods") == (DEPLOYMENTS, "web")
+    assert select_one_object(make_session(), ["web"], default="pods") == (PODS, "web")
+    assert select_one_object(make_session(), ["deploy/web"], default="pods") == (DEPLOYMENTS, "web")
 
 
 def test_more_than_one_object_is_refused_where_one_is_expected() -> None:
     with pytest.raises(CommandError, match="expected one object"):
-        select_one_object(session(), ["pod", "a", "b"])
+        select_one_object(make_session(), ["pod", "a", "b"])
 
 
 def test_a_type_without_names_needs_a_selector_or_all() -> None:
     with pytest.raises(CommandError, match="--all"):
-        select_objects(session(), ["pods"])
+        select_objects(make_session(), ["pods"])
 
 
 def test_all_objects_come_with_their_own_namespace() -> None:
     listing = {"items": [{"metadata": {"name": "a", "namespace": "default"}}], "metadata": {}}
-    found = select_objects(session({"/api/v1/namespaces/default/pods": listing}), ["pods"], everything=True)
-    assert found == [(PODS, "default", "a")]
+    selected = select_objects(make_session({"/api/v1/namespaces/default/pods": listing}), ["pods"], everything=True)
+    assert selected == [(PODS, "default", "a")]

@@ -20,8 +20,8 @@ from orchestrator.client.kubeconfig import ClusterAccess
 
 
 def test_a_query_omits_empty_parameters() -> None:
-    asked: Query = {"labelSelector": "a=b", "watch": True, "follow": False, "limit": 0, "continue": "", "x": None}
-    assert format_query(asked) == "?labelSelector=a%3Db&watch=true&limit=0"
+    query: Query = {"labelSelector": "a=b", "watch": True, "follow": False, "limit": 0, "continue": "", "x": None}
+    assert format_query(query) == "?labelSelector=a%3Db&watch=true&limit=0"
     assert format_query({}) == ""
 
 
@@ -51,7 +51,7 @@ def test_an_unreachable_server_is_a_one_line_error_each_time() -> None:
 
 
 def test_the_next_server_is_used_when_one_is_unreachable() -> None:
-    class Answers(BaseHTTPRequestHandler):
+    class VersionsHandler(BaseHTTPRequestHandler):
         def do_GET(self) -> None:
             self.send_response(200)
             self.end_headers()
@@ -60,14 +60,16 @@ def test_the_next_server_is_used_when_one_is_unreachable() -> None:
         def log_message(self, *_: object) -> None:
             return
 
-    server = HTTPServer(("127.0.0.1", 0), Answers)
+    server = HTTPServer(("127.0.0.1", 0), VersionsHandler)
     thread = threading.Thread(target=server.serve_forever)
     thread.start()
     try:
-        there = f"http://127.0.0.1:{server.server_port}"
-        connection = ApiConnection(ClusterAccess(server="http://127.0.0.1:1", others=("http://127.0.0.1:2", there)))
+        reachable_url = f"http://127.0.0.1:{server.server_port}"
+        connection = ApiConnection(
+            ClusterAccess(server="http://127.0.0.1:1", others=("http://127.0.0.1:2", reachable_url))
+        )
         assert connection.get("/api") == {"kind": "APIVersions"}
-        assert connection.access.server == there
+        assert connection.access.server == reachable_url
         connection.close()
     finally:
         server.shutdown()
@@ -76,15 +78,15 @@ def test_the_next_server_is_used_when_one_is_unreachable() -> None:
 
 
 @pytest.mark.parametrize("broken", [b"nonsense\r\n", b"HTTP/1.1 200 OK\r\nContent-Length: 9\r\n\r\n{"])
-def test_a_broken_answer_is_a_one_line_error(broken: bytes) -> None:
-    """The first answer on a connection is whole, the second one is not."""
+def test_a_broken_response_is_a_one_line_error(broken: bytes) -> None:
+    """The first response on a connection is complete; the second is not."""
 
     def serve() -> None:
-        link, _ = listener.accept()
-        with link:
-            for answer in (b"HTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\n{}", broken):
-                link.recv(4096)
-                link.sendall(answer)
+        peer, _ = listener.accept()
+        with peer:
+            for response in (b"HTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\n{}", broken):
+                peer.recv(4096)
+                peer.sendall(response)
 
     with socket.create_server(("127.0.0.1", 0)) as listener:
         thread = threading.Thread(target=serve)

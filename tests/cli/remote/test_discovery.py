@@ -9,7 +9,7 @@ from orchestrator.cli.errors import CommandError
 from orchestrator.cli.remote import discovery
 from orchestrator.cli.remote.connection import ApiConnection
 from orchestrator.cli.remote.discovery import Discovery, find_by_name
-from tests.cli.resources import DEPLOYMENTS, METRIC_PODS, OLD_DEPLOYMENTS, PODS, SERVED, Answers
+from tests.cli.resources import DEPLOYMENTS, METRIC_PODS, OLD_DEPLOYMENTS, PODS, SERVED, FakeConnection
 
 DEPLOYMENT = {
     "resource": "deployments",
@@ -75,34 +75,37 @@ def test_the_first_version_of_aggregated_discovery_is_preferred() -> None:
 
 
 def test_unaggregated_discovery_gives_the_same_and_omits_unavailable_groups() -> None:
-    found = discovery.fetch_resources(cast(ApiConnection, Answers(LEGACY)))
-    assert [(entry.plural_name, entry.version, entry.preferred) for entry in found] == [
+    resources = discovery.fetch_resources(cast(ApiConnection, FakeConnection(LEGACY)))
+    assert [(entry.plural_name, entry.version, entry.preferred) for entry in resources] == [
         ("pods", "v1", True),
         ("things.x.io", "v2", True),
         ("things.x.io", "v1", False),
     ]
-    assert found[0].subresources == ("log",)
+    assert resources[0].subresources == ("log",)
 
 
 def test_the_next_run_uses_the_cached_discovery(tmp_path: Path) -> None:
-    first, second = Answers(LEGACY), Answers(LEGACY)
+    first, second = FakeConnection(LEGACY), FakeConnection(LEGACY)
     Discovery(cast(ApiConnection, first), tmp_path, now=0.0).find_resource("po")
     assert Discovery(cast(ApiConnection, second), tmp_path, now=1.0).find_resource("po").kind == "Pod"
     assert second.asked == []
 
 
 def test_an_unknown_name_refreshes_the_cache(tmp_path: Path) -> None:
-    Discovery(cast(ApiConnection, Answers(LEGACY)), tmp_path, now=0.0).find_resource("po")
+    Discovery(cast(ApiConnection, FakeConnection(LEGACY)), tmp_path, now=0.0).find_resource("po")
     more = {**LEGACY, "/apis/down.io/v1": {"resources": [{"name": "gadgets", "kind": "Gadget", "namespaced": True}]}}
-    assert Discovery(cast(ApiConnection, Answers(more)), tmp_path, now=0.0).find_resource("gadgets").group == "down.io"
+    assert (
+        Discovery(cast(ApiConnection, FakeConnection(more)), tmp_path, now=0.0).find_resource("gadgets").group
+        == "down.io"
+    )
 
 
 def test_an_unserved_name_is_refused(tmp_path: Path) -> None:
     with pytest.raises(CommandError, match="no resource type 'nothing'"):
-        Discovery(cast(ApiConnection, Answers(LEGACY)), tmp_path, now=0.0).find_resource("nothing")
+        Discovery(cast(ApiConnection, FakeConnection(LEGACY)), tmp_path, now=0.0).find_resource("nothing")
 
 
 def test_a_damaged_cache_file_is_ignored(tmp_path: Path) -> None:
-    Discovery(cast(ApiConnection, Answers(LEGACY)), tmp_path, now=0.0).find_resource("po")
+    Discovery(cast(ApiConnection, FakeConnection(LEGACY)), tmp_path, now=0.0).find_resource("po")
     next(tmp_path.iterdir()).write_text("no json")
-    assert Discovery(cast(ApiConnection, Answers(LEGACY)), tmp_path, now=0.0).find_resource("po").kind == "Pod"
+    assert Discovery(cast(ApiConnection, FakeConnection(LEGACY)), tmp_path, now=0.0).find_resource("po").kind == "Pod"

@@ -10,24 +10,24 @@ from orchestrator.cli.remote import manifests
 POD = "apiVersion: v1\nkind: Pod\nmetadata: {name: %s}\n"
 
 
-def names(found: list[manifests.Manifest]) -> list[str]:
-    return [entry.object["metadata"]["name"] for entry in found]
+def get_names(parsed: list[manifests.Manifest]) -> list[str]:
+    return [entry.object["metadata"]["name"] for entry in parsed]
 
 
 def test_several_documents_are_several_objects_and_empty_ones_none() -> None:
-    found = manifests.parse_manifests("f", POD % "a" + "---\n---\n" + POD % "b")
-    assert names(found) == ["a", "b"]
-    assert found[1].source == "f (document 3)"
+    parsed = manifests.parse_manifests("f", POD % "a" + "---\n---\n" + POD % "b")
+    assert get_names(parsed) == ["a", "b"]
+    assert parsed[1].source == "f (document 3)"
 
 
 def test_the_items_of_a_list_take_its_kind() -> None:
-    found = manifests.parse_manifests("f", "apiVersion: v1\nkind: PodList\nitems: [{metadata: {name: a}}]")
-    assert (found[0].object["kind"], found[0].object["apiVersion"]) == ("Pod", "v1")
+    parsed = manifests.parse_manifests("f", "apiVersion: v1\nkind: PodList\nitems: [{metadata: {name: a}}]")
+    assert (parsed[0].object["kind"], parsed[0].object["apiVersion"]) == ("Pod", "v1")
 
 
 def test_the_items_of_a_plain_list_bring_their_own_kind() -> None:
     text = "apiVersion: v1\nkind: List\nitems: [{apiVersion: v1, kind: Pod, metadata: {name: a}}]"
-    assert names(manifests.parse_manifests("f", text)) == ["a"]
+    assert get_names(manifests.parse_manifests("f", text)) == ["a"]
 
 
 def test_a_folder_is_read_in_alphabetical_order_and_recursively_on_demand(tmp_path: Path) -> None:
@@ -36,15 +36,15 @@ def test_a_folder_is_read_in_alphabetical_order_and_recursively_on_demand(tmp_pa
     (tmp_path / "note.txt").write_text("no manifest")
     (tmp_path / "deep").mkdir()
     (tmp_path / "deep" / "c.yml").write_text(POD % "c")
-    assert names(manifests.read_manifests([str(tmp_path)])) == ["a", "b"]
-    assert names(manifests.read_manifests([str(tmp_path)], recursive=True)) == ["a", "b", "c"]
+    assert get_names(manifests.read_manifests([str(tmp_path)])) == ["a", "b"]
+    assert get_names(manifests.read_manifests([str(tmp_path)], recursive=True)) == ["a", "b", "c"]
 
 
 def test_values_mean_what_they_mean_to_the_server() -> None:
     text = "{day: 2026-01-02, at: 2026-01-02 03:04:05.10, time: 12:30:45, mode: 0644, on: yes, equal: =, 1: one}"
-    found = manifests.parse_manifests("f", POD % "a" + f"data: {text}")[0].object["data"]
+    data = manifests.parse_manifests("f", POD % "a" + f"data: {text}")[0].object["data"]
     dates = {"day": "2026-01-02", "at": "2026-01-02 03:04:05.10", "time": "12:30:45"}
-    assert found == {**dates, "mode": 420, "true": True, "equal": "=", "1": "one"}
+    assert data == {**dates, "mode": 420, "true": True, "equal": "=", "1": "one"}
 
 
 @pytest.mark.parametrize(
@@ -80,13 +80,13 @@ def test_a_file_may_be_saved_in_usual_encodings(tmp_path: Path, encoding: str, e
         "    日本",
         "",
     )
-    mark = "\ufeff" if encoding == "utf-16-le" else ""
-    (tmp_path / "a.yaml").write_bytes((mark + end.join(lines)).encode(encoding))
-    [found] = manifests.read_manifests([str(tmp_path / "a.yaml")])
-    assert found.object["data"] == {"text": "grüße\n日本\n"}
+    byte_order_mark = "\ufeff" if encoding == "utf-16-le" else ""
+    (tmp_path / "a.yaml").write_bytes((byte_order_mark + end.join(lines)).encode(encoding))
+    [manifest] = manifests.read_manifests([str(tmp_path / "a.yaml")])
+    assert manifest.object["data"] == {"text": "grüße\n日本\n"}
 
 
-def test_another_encoding_is_named_as_the_fault(tmp_path: Path) -> None:
+def test_another_encoding_is_named_in_the_error(tmp_path: Path) -> None:
     (tmp_path / "a.yaml").write_bytes("kind: grün".encode("latin-1"))
     with pytest.raises(CommandError, match=r"a.yaml is not valid YAML: .*invalid leading UTF-8 octet"):
         manifests.read_manifests([str(tmp_path / "a.yaml")])

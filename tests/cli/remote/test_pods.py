@@ -17,8 +17,8 @@ def pod(name: str, phase: str = "Running", ready: str = "True", **metadata: Any)
 
 
 def test_a_ready_pod_is_preferred_to_one_that_starts_or_terminates() -> None:
-    found = [pod("d", deletionTimestamp="x"), pod("c", "Pending"), pod("b", ready="False"), pod("a2"), pod("a1")]
-    assert [entry["metadata"]["name"] for entry in sorted(found, key=pods.rank_pod)] == ["a1", "a2", "b", "c", "d"]
+    candidates = [pod("d", deletionTimestamp="x"), pod("c", "Pending"), pod("b", ready="False"), pod("a2"), pod("a1")]
+    assert [entry["metadata"]["name"] for entry in sorted(candidates, key=pods.rank_pod)] == ["a1", "a2", "b", "c", "d"]
 
 
 def test_the_annotated_container_is_the_default() -> None:

@@ -5,7 +5,7 @@ from datetime import datetime, timedelta, timezone
 import pytest
 
 from orchestrator.cli.errors import CommandError
-from orchestrator.cli.remote.point_in_time import to_server_format
+from orchestrator.cli.remote.point_in_time import format_point_in_time
 
 NOW = datetime(2026, 12, 20, 14, 5, 30, tzinfo=timezone(timedelta(hours=2)))
 
@@ -25,10 +25,10 @@ NOW = datetime(2026, 12, 20, 14, 5, 30, tzinfo=timezone(timedelta(hours=2)))
     ],
 )
 def test_a_time_without_a_zone_is_local_and_in_the_past(text: str, sent: str) -> None:
-    assert to_server_format(text, NOW) == sent
+    assert format_point_in_time(text, NOW) == sent
 
 
 @pytest.mark.parametrize("text", ["", "soon", "25:00", "-5m", "2026-13-01", "10 minutes"])
 def test_anything_else_is_refused(text: str) -> None:
     with pytest.raises(CommandError, match="expected a revision, 10m, 14:05 or"):
-        to_server_format(text, NOW)
+        format_point_in_time(text, NOW)

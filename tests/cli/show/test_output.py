@@ -19,7 +19,7 @@ def test_one_object_is_printed_alone_and_several_in_a_list() -> None:
     assert (both["kind"], len(both["items"])) == ("List", 2)
 
 
-def test_managed_fields_are_shown_on_demand() -> None:
+def test_managed_fields_are_printed_on_demand() -> None:
     assert "managedFields" in "\n".join(output.format_objects([(PODS, POD)], "yaml", single=True, managed=True))
 
 
@@ -36,8 +36,8 @@ def test_names_include_type_and_group() -> None:
 
 
 def test_custom_columns_show_none_for_a_missing_field() -> None:
-    shown = output.format_objects([(PODS, POD)], "custom-columns=N:.metadata.name,IP:.status.podIP", single=False)
-    assert shown == ["N   IP", "a   <none>"]
+    lines = output.format_objects([(PODS, POD)], "custom-columns=N:.metadata.name,IP:.status.podIP", single=False)
+    assert lines == ["N   IP", "a   <none>"]
 
 
 @pytest.mark.parametrize("form", ["xml", "jsonpath", "jsonpath=", "custom-columns="])

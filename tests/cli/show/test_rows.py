@@ -12,7 +12,7 @@ ROW = {
 }
 
 
-def test_columns_of_a_lower_priority_are_shown_only_when_wide() -> None:
+def test_columns_of_a_lower_priority_are_printed_only_when_wide() -> None:
     assert rows.build_row_cells(ROW, DEFINITIONS, TableLayout()) == ["web", "1/1"]
     assert rows.build_row_cells(ROW, DEFINITIONS, TableLayout(wide=True)) == ["web", "1/1", "10.0.0.1"]
     assert rows.build_header(DEFINITIONS, TableLayout()) == ["NAME", "READY"]
@@ -37,7 +37,7 @@ def test_names_include_the_type_if_several_types_are_listed() -> None:
 
 def test_a_list_of_a_server_without_tables_shows_names_and_ages() -> None:
     listing = {"items": [{"metadata": {"name": "a", "creationTimestamp": "1970-01-01T00:00:10Z"}}]}
-    assert rows.as_table(listing, now=70.0)["rows"][0]["cells"] == ["a", "60s"]
+    assert rows.convert_to_table(listing, now=70.0)["rows"][0]["cells"] == ["a", "60s"]
 
 
 def test_an_absent_cell_is_none_in_brackets() -> None:

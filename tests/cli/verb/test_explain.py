@@ -6,7 +6,7 @@ import pytest
 
 from orchestrator.cli.errors import CommandError
 from orchestrator.cli.verb.explain import format_explanation, parse_field_path
-from tests.cli.resources import DEPLOYMENTS, PODS, session
+from tests.cli.resources import DEPLOYMENTS, PODS, make_session
 
 GVK = "x-kubernetes-group-version-kind"
 SCHEMAS: dict[str, Any] = {
@@ -48,5 +48,5 @@ def test_an_unknown_field_is_refused_with_the_known_ones() -> None:
 
 
 def test_a_group_in_the_path_is_not_a_field() -> None:
-    assert parse_field_path(session(), "deployments.apps.spec", "") == (DEPLOYMENTS, ["spec"])
-    assert parse_field_path(session(), "deploy.spec.replicas", "") == (DEPLOYMENTS, ["spec", "replicas"])
+    assert parse_field_path(make_session(), "deployments.apps.spec", "") == (DEPLOYMENTS, ["spec"])
+    assert parse_field_path(make_session(), "deploy.spec.replicas", "") == (DEPLOYMENTS, ["spec", "replicas"])

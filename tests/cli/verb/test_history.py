@@ -4,11 +4,11 @@ from orchestrator.cli.verb.history import format_history
 from orchestrator.cli.verb.undelete import build_recreatable_copy
 
 
-def version(revision: int, by: str, replicas: int, moment: str) -> dict:
-    metadata = {"name": "web", "uid": "u", "resourceVersion": str(revision), "managedFields": [{"time": moment}]}
+def version(revision: int, author: str, replicas: int, timestamp: str) -> dict:
+    metadata = {"name": "web", "uid": "u", "resourceVersion": str(revision), "managedFields": [{"time": timestamp}]}
     return {
         "revision": revision,
-        "by": by,
+        "by": author,
         "object": {"kind": "Deployment", "metadata": metadata, "spec": {"replicas": replicas}},
     }
 
@@ -27,7 +27,7 @@ def test_a_write_that_changed_nothing_is_left_out() -> None:
     assert len(list(format_history(versions, 1_767_225_720.0))) == 1
 
 
-def test_changes_of_the_status_are_shown_on_request() -> None:
+def test_changes_of_the_status_are_listed_on_request() -> None:
     versions = [version(7, "ann", 3, "2026-01-01T00:00:00Z"), version(8, "kubelet", 3, "2026-01-01T00:00:00Z")]
     versions[1]["object"]["status"] = {"ready": True}
     assert len(list(format_history(versions, 1_767_225_720.0))) == 1

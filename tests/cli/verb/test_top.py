@@ -19,7 +19,7 @@ def test_a_pod_is_the_sum_of_its_containers() -> None:
     assert build_pod_rows([POD], "", namespaces=True, containers=False)[1] == ["shop", "a", "252m", "65Mi"]
 
 
-def test_containers_are_shown_one_by_one_on_demand() -> None:
+def test_containers_are_listed_separately_on_demand() -> None:
     assert build_pod_rows([POD], "", namespaces=False, containers=True)[1:] == [
         ["a", "x", "250m", "64Mi"],
         ["a", "y", "2m", "1Mi"],
@@ -31,7 +31,7 @@ def test_the_largest_comes_first_when_sorted() -> None:
     assert [row[0] for row in rows[1:]] == ["b", "a"]
 
 
-def test_a_node_is_shown_with_its_share() -> None:
+def test_a_node_is_listed_with_its_usage_percentage() -> None:
     entry = {"metadata": {"name": "n"}, "usage": {"cpu": "500m", "memory": "1Gi"}}
     node = {"status": {"allocatable": {"cpu": "2", "memory": "4Gi"}}}
     assert build_node_rows([entry], {"n": node}, "")[1] == ["n", "500m", "25%", "1024Mi", "25%"]

@@ -15,9 +15,9 @@ from orchestrator.cluster.network.dual_stack import has_ipv6
 
 def test_no_port_is_one_that_the_system_gives_away() -> None:
     lowest = int(Path("/proc/sys/net/ipv4/ip_local_port_range").read_text().split()[0])
-    found = ports.free_ports(20)
-    assert len(set(found)) == 20
-    assert max(found) < min(lowest, 30_000)
+    free = ports.find_free_ports(20)
+    assert len(set(free)) == 20
+    assert max(free) < min(lowest, 30_000)
 
 
 def test_used_ports_are_left_out(monkeypatch: pytest.MonkeyPatch) -> None:
@@ -26,7 +26,7 @@ def test_used_ports_are_left_out(monkeypatch: pytest.MonkeyPatch) -> None:
         monkeypatch.setattr(ports, "PORTS", range(used, used + 1))
         monkeypatch.setattr(ports, "MAX_CANDIDATES", 1)
         with pytest.raises(OSError, match=f"no port of {used} to {used} is free"):
-            ports.free_port()
+            ports.find_free_port()
 
 
 @pytest.mark.skipif(not has_ipv6(), reason="IPv6 is disabled")

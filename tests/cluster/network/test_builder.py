@@ -17,52 +17,52 @@ from orchestrator.cluster.network.node_addresses import POOL, NodeAddresses
 from orchestrator.network.proxy.addresses import ROUTE_PROTOCOL, replace_routes
 
 
-class Route(dict[str, Any]):
+class FakeRoute(dict[str, Any]):
     def get_attr(self, name: str) -> Any:
         return self.get({"RTA_DST": "dst", "RTA_PRIORITY": "priority"}[name])
 
 
-class Netlink:
+class FakeNetlink:
     """The kernel's table of local routes."""
 
     def __init__(self) -> None:
-        self.routes: list[Route] = []
+        self.routes: list[FakeRoute] = []
 
     def link_lookup(self, ifname: str) -> list[int]:
         return [1]
 
-    def get_routes(self, family: int, table: int | None = None) -> list[Route]:
+    def get_routes(self, family: int, table: int | None = None) -> list[FakeRoute]:
         return self.routes
 
-    def route(self, verb: str, dst: str, **found: Any) -> None:
+    def route(self, verb: str, dst: str, **attributes: Any) -> None:
         address, _, length = dst.partition("/")
-        route = Route(dst=address, dst_len=int(length), **found)
+        route = FakeRoute(dst=address, dst_len=int(length), **attributes)
         self.routes.remove(route) if verb == "del" else self.routes.append(route)
 
 
-def network(folder: Path, **settings: Any) -> ClusterNetwork:
-    made = ClusterNetwork(ClusterConfig(data_dir=folder, runtime="docker", kernel=True, **settings))
-    made.adopt_settings(True, "10.112.16.0/20")
-    return made
+def make_network(folder: Path, **settings: Any) -> ClusterNetwork:
+    network = ClusterNetwork(ClusterConfig(data_dir=folder, runtime="docker", kernel=True, **settings))
+    network.adopt_settings(True, "10.112.16.0/20")
+    return network
 
 
 def test_each_node_of_a_machine_has_an_address(tmp_path: Path) -> None:
-    made = network(tmp_path, nodes=2)
-    assert [made.get_node_address(f"node-{number}") for number in (1, 2)] == ["10.112.16.1", "10.112.16.2"]
+    network = make_network(tmp_path, nodes=2)
+    assert [network.get_node_address(f"node-{number}") for number in (1, 2)] == ["10.112.16.1", "10.112.16.2"]
 
 
 def test_nodes_of_a_member_are_counted_from_its_own_first(tmp_path: Path) -> None:
-    made = network(tmp_path, nodes=2, member=3, members={3: "tcp://127.0.0.1:7003"})
-    assert made.get_node_address("node-3-2") == "10.112.16.2"
+    network = make_network(tmp_path, nodes=2, member=3, members={3: "tcp://127.0.0.1:7003"})
+    assert network.get_node_address("node-3-2") == "10.112.16.2"
 
 
 def test_without_a_network_all_nodes_have_the_loopback_address(tmp_path: Path) -> None:
-    made = ClusterNetwork(ClusterConfig(data_dir=tmp_path, runtime="docker", nodes=2))
-    assert made.get_node_address("node-2") == "127.0.0.1"
+    network = ClusterNetwork(ClusterConfig(data_dir=tmp_path, runtime="docker", nodes=2))
+    assert network.get_node_address("node-2") == "127.0.0.1"
 
 
 def test_a_data_directory_finds_its_network_again() -> None:
-    kernel = Netlink()
+    kernel = FakeNetlink()
     first = NodeAddresses("/one")._add_local_route(kernel)
     assert first.subnet_of(POOL)
     assert NodeAddresses("/one")._add_local_route(kernel) == first
@@ -70,9 +70,9 @@ def test_a_data_directory_finds_its_network_again() -> None:
 
 
 def test_a_network_in_use_is_not_taken_and_not_released() -> None:
-    kernel = Netlink()
-    free = NodeAddresses("/one")._add_local_route(Netlink())
-    kernel.routes.append(Route(dst=str(free[0]), dst_len=24, proto=2))
+    kernel = FakeNetlink()
+    free = NodeAddresses("/one")._add_local_route(FakeNetlink())
+    kernel.routes.append(FakeRoute(dst=str(free[0]), dst_len=24, proto=2))
     taken = NodeAddresses("/one")._add_local_route(kernel)
     assert not taken.overlaps(ipaddress.IPv4Network(f"{free[0]}/24"))
     NodeAddresses("/two")._add_local_route(kernel)
@@ -81,7 +81,7 @@ def test_a_network_in_use_is_not_taken_and_not_released() -> None:
 
 
 def test_a_cluster_that_stops_leaves_the_range_to_the_others() -> None:
-    kernel = Netlink()
+    kernel = FakeNetlink()
     for number in (1, 2, 1):
         replace_routes(kernel, ROUTE_PROTOCOL, number, "10.96.0.0/12")
     assert len(kernel.routes) == 2
@@ -96,41 +96,41 @@ def test_node_ports_answer_where_the_api_server_does(
     host: str, address: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(addresses, "external_address", lambda: "192.0.2.9")
-    made = network(tmp_path, listen=(host, 6443))
+    network = make_network(tmp_path, listen=(host, 6443))
     assert get_advertise_address(ClusterConfig(listen=(host, 6443))) == address
-    assert set(made.list_external_addresses()) == {"127.0.0.1", address, "10.112.16.1"}
+    assert set(network.list_external_addresses()) == {"127.0.0.1", address, "10.112.16.1"}
 
 
 @pytest.mark.parametrize(("host", "others"), [("192.0.2.7", []), ("0.0.0.0", ["2001:db8::9"])])
 def test_node_ports_answer_by_ipv6_too(
     host: str, others: list[str], tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(addresses, "ipv6_address", lambda: "2001:db8::9")
-    assert network(tmp_path, listen=(host, 6443)).list_external_ipv6() == ()
-    made = network(tmp_path, listen=(host, 6443), service_cidr="10.96.0.0/12,fd00:10:96::/112")
-    made.node_ipv6_network = ipaddress.IPv6Network("fd00::/64")
-    assert made.list_external_ipv6() == ("::1", *others, "fd00::1")
+    monkeypatch.setattr(addresses, "find_external_ipv6_address", lambda: "2001:db8::9")
+    assert make_network(tmp_path, listen=(host, 6443)).list_external_ipv6() == ()
+    network = make_network(tmp_path, listen=(host, 6443), service_cidr="10.96.0.0/12,fd00:10:96::/112")
+    network.node_ipv6_network = ipaddress.IPv6Network("fd00::/64")
+    assert network.list_external_ipv6() == ("::1", *others, "fd00::1")
 
 
-class Loopback(Netlink):
+class FakeLoopback(FakeNetlink):
     """The addresses of the loopback interface."""
 
-    def __init__(self, *held: str) -> None:
+    def __init__(self, *addresses: str) -> None:
         super().__init__()
-        self.held = set(held)
+        self.held = set(addresses)
 
     def get_addr(self, family: int, index: int) -> list[Any]:
         return [SimpleNamespace(get_attr=lambda name, address=address: address) for address in self.held]
 
-    def addr(self, verb: str, address: str, **found: Any) -> None:
+    def addr(self, verb: str, address: str, **attributes: Any) -> None:
         (self.held.remove if verb == "del" else self.held.add)(address)
 
 
 def test_a_node_gets_an_ipv6_address_that_programs_can_listen_at(tmp_path: Path) -> None:
-    both = ClusterConfig(data_dir=tmp_path, service_cidr="10.96.0.0/12,fd00:10:96::/112")
-    own, kernel = get_node_ipv6_range(both), Loopback("::1", "fd00::7")
-    assert own is not None
+    config = ClusterConfig(data_dir=tmp_path, service_cidr="10.96.0.0/12,fd00:10:96::/112")
+    node_range, kernel = get_node_ipv6_range(config), FakeLoopback("::1", "fd00::7")
+    assert node_range is not None
     nodes = NodeAddresses(str(tmp_path))
-    for wanted in ([str(own[1]), str(own[2])], [str(own[1])], []):
+    for wanted in ([str(node_range[1]), str(node_range[2])], [str(node_range[1])], []):
         nodes._sync_ipv6_addresses(kernel, wanted)
         assert kernel.held == {"::1", "fd00::7", *wanted}, "those of others stay"

@@ -17,41 +17,44 @@ from orchestrator.cluster.network.dual_stack import (
     get_pod_ipv6_range,
 )
 
-BOTH = "10.96.0.0/12,fd00:10:96::/112"
+DUAL_STACK_CIDR = "10.96.0.0/12,fd00:10:96::/112"
 
 
-def config(folder: Path, **settings: str) -> ClusterConfig:
-    return ClusterConfig(data_dir=folder, runtime="docker", **{"service_cidr": BOTH, **settings})  # type: ignore[arg-type]
+def make_config(folder: Path, **settings: str) -> ClusterConfig:
+    return ClusterConfig(data_dir=folder, runtime="docker", **{"service_cidr": DUAL_STACK_CIDR, **settings})  # type: ignore[arg-type]
 
 
 def test_each_cluster_has_ranges_of_its_own(tmp_path: Path) -> None:
     ranges = [
-        find(config(tmp_path / name)) for name in ("a", "b") for find in (get_pod_ipv6_range, get_node_ipv6_range)
+        find(make_config(tmp_path / name)) for name in ("a", "b") for find in (get_pod_ipv6_range, get_node_ipv6_range)
     ]
     assert len(set(ranges)) == 4
-    assert all(one is not None and one.subnet_of(IPv6Network("fd00::/8")) and one.prefixlen == 64 for one in ranges)
-    named = config(tmp_path, pod_cidr="10.244.0.0/16,fd00:10:244::/64")
+    assert all(
+        network is not None and network.subnet_of(IPv6Network("fd00::/8")) and network.prefixlen == 64
+        for network in ranges
+    )
+    named = make_config(tmp_path, pod_cidr="10.244.0.0/16,fd00:10:244::/64")
     assert get_pod_ipv6_range(named) == IPv6Network("fd00:10:244::/64")
-    assert get_pod_ipv6_range(config(tmp_path, service_cidr="10.96.0.0/12")) is None
+    assert get_pod_ipv6_range(make_config(tmp_path, service_cidr="10.96.0.0/12")) is None
 
 
 def test_what_the_machine_cannot_do_is_refused_at_the_start(tmp_path: Path) -> None:
     setting = tmp_path / "disable_ipv6"
     setting.write_text("0\n")
-    check_dual_stack_support(config(tmp_path), routed=True, disabled=setting)
+    check_dual_stack_support(make_config(tmp_path), routed=True, disabled=setting)
     with pytest.raises(ConfigError, match="two IP families need a daemon that runs as root"):
-        check_dual_stack_support(config(tmp_path), routed=False, disabled=setting)
-    small = config(tmp_path, pod_cidr="10.244.0.0/16,fd00:10:244::/120")
+        check_dual_stack_support(make_config(tmp_path), routed=False, disabled=setting)
+    small = make_config(tmp_path, pod_cidr="10.244.0.0/16,fd00:10:244::/120")
     with pytest.raises(ConfigError, match="podCIDR: expected an IPv6 network with at least as many addresses"):
         check_dual_stack_support(small, routed=True, disabled=setting)
     setting.write_text("1\n")
     with pytest.raises(ConfigError, match="IPv6 is disabled on this machine"):
-        check_dual_stack_support(config(tmp_path), routed=True, disabled=setting)
+        check_dual_stack_support(make_config(tmp_path), routed=True, disabled=setting)
     with pytest.raises(ConfigError, match="two IP families need a daemon that runs as root"):
-        ClusterNetwork(config(tmp_path))
-    one = ClusterConfig(data_dir=tmp_path, runtime="docker", listen=("::1", 6443))
+        ClusterNetwork(make_config(tmp_path))
+    single_stack = ClusterConfig(data_dir=tmp_path, runtime="docker", listen=("::1", 6443))
     with pytest.raises(ConfigError, match="pods reach the API by IPv4"):
-        ClusterNetwork(one)
+        ClusterNetwork(single_stack)
 
 
 def test_a_machine_that_forwards_still_listens_to_its_router_but_to_no_pod(tmp_path: Path) -> None:
@@ -71,4 +74,4 @@ def test_a_machine_that_forwards_still_listens_to_its_router_but_to_no_pod(tmp_p
     (tmp_path / "all/forwarding").write_text("0")
     enable_ipv6_forwarding(tmp_path)
     assert (tmp_path / "all/forwarding").read_text() == "1"
-    assert {one: (tmp_path / one / "accept_ra").read_text() for one in before} == {**before, "eth0": "2"}
+    assert {name: (tmp_path / name / "accept_ra").read_text() for name in before} == {**before, "eth0": "2"}

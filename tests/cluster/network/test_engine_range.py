@@ -1,4 +1,4 @@
-"""The choice of a range for the network container, with a server that answers as an engine does."""
+"""The choice of a range for the network container, with a server that responds as an engine does."""
 
 from __future__ import annotations
 
@@ -25,18 +25,18 @@ from orchestrator.cluster.owner_labels import compute_owner_hash
 @pytest.fixture
 def answers(monkeypatch: pytest.MonkeyPatch) -> Iterator[dict[str, Any]]:
     """What the engine at ``DOCKER_HOST`` answers, by path."""
-    held: dict[str, Any] = {"/info": {"Name": os.uname().nodename, "KernelVersion": os.uname().release}}
-    held["/networks"] = [{"Name": "host", "IPAM": {"Config": None}}]
+    responses: dict[str, Any] = {"/info": {"Name": os.uname().nodename, "KernelVersion": os.uname().release}}
+    responses["/networks"] = [{"Name": "host", "IPAM": {"Config": None}}]
 
     class Handler(BaseHTTPRequestHandler):
         def do_GET(self) -> None:
-            self.wfile.write(b"HTTP/1.0 200 OK\r\n\r\n" + json.dumps(held[self.path]).encode())
+            self.wfile.write(b"HTTP/1.0 200 OK\r\n\r\n" + json.dumps(responses[self.path]).encode())
 
     with tempfile.TemporaryDirectory() as folder, socketserver.UnixStreamServer(f"{folder}/s", Handler) as server:
         monkeypatch.setenv("DOCKER_HOST", f"unix://{folder}/s")
         thread = threading.Thread(target=server.serve_forever, args=(0.005,))
         thread.start()
-        yield held
+        yield responses
         server.shutdown()
         thread.join()
 
@@ -45,42 +45,42 @@ def network(name: str, subnet: object) -> dict[str, Any]:
     return {"Name": name, "IPAM": {"Config": [{"Subnet": str(subnet)}, {"Subnet": "fd00::/64"}]}}
 
 
-def chosen(folder: Path, **more: Any) -> ClusterConfig:
-    return assign_service_range(ClusterConfig(data_dir=folder, runtime="auto", **more))
+def assign_range(folder: Path, **settings: Any) -> ClusterConfig:
+    return assign_service_range(ClusterConfig(data_dir=folder, runtime="auto", **settings))
 
 
-def forget(folder: Path) -> None:
+def delete_stored_range(folder: Path) -> None:
     (folder / "service-range").unlink()
 
 
 def test_the_range_avoids_the_networks_of_others_but_not_the_own_one(answers: dict[str, Any], tmp_path: Path) -> None:
-    first = chosen(tmp_path)
+    first = assign_range(tmp_path)
     whole = IPv4Network(first.service_cidr).supernet()
     assert whole.subnet_of(CONTAINER_POOL)
     assert uses_network_container(first)
     answers["/networks"].append(network("other", whole))
-    assert chosen(tmp_path) == first, "it is kept"
-    forget(tmp_path)
-    second = chosen(tmp_path)
+    assert assign_range(tmp_path) == first, "it is kept"
+    delete_stored_range(tmp_path)
+    second = assign_range(tmp_path)
     assert not IPv4Network(second.service_cidr).overlaps(whole)
-    forget(tmp_path)
+    delete_stored_range(tmp_path)
     answers["/networks"] = [
         network(f"podium-{compute_owner_hash(tmp_path)}", IPv4Network(second.service_cidr).supernet())
     ]
-    assert chosen(tmp_path) == second
+    assert assign_range(tmp_path) == second
 
 
 def test_with_an_engine_of_another_machine_services_are_on_loopback(answers: dict[str, Any], tmp_path: Path) -> None:
     answers["/info"]["Name"] = "docker-desktop"
-    config = chosen(tmp_path)
+    config = assign_range(tmp_path)
     assert config.service_cidr.startswith("127.")
     assert not uses_network_container(config)
 
 
 def test_a_configured_range_needs_a_free_neighbour_for_pods(answers: dict[str, Any], tmp_path: Path) -> None:
     answers["/networks"].append(network("other", "198.18.1.0/24"))
-    assert not uses_network_container(chosen(tmp_path, service_cidr="198.18.0.0/24"))
-    config = chosen(tmp_path, service_cidr="198.18.2.0/24")
+    assert not uses_network_container(assign_range(tmp_path, service_cidr="198.18.0.0/24"))
+    config = assign_range(tmp_path, service_cidr="198.18.2.0/24")
     assert uses_network_container(config)
     assert not uses_network_container(replace(config, service_cidr="127.96.0.0/18"))
 

@@ -17,35 +17,38 @@ from orchestrator.cluster.network.service_range import (
 )
 
 
-def config(folder: Path) -> ClusterConfig:
+def make_config(folder: Path) -> ClusterConfig:
     return ClusterConfig(data_dir=folder, runtime="docker", kernel=True)
 
 
 def test_the_first_cluster_has_the_default_range(tmp_path: Path) -> None:
-    assert assign_service_range(config(tmp_path), lambda address: False).service_cidr == DEFAULT_RANGE
+    assert assign_service_range(make_config(tmp_path), lambda address: False).service_cidr == DEFAULT_RANGE
 
 
 def test_the_second_cluster_has_another_range_and_keeps_it(tmp_path: Path) -> None:
-    first = assign_service_range(config(tmp_path / "a"), {"10.96.0.1"}.__contains__).service_cidr
+    first = assign_service_range(make_config(tmp_path / "a"), {"10.96.0.1"}.__contains__).service_cidr
     assert ipaddress.IPv4Network(first).subnet_of(ALTERNATIVE_POOL)
-    assert assign_service_range(config(tmp_path / "a"), lambda address: False).service_cidr == first
+    assert assign_service_range(make_config(tmp_path / "a"), lambda address: False).service_cidr == first
     # A cluster that would choose the same one takes the next.
     taken = {"10.96.0.1", str(ipaddress.IPv4Network(first)[1])}
     (tmp_path / "a" / "service-range").unlink()
-    assert assign_service_range(config(tmp_path / "a"), taken.__contains__).service_cidr not in (DEFAULT_RANGE, first)
+    assert assign_service_range(make_config(tmp_path / "a"), taken.__contains__).service_cidr not in (
+        DEFAULT_RANGE,
+        first,
+    )
 
 
 def test_a_configured_range_and_that_of_existing_data_stay(tmp_path: Path) -> None:
-    own = replace(config(tmp_path), service_cidr="10.50.0.0/16")
+    own = replace(make_config(tmp_path), service_cidr="10.50.0.0/16")
     assert assign_service_range(own, lambda address: True) == own
-    member = replace(config(tmp_path), member=1, members={1: "tcp://127.0.0.1:7001"})
+    member = replace(make_config(tmp_path), member=1, members={1: "tcp://127.0.0.1:7001"})
     assert assign_service_range(member, lambda address: True) == member
     (tmp_path / "store").mkdir()
-    assert assign_service_range(config(tmp_path), lambda address: True).service_cidr == DEFAULT_RANGE
+    assert assign_service_range(make_config(tmp_path), lambda address: True).service_cidr == DEFAULT_RANGE
 
 
 def test_a_daemon_that_may_not_change_routes_uses_loopback_addresses(tmp_path: Path) -> None:
-    ordinary = replace(config(tmp_path / "one"), kernel=False, runtime="process")
+    ordinary = replace(make_config(tmp_path / "one"), kernel=False, runtime="process")
     first = assign_service_range(ordinary).service_cidr
     assert first.startswith("127.")
     with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as dns:
@@ -58,7 +61,7 @@ def test_a_daemon_that_may_not_change_routes_uses_loopback_addresses(tmp_path: P
 
 def test_without_a_free_range_the_error_names_the_setting(tmp_path: Path) -> None:
     with pytest.raises(StartError, match="set serviceCIDR"):
-        assign_service_range(config(tmp_path), lambda address: True)
+        assign_service_range(make_config(tmp_path), lambda address: True)
 
 
 def test_only_addresses_of_this_machine_are_local() -> None:

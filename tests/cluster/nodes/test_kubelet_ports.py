@@ -6,7 +6,7 @@ import socket
 
 import pytest
 
-from orchestrator.cluster.host.ports import free_port
+from orchestrator.cluster.host.ports import find_free_port
 from orchestrator.cluster.nodes import kubelet_ports
 from orchestrator.cluster.nodes.kubelet_ports import KubeletPorts
 
@@ -19,7 +19,7 @@ def test_a_node_without_a_usable_address_has_no_port() -> None:
 
 
 def test_each_node_has_the_usual_port_or_a_free_one(monkeypatch: pytest.MonkeyPatch) -> None:
-    usual = free_port()
+    usual = find_free_port()
     monkeypatch.setattr(kubelet_ports, "STANDARD_PORT", usual)
     ports = KubeletPorts()
     ports.prepare({"a": "127.0.0.1", "b": "127.0.0.1", "c": "127.0.0.2"})

@@ -43,44 +43,44 @@ async def runtime() -> AsyncIterator[SlowRuntime]:
     world.close()
 
 
-async def run(runtime: SlowRuntime, count: int, image: str = "web") -> None:
+async def start_pods(runtime: SlowRuntime, count: int, image: str = "web") -> None:
     for number in range(count):
         await runtime.create_sandbox(SandboxConfig(f"uid-{number}", "default", f"web-{number}", 0))
         config = ContainerConfig("app", 0, image, image)
         await runtime.start_container(await runtime.create_container(f"uid-{number}", config))
 
 
-async def remove(runtime: SlowRuntime, stopping: PodStopOptions | None = None) -> float:
-    """The seconds that it takes."""
+async def time_pod_removal(runtime: SlowRuntime, stopping: PodStopOptions | None = None) -> float:
+    """Remove all pods and return the seconds that the removal takes."""
     began = asyncio.get_running_loop().time()
     await remove_pods(runtime, stopping or PodStopOptions())
     return asyncio.get_running_loop().time() - began
 
 
 async def test_pods_are_removed_side_by_side(runtime: SlowRuntime) -> None:
-    await run(runtime, PODS)
-    said: list[str] = []
-    assert await remove(runtime, PodStopOptions(report_progress=said.append)) < 10
+    await start_pods(runtime, PODS)
+    progress: list[str] = []
+    assert await time_pod_removal(runtime, PodStopOptions(report_progress=progress.append)) < 10
     assert await runtime.pods() == []
-    assert said[0] == "49 of 50 pods are still to be removed"
+    assert progress[0] == "49 of 50 pods are still to be removed"
 
 
 async def test_a_pod_that_cannot_be_removed_does_not_keep_the_others(runtime: SlowRuntime) -> None:
-    await run(runtime, PODS)
+    await start_pods(runtime, PODS)
     runtime.stuck = "uid-3"
-    await remove(runtime)
+    await time_pod_removal(runtime)
     assert [pod.uid for pod in await runtime.pods()] == ["uid-3"]
 
 
 async def test_a_lost_engine_does_not_keep_the_cluster_from_ending(runtime: SlowRuntime) -> None:
     runtime.lost = True
-    assert await remove(runtime) == 0
+    assert await time_pod_removal(runtime) == 0
 
 
 @pytest.mark.parametrize(("seconds", "expected"), [(600.0, SIGNAL_SECONDS + 1), (0.0, 1.0)])
 async def test_containers_that_no_kubelet_stopped_are_killed(
     runtime: SlowRuntime, seconds: float, expected: float
 ) -> None:
-    await run(runtime, 1, "stubborn")
-    assert await remove(runtime, PodStopOptions(seconds)) == pytest.approx(expected, abs=0.2)
+    await start_pods(runtime, 1, "stubborn")
+    assert await time_pod_removal(runtime, PodStopOptions(seconds)) == pytest.approx(expected, abs=0.2)
     assert await runtime.pods() == []

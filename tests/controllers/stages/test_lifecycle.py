@@ -32,7 +32,7 @@ def stage(name: str = "one", **spec: Any) -> Any:
     return parse_stage({"metadata": {"name": name}, "spec": spec}, {})
 
 
-def selects(**selector: Any) -> bool:
+def selector_matches_pod(**selector: Any) -> bool:
     return StageLifecycle([stage(selector=selector)]).has_matching_stage(POD)
 
 
@@ -55,23 +55,23 @@ def selects(**selector: Any) -> bool:
     ],
 )
 def test_expressions_select_objects(key: str, operator: str, values: list[str], expected: bool) -> None:
-    given = {"key": key, "operator": operator, "values": values}
-    assert selects(matchExpressions=[given]) is expected
-    assert selects(matchExpressions=[{"jq": given}]) is expected
+    requirement = {"key": key, "operator": operator, "values": values}
+    assert selector_matches_pod(matchExpressions=[requirement]) is expected
+    assert selector_matches_pod(matchExpressions=[{"jq": requirement}]) is expected
 
 
 def test_labels_annotations_and_cel_select_objects() -> None:
-    assert selects(matchLabels={"app": "web"}, matchAnnotations={"delay": "1m30s"})
-    assert not selects(matchLabels={"app": "other"})
-    assert selects(matchExpressions=[{"cel": {"expression": "self.status.phase == 'Running'"}}])
-    assert not selects(matchExpressions=[{"cel": {"expression": "self.status.missing == 'Running'"}}])
+    assert selector_matches_pod(matchLabels={"app": "web"}, matchAnnotations={"delay": "1m30s"})
+    assert not selector_matches_pod(matchLabels={"app": "other"})
+    assert selector_matches_pod(matchExpressions=[{"cel": {"expression": "self.status.phase == 'Running'"}}])
+    assert not selector_matches_pod(matchExpressions=[{"cel": {"expression": "self.status.missing == 'Running'"}}])
     assert stage(selector=None) is None
 
 
 def chosen_delay(**delay: Any) -> float:
-    found = StageLifecycle([stage(delay=delay)]).choose_next_stage(POD, Random(1), NOW)
-    assert found is not None
-    return found.delay_seconds
+    choice = StageLifecycle([stage(delay=delay)]).choose_next_stage(POD, Random(1), NOW)
+    assert choice is not None
+    return choice.delay_seconds
 
 
 def test_a_delay_is_fixed_random_or_given_by_the_object() -> None:
@@ -88,16 +88,16 @@ def test_a_delay_is_fixed_random_or_given_by_the_object() -> None:
 
 def test_weights_decide_among_several_stages() -> None:
     source = {"expressionFrom": ".metadata.annotations.weight"}
-    three = [stage("a", weight=1, weightFrom=source), stage("b", weight=4), stage("c")]
-    lifecycle, random = StageLifecycle(three), Random(1)
-    counts = Counter(found.stage.name for _ in range(500) if (found := lifecycle.choose_next_stage(POD, random, NOW)))
+    stages = [stage("a", weight=1, weightFrom=source), stage("b", weight=4), stage("c")]
+    lifecycle, random = StageLifecycle(stages), Random(1)
+    counts = Counter(choice.stage.name for _ in range(500) if (choice := lifecycle.choose_next_stage(POD, random, NOW)))
     assert counts.keys() == {"a", "b"}
     assert 3 < counts["a"] / counts["b"] < 5
 
 
-def compiled(spec: dict[str, Any]) -> None:
-    for one in list_stage_expressions(stage(**spec)):
-        validate_expression(one)
+def validate_stage_expressions(spec: dict[str, Any]) -> None:
+    for expression in list_stage_expressions(stage(**spec)):
+        validate_expression(expression)
 
 
 @pytest.mark.parametrize(
@@ -114,4 +114,4 @@ def compiled(spec: dict[str, Any]) -> None:
 )
 def test_a_wrong_stage_is_refused(spec: dict[str, Any], message: str) -> None:
     with pytest.raises(StageError, match=message):
-        compiled(spec)
+        validate_stage_expressions(spec)

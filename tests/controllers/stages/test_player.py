@@ -66,19 +66,22 @@ def pod(name: str, **labels: str) -> Any:
     return {"apiVersion": "v1", "kind": "Pod", "metadata": {"name": name, "labels": labels}, "spec": spec}
 
 
-async def learn(cluster: Cluster, *stages: Any) -> None:
+async def install_stages(cluster: Cluster, *stages: Any) -> None:
     await cluster.apply(DEFINITION)
     await cluster.wait("crd/stages.kwok.x-k8s.io", "Established")
-    for one in stages:
-        await cluster.apply(one)
+    for manifest in stages:
+        await cluster.apply(manifest)
     await cluster.advance(seconds=0.1)
 
 
 @pytest.mark.cluster(nodes=1)
 async def test_pods_follow_their_stages_with_delays(cluster: Cluster) -> None:
-    present, gone = (".metadata.deletionTimestamp", "DoesNotExist", ""), (".metadata.deletionTimestamp", "Exists", "")
+    present, deleting = (
+        (".metadata.deletionTimestamp", "DoesNotExist", ""),
+        (".metadata.deletionTimestamp", "Exists", ""),
+    )
     event = {"type": "Warning", "reason": "Slow", "message": "it took a minute"}
-    await learn(
+    await install_stages(
         cluster,
         stage(
             *("ready", "Pod", present, (".status.phase", "In", "Pending")),
@@ -92,7 +95,7 @@ async def test_pods_follow_their_stages_with_delays(cluster: Cluster) -> None:
             ],
         ),
         stage(
-            *("delete", "Pod", gone),
+            *("delete", "Pod", deleting),
             delay={"durationMilliseconds": 5000},
             steps=[{"finalizers": {"empty": True}}, {"delete": True}],
         ),
@@ -105,7 +108,7 @@ async def test_pods_follow_their_stages_with_delays(cluster: Cluster) -> None:
     assert (web.status.phase, web.metadata.finalizers) == ("Running", ["example.com/held"])
     assert (web.metadata.labels.seen, (await cluster.get("configmap/of-web")).data.node) == ("Pending", "node-1")
     assert web.status.podIP.startswith("10.")
-    assert [one.message for one in await cluster.list("events") if one.reason == "Slow"] == ["it took a minute"]
+    assert [item.message for item in await cluster.list("events") if item.reason == "Slow"] == ["it took a minute"]
     await cluster.delete("pod/web")
     await cluster.advance(seconds=4)
     assert await cluster.find("pod/web") is not None
@@ -115,7 +118,7 @@ async def test_pods_follow_their_stages_with_delays(cluster: Cluster) -> None:
 @pytest.mark.cluster(nodes=1)
 async def test_a_pod_runs_as_usual_until_a_stage_selects_it(cluster: Cluster) -> None:
     chosen, running = (".metadata.labels.why", "Exists", ""), (".status.phase", "In", "Running")
-    await learn(
+    await install_stages(
         cluster,
         stage("fail", "Pod", chosen, running, delay={"durationMilliseconds": 3000}, next={"statusTemplate": FAILED}),
     )
@@ -124,8 +127,8 @@ async def test_a_pod_runs_as_usual_until_a_stage_selects_it(cluster: Cluster) ->
     await cluster.advance(seconds=2)
     assert (await cluster.get("pod/chosen")).status.phase == "Running"
     await cluster.advance(minutes=10)
-    found = await cluster.get("pod/chosen")
-    assert (found.status.phase, found.status.reason) == ("Failed", "Tested")
+    chosen_pod = await cluster.get("pod/chosen")
+    assert (chosen_pod.status.phase, chosen_pod.status.reason) == ("Failed", "Tested")
     assert (await cluster.get("pod/fine")).status.phase == "Running"
     for name in ("fine", "chosen"):
         await cluster.delete(f"pod/{name}")
@@ -136,7 +139,7 @@ async def test_a_pod_runs_as_usual_until_a_stage_selects_it(cluster: Cluster) ->
 async def test_nodes_fail_and_go_by_stages(cluster: Cluster) -> None:
     lost = "{conditions: [{type: Ready, status: 'False', reason: Tested, message: {{ NodeName }} {{ NodeIP }}}]}"
     label = ".metadata.labels.fate"
-    await learn(
+    await install_stages(
         cluster,
         stage("break", "Node", (label, "In", "breaks"), next={"statusTemplate": lost}),
         stage("end", "Node", (label, "In", "ends"), delay={"durationMilliseconds": 600_000}, next={"delete": True}),
@@ -145,7 +148,9 @@ async def test_nodes_fail_and_go_by_stages(cluster: Cluster) -> None:
         node = {"apiVersion": "v1", "kind": "Node", "metadata": {"name": name, "labels": {"fate": fate}}}
         await cluster.apply(node)
     await cluster.advance(minutes=6)
-    [ready] = [one for one in (await cluster.get("node/node-1")).status.conditions if one.type == "Ready"]
+    [ready] = [
+        condition for condition in (await cluster.get("node/node-1")).status.conditions if condition.type == "Ready"
+    ]
     assert (ready.status, ready.reason) == ("False", "Tested")
     assert re.fullmatch(r"node-1 [0-9.]+", ready.message)
     await cluster.advance(minutes=5)
@@ -154,9 +159,9 @@ async def test_nodes_fail_and_go_by_stages(cluster: Cluster) -> None:
 
 @pytest.mark.cluster(nodes=1)
 async def test_a_wrong_stage_is_reported(cluster: Cluster) -> None:
-    await learn(cluster, stage("odd", "Pod", (".a |", "Exists", "")))
+    await install_stages(cluster, stage("odd", "Pod", (".a |", "Exists", "")))
     await cluster.advance(seconds=5)
-    [event] = [one for one in await cluster.list("events", namespace=None) if one.reason == "InvalidStage"]
+    [event] = [item for item in await cluster.list("events", namespace=None) if item.reason == "InvalidStage"]
     assert event.involvedObject.name == "odd"
     await cluster.apply(pod("web"))
     await cluster.wait("pod/web", "Ready")

@@ -12,11 +12,11 @@ from orchestrator.cli.joining_roles import build_joining_rbac_objects
 from orchestrator.client.kinds import Kind
 from orchestrator.client.nodes.joining import JOINING_GROUP
 from orchestrator.client.protocol import Identity
-from orchestrator.daemon.joining.certificates import issued_certificate, request_certificate
+from orchestrator.daemon.joining.certificates import read_issued_certificate, request_certificate
 from orchestrator.daemon.joining.errors import JoinError
 from orchestrator.daemon.joining.renewal import CertificateRenewer, renewal_time
 from orchestrator.pki.certificates import make_ca, make_client_cert
-from orchestrator.pki.signing import requested_kubelet_user, sign_spec
+from orchestrator.pki.signing import requested_kubelet_user, sign_request_spec
 from tests.controllers.control_plane import ControlPlaneHarness, start_control_plane
 
 NOW = datetime.datetime(2026, 1, 1, tzinfo=datetime.UTC)
@@ -25,47 +25,49 @@ JOINER = Identity(
     "system:bootstrap:abcdef", ("system:bootstrappers", JOINING_GROUP, "system:authenticated"), remote=True
 )
 NODE = Identity("system:node:other", ("system:nodes", "system:authenticated"), remote=True)
-signed = partial(
-    start_control_plane, "certificate-signing", sign=partial(sign_spec, CA), kubelet_of=requested_kubelet_user
+start_signing_control_plane = partial(
+    start_control_plane, "certificate-signing", sign=partial(sign_request_spec, CA), kubelet_of=requested_kubelet_user
 )
 
 
-async def permit(s: ControlPlaneHarness, *, approved: bool = True) -> None:
+async def grant_joining_permissions(harness: ControlPlaneHarness, *, approved: bool = True) -> None:
     for path, obj in build_joining_rbac_objects():
         if obj["metadata"]["name"] == "podium:joining-nodes-approved" and not approved:
             continue
-        await s.client.create(Kind("rbac.authorization.k8s.io", "v1", path.rpartition("/")[2], obj["kind"], False), obj)
+        await harness.client.create(
+            Kind("rbac.authorization.k8s.io", "v1", path.rpartition("/")[2], obj["kind"], False), obj
+        )
 
 
-def user_of(certificate: bytes) -> str:
+def get_certificate_subject(certificate: bytes) -> str:
     from cryptography import x509
 
     return x509.load_pem_x509_certificate(certificate).subject.rfc4514_string()
 
 
 async def test_a_token_is_enough_for_the_first_certificate_and_that_for_the_next() -> None:
-    async with signed() as s:
-        await permit(s)
-        for who in (JOINER, NODE):
-            made = await request_certificate(s.client_of(who), "other", s.system.clock)
-            assert user_of(made.certificate) == "CN=system:node:other,O=system:nodes"
+    async with start_signing_control_plane() as harness:
+        await grant_joining_permissions(harness)
+        for identity in (JOINER, NODE):
+            issued = await request_certificate(harness.client_of(identity), "other", harness.system.clock)
+            assert get_certificate_subject(issued.certificate) == "CN=system:node:other,O=system:nodes"
 
 
 async def test_without_permission_the_request_names_the_command_that_approves_it() -> None:
-    async with signed() as s:
-        await permit(s, approved=False)
+    async with start_signing_control_plane() as harness:
+        await grant_joining_permissions(harness, approved=False)
         with pytest.raises(JoinError, match="kubectl certificate approve node-third-"):
-            await request_certificate(s.client_of(JOINER), "third", s.system.clock)
+            await request_certificate(harness.client_of(JOINER), "third", harness.system.clock)
 
 
 def test_a_denied_request_says_why() -> None:
     denied = {"status": {"conditions": [{"type": "Denied", "message": "not this one"}]}}
     with pytest.raises(JoinError, match="csr-1 was denied: not this one"):
-        issued_certificate(denied, "csr-1")
-    assert issued_certificate({"status": {}}, "csr-1") == b""
+        read_issued_certificate(denied, "csr-1")
+    assert read_issued_certificate({"status": {}}, "csr-1") == b""
 
 
-class Connections:
+class RecordingTransport:
     """Stands for the transport, which gets the renewed certificate."""
 
     def __init__(self) -> None:
@@ -76,17 +78,17 @@ class Connections:
 
 
 async def test_a_certificate_is_renewed_after_most_of_its_time(tmp_path: Path) -> None:
-    async with signed() as s:
-        await permit(s)
-        now = datetime.datetime.fromtimestamp(s.system.clock.time(), datetime.UTC)
-        held = make_client_cert(CA, now, NODE.user, ["system:nodes"])
-        held.save(tmp_path, "node")
-        days = (renewal_time(held.certificate) - now.timestamp()) / 86400
+    async with start_signing_control_plane() as harness:
+        await grant_joining_permissions(harness)
+        now = datetime.datetime.fromtimestamp(harness.system.clock.time(), datetime.UTC)
+        key_pair = make_client_cert(CA, now, NODE.user, ["system:nodes"])
+        key_pair.save(tmp_path, "node")
+        days = (renewal_time(key_pair.certificate) - now.timestamp()) / 86400
         assert 250 < days < 260
-        connections = Connections()
-        await s.system.spawn(lambda: CertificateRenewer(s.client_of(NODE), connections, tmp_path, "other"))  # type: ignore[arg-type]
-        await s.settle(10.0)
-        assert connections.certificates == []
+        transport = RecordingTransport()
+        await harness.system.spawn(lambda: CertificateRenewer(harness.client_of(NODE), transport, tmp_path, "other"))  # type: ignore[arg-type]
+        await harness.settle(10.0)
+        assert transport.certificates == []
         make_client_cert(CA, now - datetime.timedelta(days=300), NODE.user, ["system:nodes"]).save(tmp_path, "node")
-        await s.settle(3610.0)
-        assert connections.certificates == [(tmp_path / "node.crt").read_bytes()]
+        await harness.settle(3610.0)
+        assert transport.certificates == [(tmp_path / "node.crt").read_bytes()]

@@ -10,7 +10,7 @@ import pytest
 from orchestrator.daemon.memory.collector import SKIPPED_PASSES, WORTHWHILE_OBJECTS, GcPassSkipper
 
 
-class Collector:
+class FakeCollector:
     """A garbage collector whose passes are started by a test."""
 
     def __init__(self) -> None:
@@ -24,51 +24,51 @@ class Collector:
     def unfreeze(self) -> None:
         self.unfrozen += 1
 
-    def examines(self, found: int = 0, generation: int = 0) -> bool:
+    def run_pass(self, garbage_count: int = 0, generation: int = 0) -> bool:
         """Start a pass; whether it examined new objects."""
         before = self.frozen
         self.skipper.on_gc_pass("start", {"generation": generation, "collected": 0})
         examined = self.frozen == before
-        self.skipper.on_gc_pass("stop", {"generation": generation, "collected": found if examined else 0})
+        self.skipper.on_gc_pass("stop", {"generation": generation, "collected": garbage_count if examined else 0})
         return examined
 
 
 def test_passes_are_skipped_after_one_that_found_no_garbage() -> None:
-    collector = Collector()
+    collector = FakeCollector()
     skipped = [False] * SKIPPED_PASSES
-    assert [collector.examines() for _ in range(2 * SKIPPED_PASSES + 3)] == [True, *skipped, True, *skipped, True]
+    assert [collector.run_pass() for _ in range(2 * SKIPPED_PASSES + 3)] == [True, *skipped, True, *skipped, True]
 
 
 def test_passes_over_the_middle_generation_are_skipped_and_over_the_oldest_not() -> None:
-    collector = Collector()
-    assert collector.examines()
-    assert not collector.examines(generation=1)
-    assert collector.examines(generation=2)
-    assert not collector.examines(generation=1)
+    collector = FakeCollector()
+    assert collector.run_pass()
+    assert not collector.run_pass(generation=1)
+    assert collector.run_pass(generation=2)
+    assert not collector.run_pass(generation=1)
 
 
 def test_no_pass_is_skipped_while_there_is_garbage() -> None:
-    collector = Collector()
-    assert [collector.examines(WORTHWHILE_OBJECTS) for _ in range(SKIPPED_PASSES)] == [True] * SKIPPED_PASSES
-    assert collector.examines()
-    assert not collector.examines(WORTHWHILE_OBJECTS)
+    collector = FakeCollector()
+    assert [collector.run_pass(WORTHWHILE_OBJECTS) for _ in range(SKIPPED_PASSES)] == [True] * SKIPPED_PASSES
+    assert collector.run_pass()
+    assert not collector.run_pass(WORTHWHILE_OBJECTS)
 
 
 def test_garbage_is_found_by_the_first_pass_that_is_not_skipped() -> None:
-    collector = Collector()
-    collector.examines()
-    while not collector.examines(WORTHWHILE_OBJECTS):
+    collector = FakeCollector()
+    collector.run_pass()
+    while not collector.run_pass(WORTHWHILE_OBJECTS):
         assert collector.frozen <= SKIPPED_PASSES
-    assert collector.examines()
+    assert collector.run_pass()
 
 
 def test_after_the_burst_objects_are_unfrozen_and_the_next_pass_runs() -> None:
-    collector = Collector()
-    collector.examines()
-    assert not collector.examines()
+    collector = FakeCollector()
+    collector.run_pass()
+    assert not collector.run_pass()
     collector.skipper.stop_skipping()
     assert collector.unfrozen == 1
-    assert collector.examines()
+    assert collector.run_pass()
 
 
 @pytest.mark.real_loop
@@ -83,13 +83,13 @@ def test_cyclic_garbage_of_a_burst_is_freed_by_a_full_collection_after_it() -> N
     skipper.install()
     try:
         assert gc.callbacks.count(skipper.on_gc_pass) == 1
-        kept = [[number] for number in range(3000)]
+        survivors = [[number] for number in range(3000)]
         watched = weakref.WeakSet[Cycle]()
         cycle = Cycle()
         cycle.itself = cycle  # type: ignore[attr-defined]
         watched.add(cycle)
         del cycle
-        kept += [[number] for number in range(3000)]
+        survivors += [[number] for number in range(3000)]
         assert len(watched) == 1
         assert gc.get_freeze_count() > 0
         skipper.stop_skipping()

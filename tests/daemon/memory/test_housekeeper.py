@@ -13,7 +13,7 @@ from orchestrator.daemon.memory.large_pages import LargePages
 from orchestrator.daemon.memory.policy import DedicatedMemoryPolicy
 
 
-class Process:
+class FakeProcess:
     """A process whose CPU time is set by a test."""
 
     def __init__(self) -> None:
@@ -41,7 +41,7 @@ class Process:
         return self.trimmed
 
 
-class Pages(LargePages):
+class FakeLargePages(LargePages):
     """Pages that are due to be merged ``left`` times."""
 
     def __init__(self, left: int) -> None:
@@ -55,15 +55,15 @@ class Pages(LargePages):
         self.left -= 1
         return 0
 
-    def clear_caches(self) -> None:
+    def forget_merged_pages(self) -> None:
         self.forgotten += 1
 
 
 async def test_free_pages_are_returned_once_after_each_burst() -> None:
-    process = Process()
+    process = FakeProcess()
     async with System("process") as system:
         await system.spawn(
-            MemoryHousekeeper, process.cpu, process.in_thread, DedicatedMemoryPolicy(process.skipper, Pages(0))
+            MemoryHousekeeper, process.cpu, process.in_thread, DedicatedMemoryPolicy(process.skipper, FakeLargePages(0))
         )
         await asyncio.sleep(CHECK_SECONDS / 2)
         assert await process.run(0.9) == 0
@@ -77,10 +77,10 @@ async def test_free_pages_are_returned_once_after_each_burst() -> None:
 
 
 async def test_a_burst_may_span_two_intervals() -> None:
-    process = Process()
+    process = FakeProcess()
     async with System("process") as system:
         await system.spawn(
-            MemoryHousekeeper, process.cpu, process.in_thread, DedicatedMemoryPolicy(process.skipper, Pages(0))
+            MemoryHousekeeper, process.cpu, process.in_thread, DedicatedMemoryPolicy(process.skipper, FakeLargePages(0))
         )
         await asyncio.sleep(CHECK_SECONDS / 2)
         assert await process.run(0.0) == 1, "the start"
@@ -91,25 +91,25 @@ async def test_a_burst_may_span_two_intervals() -> None:
 
 
 async def test_pages_are_merged_at_each_check_while_that_is_due() -> None:
-    process, pages = Process(), Pages(2)
+    process, pages = FakeProcess(), FakeLargePages(2)
     async with System("process") as system:
         await system.spawn(
             MemoryHousekeeper, process.cpu, process.in_thread, DedicatedMemoryPolicy(process.skipper, pages)
         )
         await asyncio.sleep(CHECK_SECONDS / 2)
-        for left in (1, 0, 0):
+        for remaining in (1, 0, 0):
             await process.run(0.9)
-            assert pages.left == left
+            assert pages.left == remaining
         assert pages.forgotten == 0
         await process.run(0.1)
         assert (process.trimmed, pages.forgotten) == (1, 1)
 
 
 async def test_frozen_objects_are_released_at_each_check_of_an_idle_process() -> None:
-    process = Process()
+    process = FakeProcess()
     async with System("process") as system:
         await system.spawn(
-            MemoryHousekeeper, process.cpu, process.in_thread, DedicatedMemoryPolicy(process.skipper, Pages(0))
+            MemoryHousekeeper, process.cpu, process.in_thread, DedicatedMemoryPolicy(process.skipper, FakeLargePages(0))
         )
         await asyncio.sleep(CHECK_SECONDS / 2)
         for share, unfrozen in ((0.9, 0), (0.4, 0), (0.1, 1), (0.1, 2), (0.4, 2)):

@@ -30,15 +30,15 @@ def memory() -> Iterator[mmap.mmap]:
         yield memory
 
 
-def joined(pages: LargePages) -> int:
+def merge_all(pages: LargePages) -> int:
     """Merge everything that can be merged in this process. Returns how many pages were tried."""
     total = 0
-    while found := pages.merge():
-        total += found
+    while count := pages.merge():
+        total += count
     return total
 
 
-def large_bytes() -> int:
+def read_large_page_bytes() -> int:
     """Memory of this process on large pages."""
     rows = dict(line.split(":") for line in Path("/proc/self/smaps_rollup").read_text().splitlines()[1:])
     return int(rows["AnonHugePages"].split()[0]) * 1024
@@ -46,37 +46,37 @@ def large_bytes() -> int:
 
 def test_merged_memory_lies_on_large_pages(memory: mmap.mmap) -> None:
     pages = LargePages()
-    joined(pages)
+    merge_all(pages)
     memory[:] = b"\1" * len(memory)
-    before = large_bytes()
-    found = joined(pages)
+    before = read_large_page_bytes()
+    merged = merge_all(pages)
     address = ctypes.addressof(ctypes.c_char.from_buffer(memory))
     aligned = -(-address // LARGE_PAGE_BYTES) * LARGE_PAGE_BYTES
     if pages._libc.madvise(aligned, LARGE_PAGE_BYTES, MADV_COLLAPSE) != 0:
         pytest.skip("this kernel merges no pages")
-    assert found >= PAGES - 1
-    assert large_bytes() - before >= (PAGES - 1) * LARGE_PAGE_BYTES
+    assert merged >= PAGES - 1
+    assert read_large_page_bytes() - before >= (PAGES - 1) * LARGE_PAGE_BYTES
 
 
 def test_memory_in_use_is_merged_once_and_keeps_its_content(memory: mmap.mmap) -> None:
     pages = LargePages()
-    joined(pages)
+    merge_all(pages)
     for start in range(0, len(memory), mmap.PAGESIZE):
         memory[start : start + mmap.PAGESIZE] = FILLED
-    assert joined(pages) >= PAGES - 1, "all but the unaligned ends"
-    assert joined(pages) == 0
+    assert merge_all(pages) >= PAGES - 1, "all but the unaligned ends"
+    assert merge_all(pages) == 0
     assert all(memory[start : start + mmap.PAGESIZE] == FILLED for start in range(0, len(memory), mmap.PAGESIZE))
-    pages.clear_caches()
-    assert joined(pages) >= PAGES - 1
+    pages.forget_merged_pages()
+    assert merge_all(pages) >= PAGES - 1
 
 
 def test_partly_used_memory_does_not_grow(memory: mmap.mmap) -> None:
     pages = LargePages()
-    joined(pages)
+    merge_all(pages)
     for start in range(0, len(memory), 2 * mmap.PAGESIZE):
         memory[start] = 1
     before = resident_bytes()
-    joined(pages)
+    merge_all(pages)
     assert resident_bytes() - before < LARGE_PAGE_BYTES
 
 
@@ -90,7 +90,7 @@ def test_a_merge_is_due_when_the_process_has_grown_and_stopped_growing(monkeypat
         resident += 200 << 20
         assert not pages.is_merge_due(), "still growing"
     assert pages.is_merge_due()
-    joined(pages)
+    merge_all(pages)
     assert not pages.is_merge_due(), "everything is merged"
     resident += GROWTH_BYTES
     assert not pages.is_merge_due(), "still growing"

@@ -28,16 +28,16 @@ def workload(kind: str, name: str, replicas: int | None = None) -> Object:
     return {"apiVersion": "apps/v1", "kind": kind, "metadata": {"name": name}, "spec": spec}
 
 
-async def dumped(cluster: Cluster) -> list[Object]:
-    found = []
+async def dump_objects(cluster: Cluster) -> list[Object]:
+    objects = []
     for kind in KINDS:
         for item in (await cluster.client.list(kind)).objects():
-            found.append({"apiVersion": kind.api_version, "kind": kind.kind, **item})
-    return found
+            objects.append({"apiVersion": kind.api_version, "kind": kind.kind, **item})
+    return objects
 
 
 async def test_every_pod_is_where_it_was(cluster: Cluster) -> None:
-    made = [workload("Deployment", "web", 7), workload("StatefulSet", "db", 3), workload("DaemonSet", "agent")]
+    workloads = [workload("Deployment", "web", 7), workload("StatefulSet", "db", 3), workload("DaemonSet", "agent")]
     alone = {
         "apiVersion": "v1",
         "kind": "Pod",
@@ -47,16 +47,16 @@ async def test_every_pod_is_where_it_was(cluster: Cluster) -> None:
     await cluster.apply(
         {"apiVersion": "v1", "kind": "Node", "metadata": {"name": "node-1"}, "spec": {"unschedulable": True}}
     )
-    await cluster.apply([*made, alone])
+    await cluster.apply([*workloads, alone])
     await cluster.settle()
     await cluster.apply({"apiVersion": "v1", "kind": "Node", "metadata": {"name": "node-1"}, "spec": {}})
     original = await read_workload_pods(cluster)
-    assert sum(one.total for one in original.values()) == 14
+    assert sum(pods.total for pods in original.values()) == 14
     assert "node-1" not in original["deployment default/web"].ready
     async with Cluster(0, clock="virtual") as copy:
-        assert await restore_in_place(copy, await dumped(cluster)) == []
-        assert {name: one.ready for name, one in (await read_workload_pods(copy)).items()} == {
-            name: one.ready for name, one in original.items()
+        assert await restore_in_place(copy, await dump_objects(cluster)) == []
+        assert {name: pods.ready for name, pods in (await read_workload_pods(copy)).items()} == {
+            name: pods.ready for name, pods in original.items()
         }
         names = {pod.metadata.name for pod in await copy.list("pods", app="web")}
         assert names == {pod.metadata.name for pod in await cluster.list("pods", app="web")}

@@ -18,7 +18,7 @@ def fingerprint(obj: Object) -> str:
     return f"{obj['kind']}/{obj['metadata'].get('namespace', '')}/{obj['metadata']['name']}"
 
 
-async def dumped() -> str:
+async def dump_sample_cluster() -> str:
     """The output of ``kubectl get -A -o yaml`` for a cluster in use."""
     async with Cluster(nodes=2, seed=1) as cluster:
         await cluster.apply({"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": "shop"}})
@@ -51,73 +51,73 @@ async def dumped() -> str:
 
 async def test_a_dump_is_restored(tmp_path: Path) -> None:
     path = tmp_path / "dump.yaml"
-    path.write_text(await dumped())
+    path.write_text(await dump_sample_cluster())
     dump = recorded.load(path)
     assert len(dump) > 15
     names = {fingerprint(obj) for obj in recorded.select_user_objects(dump)}
     assert {"Deployment/shop/web", "Service/shop/web", "Job/default/once", "Namespace//shop"} <= names
     assert not any(name.startswith(("Pod/", "ReplicaSet/")) for name in names)
-    for held in dump:
-        if held["kind"] == "Node":
-            held["metadata"]["labels"]["zone"] = "a"
-            held["status"]["capacity"]["cpu"] = held["status"]["allocatable"]["cpu"] = "7"
-            held["spec"]["taints"] = [{"key": "node.kubernetes.io/unreachable", "effect": "NoExecute"}]
+    for obj in dump:
+        if obj["kind"] == "Node":
+            obj["metadata"]["labels"]["zone"] = "a"
+            obj["status"]["capacity"]["cpu"] = obj["status"]["allocatable"]["cpu"] = "7"
+            obj["spec"]["taints"] = [{"key": "node.kubernetes.io/unreachable", "effect": "NoExecute"}]
     async with Cluster(nodes=0, seed=2) as cluster:
         assert await recorded.restore(cluster, dump) == []
         await cluster.wait("deployment/web", "Available", namespace="shop")
         await cluster.wait("job/once", "Complete")
         nodes = await cluster.list("nodes", zone="a")
-        assert [(held.metadata.name, held.status.allocatable.cpu) for held in nodes] == [
+        assert [(node.metadata.name, node.status.allocatable.cpu) for node in nodes] == [
             ("node-1", "7"),
             ("node-2", "7"),
         ]
-        assert not any(held.spec.get("taints") for held in nodes)
+        assert not any(node.spec.get("taints") for node in nodes)
 
 
-def event(at: str, verb: str, body: Object | None, **more: Any) -> str:
-    held = {
+def audit_event(timestamp: str, verb: str, body: Object | None, **fields: Any) -> str:
+    record = {
         "stage": "ResponseComplete",
         "verb": verb,
         "user": {"username": "alice"},
         "objectRef": {"resource": "configmaps", "namespace": "default", "name": "c", "apiVersion": "v1"},
-        "requestReceivedTimestamp": at,
+        "requestReceivedTimestamp": timestamp,
         "responseStatus": {"code": 200},
         "requestObject": body,
-        **more,
+        **fields,
     }
-    return json.dumps(held)
+    return json.dumps(record)
 
 
 async def test_an_audit_log_is_replayed_at_its_original_intervals() -> None:
-    made = {
+    config_map = {
         "apiVersion": "v1",
         "kind": "ConfigMap",
         "metadata": {"name": "c", "namespace": "default"},
         "data": {"n": "1"},
     }
     lines = [
-        event("2026-05-01T10:00:00.000000Z", "create", made),
-        event("2026-05-01T10:00:01.000000Z", "update", made, user={"username": "system:kube-scheduler"}),
-        event("2026-05-01T10:10:00.000000Z", "patch", {"data": {"n": "2"}}),
-        event("2026-05-01T10:20:00.000000Z", "delete", None, responseStatus={"code": 404}),
+        audit_event("2026-05-01T10:00:00.000000Z", "create", config_map),
+        audit_event("2026-05-01T10:00:01.000000Z", "update", config_map, user={"username": "system:kube-scheduler"}),
+        audit_event("2026-05-01T10:10:00.000000Z", "patch", {"data": {"n": "2"}}),
+        audit_event("2026-05-01T10:20:00.000000Z", "delete", None, responseStatus={"code": 404}),
     ]
-    acts = list(recorded.audited(lines))
-    assert [(act.at, act.verb) for act in acts] == [(0.0, "create"), (600.0, "patch")]
+    actions = list(recorded.audited(lines))
+    assert [(action.at, action.verb) for action in actions] == [(0.0, "create"), (600.0, "patch")]
     async with Cluster(nodes=1, seed=1) as cluster:
         began = cluster.system.clock.monotonic()
-        assert await recorded.replay(cluster, acts) == []
+        assert await recorded.replay(cluster, actions) == []
         assert (await cluster.get("configmap/c")).data.n == "2"
         assert 600.0 <= cluster.system.clock.monotonic() - began < 601.0
-        (again,) = await recorded.replay(cluster, acts[:1])
-        assert "already exists" in again.reason
+        (failure,) = await recorded.replay(cluster, actions[:1])
+        assert "already exists" in failure.reason
 
 
-def on(resource: str, name: str = "", subresource: str = "", group: str = "apps") -> Object:
+def object_ref(resource: str, name: str = "", subresource: str = "", group: str = "apps") -> Object:
     ref = {"resource": resource, "namespace": "default", "name": name, "apiGroup": group, "apiVersion": "v1"}
     return {"objectRef": ref | ({"subresource": subresource} if subresource else {})}
 
 
-TWO: Object = {
+TWO_CONTAINER_DEPLOYMENT: Object = {
     "apiVersion": "apps/v1",
     "kind": "Deployment",
     "metadata": {"name": "two", "namespace": "default"},
@@ -134,20 +134,22 @@ NOW = "2026-05-01T10:00:00.000000Z"
 
 async def test_patches_are_replayed_as_the_client_meant_them() -> None:
     image = {"spec": {"template": {"spec": {"containers": [{"name": "b", "image": "b:2"}]}}}}
-    held = {"metadata": {"finalizers": ["example.com/a"]}}
+    finalizers = {"metadata": {"finalizers": ["example.com/a"]}}
     labels = [{"op": "add", "path": "/metadata/labels", "value": {"a": "b"}}]
-    made = TWO | {"metadata": {**TWO["metadata"], "finalizers": ["example.com/a", "example.com/b"]}}
+    deployment = TWO_CONTAINER_DEPLOYMENT | {
+        "metadata": {**TWO_CONTAINER_DEPLOYMENT["metadata"], "finalizers": ["example.com/a", "example.com/b"]}
+    }
     lines = [
-        event(NOW, "create", made, **on("deployments", "two")),
-        event(NOW, "patch", image, **on("deployments", "two")),
-        event(NOW, "patch", held, **on("deployments", "two")),
-        event(NOW, "patch", labels, **on("deployments", "two")),
+        audit_event(NOW, "create", deployment, **object_ref("deployments", "two")),
+        audit_event(NOW, "patch", image, **object_ref("deployments", "two")),
+        audit_event(NOW, "patch", finalizers, **object_ref("deployments", "two")),
+        audit_event(NOW, "patch", labels, **object_ref("deployments", "two")),
     ]
     async with Cluster(nodes=0, seed=1) as cluster:
         assert await recorded.replay(cluster, recorded.audited(lines)) == []
-        found = await cluster.get("deployment/two")
-    assert [one.image for one in found.spec.template.spec.containers] == ["a:1", "b:2"]
-    assert (found.metadata.finalizers, found.metadata.labels) == (["example.com/a"], {"a": "b"})
+        stored = await cluster.get("deployment/two")
+    assert [container.image for container in stored.spec.template.spec.containers] == ["a:1", "b:2"]
+    assert (stored.metadata.finalizers, stored.metadata.labels) == (["example.com/a"], {"a": "b"})
 
 
 async def test_subresources_custom_objects_and_collections_are_replayed() -> None:
@@ -178,12 +180,14 @@ async def test_subresources_custom_objects_and_collections_are_replayed() -> Non
     }
     query = {"requestURI": "/apis/apps/v1/namespaces/default/deployments?labelSelector=app%3Dother"}
     lines = [
-        event(NOW, "create", limit, **on("limits", "a", group="example.com")),
-        event(NOW, "patch", {"size": 2}, **on("limits", "a", group="example.com")),
-        event(NOW, "create", TWO, **on("deployments", "two")),
-        event(NOW, "update", scale, **on("deployments", "two", "scale")),
-        event(NOW, "deletecollection", None, **on("deployments"), **query),
-        event(NOW, "deletecollection", {"propagationPolicy": "Orphan"}, **on("limits", group="example.com")),
+        audit_event(NOW, "create", limit, **object_ref("limits", "a", group="example.com")),
+        audit_event(NOW, "patch", {"size": 2}, **object_ref("limits", "a", group="example.com")),
+        audit_event(NOW, "create", TWO_CONTAINER_DEPLOYMENT, **object_ref("deployments", "two")),
+        audit_event(NOW, "update", scale, **object_ref("deployments", "two", "scale")),
+        audit_event(NOW, "deletecollection", None, **object_ref("deployments"), **query),
+        audit_event(
+            NOW, "deletecollection", {"propagationPolicy": "Orphan"}, **object_ref("limits", group="example.com")
+        ),
     ]
     async with Cluster(nodes=0, seed=1) as cluster:
         await cluster.apply(definition)

@@ -12,24 +12,24 @@ from orchestrator.apimachinery.errors import StatusError
 from orchestrator.embedding.injection.control_routes import ADVANCE_PATH, FAULTS_PATH, ClusterControlRoutes
 
 
-async def turn(cluster: Cluster, path: str, **body: Any) -> Any:
+async def post_control_request(cluster: Cluster, path: str, **body: Any) -> Any:
     return await ClusterControlRoutes(cluster).handle_post(path, json.dumps(body).encode())
 
 
 async def test_time_passes() -> None:
     async with Cluster(nodes=0, clock="virtual", begin="2027-01-01T00:00:00Z") as cluster:
-        answer = await turn(cluster, ADVANCE_PATH, seconds=3600)
-        assert answer["time"].startswith("2027-01-01T01:00:0")
+        response = await post_control_request(cluster, ADVANCE_PATH, seconds=3600)
+        assert response["time"].startswith("2027-01-01T01:00:0")
 
 
 async def test_faults_take_texts_as_values() -> None:
     async with Cluster(nodes=1, clock="virtual") as cluster:
-        asked = {"fault": "refuse", "arguments": ["429"], "options": {"times": "3", "verb": "create", "path": "pods"}}
-        told = "answer the next 3 create requests for pods of * with 429"
-        assert await turn(cluster, FAULTS_PATH, **asked) == {"done": True, "fault": told}
-        assert await turn(cluster, FAULTS_PATH, fault="power_off", arguments=["node-1"])
+        body = {"fault": "refuse", "arguments": ["429"], "options": {"times": "3", "verb": "create", "path": "pods"}}
+        description = "answer the next 3 create requests for pods of * with 429"
+        assert await post_control_request(cluster, FAULTS_PATH, **body) == {"done": True, "fault": description}
+        assert await post_control_request(cluster, FAULTS_PATH, fault="power_off", arguments=["node-1"])
         assert cluster.off == {"node-1"}
-        assert await turn(cluster, FAULTS_PATH, fault="cut_watches", arguments=["widgets"]) == {
+        assert await post_control_request(cluster, FAULTS_PATH, fault="cut_watches", arguments=["widgets"]) == {
             "done": False,
             "fault": "the watches of widgets by * end",
         }
@@ -38,15 +38,15 @@ async def test_faults_take_texts_as_values() -> None:
 @pytest.mark.parametrize("arguments", [["node-1", "node-2"], [["node-1", "node-2"]]])
 async def test_a_partition_takes_several_nodes(arguments: list[Any]) -> None:
     async with Cluster(nodes=2, clock="virtual") as cluster:
-        answer = await turn(cluster, FAULTS_PATH, fault="partition", arguments=arguments)
-        assert answer["fault"] == "partition node-1, node-2"
+        response = await post_control_request(cluster, FAULTS_PATH, fault="partition", arguments=arguments)
+        assert response["fault"] == "partition node-1, node-2"
 
 
 async def test_killing_a_node_tells_of_its_taint_and_can_be_repeated() -> None:
     async with Cluster(nodes=1, clock="virtual") as cluster:
         for _ in range(2):
-            answer = await turn(cluster, FAULTS_PATH, fault="kill", arguments=["node-1"])
-            assert answer["fault"] == "power off node-1 and taint it as out of service"
+            response = await post_control_request(cluster, FAULTS_PATH, fault="kill", arguments=["node-1"])
+            assert response["fault"] == "power off node-1 and taint it as out of service"
         assert len((await cluster.get("node/node-1")).spec.taints) == 1
 
 
@@ -73,5 +73,5 @@ async def test_killing_a_node_tells_of_its_taint_and_can_be_repeated() -> None:
 async def test_a_mistake_is_refused_with_its_reason(path: str, body: dict[str, Any], message: str) -> None:
     async with Cluster(nodes=0, clock="virtual") as cluster:
         with pytest.raises(StatusError, match=message) as refused:
-            await turn(cluster, path, **body)
+            await post_control_request(cluster, path, **body)
         assert refused.value.code == 400

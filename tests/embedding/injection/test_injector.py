@@ -22,24 +22,26 @@ from orchestrator.embedding.injection.injector import OUT_OF_SERVICE, Faults
 from orchestrator.embedding.injection.links import SimulatedLinks
 from tests.embedding.manifests import POD, WEB
 
-VERBS = sorted(name for name, found in vars(Faults).items() if inspect.iscoroutinefunction(found) and name[0] != "_")
+VERBS = sorted(name for name, member in vars(Faults).items() if inspect.iscoroutinefunction(member) and name[0] != "_")
 SCHEDULER = "control-plane/scheduler"
 
 
 @pytest.fixture
 async def cluster() -> AsyncIterator[Cluster]:
-    async with Cluster(nodes=2, clock="virtual") as held:
-        yield held
+    async with Cluster(nodes=2, clock="virtual") as started:
+        yield started
 
 
-def parameters(owner: type, name: str) -> list[tuple[str, object]]:
-    return [(one.name, one.default) for one in inspect.signature(getattr(owner, name)).parameters.values()]
+def list_parameters(owner: type, name: str) -> list[tuple[str, object]]:
+    return [
+        (parameter.name, parameter.default) for parameter in inspect.signature(getattr(owner, name)).parameters.values()
+    ]
 
 
 @pytest.mark.parametrize("name", VERBS)
 def test_each_fault_takes_the_same_arguments_wherever_it_is_called(name: str) -> None:
     owners = [Cluster, BlockingFaults, BlockingCluster]
-    assert [parameters(owner, name) for owner in owners] == [parameters(Faults, name)] * len(owners)
+    assert [list_parameters(owner, name) for owner in owners] == [list_parameters(Faults, name)] * len(owners)
 
 
 @pytest.mark.parametrize("short", [False, True])
@@ -116,7 +118,7 @@ def test_a_blocking_cluster_offers_faults_in_both_places() -> None:
 async def test_the_share_of_lost_requests_is_exact() -> None:
     lost = 0
     links = SimulatedLinks(
-        LoopClock(), random.Random(1), lambda told: None, spawn=lambda task, name: None, kill=bool, counts=Counter()
+        LoopClock(), random.Random(1), lambda message: None, spawn=lambda task, name: None, kill=bool, counts=Counter()
     )
     call = ClientCall("me", (Request(Verb.GET, PODS.target("default", "web")),))
     for share in (1.0, 0.4):

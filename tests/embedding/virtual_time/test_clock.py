@@ -10,7 +10,7 @@ import pytest
 from orchestrator import Cluster
 from orchestrator.embedding import VirtualClock
 from tests.embedding.manifests import POD, WEB
-from tests.pace import slowness
+from tests.pace import measure_slowdown
 
 pytestmark = pytest.mark.real_loop
 
@@ -46,12 +46,12 @@ async def test_the_work_of_a_timer_is_done_before_the_next_timer_fires() -> None
 
 async def test_timers_that_differ_by_rounding_fire_together() -> None:
     clock = VirtualClock()
-    seen: list[float] = []
+    fired_at: list[float] = []
     for when in (1.0, 1.0 + 3e-7, 2.0):
-        clock.call_later(when, lambda: seen.append(clock.monotonic()))
+        clock.call_later(when, lambda: fired_at.append(clock.monotonic()))
     with clock.passing():
         await clock.sleep(3.0)
-    assert seen == [1.0, 1.0 + 3e-7, 2.0]
+    assert fired_at == [1.0, 1.0 + 3e-7, 2.0]
     assert clock.jumps == 3
 
 
@@ -70,7 +70,7 @@ async def test_a_day_of_a_cluster_takes_little_real_time() -> None:
         before = clock.time()
         await cluster.advance(hours=2)
         assert clock.time() - before == pytest.approx(7200.0)
-        assert time.process_time() - began < 5.0 * slowness()
+        assert time.process_time() - began < 5.0 * measure_slowdown()
 
 
 async def test_requests_do_not_advance_the_time_of_a_served_cluster() -> None:

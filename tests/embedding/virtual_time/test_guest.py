@@ -21,25 +21,25 @@ BEGIN = "2027-03-01T00:00:00Z"
 NOON = datetime.datetime(2027, 3, 1, 12, tzinfo=datetime.UTC)
 
 
-def served() -> Cluster:
+def make_served_cluster() -> Cluster:
     return Cluster(0, serve=True, clock="virtual", begin=BEGIN)
 
 
 async def test_a_program_sleeps_and_sees_the_date_in_the_clusters_time() -> None:
-    seen: list[datetime.datetime] = []
+    wake_times: list[datetime.datetime] = []
 
     async def program() -> None:
         await asyncio.sleep((NOON - datetime.datetime.now(datetime.UTC)).total_seconds())
-        seen.append(datetime.datetime.now(datetime.UTC))
+        wake_times.append(datetime.datetime.now(datetime.UTC))
         await asyncio.Event().wait()
 
     before = time.time()
-    async with served() as cluster:
+    async with make_served_cluster() as cluster:
         guest = await cluster.beside(program())
         await cluster.advance(hours=11)
-        assert seen == []
+        assert wake_times == []
         await cluster.advance(hours=2)
-        assert [round((one - NOON).total_seconds(), 3) for one in seen] == [0.0]
+        assert [round((wake_time - NOON).total_seconds(), 3) for wake_time in wake_times] == [0.0]
         assert guest.running
         assert before <= time.time() < before + 600
     assert not guest.running
@@ -49,31 +49,31 @@ async def test_an_idle_connection_costs_no_instants(monkeypatch: pytest.MonkeyPa
     turns = 0
     turn = GuestLoop.run_due_work
 
-    def counted(self: GuestLoop) -> None:
+    def counting_run_due_work(self: GuestLoop) -> None:
         nonlocal turns
         turns += 1
         turn(self)
 
-    async with served() as cluster:
+    async with make_served_cluster() as cluster:
         server = json.loads(cluster.kubeconfig())["clusters"][0]["cluster"]["server"]
 
         async def program() -> None:
             async with aiohttp.ClientSession() as session:
-                async with session.get(f"{server}/livez", ssl=False) as answer:
-                    assert answer.status == 200
-                asked.set()
+                async with session.get(f"{server}/livez", ssl=False) as response:
+                    assert response.status == 200
+                responded.set()
                 await asyncio.Event().wait()
 
-        asked = asyncio.Event()
+        responded = asyncio.Event()
         await cluster.beside(program())
-        await asked.wait()
-        monkeypatch.setattr(GuestLoop, "run_due_work", counted)
+        await responded.wait()
+        monkeypatch.setattr(GuestLoop, "run_due_work", counting_run_due_work)
         await cluster.advance(hours=1)
     assert turns < 20
 
 
 async def test_time_stands_still_while_a_thread_of_the_program_works() -> None:
-    async with served() as cluster:
+    async with make_served_cluster() as cluster:
         started = cluster.system.clock.monotonic()
         took: list[float] = []
 
@@ -90,7 +90,7 @@ async def test_stopping_raises_what_the_program_ended_with() -> None:
     async def program() -> None:
         raise ValueError("broken")
 
-    async with served() as cluster:
+    async with make_served_cluster() as cluster:
         guest: Guest = await cluster.beside(program())
         await cluster.pause(0.1)
         with pytest.raises(ValueError, match="broken"):

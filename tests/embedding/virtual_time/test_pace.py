@@ -6,7 +6,7 @@ from orchestrator.embedding.virtual_time.clock import VirtualClock
 from orchestrator.embedding.virtual_time.pace import MAX_STEP_SECONDS, TimePacer
 
 
-def after(*requests: tuple[str, str, float]) -> TimePacer:
+def pacer_after(*requests: tuple[str, str, float]) -> TimePacer:
     """The pace after answered requests: connection, URL of a read or "" for a write, and time."""
     pace = TimePacer()
     for request in requests:
@@ -16,38 +16,38 @@ def after(*requests: tuple[str, str, float]) -> TimePacer:
 
 def test_a_connection_with_short_requests_does_not_wait() -> None:
     assert not TimePacer().is_client_waiting(["a"], 0)
-    assert not after(("a", "/api", 0), ("a", "/pods", 1)).is_client_waiting(["a"], 1)
-    assert not after(("a", "/pod", 0), ("a", "", 1), ("a", "/pod", 2)).is_client_waiting(["a"], 2)
+    assert not pacer_after(("a", "/api", 0), ("a", "/pods", 1)).is_client_waiting(["a"], 1)
+    assert not pacer_after(("a", "/pod", 0), ("a", "", 1), ("a", "/pod", 2)).is_client_waiting(["a"], 2)
 
 
 def test_equal_short_commands_do_not_wait() -> None:
-    assert not after(("a", "/pods", 0), ("b", "/pods", 1)).is_client_waiting(["a", "b"], 1)
+    assert not pacer_after(("a", "/pods", 0), ("b", "/pods", 1)).is_client_waiting(["a", "b"], 1)
 
 
 def test_a_request_in_flight_waits() -> None:
-    pace = after(("a", "/pods?watch=true", 0))
+    pace = pacer_after(("a", "/pods?watch=true", 0))
     assert pace.is_client_waiting(["a"], 100, in_flight=1)
     assert not pace.is_client_waiting(["a"], 100)
 
 
 def test_a_poll_waits_until_it_is_overdue_or_disconnected() -> None:
     polls = (("a", "/pod", 0), ("a", "/pod", 2))
-    assert after(*polls).is_client_waiting(["a"], 5)
-    assert not after(*polls).is_client_waiting(["a"], 7)
-    assert not after(*polls).is_client_waiting([], 3)
+    assert pacer_after(*polls).is_client_waiting(["a"], 5)
+    assert not pacer_after(*polls).is_client_waiting(["a"], 7)
+    assert not pacer_after(*polls).is_client_waiting([], 3)
 
 
 def test_a_write_another_read_or_a_fault_ends_a_poll() -> None:
     polls = (("a", "/pod", 0), ("a", "/pod", 2))
-    assert not after(*polls, ("a", "", 3)).is_client_waiting(["a"], 3)
-    assert not after(*polls, ("a", "/job", 3)).is_client_waiting(["a"], 3)
-    pace = after(*polls)
+    assert not pacer_after(*polls, ("a", "", 3)).is_client_waiting(["a"], 3)
+    assert not pacer_after(*polls, ("a", "/job", 3)).is_client_waiting(["a"], 3)
+    pace = pacer_after(*polls)
     pace.reset_waits(pause=False)
     assert not pace.is_client_waiting(["a"], 3)
 
 
 def test_time_is_held_from_an_advance_to_the_next_request() -> None:
-    pace = after(("a", "", 0))
+    pace = pacer_after(("a", "", 0))
     pace.reset_waits(pause=True)
     assert pace.is_paused
     pace.record_request("a", "", 1)

@@ -13,7 +13,7 @@ from orchestrator.embedding.virtual_time.ready_callbacks import MAX_ITERATIONS, 
 pytestmark = pytest.mark.real_loop
 
 
-class Counting(selectors.DefaultSelector):
+class CountingSelector(selectors.DefaultSelector):
     asked = 0
 
     def select(self, timeout: float | None = None) -> list[tuple[selectors.SelectorKey, int]]:
@@ -21,14 +21,14 @@ class Counting(selectors.DefaultSelector):
         return super().select(timeout)
 
 
-async def turns() -> int:
+async def run_ready() -> int:
     loop = asyncio.get_running_loop()
     ready = get_ready_queue(loop)
     assert ready is not None
     return await run_ready_callbacks(loop, ready)
 
 
-async def chain(name: str, steps: int, order: list[str]) -> None:
+async def record_steps(name: str, steps: int, order: list[str]) -> None:
     for step in range(steps):
         order.append(f"{name}{step}")
         await asyncio.sleep(0)
@@ -36,8 +36,8 @@ async def chain(name: str, steps: int, order: list[str]) -> None:
 
 async def test_tasks_run_in_the_same_order_as_on_the_loop() -> None:
     order: list[str] = []
-    tasks = [asyncio.ensure_future(chain(name, 3, order)) for name in "ab"]
-    await turns()
+    tasks = [asyncio.ensure_future(record_steps(name, 3, order)) for name in "ab"]
+    await run_ready()
     assert order == ["a0", "b0", "a1", "b1", "a2", "b2"]
     assert all(task.done() for task in tasks)
 
@@ -48,7 +48,7 @@ async def test_callbacks_that_the_loop_has_counted_run_exactly_once() -> None:
     order: list[int] = []
     for number in range(5):
         loop.call_soon(order.append, number)
-    under_way = asyncio.ensure_future(turns())
+    under_way = asyncio.ensure_future(run_ready())
     await asyncio.sleep(0)  # the callback that runs the iterations is scheduled now, and these come after it
     for number in range(5, 10):
         loop.call_soon(order.append, number)
@@ -59,15 +59,15 @@ async def test_callbacks_that_the_loop_has_counted_run_exactly_once() -> None:
 
 
 async def test_the_selector_is_polled_once_for_many_iterations() -> None:
-    def ask() -> int:
-        selector = Counting()
+    def count_polls() -> int:
+        selector = CountingSelector()
         loop = asyncio.SelectorEventLoop(selector)
 
         async def main() -> int:
             order: list[str] = []
-            task = asyncio.ensure_future(chain("a", 50, order))
+            task = asyncio.ensure_future(record_steps("a", 50, order))
             before = selector.asked
-            await turns()
+            await run_ready()
             assert task.done()
             return selector.asked - before
 
@@ -76,7 +76,7 @@ async def test_the_selector_is_polled_once_for_many_iterations() -> None:
         finally:
             loop.close()
 
-    assert await asyncio.to_thread(ask) <= 3
+    assert await asyncio.to_thread(count_polls) <= 3
 
 
 async def test_an_endless_callback_does_not_prevent_polling() -> None:
@@ -90,7 +90,7 @@ async def test_an_endless_callback_does_not_prevent_polling() -> None:
             await asyncio.sleep(0)
 
     spinning = asyncio.ensure_future(spin())
-    assert await turns() == MAX_ITERATIONS
+    assert await run_ready() == MAX_ITERATIONS
     assert count <= MAX_ITERATIONS + 2
     stop.set()
     await spinning
@@ -98,14 +98,14 @@ async def test_an_endless_callback_does_not_prevent_polling() -> None:
 
 async def test_the_error_of_a_callback_goes_to_the_handler_of_the_loop() -> None:
     loop = asyncio.get_running_loop()
-    told: list[str] = []
-    loop.set_exception_handler(lambda loop, context: told.append(str(context["exception"])))
+    errors: list[str] = []
+    loop.set_exception_handler(lambda loop, context: errors.append(str(context["exception"])))
     order: list[int] = []
     loop.call_soon(lambda: 1 / 0)
     loop.call_soon(order.append, 1)
-    await turns()
+    await run_ready()
     loop.set_exception_handler(None)
-    assert (told, order) == (["division by zero"], [1])
+    assert (errors, order) == (["division by zero"], [1])
 
 
 def test_other_loops_and_debug_mode_run_normally() -> None:

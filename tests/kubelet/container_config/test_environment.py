@@ -7,21 +7,21 @@ from typing import Any
 
 import pytest
 
-from orchestrator.kubelet.container_config.downward import PodPlacement, field_value, resource_value
+from orchestrator.kubelet.container_config.downward import PodPlacement, resolve_field_ref, resolve_resource_field_ref
 from orchestrator.kubelet.container_config.environment import build_environment, expand_references, service_variables
 from orchestrator.kubelet.node.objects import NodeConfig, pod_placement
 from orchestrator.kubelet.runtime.errors import RuntimeFailure
 from orchestrator.kubelet.runtime.runtime import MachineInfo
 from tests.kubelet.pod_builders import SANDBOX, UID, container, pod
 
-PLACE = PodPlacement("node-1", "192.0.2.1", "127.64.0.1", 4000, 8 * 1024**3)
+PLACEMENT = PodPlacement("node-1", "192.0.2.1", "127.64.0.1", 4000, 8 * 1024**3)
 CONFIG = {"data": {"color": "red", "a-b.c": "x"}, "binaryData": {"raw": "AA=="}}
 SECRET = {"data": {"key": base64.b64encode(b"hidden").decode()}}
 
 
-def env(found: dict[tuple[str, str], Any] | None = None, **fields: Any) -> dict[str, str]:
-    one = container(**fields)
-    return build_environment(pod(one), one, found or {}, [], PLACE)
+def build_env(sources: dict[tuple[str, str], Any] | None = None, **fields: Any) -> dict[str, str]:
+    app = container(**fields)
+    return build_environment(pod(app), app, sources or {}, [], PLACEMENT)
 
 
 @pytest.mark.parametrize(
@@ -41,35 +41,41 @@ def test_references_are_expanded_as_kubernetes_does(text: str, expected: str) ->
 
 def test_a_variable_sees_those_before_it() -> None:
     variables = [{"name": "A", "value": "1"}, {"name": "B", "value": "$(A)$(C)"}, {"name": "C", "value": "3"}]
-    assert env(env=variables) == {"A": "1", "B": "1$(C)", "C": "3"}
+    assert build_env(env=variables) == {"A": "1", "B": "1$(C)", "C": "3"}
 
 
 def test_env_from_takes_all_keys_with_its_prefix() -> None:
     sources = [{"prefix": "1-", "configMapRef": {"name": "c"}}, {"secretRef": {"name": "s"}}]
-    found = {("configmap", "c"): CONFIG, ("secret", "s"): SECRET}
-    assert env(found, envFrom=sources) == {"1-a-b.c": "x", "1-color": "red", "key": "hidden"}
+    objects = {("configmap", "c"): CONFIG, ("secret", "s"): SECRET}
+    assert build_env(objects, envFrom=sources) == {"1-a-b.c": "x", "1-color": "red", "key": "hidden"}
 
 
 def test_a_missing_key_is_a_config_error_unless_it_is_optional() -> None:
     reference = {"name": "c", "key": "size"}
     variables = [{"name": "A", "valueFrom": {"configMapKeyRef": reference}}]
     with pytest.raises(RuntimeFailure, match="couldn't find key size in ConfigMap default/c"):
-        env({("configmap", "c"): CONFIG}, env=variables)
+        build_env({("configmap", "c"): CONFIG}, env=variables)
     reference["optional"] = True  # type: ignore[assignment]
-    assert env({("configmap", "c"): CONFIG}, env=variables) == {}
+    assert build_env({("configmap", "c"): CONFIG}, env=variables) == {}
 
 
 def test_the_error_for_a_missing_secret_has_its_name() -> None:
     variables = [{"name": "A", "valueFrom": {"secretKeyRef": {"name": "s", "key": "key"}}}]
     with pytest.raises(RuntimeFailure) as failure:
-        env({("secret", "s"): None}, env=variables)
+        build_env({("secret", "s"): None}, env=variables)
     assert (failure.value.reason, failure.value.message) == ("CreateContainerConfigError", 'secret "s" not found')
 
 
 def test_field_references_give_names_and_addresses() -> None:
-    one = pod()
+    web = pod()
     paths = ("metadata.name", "metadata.uid", "status.podIP", "status.hostIP", "spec.nodeName")
-    assert [field_value(one, path, PLACE) for path in paths] == ["web", UID, "127.64.0.1", "192.0.2.1", "node-1"]
+    assert [resolve_field_ref(web, path, PLACEMENT) for path in paths] == [
+        "web",
+        UID,
+        "127.64.0.1",
+        "192.0.2.1",
+        "node-1",
+    ]
 
 
 def test_a_pod_on_the_host_network_has_the_address_of_its_node() -> None:
@@ -79,11 +85,11 @@ def test_a_pod_on_the_host_network_has_the_address_of_its_node() -> None:
 
 
 def test_resources_are_divided_and_rounded_up() -> None:
-    one = pod(container(resources={"limits": {"cpu": "1500m"}, "requests": {"memory": "32Mi"}}))
-    assert resource_value(one, {"resource": "limits.cpu"}, "app", PLACE) == "2"
-    assert resource_value(one, {"resource": "limits.cpu", "divisor": "1m"}, "app", PLACE) == "1500"
-    assert resource_value(one, {"resource": "requests.memory"}, "app", PLACE) == str(32 * 1024**2)
-    assert resource_value(one, {"resource": "limits.memory"}, "app", PLACE) == str(8 * 1024**3)
+    web = pod(container(resources={"limits": {"cpu": "1500m"}, "requests": {"memory": "32Mi"}}))
+    assert resolve_resource_field_ref(web, {"resource": "limits.cpu"}, "app", PLACEMENT) == "2"
+    assert resolve_resource_field_ref(web, {"resource": "limits.cpu", "divisor": "1m"}, "app", PLACEMENT) == "1500"
+    assert resolve_resource_field_ref(web, {"resource": "requests.memory"}, "app", PLACEMENT) == str(32 * 1024**2)
+    assert resolve_resource_field_ref(web, {"resource": "limits.memory"}, "app", PLACEMENT) == str(8 * 1024**3)
 
 
 def test_services_with_a_cluster_ip_have_variables() -> None:

@@ -37,7 +37,7 @@ from orchestrator.kubelet.volumes.access import VolumeAccess
 from orchestrator.kubelet.volumes.mounts import VolumeMounter
 from orchestrator.kubelet.volumes.sources import VolumeSources
 from tests.controllers.harness import ControllerHarness
-from tests.csi.driver import NAME, TOPOLOGY, Driver, link
+from tests.csi.driver import NAME, TOPOLOGY, DirectoryDriver, fake_mount
 from tests.polling import wait_until
 
 pytestmark = pytest.mark.real_loop
@@ -46,18 +46,18 @@ VOLUME = {"name": "data", "persistentVolumeClaim": {"claimName": "data"}}
 HANDLE = "volume-1"
 
 
-class Machine:
+class CsiNodeHarness:
     """A node with a driver."""
 
-    def __init__(self, s: ControllerHarness, folder: Path) -> None:
-        self.client: Client = s.client
+    def __init__(self, harness: ControllerHarness, folder: Path) -> None:
+        self.client: Client = harness.client
         self.folder = folder
-        self.clock = s.system.clock
+        self.clock = harness.system.clock
         self.root = KubeletRoot(folder, folder.resolve() / "kubelet")
         self.root.prepare()
-        self.driver = Driver(folder / "driver", NODE, mount=link)
+        self.driver = DirectoryDriver(folder / "driver", NODE, mount=fake_mount)
         self.server = Server([self.driver])
-        self.sources = VolumeSources(s.client, self.clock)
+        self.sources = VolumeSources(harness.client, self.clock)
         self.kubelet()
 
     def kubelet(self) -> None:
@@ -70,8 +70,8 @@ class Machine:
         await wait_until(self.registered)
 
     async def registered(self) -> bool:
-        held = await self.client.list(CSINODES)
-        return bool(held.items) and bool(held.objects()[0]["spec"]["drivers"])
+        listing = await self.client.list(CSINODES)
+        return bool(listing.items) and bool(listing.objects()[0]["spec"]["drivers"])
 
     def asked(self, method: str) -> list[Any]:
         return [request for name, request in self.driver.asked if name == method]
@@ -81,23 +81,28 @@ class Machine:
 
 
 @asynccontextmanager
-async def machine(**driver: Any) -> AsyncIterator[Machine]:
-    """``driver`` is the spec of the CSIDriver."""
-    async with ControllerHarness.start() as s:
+async def start_node(**driver: Any) -> AsyncIterator[CsiNodeHarness]:
+    """Start a node with a registered driver. ``driver`` is the spec of the CSIDriver."""
+    async with ControllerHarness.start() as harness:
         with tempfile.TemporaryDirectory() as folder:
-            one = Machine(s, Path(folder))
-            await s.client.create(NODES, {"apiVersion": "v1", "kind": "Node", "metadata": {"name": NODE}})
+            node = CsiNodeHarness(harness, Path(folder))
+            await harness.client.create(NODES, {"apiVersion": "v1", "kind": "Node", "metadata": {"name": NODE}})
             spec = {"attachRequired": False, "volumeLifecycleModes": ["Persistent", "Ephemeral"], **driver}
-            about = {"apiVersion": "storage.k8s.io/v1", "kind": "CSIDriver", "metadata": {"name": NAME}, "spec": spec}
-            await s.client.create(CSIDRIVERS, about)
-            (one.folder / "driver/volumes" / HANDLE).mkdir()
-            await one.register()
+            csi_driver = {
+                "apiVersion": "storage.k8s.io/v1",
+                "kind": "CSIDriver",
+                "metadata": {"name": NAME},
+                "spec": spec,
+            }
+            await harness.client.create(CSIDRIVERS, csi_driver)
+            (node.folder / "driver/volumes" / HANDLE).mkdir()
+            await node.register()
             try:
-                yield one
+                yield node
             finally:
-                await one.csi.close()
-                one.server.close()
-                await one.server.wait_closed()
+                await node.csi.close()
+                node.server.close()
+                await node.server.wait_closed()
 
 
 def pod(name: str = "p", uid: str = "u1") -> Pod:
@@ -106,13 +111,13 @@ def pod(name: str = "p", uid: str = "u1") -> Pod:
     )
 
 
-async def claim(client: Client, size: str = "1Gi", **source: Any) -> Object:
+async def create_bound_claim(client: Client, size: str = "1Gi", **source: Any) -> Object:
     """A bound claim with its volume."""
     metadata = {"name": "data", "namespace": "default"}
     status = {"phase": "Bound", "capacity": {"storage": size}}
     spec = {"volumeName": "pv", "accessModes": ["ReadWriteOnce"]}
-    made = {"apiVersion": "v1", "kind": "PersistentVolumeClaim", "metadata": metadata, "spec": spec, "status": status}
-    await client.create(PERSISTENTVOLUMECLAIMS, made)
+    claim = {"apiVersion": "v1", "kind": "PersistentVolumeClaim", "metadata": metadata, "spec": spec, "status": status}
+    await client.create(PERSISTENTVOLUMECLAIMS, claim)
     csi = {"driver": NAME, "volumeHandle": HANDLE, "volumeAttributes": {"tier": "gold"}, **source}
     spec = {"accessModes": ["ReadWriteOnce"], "capacity": {"storage": size}, "csi": csi, "mountOptions": ["noatime"]}
     volume = {"apiVersion": "v1", "kind": "PersistentVolume", "metadata": {"name": "pv"}, "spec": spec}
@@ -120,81 +125,93 @@ async def claim(client: Client, size: str = "1Gi", **source: Any) -> Object:
 
 
 async def test_a_registered_driver_is_in_the_csinode_and_the_nodes_labels() -> None:
-    async with machine() as m:
-        [held] = (await m.client.list(CSINODES)).objects()
+    async with start_node() as machine:
+        [csi_node] = (await machine.client.list(CSINODES)).objects()
         entry = {"name": NAME, "nodeID": NODE, "topologyKeys": [TOPOLOGY], "allocatable": {"count": 10}}
-        assert held["spec"]["drivers"] == [entry]
-        node = await m.client.get(NODES, NODE)
+        assert csi_node["spec"]["drivers"] == [entry]
+        node = await machine.client.get(NODES, NODE)
         assert node["metadata"]["labels"] == {TOPOLOGY: NODE}
         assert json.loads(node["metadata"]["annotations"]["csi.volume.kubernetes.io/nodeid"]) == {NAME: NODE}
 
 
 async def test_a_driver_whose_socket_is_gone_leaves_the_csinode() -> None:
-    async with machine() as m:
-        (m.root.real / "plugins_registry/driver.sock").unlink()
+    async with start_node() as machine:
+        (machine.root.real / "plugins_registry/driver.sock").unlink()
 
-        async def gone() -> bool:
-            return not (await m.client.get(CSINODES, NODE))["spec"]["drivers"]
+        async def is_unregistered() -> bool:
+            return not (await machine.client.get(CSINODES, NODE))["spec"]["drivers"]
 
-        await wait_until(gone)
+        await wait_until(is_unregistered)
         with pytest.raises(RuntimeFailure, match="not found in the list of registered CSI drivers"):
-            m.csi.drivers.get(NAME)
+            machine.csi.drivers.get(NAME)
 
 
 async def test_a_claimed_volume_is_staged_once_and_published_for_each_pod() -> None:
-    async with machine() as m:
-        await claim(m.client)
+    async with start_node() as machine:
+        await create_bound_claim(machine.client)
         for uid in ("u1", "u2"):
-            assert await m.mounts.prepare(pod(uid=uid), VOLUME, VolumeAccess())
-        [staged] = m.asked("NodeStageVolume")
+            assert await machine.mounts.prepare(pod(uid=uid), VOLUME, VolumeAccess())
+        [staged] = machine.asked("NodeStageVolume")
         assert (staged.volume_id, dict(staged.volume_context)) == (HANDLE, {"tier": "gold"})
         assert list(staged.volume_capability.mount.mount_flags) == ["noatime"]
-        assert [one.target_path for one in m.asked("NodePublishVolume")] == [str(m.target("u1")), str(m.target("u2"))]
-        await m.mounts.release("u1")
-        assert m.asked("NodeUnstageVolume") == []
-        await m.mounts.release("u2")
-        assert [one.staging_target_path for one in m.asked("NodeUnstageVolume")] == [staged.staging_target_path]
-        assert not m.target("u1").exists()
-        assert list((m.root.real / "plugins").rglob("globalmount")) == []
+        assert [request.target_path for request in machine.asked("NodePublishVolume")] == [
+            str(machine.target("u1")),
+            str(machine.target("u2")),
+        ]
+        await machine.mounts.release("u1")
+        assert machine.asked("NodeUnstageVolume") == []
+        await machine.mounts.release("u2")
+        assert [request.staging_target_path for request in machine.asked("NodeUnstageVolume")] == [
+            staged.staging_target_path
+        ]
+        assert not machine.target("u1").exists()
+        assert list((machine.root.real / "plugins").rglob("globalmount")) == []
 
 
 async def test_an_attached_volume_waits_for_its_attachment_and_is_in_use() -> None:
-    async with machine(attachRequired=True) as m:
-        await claim(m.client)
-        mounting = asyncio.create_task(m.mounts.prepare(pod(), VOLUME, VolumeAccess()))
+    async with start_node(attachRequired=True) as machine:
+        await create_bound_claim(machine.client)
+        mounting = asyncio.create_task(machine.mounts.prepare(pod(), VOLUME, VolumeAccess()))
 
-        async def in_use() -> bool:
-            return "volumesInUse" in (await m.client.get(NODES, NODE)).get("status", {})
+        async def is_in_use() -> bool:
+            return "volumesInUse" in (await machine.client.get(NODES, NODE)).get("status", {})
 
-        await wait_until(in_use)
-        assert m.asked("NodeStageVolume") == []
+        await wait_until(is_in_use)
+        assert machine.asked("NodeStageVolume") == []
         status = {"attached": True, "attachmentMetadata": {"device": "/dev/x"}}
         metadata = {"name": attachment_name(HANDLE, NAME, NODE)}
-        made = {"apiVersion": "storage.k8s.io/v1", "kind": "VolumeAttachment", "metadata": metadata, "status": status}
-        await m.client.create(VOLUMEATTACHMENTS, made)
+        attachment = {
+            "apiVersion": "storage.k8s.io/v1",
+            "kind": "VolumeAttachment",
+            "metadata": metadata,
+            "status": status,
+        }
+        await machine.client.create(VOLUMEATTACHMENTS, attachment)
         await mounting
-        assert dict(m.asked("NodePublishVolume")[0].publish_context) == {"device": "/dev/x"}
-        assert (await m.client.get(NODES, NODE))["status"]["volumesInUse"] == [f"kubernetes.io/csi/{NAME}^{HANDLE}"]
-        await m.mounts.release("u1")
+        assert dict(machine.asked("NodePublishVolume")[0].publish_context) == {"device": "/dev/x"}
+        assert (await machine.client.get(NODES, NODE))["status"]["volumesInUse"] == [
+            f"kubernetes.io/csi/{NAME}^{HANDLE}"
+        ]
+        await machine.mounts.release("u1")
 
-        async def unused() -> bool:
-            return not (await m.client.get(NODES, NODE))["status"].get("volumesInUse")
+        async def is_unused() -> bool:
+            return not (await machine.client.get(NODES, NODE))["status"].get("volumesInUse")
 
-        await wait_until(unused)
+        await wait_until(is_unused)
 
 
 async def test_an_ephemeral_volume_learns_of_its_pod_and_gets_the_secret() -> None:
-    async with machine(podInfoOnMount=True) as m:
+    async with start_node(podInfoOnMount=True) as machine:
         metadata = {"name": "key", "namespace": "default"}
-        await m.client.create(
+        await machine.client.create(
             SECRETS, {"apiVersion": "v1", "kind": "Secret", "metadata": metadata, "data": {"a": "Yg=="}}
         )
         source = {"driver": NAME, "readOnly": True, "nodePublishSecretRef": {"name": "key"}}
-        await m.mounts.prepare(pod(), {"name": "scratch", "csi": source}, VolumeAccess())
-        [asked] = m.asked("NodePublishVolume")
-        assert asked.readonly
-        assert dict(asked.secrets) == {"a": "b"}
-        assert dict(asked.volume_context) == {
+        await machine.mounts.prepare(pod(), {"name": "scratch", "csi": source}, VolumeAccess())
+        [request] = machine.asked("NodePublishVolume")
+        assert request.readonly
+        assert dict(request.secrets) == {"a": "b"}
+        assert dict(request.volume_context) == {
             "csi.storage.k8s.io/pod.name": "p",
             "csi.storage.k8s.io/pod.namespace": "default",
             "csi.storage.k8s.io/pod.uid": "u1",
@@ -204,73 +221,73 @@ async def test_an_ephemeral_volume_learns_of_its_pod_and_gets_the_secret() -> No
 
 
 async def test_an_ephemeral_volume_needs_a_driver_that_offers_it() -> None:
-    async with machine(volumeLifecycleModes=["Persistent"]) as m:
+    async with start_node(volumeLifecycleModes=["Persistent"]) as machine:
         with pytest.raises(RuntimeFailure, match='volume mode "Ephemeral" not supported'):
-            await m.mounts.prepare(pod(), {"name": "scratch", "csi": {"driver": NAME}}, VolumeAccess())
+            await machine.mounts.prepare(pod(), {"name": "scratch", "csi": {"driver": NAME}}, VolumeAccess())
 
 
 @pytest.mark.parametrize(("policy", "applied"), [("File", True), ("None", False), ("ReadWriteOnceWithFSType", False)])
 async def test_the_files_get_the_group_that_the_driver_allows(policy: str, applied: bool) -> None:
-    async with machine(fsGroupPolicy=policy) as m:
-        await claim(m.client)
-        await m.mounts.prepare(pod(), VOLUME, VolumeAccess(group=1234))
-        assert (m.target().stat().st_mode & 0o2000 != 0) is applied
+    async with start_node(fsGroupPolicy=policy) as machine:
+        await create_bound_claim(machine.client)
+        await machine.mounts.prepare(pod(), VOLUME, VolumeAccess(group=1234))
+        assert (machine.target().stat().st_mode & 0o2000 != 0) is applied
 
 
 async def test_a_claim_that_was_enlarged_grows_on_the_node() -> None:
-    async with machine() as m:
-        await claim(m.client)
-        await m.mounts.prepare(pod(), VOLUME, VolumeAccess())
-        await m.client.patch(PERSISTENTVOLUMES, "pv", document={"spec": {"capacity": {"storage": "2Gi"}}})
+    async with start_node() as machine:
+        await create_bound_claim(machine.client)
+        await machine.mounts.prepare(pod(), VOLUME, VolumeAccess())
+        await machine.client.patch(PERSISTENTVOLUMES, "pv", document={"spec": {"capacity": {"storage": "2Gi"}}})
         conditions = [{"type": "FileSystemResizePending", "status": "True"}]
         status = {"allocatedResourceStatuses": {"storage": "NodeResizePending"}, "conditions": conditions}
-        await m.client.patch(
+        await machine.client.patch(
             PERSISTENTVOLUMECLAIMS, "data", "default", document={"status": status}, subresource="status"
         )
-        m.sources._objects.clear()
+        machine.sources._objects.clear()
 
-        async def grown() -> bool:
-            await m.mounts.prepare(pod(), VOLUME, VolumeAccess())
-            held = await m.client.get(PERSISTENTVOLUMECLAIMS, "data", "default")
-            return bool(held["status"]["capacity"] == {"storage": "2Gi"})
+        async def has_grown() -> bool:
+            await machine.mounts.prepare(pod(), VOLUME, VolumeAccess())
+            claim = await machine.client.get(PERSISTENTVOLUMECLAIMS, "data", "default")
+            return bool(claim["status"]["capacity"] == {"storage": "2Gi"})
 
-        await wait_until(grown)
-        assert [one.capacity_range.required_bytes for one in m.asked("NodeExpandVolume")] == [2 * 2**30]
-        assert "conditions" not in (await m.client.get(PERSISTENTVOLUMECLAIMS, "data", "default"))["status"]
+        await wait_until(has_grown)
+        assert [request.capacity_range.required_bytes for request in machine.asked("NodeExpandVolume")] == [2 * 2**30]
+        assert "conditions" not in (await machine.client.get(PERSISTENTVOLUMECLAIMS, "data", "default"))["status"]
 
 
 async def test_a_volume_of_a_pod_that_was_deleted_without_a_kubelet_is_unmounted() -> None:
-    async with machine() as m:
-        await claim(m.client)
+    async with start_node() as machine:
+        await create_bound_claim(machine.client)
         spec = {"nodeName": NODE, "containers": []}
-        made = {"apiVersion": "v1", "kind": "Pod", "metadata": {"name": "p", "namespace": "default"}, "spec": spec}
-        kept = (await m.client.create(PODS, made))["metadata"]["uid"]
-        for uid in ("u1", kept):
-            await m.mounts.prepare(pod(uid=uid), VOLUME, VolumeAccess())
-        await m.csi.close()
-        m.kubelet()
-        await m.csi.open()
+        manifest = {"apiVersion": "v1", "kind": "Pod", "metadata": {"name": "p", "namespace": "default"}, "spec": spec}
+        live_uid = (await machine.client.create(PODS, manifest))["metadata"]["uid"]
+        for uid in ("u1", live_uid):
+            await machine.mounts.prepare(pod(uid=uid), VOLUME, VolumeAccess())
+        await machine.csi.close()
+        machine.kubelet()
+        await machine.csi.open()
 
-        async def unmounted() -> bool:
-            return not m.target("u1").exists()
+        async def is_unmounted() -> bool:
+            return not machine.target("u1").exists()
 
-        await wait_until(unmounted)
-        assert m.target(kept).exists()
+        await wait_until(is_unmounted)
+        assert machine.target(live_uid).exists()
 
 
 async def test_a_failing_unmount_is_repeated_until_the_driver_answers() -> None:
-    async with machine() as m:
-        await claim(m.client)
-        await m.mounts.prepare(pod(), VOLUME, VolumeAccess())
-        m.driver.failing.add("NodeUnpublishVolume")
-        ending = asyncio.create_task(m.mounts.release("u1"))
+    async with start_node() as machine:
+        await create_bound_claim(machine.client)
+        await machine.mounts.prepare(pod(), VOLUME, VolumeAccess())
+        machine.driver.failing.add("NodeUnpublishVolume")
+        ending = asyncio.create_task(machine.mounts.release("u1"))
 
-        async def asked() -> bool:
-            return bool(m.csi._releases)
+        async def is_releasing() -> bool:
+            return bool(machine.csi._releases)
 
-        await wait_until(asked)
+        await wait_until(is_releasing)
         with pytest.raises(RuntimeFailure, match="still being unmounted"):
-            await m.mounts.prepare(pod(), VOLUME, VolumeAccess())
-        m.driver.failing.clear()
+            await machine.mounts.prepare(pod(), VOLUME, VolumeAccess())
+        machine.driver.failing.clear()
         await ending
-        assert not m.target().exists()
+        assert not machine.target().exists()

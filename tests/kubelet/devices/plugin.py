@@ -16,8 +16,8 @@ from orchestrator.kubelet.devices import api_pb2 as api
 RESOURCE = "example.com/gadget"
 
 
-class Plugin:
-    """``health`` has the devices; ``asked`` the IDs of each allocation."""
+class FakeDevicePlugin:
+    """A device plugin that offers the devices in ``health``. ``asked`` records the IDs of each allocation."""
 
     def __init__(self, folder: Path) -> None:
         self._folder = folder
@@ -27,14 +27,16 @@ class Plugin:
         self.changed = asyncio.Event()
 
     def __mapping__(self) -> Mapping[str, Any]:
-        one, many = Cardinality.UNARY_UNARY, Cardinality.UNARY_STREAM
+        unary, streaming = Cardinality.UNARY_UNARY, Cardinality.UNARY_STREAM
         return {
-            "/v1beta1.DevicePlugin/ListAndWatch": Handler(self._list, many, api.Empty, api.DeviceList),
-            "/v1beta1.DevicePlugin/Allocate": Handler(self._allocate, one, api.AllocateRequest, api.AllocateResponse),
+            "/v1beta1.DevicePlugin/ListAndWatch": Handler(self._list_and_watch, streaming, api.Empty, api.DeviceList),
+            "/v1beta1.DevicePlugin/Allocate": Handler(
+                self._allocate_devices, unary, api.AllocateRequest, api.AllocateResponse
+            ),
         }
 
     async def register(self, **fields: str) -> None:
-        """Raises ``GRPCError`` if the kubelet refuses."""
+        """Register with the kubelet. Raises ``GRPCError`` if the kubelet refuses."""
         if not (self._folder / "gadget.sock").exists():
             await self._server.start(path=str(self._folder / "gadget.sock"))
         channel = Channel(path=str(self._folder / "kubelet.sock"))
@@ -49,7 +51,7 @@ class Plugin:
         self._server.close()
         await self._server.wait_closed()
 
-    async def _list(self, stream: Any) -> None:
+    async def _list_and_watch(self, stream: Any) -> None:
         await stream.recv_message()
         while True:
             self.changed.clear()
@@ -57,9 +59,9 @@ class Plugin:
             await stream.send_message(api.DeviceList(devices=devices))
             await self.changed.wait()
 
-    async def _allocate(self, stream: Any) -> None:
-        [asked] = (await stream.recv_message()).container_requests
-        self.asked.append(list(asked.devices_ids))
-        given = api.Allocated(envs={"GADGETS": ",".join(asked.devices_ids)})
-        given.devices.add(host_path="/dev/null", container_path="/dev/gadget", permissions="rw")
-        await stream.send_message(api.AllocateResponse(container_responses=[given]))
+    async def _allocate_devices(self, stream: Any) -> None:
+        [request] = (await stream.recv_message()).container_requests
+        self.asked.append(list(request.devices_ids))
+        allocation = api.Allocated(envs={"GADGETS": ",".join(request.devices_ids)})
+        allocation.devices.add(host_path="/dev/null", container_path="/dev/gadget", permissions="rw")
+        await stream.send_message(api.AllocateResponse(container_responses=[allocation]))

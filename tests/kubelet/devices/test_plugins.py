@@ -14,17 +14,17 @@ pytest.importorskip("grpclib")
 from grpclib.exceptions import GRPCError
 
 from orchestrator.kubelet.devices.plugins import DevicePlugins
-from orchestrator.kubelet.node.objects import NodeConfig, node_status
+from orchestrator.kubelet.node.objects import NodeConfig, build_node_status
 from orchestrator.kubelet.runtime.errors import RuntimeFailure
 from orchestrator.kubelet.runtime.runtime import Device, MachineInfo
-from tests.kubelet.devices.plugin import RESOURCE, Plugin
+from tests.kubelet.devices.plugin import RESOURCE, FakeDevicePlugin
 from tests.polling import wait_until
 
 pytestmark = pytest.mark.real_loop
 
 
 @asynccontextmanager
-async def node(folder: Path) -> AsyncIterator[DevicePlugins]:
+async def start_device_manager(folder: Path) -> AsyncIterator[DevicePlugins]:
     devices = DevicePlugins(folder / "plugins", folder / "devices.json")
     await devices.open()
     try:
@@ -34,9 +34,9 @@ async def node(folder: Path) -> AsyncIterator[DevicePlugins]:
 
 
 @asynccontextmanager
-async def offered(devices: DevicePlugins) -> AsyncIterator[Plugin]:
+async def start_plugin(devices: DevicePlugins) -> AsyncIterator[FakeDevicePlugin]:
     """The plugin, after the node has seen its devices."""
-    plugin = Plugin(devices.folder)
+    plugin = FakeDevicePlugin(devices.folder)
     await plugin.register()
     await wait_until(lambda: devices.capacity_and_allocatable()[1] == {RESOURCE: "2"})
     try:
@@ -47,7 +47,7 @@ async def offered(devices: DevicePlugins) -> AsyncIterator[Plugin]:
 
 async def test_the_node_has_what_the_plugin_lists() -> None:
     with tempfile.TemporaryDirectory() as folder:
-        async with node(Path(folder)) as devices, offered(devices) as plugin:
+        async with start_device_manager(Path(folder)) as devices, start_plugin(devices) as plugin:
             assert devices.capacity_and_allocatable() == ({RESOURCE: "2"}, {RESOURCE: "2"})
             plugin.health["b"] = "Unhealthy"
             plugin.changed.set()
@@ -56,7 +56,7 @@ async def test_the_node_has_what_the_plugin_lists() -> None:
 
 async def test_a_container_gets_devices_of_its_own_and_keeps_them() -> None:
     with tempfile.TemporaryDirectory() as folder:
-        async with node(Path(folder)) as devices, offered(devices) as plugin:
+        async with start_device_manager(Path(folder)) as devices, start_plugin(devices) as plugin:
             [first] = await devices.allocate_for_container("u1", "c", {RESOURCE: 1, "example.com/other": 1})
             assert (first.env, first.files) == ({"GADGETS": "a"}, (Device("/dev/null", "/dev/gadget", "rw"),))
             assert await devices.allocate_for_container("u1", "c", {RESOURCE: 1}) == [first]
@@ -64,17 +64,17 @@ async def test_a_container_gets_devices_of_its_own_and_keeps_them() -> None:
                 await devices.allocate_for_container("u2", "c", {RESOURCE: 2})
             await devices.release("u1")
             await devices.allocate_for_container("u2", "c", {RESOURCE: 2})
-            assert [sorted(one) for one in plugin.asked] == [["a"], ["a", "b"]]
+            assert [sorted(device_ids) for device_ids in plugin.asked] == [["a"], ["a", "b"]]
 
 
 async def test_after_a_restart_containers_keep_their_devices_and_new_ones_wait_for_the_plugin() -> None:
     with tempfile.TemporaryDirectory() as folder:
-        async with node(Path(folder)) as devices, offered(devices):
-            [held] = await devices.allocate_for_container("u1", "c", {RESOURCE: 1})
-        async with node(Path(folder)) as again:
-            assert await again.allocate_for_container("u1", "c", {RESOURCE: 1}) == [held]
+        async with start_device_manager(Path(folder)) as devices, start_plugin(devices):
+            [allocation] = await devices.allocate_for_container("u1", "c", {RESOURCE: 1})
+        async with start_device_manager(Path(folder)) as restarted:
+            assert await restarted.allocate_for_container("u1", "c", {RESOURCE: 1}) == [allocation]
             with pytest.raises(RuntimeFailure, match=f"can't allocate unregistered device {RESOURCE}"):
-                await again.allocate_for_container("u2", "c", {RESOURCE: 1})
+                await restarted.allocate_for_container("u2", "c", {RESOURCE: 1})
 
 
 @pytest.mark.parametrize(
@@ -82,8 +82,8 @@ async def test_after_a_restart_containers_keep_their_devices_and_new_ones_wait_f
 )
 async def test_a_wrong_registration_is_refused(fields: dict[str, str]) -> None:
     with tempfile.TemporaryDirectory() as folder:
-        async with node(Path(folder)) as devices:
-            plugin = Plugin(devices.folder)
+        async with start_device_manager(Path(folder)) as devices:
+            plugin = FakeDevicePlugin(devices.folder)
             with pytest.raises(GRPCError, match="expected"):
                 await plugin.register(**fields)
             await plugin.close()
@@ -92,11 +92,11 @@ async def test_a_wrong_registration_is_refused(fields: dict[str, str]) -> None:
 
 async def test_a_node_works_where_no_socket_can_be_made(tmp_path: Path) -> None:
     (tmp_path / "plugins").write_text("not a directory")
-    async with node(tmp_path) as devices:
+    async with start_device_manager(tmp_path) as devices:
         assert await devices.allocate_for_container("u1", "c", {RESOURCE: 1}) == []
 
 
 def test_sick_devices_are_not_allocatable() -> None:
     config = NodeConfig("here", capacity={RESOURCE: "2"}, usable={RESOURCE: "1"})
-    status = node_status(config, MachineInfo(1000, 2**30, 2**30, "simulated://1"), None, 0.0)
+    status = build_node_status(config, MachineInfo(1000, 2**30, 2**30, "simulated://1"), None, 0.0)
     assert (status["capacity"][RESOURCE], status["allocatable"][RESOURCE]) == ("2", "1")

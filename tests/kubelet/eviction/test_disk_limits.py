@@ -13,10 +13,10 @@ from orchestrator.kubelet.runtime.runtime import RunState, RuntimeContainer
 from tests.kubelet.pod_builders import NOW, UID, container, pod
 
 MIB = 1024**2
-OF_POD = "Pod ephemeral local storage usage exceeds the total limit of containers {}. "
+POD_LIMIT_MESSAGE = "Pod ephemeral local storage usage exceeds the total limit of containers {}. "
 
 
-def limited(name: str, limit: str) -> dict[str, Any]:
+def limited_container(name: str, limit: str) -> dict[str, Any]:
     return container(name, resources={"limits": {"ephemeral-storage": limit}})
 
 
@@ -25,21 +25,28 @@ def limited(name: str, limit: str) -> dict[str, Any]:
     [
         (2, 2, "1Mi", ""),
         (3, 0, "1Mi", 'Container a exceeded its local ephemeral storage limit "2Mi". '),
-        (2, 3, "1Mi", OF_POD.format("5Mi")),
+        (2, 3, "1Mi", POD_LIMIT_MESSAGE.format("5Mi")),
         (2, 3, "8Mi", ""),
-        (2, 6, "8Mi", OF_POD.format("8Mi")),
+        (2, 6, "8Mi", POD_LIMIT_MESSAGE.format("8Mi")),
     ],
 )
 async def test_volumes_count_towards_the_limit_of_the_pod(first: int, volumes: int, init: str, expected: str) -> None:
-    async def used(name: str) -> int:
+    async def get_used_bytes(name: str) -> int:
         return {"a": first, "b": 1, UID: volumes}[name] * MIB
 
     running = {name: RuntimeContainer(name, UID, name, 0, "", "", RunState.RUNNING) for name in "ab"}
-    materials = SimpleNamespace(local_bytes=used, claim_usages=used, open=used, close=used)
-    held = pod(limited("a", "2Mi"), limited("b", "3Mi"), initContainers=[limited("init", init)])
+    volume_manager = SimpleNamespace(
+        local_bytes=get_used_bytes, claim_usages=get_used_bytes, open=get_used_bytes, close=get_used_bytes
+    )
+    limited_pod = pod(
+        limited_container("a", "2Mi"), limited_container("b", "3Mi"), initContainers=[limited_container("init", init)]
+    )
     assert (
         await check_storage_limits(
-            held, ObservedPod(NOW, containers=running), SimpleNamespace(disk_bytes=used), materials
+            limited_pod,
+            ObservedPod(NOW, containers=running),
+            SimpleNamespace(disk_bytes=get_used_bytes),
+            volume_manager,
         )
         == expected
     )

@@ -25,7 +25,7 @@ MIB = 1024**2
 PLENTY = 1024 * MIB * 100
 
 
-class SmallMachine(SimulatedRuntime):
+class ConstrainedRuntime(SimulatedRuntime):
     """Its pods use as much as ``used`` says by their names, of memory and of the disk."""
 
     memory = disk = PLENTY
@@ -54,14 +54,14 @@ class SmallMachine(SimulatedRuntime):
         return next(self.used[pod.name] for pod in await self.pods() if pod.containers[0].id == container_id)
 
 
-class RealMaterials(MinimalVolumeManager):
+class RefreshingVolumeManager(MinimalVolumeManager):
     """The kubelet looks after the pods of real machines every few seconds."""
 
     refreshes = True
 
 
 class EvictionHarness(KubeletHarness):
-    RUNTIME = SmallMachine
+    RUNTIME = ConstrainedRuntime
 
     async def run(self, **pods: tuple[int, dict[str, Any]]) -> None:
         """Pods by name, with what they use in MiB and their specs."""
@@ -74,16 +74,16 @@ class EvictionHarness(KubeletHarness):
 
     async def evicted(self) -> dict[str, str]:
         """The messages of the evicted pods."""
-        found = {}
+        messages = {}
         for name in self.runtime.used:
             status = (await self.client.get(PODS, name, "default"))["status"]
             if status.get("reason") == "Evicted":
-                found[name] = status["message"]
-        return found
+                messages[name] = status["message"]
+        return messages
 
     async def conditions(self) -> set[str]:
         node = await self.client.get(NODES, "node-1")
-        return {one["type"] for one in node["status"]["conditions"] if one["status"] == "True"}
+        return {condition["type"] for condition in node["status"]["conditions"] if condition["status"] == "True"}
 
 
 @pytest.fixture
@@ -91,16 +91,16 @@ async def node(request: pytest.FixtureRequest) -> AsyncIterator[EvictionHarness]
     """Its parameter is the section ``kubelet`` of a configuration file."""
     config = NodeConfig("node-1", settings=read_node_settings(getattr(request, "param", {})))
     async with EvictionHarness.start() as harness:
-        await harness.start_kubelet(config=config, materials=RealMaterials())
+        await harness.start_kubelet(config=config, volume_manager=RefreshingVolumeManager())
         yield harness
 
 
-def requesting(memory: str) -> dict[str, Any]:
+def spec_requesting(memory: str) -> dict[str, Any]:
     return {"containers": [container(resources={"requests": {"memory": memory}})]}
 
 
 async def test_the_pod_furthest_above_its_request_is_evicted_first(node: EvictionHarness) -> None:
-    await node.run(modest=(900, requesting("1000Mi")), greedy=(500, requesting("100Mi")), small=(50, {}))
+    await node.run(modest=(900, spec_requesting("1000Mi")), greedy=(500, spec_requesting("100Mi")), small=(50, {}))
     assert await node.evicted() == {}
     node.runtime.memory = 50 * MIB
     await asyncio.sleep(REFRESH_SECONDS)
@@ -134,7 +134,7 @@ async def test_an_evicted_pod_is_a_disruption_and_leaves_nothing_on_the_disk(nod
     await asyncio.sleep(REFRESH_SECONDS)
     assert await node.runtime.pods() == []
     status = (await node.client.get(PODS, "writer", "default"))["status"]
-    [disruption] = [one for one in status["conditions"] if one["type"] == "DisruptionTarget"]
+    [disruption] = [condition for condition in status["conditions"] if condition["type"] == "DisruptionTarget"]
     assert (disruption["reason"], disruption["message"]) == ("TerminationByKubelet", status["message"])
     assert "terminated" in status["containerStatuses"][0]["state"]
 
@@ -153,7 +153,7 @@ async def test_low_memory_rejects_only_new_pods_without_requests(node: EvictionH
     node.runtime.memory = 50 * MIB
     await asyncio.sleep(REFRESH_SECONDS + 1)
     tolerant = {"tolerations": [{"operator": "Exists"}]}
-    await node.run(plain=(1, {}), sized=(1, requesting("1Mi")), tolerant=(1, tolerant))
+    await node.run(plain=(1, {}), sized=(1, spec_requesting("1Mi")), tolerant=(1, tolerant))
     assert await node.evicted() == {"plain": "Pod was rejected: The node had condition: [MemoryPressure]. "}
 
 
@@ -203,7 +203,10 @@ async def test_a_hard_threshold_does_not_wait_for_a_soft_one(node: EvictionHarne
 
 @pytest.mark.parametrize(
     ("node", "seconds"),
-    [(SOFT | {"evictionMaxPodGracePeriod": most}, seconds) for most, seconds in ((0, 1), (20, 20), (90, 40), (-1, 40))],
+    [
+        (SOFT | {"evictionMaxPodGracePeriod": max_grace_seconds}, seconds)
+        for max_grace_seconds, seconds in ((0, 1), (20, 20), (90, 40), (-1, 40))
+    ],
     indirect=["node"],
 )
 async def test_a_soft_eviction_limits_the_grace_period_of_the_pod(node: EvictionHarness, seconds: int) -> None:
@@ -211,6 +214,8 @@ async def test_a_soft_eviction_limits_the_grace_period_of_the_pod(node: Eviction
     await node.run(slow=(500, {"containers": [slow], "terminationGracePeriodSeconds": 40}))
     node.runtime.memory = 500 * MIB
     await asyncio.sleep(REFRESH_SECONDS + 60 - 1 + seconds - 0.5)
-    assert [one.state for pod in await node.runtime.pods() for one in pod.containers] == [RunState.RUNNING]
+    assert [runtime_container.state for pod in await node.runtime.pods() for runtime_container in pod.containers] == [
+        RunState.RUNNING
+    ]
     await asyncio.sleep(3)
     assert [*await node.evicted()] == ["slow"]

@@ -31,14 +31,14 @@ from orchestrator.kubelet.runtime.runtime import FindLogins, Logins
 from orchestrator.kubelet.runtime.simulated import SimulatedRuntime, SimulatedWorld
 from orchestrator.kubelet.settings import ImagePolicy
 from tests.client.fake import FakeApi
-from tests.kubelet.eviction.test_pressure import RealMaterials
+from tests.kubelet.eviction.test_pressure import RefreshingVolumeManager
 from tests.kubelet.pod_builders import container, manifest
 
 GIB = 1024**3
-USUAL = ImagePolicy()
+DEFAULT_POLICY = ImagePolicy()
 
 
-class Engine(SimulatedRuntime):
+class FakeImageRuntime(SimulatedRuntime):
     """Its disk has 100 GiB, of which each image takes 4. The id of an image is its name without the tag."""
 
     def __init__(self, world: SimulatedWorld) -> None:
@@ -63,8 +63,8 @@ class Engine(SimulatedRuntime):
     async def remove_image(self, name: str) -> None:
         if name == self.busy:
             raise RuntimeFailure("RemoveFailed", "a container uses it")
-        left = {image_id: [one for one in names if one != name] for image_id, names in self.names.items()}
-        self.names = {image_id: names for image_id, names in left.items() if names}
+        remaining = {image_id: [tag for tag in names if tag != name] for image_id, names in self.names.items()}
+        self.names = {image_id: names for image_id, names in remaining.items() if names}
 
     async def disk(self) -> FilesystemStats:
         return FilesystemStats(100 * GIB, int((100 - self.other_gib - 4 * len(self.names)) * GIB), 0, 0, 0)
@@ -74,39 +74,41 @@ class Engine(SimulatedRuntime):
 
 
 @pytest.fixture
-async def engine() -> AsyncIterator[Engine]:
+async def engine() -> AsyncIterator[FakeImageRuntime]:
     world = SimulatedWorld(LoopClock(), random.Random(1), Behaviours(()))
-    yield Engine(world)
+    yield FakeImageRuntime(world)
     world.close()
 
 
-def collector(engine: Engine, folder: Path, policy: ImagePolicy = USUAL) -> ImageCollector:
+def make_collector(engine: FakeImageRuntime, folder: Path, policy: ImagePolicy = DEFAULT_POLICY) -> ImageCollector:
     pulled = PulledImages(folder / "pulled.json")
     return ImageCollector("node-1", engine, pulled, policy=policy, disk=engine.disk, clock=LoopClock())
 
 
-async def use(images: ImageCollector, *names: str, policy: str = "IfNotPresent") -> None:
+async def use_images(images: ImageCollector, *names: str, policy: str = "IfNotPresent") -> None:
     for name in names:
         await images.ensure_image(name, policy)
         await asyncio.sleep(200)
 
 
-async def test_the_least_recently_used_go_from_the_high_threshold_to_the_low(engine: Engine, tmp_path: Path) -> None:
-    images = collector(engine, tmp_path)
-    await use(images, "a:1", "b:1", "c:1", "d:1", "a:1")
+async def test_the_least_recently_used_go_from_the_high_threshold_to_the_low(
+    engine: FakeImageRuntime, tmp_path: Path
+) -> None:
+    images = make_collector(engine, tmp_path)
+    await use_images(images, "a:1", "b:1", "c:1", "d:1", "a:1")
     engine.other_gib = 68
     await images.collect()
     assert len(engine.names) == 4
     engine.other_gib = 70
-    await collector(engine, tmp_path).collect()  # of the next daemon
+    await make_collector(engine, tmp_path).collect()  # of the next daemon
     assert sorted(engine.names) == ["a", "d"]
 
 
-async def test_only_what_the_cluster_has_pulled_is_deleted(engine: Engine, tmp_path: Path) -> None:
-    images = collector(engine, tmp_path)
+async def test_only_what_the_cluster_has_pulled_is_deleted(engine: FakeImageRuntime, tmp_path: Path) -> None:
+    images = make_collector(engine, tmp_path)
     engine.names = {"present": ["present:1"], "renewed": ["renewed:1"], "renamed": ["renamed:mine"]}
-    await use(images, "present:1", "renamed:1", "tagged:1", "loaded:1", "own:1", "own:2", "untagged:1")
-    await use(images, "renewed:1", policy="Always")
+    await use_images(images, "present:1", "renamed:1", "tagged:1", "loaded:1", "own:1", "own:2", "untagged:1")
+    await use_images(images, "renewed:1", policy="Always")
     engine.names["tagged"].append("mine:1")
     engine.names["untagged"] = ["untagged@sha256:1"]
     images.pulled.disown(["docker.io/library/loaded:1"])
@@ -115,9 +117,9 @@ async def test_only_what_the_cluster_has_pulled_is_deleted(engine: Engine, tmp_p
     assert engine.names["tagged"] == ["tagged:1", "mine:1"]
 
 
-async def test_young_images_and_those_in_use_stay(engine: Engine, tmp_path: Path) -> None:
-    images = collector(engine, tmp_path)
-    await use(images, "foreign-container:1", "other-node:1", "unused:1")
+async def test_young_images_and_those_in_use_stay(engine: FakeImageRuntime, tmp_path: Path) -> None:
+    images = make_collector(engine, tmp_path)
+    await use_images(images, "foreign-container:1", "other-node:1", "unused:1")
     engine.busy, images.pulled.used["node-2"] = "foreign-container:1", {"other-node"}
     await images.ensure_image("young:1", "Always")
     await asyncio.sleep(100)
@@ -125,35 +127,35 @@ async def test_young_images_and_those_in_use_stay(engine: Engine, tmp_path: Path
     assert sorted(engine.names) == ["foreign-container", "other-node", "young"]
 
 
-async def test_the_maximum_age_counts_from_the_last_use(engine: Engine, tmp_path: Path) -> None:
-    images = collector(engine, tmp_path, ImagePolicy(max_age_seconds=300))
-    await use(images, "a:1", "b:1", "a:1")
+async def test_the_maximum_age_counts_from_the_last_use(engine: FakeImageRuntime, tmp_path: Path) -> None:
+    images = make_collector(engine, tmp_path, ImagePolicy(max_age_seconds=300))
+    await use_images(images, "a:1", "b:1", "a:1")
     await images.collect()
     assert [*engine.names] == ["a"]
 
 
-async def test_a_damaged_record_makes_all_images_foreign(engine: Engine, tmp_path: Path) -> None:
-    await use(collector(engine, tmp_path), "a:1")
+async def test_a_damaged_record_makes_all_images_foreign(engine: FakeImageRuntime, tmp_path: Path) -> None:
+    await use_images(make_collector(engine, tmp_path), "a:1")
     (tmp_path / "pulled.json").write_text("{")
-    assert not await collector(engine, tmp_path).delete_unused([])
+    assert not await make_collector(engine, tmp_path).delete_unused([])
 
 
-class PullingMaterials(RealMaterials):
-    def login_finder(self, record: PodState) -> FindLogins:
-        async def none(image: str) -> Logins:
+class PullingVolumeManager(RefreshingVolumeManager):
+    def login_finder(self, pod_state: PodState) -> FindLogins:
+        async def find_no_logins(image: str) -> Logins:
             return Logins()
 
-        return none
+        return find_no_logins
 
 
 @pytest.mark.parametrize(("high", "other_gib"), [(85, 80), (100, 91.5)], ids=["threshold", "disk-pressure"])
 async def test_a_kubelet_deletes_the_image_of_a_deleted_pod_and_evicts_nobody(
-    engine: Engine, tmp_path: Path, high: int, other_gib: float
+    engine: FakeImageRuntime, tmp_path: Path, high: int, other_gib: float
 ) -> None:
-    images = collector(engine, tmp_path, ImagePolicy(high_percent=high))
+    images = make_collector(engine, tmp_path, ImagePolicy(high_percent=high))
     async with System(seed=1) as system:
         client = Client(MailboxTransport(await system.spawn(FakeApi, name="api"), Identity("system:node:node-1")))
-        parts = (client, NodeConfig("node-1"), engine, SimulatedProber(engine), PullingMaterials())
+        parts = (client, NodeConfig("node-1"), engine, SimulatedProber(engine), PullingVolumeManager())
         await system.spawn(
             lambda: Kubelet(
                 *parts, EventRecorder(None), RegistrationLimiter(), HeartbeatScheduler(LoopClock()), images=images

@@ -14,15 +14,15 @@ from orchestrator.kubelet.images.node_credentials import node_logins
 from orchestrator.kubelet.runtime.runtime import Login
 
 
-def auths(*places: str) -> dict[str, Any]:
-    return {place: {"username": place, "password": "p"} for place in places}
+def make_auths(*registries: str) -> dict[str, Any]:
+    return {registry: {"username": registry, "password": "p"} for registry in registries}
 
 
-def users(image: str, *places: str) -> list[str]:
-    return [login.username for login in logins_for_image(image, read_logins(auths(*places)))]
+def list_usernames_for(image: str, *registries: str) -> list[str]:
+    return [login.username for login in logins_for_image(image, read_logins(make_auths(*registries)))]
 
 
-def packed(document: Any) -> str:
+def encode_document(document: Any) -> str:
     return base64.b64encode(json.dumps(document).encode()).decode()
 
 
@@ -42,24 +42,27 @@ def test_the_registry_is_the_first_part_of_a_name_if_it_is_a_host(image: str, re
 
 
 def test_the_longest_path_comes_first() -> None:
-    assert users("quay.io/team/app", "quay.io", "quay.io/team", "quay.io/other") == ["quay.io/team", "quay.io"]
+    assert list_usernames_for("quay.io/team/app", "quay.io", "quay.io/team", "quay.io/other") == [
+        "quay.io/team",
+        "quay.io",
+    ]
 
 
 def test_hosts_may_have_wildcards_within_their_labels() -> None:
-    assert users("eu.quay.io/app", "*.quay.io", "*.io", "e*.quay.io") == ["e*.quay.io", "*.quay.io"]
-    assert users("eu.quay.io:5000/app", "*.quay.io") == []
+    assert list_usernames_for("eu.quay.io/app", "*.quay.io", "*.io", "e*.quay.io") == ["e*.quay.io", "*.quay.io"]
+    assert list_usernames_for("eu.quay.io:5000/app", "*.quay.io") == []
 
 
 @pytest.mark.parametrize("place", ["https://index.docker.io/v1/", "docker.io", "index.docker.io/v1/"])
 def test_docker_hub_has_several_names(place: str) -> None:
-    assert users("nginx", place) == users("docker.io/team/app", place) == [place]
-    assert users("quay.io/nginx", place) == []
+    assert list_usernames_for("nginx", place) == list_usernames_for("docker.io/team/app", place) == [place]
+    assert list_usernames_for("quay.io/nginx", place) == []
 
 
 def test_both_kinds_of_pull_secrets_are_read() -> None:
     fields = {"quay.io": {"auth": base64.b64encode(b"me:a:b").decode()}}
-    new = {"type": "kubernetes.io/dockerconfigjson", "data": {".dockerconfigjson": packed({"auths": fields})}}
-    old = {"type": "kubernetes.io/dockercfg", "data": {".dockercfg": packed(fields)}}
+    new = {"type": "kubernetes.io/dockerconfigjson", "data": {".dockerconfigjson": encode_document({"auths": fields})}}
+    old = {"type": "kubernetes.io/dockercfg", "data": {".dockercfg": encode_document(fields)}}
     expected = [("quay.io", Login("me", "a:b"))]
     assert read_pull_secret(new) == read_pull_secret(old) == expected
 
@@ -67,10 +70,10 @@ def test_both_kinds_of_pull_secrets_are_read() -> None:
 @pytest.mark.parametrize(
     "secret",
     [
-        {"type": "Opaque", "data": {".dockerconfigjson": packed({})}},
+        {"type": "Opaque", "data": {".dockerconfigjson": encode_document({})}},
         {"type": "kubernetes.io/dockerconfigjson", "data": {".dockerconfigjson": "e30="[:3]}},
         {"type": "kubernetes.io/dockerconfigjson"},
-        {"type": "kubernetes.io/dockercfg", "data": {".dockercfg": packed({"a.b": {"auth": "////"}})}},
+        {"type": "kubernetes.io/dockercfg", "data": {".dockercfg": encode_document({"a.b": {"auth": "////"}})}},
     ],
 )
 def test_an_unusable_secret_is_an_error(secret: dict[str, Any]) -> None:
@@ -79,15 +82,15 @@ def test_an_unusable_secret_is_an_error(secret: dict[str, Any]) -> None:
 
 
 @pytest.mark.real_loop
-async def test_credential_helpers_are_asked(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+async def test_credential_helpers_are_queried(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     helper = tmp_path / "docker-credential-test"
-    answers = 'read name; case $name in quay.io) echo "{\\"Username\\":\\"$1\\",\\"Secret\\":\\"s\\"}";; '
-    answers += '*docker.io*) echo "{\\"Username\\":\\"<token>\\",\\"Secret\\":\\"$name\\"}";; *) exit 1;; esac'
-    helper.write_text(f"#!/bin/sh\n{answers}\n")
+    script = 'read name; case $name in quay.io) echo "{\\"Username\\":\\"$1\\",\\"Secret\\":\\"s\\"}";; '
+    script += '*docker.io*) echo "{\\"Username\\":\\"<token>\\",\\"Secret\\":\\"$name\\"}";; *) exit 1;; esac'
+    helper.write_text(f"#!/bin/sh\n{script}\n")
     helper.chmod(0o755)
     monkeypatch.setenv("PATH", str(tmp_path), prepend=":")
     file = tmp_path / "config.json"
-    file.write_text(json.dumps({"credsStore": "test", "auths": {"ghcr.io": {}, **auths("gcr.io")}}))
+    file.write_text(json.dumps({"credsStore": "test", "auths": {"ghcr.io": {}, **make_auths("gcr.io")}}))
     assert await node_logins("quay.io/app", file) == [Login("get", "s")]
     assert await node_logins("nginx", file) == [Login("", "", "https://index.docker.io/v1/")]
     assert await node_logins("gcr.io/app", file) == [Login("gcr.io", "p")]

@@ -27,12 +27,12 @@ SIDECAR = container("side", restartPolicy="Always")
 INIT = container("init")
 
 
-def names(plan: PodPlan) -> list[str]:
-    return [type(one).__name__ for one in plan.actions]
+def action_names(plan: PodPlan) -> list[str]:
+    return [type(action).__name__ for action in plan.actions]
 
 
-def runs(wanted: Pod, seen: ObservedPod, now: float = NOW) -> list[str]:
-    return [one.name for one in plan_pod(wanted, seen, now).actions if isinstance(one, RunContainer)]
+def containers_to_run(desired: Pod, state: ObservedPod, now: float = NOW) -> list[str]:
+    return [action.name for action in plan_pod(desired, state, now).actions if isinstance(action, RunContainer)]
 
 
 def test_a_new_pod_gets_volumes_a_sandbox_and_all_its_containers() -> None:
@@ -45,24 +45,24 @@ def test_a_running_pod_needs_no_action() -> None:
 
 
 def test_a_container_that_was_never_started_is_created_again() -> None:
-    made = msgspec.structs.replace(running(), state=RunState.CREATED)
-    assert plan_pod(pod(), observed(made), NOW).actions == (RemoveContainer(made.id), RunContainer("app", 0))
+    created = msgspec.structs.replace(running(), state=RunState.CREATED)
+    assert plan_pod(pod(), observed(created), NOW).actions == (RemoveContainer(created.id), RunContainer("app", 0))
 
 
 def test_init_containers_run_one_after_the_other_and_before_the_main_ones() -> None:
-    wanted = pod(container("app"), initContainers=[container("one"), container("two")])
-    assert runs(wanted, observed()) == ["one"]
-    assert runs(wanted, observed(running("one"))) == []
-    assert runs(wanted, observed(exited("one", 0))) == ["two"]
-    assert runs(wanted, observed(exited("one", 0), exited("two", 0))) == ["app"]
+    desired = pod(container("app"), initContainers=[container("one"), container("two")])
+    assert containers_to_run(desired, observed()) == ["one"]
+    assert containers_to_run(desired, observed(running("one"))) == []
+    assert containers_to_run(desired, observed(exited("one", 0))) == ["two"]
+    assert containers_to_run(desired, observed(exited("one", 0), exited("two", 0))) == ["app"]
 
 
 def test_a_failed_init_container_is_restarted_after_its_back_off() -> None:
-    wanted = pod(initContainers=[INIT])
-    seen = observed(exited("init", 1, at=NOW - 4), memory={"init": ContainerState(backoff=Backoff(10.0, NOW - 5))})
-    plan = plan_pod(wanted, seen, NOW)
+    desired = pod(initContainers=[INIT])
+    state = observed(exited("init", 1, at=NOW - 4), memory={"init": ContainerState(backoff=Backoff(10.0, NOW - 5))})
+    plan = plan_pod(desired, state, NOW)
     assert (plan.actions, plan.wake_at) == ((), NOW + 6)
-    assert plan_pod(wanted, seen, NOW + 6).actions == (RunContainer("init", 1),)
+    assert plan_pod(desired, state, NOW + 6).actions == (RunContainer("init", 1),)
 
 
 def test_a_failed_init_container_ends_a_pod_that_never_restarts() -> None:
@@ -71,20 +71,20 @@ def test_a_failed_init_container_ends_a_pod_that_never_restarts() -> None:
 
 
 def test_main_containers_wait_until_a_sidecar_has_started() -> None:
-    wanted = pod(container("app"), initContainers=[SIDECAR | {"startupProbe": {"tcpSocket": {"port": 1}}}])
-    assert runs(wanted, observed()) == ["side"]
-    assert runs(wanted, observed(running("side"))) == []
+    desired = pod(container("app"), initContainers=[SIDECAR | {"startupProbe": {"tcpSocket": {"port": 1}}}])
+    assert containers_to_run(desired, observed()) == ["side"]
+    assert containers_to_run(desired, observed(running("side"))) == []
 
 
 def test_a_sidecar_is_restarted_while_the_main_containers_run() -> None:
-    wanted = pod(container("app"), initContainers=[SIDECAR], restartPolicy="Never")
-    assert runs(wanted, observed(exited("side", 0), running("app"))) == ["side"]
+    desired = pod(container("app"), initContainers=[SIDECAR], restartPolicy="Never")
+    assert containers_to_run(desired, observed(exited("side", 0), running("app"))) == ["side"]
 
 
 def test_a_first_crash_restarts_at_once_and_a_second_waits_ten_seconds() -> None:
     assert plan_pod(pod(), observed(exited()), NOW).actions == (RunContainer("app", 1),)
-    seen = observed(exited(attempt=1), memory={"app": ContainerState(backoff=Backoff(10.0, NOW - 1))})
-    assert plan_pod(pod(), seen, NOW).wake_at == NOW + 10
+    state = observed(exited(attempt=1), memory={"app": ContainerState(backoff=Backoff(10.0, NOW - 1))})
+    assert plan_pod(pod(), state, NOW).wake_at == NOW + 10
 
 
 def test_a_restart_removes_the_attempt_before_the_last() -> None:
@@ -93,8 +93,8 @@ def test_a_restart_removes_the_attempt_before_the_last() -> None:
 
 
 def test_on_failure_does_not_restart_a_container_that_succeeded() -> None:
-    wanted = pod(container("a"), container("b"), restartPolicy="OnFailure")
-    assert runs(wanted, observed(exited("a", 0), exited("b", 1))) == ["b"]
+    desired = pod(container("a"), container("b"), restartPolicy="OnFailure")
+    assert containers_to_run(desired, observed(exited("a", 0), exited("b", 1))) == ["b"]
 
 
 def test_the_sandbox_stops_after_all_containers_have_ended() -> None:
@@ -103,72 +103,72 @@ def test_the_sandbox_stops_after_all_containers_have_ended() -> None:
 
 
 def test_sidecars_stop_after_the_main_containers_have_ended() -> None:
-    wanted = pod(container("app"), initContainers=[SIDECAR], restartPolicy="Never")
-    plan = plan_pod(wanted, observed(running("side"), exited("app", 0)), NOW)
-    assert names(plan) == ["StopContainer"]
+    desired = pod(container("app"), initContainers=[SIDECAR], restartPolicy="Never")
+    plan = plan_pod(desired, observed(running("side"), exited("app", 0)), NOW)
+    assert action_names(plan) == ["StopContainer"]
 
 
 def test_an_unhealthy_container_is_stopped_with_the_grace_period_of_the_pod() -> None:
-    seen = observed(running(), memory={"app": ContainerState(unhealthy="it failed")})
-    assert plan_pod(pod(), seen, NOW).actions == (StopContainer("app", NOW + 30, "it failed"),)
+    state = observed(running(), memory={"app": ContainerState(restart_reason="it failed")})
+    assert plan_pod(pod(), state, NOW).actions == (StopContainer("app", NOW + 30, "it failed"),)
 
 
 def test_a_changed_image_restarts_the_container() -> None:
     plan = plan_pod(pod(container(image="nginx:2")), observed(running()), NOW)
-    assert names(plan) == ["StopContainer"]
+    assert action_names(plan) == ["StopContainer"]
 
 
 def test_a_deleted_pod_stops_its_main_containers_first() -> None:
-    wanted = view(deleted(manifest(container("app"), initContainers=[SIDECAR])))
-    plan = plan_pod(wanted, observed(running("side"), running("app"), terminating_since=NOW), NOW)
+    desired = view(deleted(manifest(container("app"), initContainers=[SIDECAR])))
+    plan = plan_pod(desired, observed(running("side"), running("app"), terminating_since=NOW), NOW)
     assert plan.actions == (StopContainer("app", NOW + 30, "Stopping container app"),)
 
 
 def test_a_stopping_container_is_killed_at_its_deadline() -> None:
-    wanted = view(deleted(manifest()))
+    desired = view(deleted(manifest()))
     memory = {"app": ContainerState(stopping=StopProgress(NOW, NOW + 30, asked=True))}
-    seen = observed(running(), memory=memory, terminating_since=NOW)
-    assert plan_pod(wanted, seen, NOW + 1) == PodPlan(wake_at=NOW + 30)
-    assert plan_pod(wanted, seen, NOW + 30).actions == (KillContainer("app"),)
+    state = observed(running(), memory=memory, terminating_since=NOW)
+    assert plan_pod(desired, state, NOW + 1) == PodPlan(wake_at=NOW + 30)
+    assert plan_pod(desired, state, NOW + 30).actions == (KillContainer("app"),)
 
 
 def test_a_shorter_grace_period_brings_the_deadline_forward() -> None:
-    wanted = view(deleted(manifest(), grace=5))
+    desired = view(deleted(manifest(), grace=5))
     memory = {"app": ContainerState(stopping=StopProgress(NOW, NOW + 30, asked=True))}
-    seen = observed(running(), memory=memory, terminating_since=NOW)
-    assert plan_pod(wanted, seen, NOW + 5).actions == (KillContainer("app"),)
+    state = observed(running(), memory=memory, terminating_since=NOW)
+    assert plan_pod(desired, state, NOW + 5).actions == (KillContainer("app"),)
 
 
 def test_the_stop_signal_waits_for_the_pre_stop_hook() -> None:
-    wanted = view(deleted(manifest()))
-    memory = {"app": ContainerState(stopping=StopProgress(NOW, NOW + 30, hook=True))}
-    seen = observed(running(), memory=memory, terminating_since=NOW)
-    assert plan_pod(wanted, seen, NOW + 1).actions == ()
+    desired = view(deleted(manifest()))
+    memory = {"app": ContainerState(stopping=StopProgress(NOW, NOW + 30, hook_running=True))}
+    state = observed(running(), memory=memory, terminating_since=NOW)
+    assert plan_pod(desired, state, NOW + 1).actions == ()
     memory["app"].stopping = StopProgress(NOW, NOW + 30)
-    assert plan_pod(wanted, seen, NOW + 1).actions == (SignalContainer("app"),)
+    assert plan_pod(desired, state, NOW + 1).actions == (SignalContainer("app"),)
 
 
 def test_a_container_whose_hook_took_all_the_time_still_gets_its_stop_signal() -> None:
-    wanted = view(deleted(manifest()))
+    desired = view(deleted(manifest()))
     memory = {"app": ContainerState(stopping=StopProgress(NOW, NOW + 30))}
-    seen = observed(running(), memory=memory, terminating_since=NOW)
-    assert plan_pod(wanted, seen, NOW + 30).actions == (SignalContainer("app"),)
+    state = observed(running(), memory=memory, terminating_since=NOW)
+    assert plan_pod(desired, state, NOW + 30).actions == (SignalContainer("app"),)
     memory["app"].stopping = StopProgress(NOW, NOW + 30, asked=True, spared_until=NOW + 32)
-    assert plan_pod(wanted, seen, NOW + 31) == PodPlan(wake_at=NOW + 32)
-    assert plan_pod(wanted, seen, NOW + 32).actions == (KillContainer("app"),)
+    assert plan_pod(desired, state, NOW + 31) == PodPlan(wake_at=NOW + 32)
+    assert plan_pod(desired, state, NOW + 32).actions == (KillContainer("app"),)
 
 
 def test_hooks_of_sidecars_run_while_the_main_containers_stop() -> None:
     side = {**SIDECAR, "lifecycle": {"preStop": {"exec": {"command": ["drain"]}}}}
-    wanted = view(deleted(manifest(container("app"), initContainers=[SIDECAR | {"name": "plain"}, side])))
-    seen = observed(running("plain"), running("side"), running("app"), terminating_since=NOW)
-    plan = plan_pod(wanted, seen, NOW)
-    assert [getattr(one, "name", "") for one in plan.actions] == ["app", "side"]
-    seen.memory["app"] = ContainerState(stopping=StopProgress(NOW, NOW + 30, asked=True))
-    seen.memory["side"] = ContainerState(stopping=StopProgress(NOW, NOW + 30))
-    assert plan_pod(wanted, seen, NOW + 1).actions == ()
-    seen.containers["app"] = exited("app", 0)
-    assert plan_pod(wanted, seen, NOW + 1).actions == (SignalContainer("side"),)
+    desired = view(deleted(manifest(container("app"), initContainers=[SIDECAR | {"name": "plain"}, side])))
+    state = observed(running("plain"), running("side"), running("app"), terminating_since=NOW)
+    plan = plan_pod(desired, state, NOW)
+    assert [getattr(action, "name", "") for action in plan.actions] == ["app", "side"]
+    state.container_states["app"] = ContainerState(stopping=StopProgress(NOW, NOW + 30, asked=True))
+    state.container_states["side"] = ContainerState(stopping=StopProgress(NOW, NOW + 30))
+    assert plan_pod(desired, state, NOW + 1).actions == ()
+    state.containers["app"] = exited("app", 0)
+    assert plan_pod(desired, state, NOW + 1).actions == (SignalContainer("side"),)
 
 
 def test_a_deleted_pod_without_running_containers_is_removed_and_then_deleted() -> None:
@@ -183,25 +183,25 @@ def test_a_pod_without_an_api_object_is_killed_without_grace_period() -> None:
 
 
 def test_an_active_deadline_ends_the_pod() -> None:
-    wanted = pod(activeDeadlineSeconds=60)
-    assert plan_pod(wanted, observed(running()), NOW).wake_at == NOW + 60
-    verdict = plan_pod(wanted, observed(running()), NOW + 60).verdict
+    desired = pod(activeDeadlineSeconds=60)
+    assert plan_pod(desired, observed(running()), NOW).wake_at == NOW + 60
+    verdict = plan_pod(desired, observed(running()), NOW + 60).verdict
     assert verdict is not None
     assert verdict.reason == "DeadlineExceeded"
 
 
 def test_a_failed_pull_is_repeated_only_after_its_back_off() -> None:
     failure = StartFailure("ErrImagePull", "no", NOW, "ImagePullBackOff", NOW + 10)
-    seen = observed(memory={"app": ContainerState(failure=failure)})
-    assert plan_pod(pod(), seen, NOW) == PodPlan(wake_at=NOW + 10)
-    assert runs(pod(), seen, NOW + 10) == ["app"]
+    state = observed(memory={"app": ContainerState(failure=failure)})
+    assert plan_pod(pod(), state, NOW) == PodPlan(wake_at=NOW + 10)
+    assert containers_to_run(pod(), state, NOW + 10) == ["app"]
 
 
 def test_a_lost_sandbox_is_replaced_after_its_containers_are_stopped() -> None:
     lost = observed().sandbox
     assert lost is not None
-    seen = observed(running(), sandbox=None)
-    assert names(plan_pod(pod(), seen, NOW)) == ["StopContainer"]
+    state = observed(running(), sandbox=None)
+    assert action_names(plan_pod(pod(), state, NOW)) == ["StopContainer"]
     assert plan_pod(pod(), observed(sandbox=None), NOW).actions[0] == CreateSandbox(0)
 
 

@@ -13,7 +13,7 @@ from orchestrator.kubelet.pods.plan import plan_pod
 from orchestrator.kubelet.pods.pod import Pod
 from orchestrator.kubelet.pods.restart import should_restart
 from orchestrator.kubelet.status.phase import compute_phase
-from orchestrator.kubelet.status.pod_status import HostInfo, pod_status
+from orchestrator.kubelet.status.pod_status import HostInfo, build_pod_status
 from tests.kubelet.pod_builders import NOW, container, exited, manifest, observed, pod, running, view
 
 
@@ -21,53 +21,53 @@ def rule(*codes: int, operator: str = "In", action: str = "Restart") -> dict[str
     return {"action": action, "exitCodes": {"operator": operator, "values": list(codes)}}
 
 
-def decides(code: int, *, init: bool = False, policy: str = "Never", **fields: Any) -> bool:
-    wanted = pod(container(**fields), restartPolicy=policy)
-    return should_restart(wanted, wanted.spec.containers[0], code, init=init)
+def is_restarted(code: int, *, init: bool = False, policy: str = "Never", **fields: Any) -> bool:
+    desired = pod(container(**fields), restartPolicy=policy)
+    return should_restart(desired, desired.spec.containers[0], code, init=init)
 
 
 @pytest.mark.parametrize(("policy", "codes"), [("Always", [0, 1]), ("OnFailure", [1]), ("Never", [])])
 def test_the_policy_of_a_container_wins_over_that_of_the_pod(policy: str, codes: list[int]) -> None:
     other = "Never" if policy != "Never" else "Always"
-    assert [code for code in (0, 1) if decides(code, policy=other, restartPolicy=policy)] == codes
-    assert [code for code in (0, 1) if decides(code, policy=policy)] == codes
+    assert [code for code in (0, 1) if is_restarted(code, policy=other, restartPolicy=policy)] == codes
+    assert [code for code in (0, 1) if is_restarted(code, policy=policy)] == codes
 
 
 def test_a_rule_restarts_on_the_exit_codes_that_it_names() -> None:
     fields = {"restartPolicy": "Never", "restartPolicyRules": [rule(42, 43)]}
-    assert [code for code in (0, 1, 42, 43) if decides(code, **fields)] == [42, 43]
+    assert [code for code in (0, 1, 42, 43) if is_restarted(code, **fields)] == [42, 43]
     fields["restartPolicyRules"] = [rule(0, 1, operator="NotIn")]
-    assert [code for code in (0, 1, 42, 43) if decides(code, **fields)] == [42, 43]
+    assert [code for code in (0, 1, 42, 43) if is_restarted(code, **fields)] == [42, 43]
 
 
 def test_an_init_container_that_succeeded_is_done_whatever_its_rules_say() -> None:
     fields = {"restartPolicy": "Never", "restartPolicyRules": [rule(0, 7)]}
-    assert not decides(0, init=True, **fields)
-    assert decides(7, init=True, **fields)
+    assert not is_restarted(0, init=True, **fields)
+    assert is_restarted(7, init=True, **fields)
 
 
 RESETTING = container("app", restartPolicy="Never", restartPolicyRules=[rule(9, action="RestartAllContainers")])
 
 
 def test_a_rule_may_restart_all_containers_with_the_init_containers() -> None:
-    wanted = pod(RESETTING, container("b"), initContainers=[container("init")], restartPolicy="Never")
-    seen = observed(exited("init", 0), exited("app", 9), running("b"))
-    [stop] = plan_pod(wanted, seen, NOW).actions
+    desired = pod(RESETTING, container("b"), initContainers=[container("init")], restartPolicy="Never")
+    state = observed(exited("init", 0), exited("app", 9), running("b"))
+    [stop] = plan_pod(desired, state, NOW).actions
     assert isinstance(stop, StopContainer)
     assert (stop.name, stop.deadline) == ("b", NOW)
-    seen = observed(exited("init", 0), exited("app", 9), exited("b", 137))
-    assert plan_pod(wanted, seen, NOW).actions == (ResetContainers(("init-0", "app-0", "b-0")),)
+    state = observed(exited("init", 0), exited("app", 9), exited("b", 137))
+    assert plan_pod(desired, state, NOW).actions == (ResetContainers(("init-0", "app-0", "b-0")),)
     reset = observed(memory={"init": ContainerState(next_attempt=1)})
-    assert plan_pod(wanted, reset, NOW).actions == (RunContainer("init", 1),)
+    assert plan_pod(desired, reset, NOW).actions == (RunContainer("init", 1),)
 
 
 def test_all_containers_wait_for_the_back_off_of_the_one_that_ended() -> None:
-    seen = observed(exited("app", 9, attempt=1), memory={"app": ContainerState(backoff=Backoff(10.0, NOW))})
-    plan = plan_pod(pod(RESETTING), seen, NOW + 1)
+    state = observed(exited("app", 9, attempt=1), memory={"app": ContainerState(backoff=Backoff(10.0, NOW))})
+    plan = plan_pod(pod(RESETTING), state, NOW + 1)
     assert (plan.actions, plan.wake_at) == ((), NOW + 10)
 
 
-def rebooted() -> Pod:
+def make_rebooted_pod() -> Pod:
     """A pod whose containers ran before the runtime lost them."""
     obj = manifest()
     state = {"running": {"startedAt": "2026-01-01T00:00:00Z"}}
@@ -77,11 +77,13 @@ def rebooted() -> Pod:
 
 
 def test_restarts_are_counted_across_reboots() -> None:
-    assert plan_pod(rebooted(), observed(), NOW).actions == (RunContainer("app", 4),)
+    assert plan_pod(make_rebooted_pod(), observed(), NOW).actions == (RunContainer("app", 4),)
 
 
 def test_a_rebooted_pod_stays_running_and_tells_of_the_lost_container() -> None:
-    assert compute_phase(rebooted(), observed()) == "Running"
-    [status] = pod_status(rebooted(), observed(), HostInfo("10.0.0.1", "docker"), NOW)["containerStatuses"]
+    assert compute_phase(make_rebooted_pod(), observed()) == "Running"
+    [status] = build_pod_status(make_rebooted_pod(), observed(), HostInfo("10.0.0.1", "docker"), NOW)[
+        "containerStatuses"
+    ]
     assert status["restartCount"] == 3
     assert status["lastState"]["terminated"]["reason"] == "ContainerStatusUnknown"

@@ -18,8 +18,8 @@ from orchestrator.pki.certificates import make_ca, make_serving_cert
 pytestmark = pytest.mark.real_loop
 
 
-async def answer(request: web.Request) -> web.Response:
-    """``/to?URL`` redirects to URL, ``/code/N`` has that status."""
+async def handle_probe_request(request: web.Request) -> web.Response:
+    """Respond to a probe: ``/to?URL`` redirects to URL, and ``/code/N`` has that status."""
     if request.path == "/to":
         return web.Response(status=302, headers={"Location": request.query_string}, text="moved")
     if request.path == "/circle":
@@ -30,7 +30,7 @@ async def answer(request: web.Request) -> web.Response:
 
 
 async def serve(tls: ssl.SSLContext | None = None) -> tuple[web.ServerRunner, int]:
-    runner = web.ServerRunner(web.Server(answer))  # type: ignore[arg-type]
+    runner = web.ServerRunner(web.Server(handle_probe_request))  # type: ignore[arg-type]
     await runner.setup()
     await web.TCPSite(runner, "127.0.0.1", 0, ssl_context=tls).start()
     return runner, runner.addresses[0][1]
@@ -43,12 +43,14 @@ async def port() -> AsyncIterator[int]:
     await runner.cleanup()
 
 
-async def ask(path: str, port: int, **fields: object) -> ProbeResult:
+async def run_http_probe(path: str, port: int, **fields: object) -> ProbeResult:
     return await probe_http(HttpGet(port, path, **fields), port, "127.0.0.1")  # type: ignore[arg-type]
 
 
 async def test_codes_from_200_to_399_are_successes(port: int) -> None:
-    assert [code for code in (200, 204, 304, 399, 400, 404, 500) if (await ask(f"/code/{code}", port)).success] == [
+    assert [
+        code for code in (200, 204, 304, 399, 400, 404, 500) if (await run_http_probe(f"/code/{code}", port)).success
+    ] == [
         200,
         204,
         304,
@@ -57,26 +59,26 @@ async def test_codes_from_200_to_399_are_successes(port: int) -> None:
 
 
 async def test_a_redirect_on_the_same_host_is_followed(port: int) -> None:
-    assert await ask("/to?/code/200", port) == ProbeResult(True)
-    assert await ask("/to?/code/500", port) == ProbeResult(False, "HTTP probe failed with statuscode: 500")
-    assert (await ask("/to?/to?/code/200", port)).success
+    assert await run_http_probe("/to?/code/200", port) == ProbeResult(True)
+    assert await run_http_probe("/to?/code/500", port) == ProbeResult(False, "HTTP probe failed with statuscode: 500")
+    assert (await run_http_probe("/to?/to?/code/200", port)).success
 
 
 async def test_a_redirect_to_another_host_is_a_success_with_a_warning(port: int) -> None:
     warning = "Probe terminated redirects, Response body: moved"
-    assert await ask("/to?https://login.example/", port) == ProbeResult(True, warning=warning)
-    assert await ask(f"/to?http://localhost:{port}/code/500", port) == ProbeResult(True, warning=warning)
+    assert await run_http_probe("/to?https://login.example/", port) == ProbeResult(True, warning=warning)
+    assert await run_http_probe(f"/to?http://localhost:{port}/code/500", port) == ProbeResult(True, warning=warning)
 
 
 async def test_a_circle_of_redirects_fails(port: int) -> None:
     url = f"http://127.0.0.1:{port}/circle"
-    assert await ask("/circle", port) == ProbeResult(False, f'Get "{url}": stopped after 10 redirects')
+    assert await run_http_probe("/circle", port) == ProbeResult(False, f'Get "{url}": stopped after 10 redirects')
 
 
 async def test_the_host_header_stays_with_relative_redirects(port: int) -> None:
     headers = [{"name": "Host", "value": "web.example"}]
-    assert await ask("/to?/host", port, http_headers=headers) == ProbeResult(True)
-    assert not (await ask(f"/to?http://127.0.0.1:{port}/host", port, http_headers=headers)).success
+    assert await run_http_probe("/to?/host", port, http_headers=headers) == ProbeResult(True)
+    assert not (await run_http_probe(f"/to?http://127.0.0.1:{port}/host", port, http_headers=headers)).success
 
 
 async def test_no_certificate_is_verified_before_or_after_a_redirect(port: int, tmp_path: Path) -> None:
@@ -85,8 +87,8 @@ async def test_no_certificate_is_verified_before_or_after_a_redirect(port: int, 
     tls = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
     tls.load_cert_chain(tmp_path / "web.crt", tmp_path / "web.key")
     runner, secure = await serve(tls)
-    assert await ask("/code/200", secure, scheme="HTTPS") == ProbeResult(True)
-    assert await ask(f"/to?https://127.0.0.1:{secure}/code/200", port) == ProbeResult(True)
+    assert await run_http_probe("/code/200", secure, scheme="HTTPS") == ProbeResult(True)
+    assert await run_http_probe(f"/to?https://127.0.0.1:{secure}/code/200", port) == ProbeResult(True)
     await runner.cleanup()
 
 

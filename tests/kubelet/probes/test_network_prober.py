@@ -10,7 +10,7 @@ from orchestrator.kubelet.runtime.runtime import ExecResult
 from tests.kubelet.pod_builders import container, pod
 
 
-class Engine:
+class FakeExecRuntime:
     """Starts 20 commands a second. A command is the number of seconds that it runs."""
 
     def __init__(self):
@@ -23,24 +23,26 @@ class Engine:
         return ExecResult(0, b"")
 
 
-async def passes(prober, runs, timeout=1):
-    probe = {"exec": {"command": [str(runs)]}, "timeoutSeconds": timeout}
+async def probe_passes(prober, run_seconds, timeout=1):
+    probe = {"exec": {"command": [str(run_seconds)]}, "timeoutSeconds": timeout}
     [probed] = pod(container(livenessProbe=probe)).spec.containers
     return (await prober.run_probe(probed, ProbeKind.LIVENESS, probed.liveness_probe, container_id="c", ip="")).success
 
 
 async def test_the_probes_of_a_full_node_pass_when_all_are_due_at_once():
-    prober = NetworkProber(Engine(), "127.0.0.1")
-    assert all(await asyncio.gather(*(passes(prober, 0) for _ in range(220))))
+    prober = NetworkProber(FakeExecRuntime(), "127.0.0.1")
+    assert all(await asyncio.gather(*(probe_passes(prober, 0) for _ in range(220))))
 
 
 async def test_probes_that_hang_fail_alone():
-    prober = NetworkProber(Engine(), "127.0.0.1")
-    *hanging, healthy = await asyncio.gather(*(passes(prober, 999, 30) for _ in range(MAX_PROBES)), passes(prober, 0))
+    prober = NetworkProber(FakeExecRuntime(), "127.0.0.1")
+    *hanging, healthy = await asyncio.gather(
+        *(probe_passes(prober, 999, 30) for _ in range(MAX_PROBES)), probe_passes(prober, 0)
+    )
     assert (any(hanging), healthy) == (False, True)
 
 
 async def test_slow_commands_run_side_by_side():
-    prober = NetworkProber(Engine(), "127.0.0.1")
+    prober = NetworkProber(FakeExecRuntime(), "127.0.0.1")
     async with asyncio.timeout(15):
-        assert all(await asyncio.gather(*(passes(prober, 10, 20) for _ in range(20))))
+        assert all(await asyncio.gather(*(probe_passes(prober, 10, 20) for _ in range(20))))

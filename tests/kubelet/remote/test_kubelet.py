@@ -1,4 +1,4 @@
-"""The actor that answers for a kubelet on another machine, in front of a real port."""
+"""The actor that stands in for a kubelet on another machine, in front of a real port."""
 
 from __future__ import annotations
 
@@ -25,7 +25,7 @@ from orchestrator.client.nodes.usage import NodeStats, PodStats
 from orchestrator.cluster.identities import build_node_identity
 from orchestrator.kubelet.remote.client import KubeletClient
 from orchestrator.kubelet.remote.kubelet import RemoteKubelet
-from orchestrator.pki.certificates import make_ca, make_client_cert, make_serving_cert, server_context
+from orchestrator.pki.certificates import build_server_tls_context, make_ca, make_client_cert, make_serving_cert
 from tests.apiserver.kubelet import StreamKubelet
 from tests.controllers.control_plane import start_control_plane
 
@@ -34,7 +34,7 @@ LOOPBACK = "127.0.0.1"
 
 
 class Caller(Actor):
-    """Stands for the API server's door, which owns sessions."""
+    """Stands for the HTTP server of the API server, which owns sessions."""
 
     async def receive(self, message: Any) -> Any:
         return self
@@ -45,10 +45,10 @@ class RemoteKubeletHarness(NamedTuple):
     kubelet: Ref[Any]
     caller: Any
 
-    async def said(self, make: Any, *inputs: bytes) -> tuple[bytes, SessionFinished]:
+    async def said(self, make_request: Any, *inputs: bytes) -> tuple[bytes, SessionFinished]:
         """The output of a session that gets these inputs."""
         async with KubeletSession(self.caller) as session:
-            await session.open(self.kubelet, make(subscriber=session.sink))
+            await session.open(self.kubelet, make_request(subscriber=session.sink))
             for data in inputs:
                 await session.write(data)
             if inputs:
@@ -62,20 +62,22 @@ class RemoteKubeletHarness(NamedTuple):
 @asynccontextmanager
 async def start_remote_kubelet(folder: Path, *, trusted: bool = True) -> AsyncIterator[RemoteKubeletHarness]:
     now = datetime.datetime.now(datetime.UTC)
-    cluster, own = make_ca(now), make_ca(now, "here")
-    admin = make_client_cert(cluster, now, "kube-apiserver-kubelet-client", ["system:masters"])
+    cluster_ca, node_ca = make_ca(now), make_ca(now, "here")
+    admin = make_client_cert(cluster_ca, now, "kube-apiserver-kubelet-client", ["system:masters"])
 
     def make_tls() -> ssl.SSLContext:
-        return server_context(make_serving_cert(own, now, ["here"]), cluster, folder, "kubelet")
+        return build_server_tls_context(make_serving_cert(node_ca, now, ["here"]), cluster_ca, folder, "kubelet")
 
-    async with start_control_plane() as at:
-        local = await at.system.spawn(StreamKubelet)
+    async with start_control_plane() as harness:
+        local = await harness.system.spawn(StreamKubelet)
         with socket.create_server((LOOPBACK, 0)) as listener:
             listener.setblocking(False)
-            backend, client = Backend(node="here", kubelet=local), at.client_of(build_node_identity("here"))
-            port = await at.system.spawn(KubeletPort, at.api, client, backend, listener, make_tls, restart=temporary)
-            authority = own if trusted else make_ca(now, "somebody else")
-            found = {
+            backend, client = Backend(node="here", kubelet=local), harness.client_of(build_node_identity("here"))
+            port = await harness.system.spawn(
+                KubeletPort, harness.api, client, backend, listener, make_tls, restart=temporary
+            )
+            authority = node_ca if trusted else make_ca(now, "somebody else")
+            node = {
                 "metadata": {
                     "name": "here",
                     "annotations": {KUBELET_AUTHORITY_ANNOTATION: authority.certificate.decode()},
@@ -85,52 +87,52 @@ async def start_remote_kubelet(folder: Path, *, trusted: bool = True) -> AsyncIt
                     "daemonEndpoints": {"kubeletEndpoint": {"Port": listener.getsockname()[1]}},
                 },
             }
-            door = KubeletClient("here", lambda: found, lambda: (admin.certificate, admin.key))
-            remote = await at.system.spawn(lambda: RemoteKubelet(door), restart=temporary)
+            kubelet_client = KubeletClient("here", lambda: node, lambda: (admin.certificate, admin.key))
+            remote = await harness.system.spawn(lambda: RemoteKubelet(kubelet_client), restart=temporary)
             owner: Caller = Caller()
-            await at.system.spawn(lambda: owner, restart=temporary)
-            yield RemoteKubeletHarness(at.system, remote, owner)
-            await at.system.stop_actor(remote)
-            await at.system.stop_actor(port)
+            await harness.system.spawn(lambda: owner, restart=temporary)
+            yield RemoteKubeletHarness(harness.system, remote, owner)
+            await harness.system.stop_actor(remote)
+            await harness.system.stop_actor(port)
 
 
 async def test_logs_and_programs_are_those_of_the_other_machine(tmp_path: Path) -> None:
-    async with start_remote_kubelet(tmp_path) as at:
-        assert await at.said(partial(OpenLog, "uid", "c")) == (b"line 1\nline 2\n", SessionFinished())
-        assert await at.said(partial(OpenExec, "uid", "c", ["echo", "hi"])) == (b"echo hi\n", SessionFinished(0))
-        assert await at.said(partial(OpenExec, "uid", "c", ["false"])) == (b"", SessionFinished(1))
+    async with start_remote_kubelet(tmp_path) as harness:
+        assert await harness.said(partial(OpenLog, "uid", "c")) == (b"line 1\nline 2\n", SessionFinished())
+        assert await harness.said(partial(OpenExec, "uid", "c", ["echo", "hi"])) == (b"echo hi\n", SessionFinished(0))
+        assert await harness.said(partial(OpenExec, "uid", "c", ["false"])) == (b"", SessionFinished(1))
 
 
 async def test_input_arrives_whole_and_in_order(tmp_path: Path) -> None:
     sent = [bytes((97 + number % 26,)) * 50_000 for number in range(60)]
-    async with start_remote_kubelet(tmp_path) as at:
-        output, end = await at.said(partial(OpenPort, "uid", 80), *sent)
+    async with start_remote_kubelet(tmp_path) as harness:
+        output, end = await harness.said(partial(OpenPort, "uid", 80), *sent)
         assert output == b"".join(sent).upper()
         assert end == SessionFinished()
 
 
-async def test_a_refusal_keeps_its_code(tmp_path: Path) -> None:
-    async with start_remote_kubelet(tmp_path) as at:
+async def test_an_error_keeps_its_code(tmp_path: Path) -> None:
+    async with start_remote_kubelet(tmp_path) as harness:
         with pytest.raises(StatusError) as refused:
-            await at.said(partial(OpenExec, "uid", "c", ["missing"]))
+            await harness.said(partial(OpenExec, "uid", "c", ["missing"]))
         assert (refused.value.code, refused.value.message) == (400, "container not found")
 
 
-async def test_figures_come_from_the_other_machine(tmp_path: Path) -> None:
-    async with start_remote_kubelet(tmp_path) as at:
-        assert await at.kubelet.ask(NodeStats(machine=True), 5) == StreamKubelet.usage
-        assert await at.kubelet.ask(PodStats(), 5) == []
+async def test_stats_come_from_the_other_machine(tmp_path: Path) -> None:
+    async with start_remote_kubelet(tmp_path) as harness:
+        assert await harness.kubelet.ask(NodeStats(machine=True), 5) == StreamKubelet.usage
+        assert await harness.kubelet.ask(PodStats(), 5) == []
 
 
 async def test_a_machine_that_the_node_has_not_named_gets_nothing(tmp_path: Path) -> None:
-    async with start_remote_kubelet(tmp_path, trusted=False) as at:
+    async with start_remote_kubelet(tmp_path, trusted=False) as harness:
         with pytest.raises(Refused, match="certificate verify failed"):
-            await at.kubelet.ask(NodeStats(), 5)
+            await harness.kubelet.ask(NodeStats(), 5)
 
 
 async def test_a_lost_connection_ends_the_session(tmp_path: Path) -> None:
-    async with start_remote_kubelet(tmp_path) as at, KubeletSession(at.caller) as session:
-        await session.open(at.kubelet, OpenPort("uid", 80, session.sink))
-        at.system.kill(at.kubelet.path)
+    async with start_remote_kubelet(tmp_path) as harness, KubeletSession(harness.caller) as session:
+        await session.open(harness.kubelet, OpenPort("uid", 80, session.sink))
+        harness.system.kill(harness.kubelet.path)
         async with asyncio.timeout(5):
             assert isinstance(await session.next_frame(), SessionFinished)

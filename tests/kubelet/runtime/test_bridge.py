@@ -15,7 +15,17 @@ from orchestrator.kubelet.runtime.process.bridge import BridgeNetwork
 from orchestrator.kubelet.runtime.process.images import ImagePrograms
 from orchestrator.kubelet.runtime.process.runtime import ProcessRuntime
 from orchestrator.kubelet.runtime.runtime import ContainerConfig, LogOptions, Mount, RunState, SandboxConfig
-from tests.kubelet.runtime_conformance import ANY, REAL, UID, Kit, Promise, run, sandbox, text, wait_for
+from tests.kubelet.runtime_conformance import (
+    COMMON_GUARANTEES,
+    REAL_PROGRAM_GUARANTEES,
+    UID,
+    Guarantee,
+    RuntimeKit,
+    create_sandbox,
+    read_log,
+    run_container,
+    wait_for_state,
+)
 
 pytestmark = [
     pytest.mark.e2e,
@@ -35,31 +45,33 @@ async def network(tmp_path: Path) -> AsyncIterator[BridgeNetwork]:
 
 
 @pytest.fixture
-async def kit(network: BridgeNetwork, tmp_path: Path) -> AsyncIterator[Kit]:
+async def kit(network: BridgeNetwork, tmp_path: Path) -> AsyncIterator[RuntimeKit]:
     runtime = ProcessRuntime(tmp_path / "pods", ImagePrograms(), network)
-    yield Kit(runtime, "podium/sh", shell=True, run_forever=FOREVER)
+    yield RuntimeKit(runtime, "podium/sh", shell=True, run_forever=FOREVER)
     for pod in await runtime.pods():
         await runtime.remove_pod(pod.uid)
     await runtime.close()
 
 
-def links(*selected: str) -> str:
+def list_links(*selected: str) -> str:
     """The interfaces of this machine, such as those with the master ``pd1``."""
     command = ["ip", "-brief", "link", "show", *selected]
     return subprocess.run(command, capture_output=True, text=True, check=True).stdout
 
 
-@pytest.mark.parametrize("promise", ANY + REAL, ids=lambda one: one.__name__)
-async def test_it_passes_the_conformance_suite(promise: Promise, kit: Kit) -> None:
+@pytest.mark.parametrize(
+    "promise", COMMON_GUARANTEES + REAL_PROGRAM_GUARANTEES, ids=lambda guarantee: guarantee.__name__
+)
+async def test_it_passes_the_conformance_suite(promise: Guarantee, kit: RuntimeKit) -> None:
     await promise(kit)
 
 
-async def test_a_container_of_another_user_has_its_files(kit: Kit, tmp_path: Path) -> None:
+async def test_a_container_of_another_user_has_its_files(kit: RuntimeKit, tmp_path: Path) -> None:
     """Although only root may enter the directory above them."""
     (tmp_path / "volume").mkdir()
     (tmp_path / "volume" / "given").write_text("hello")
     (tmp_path / "volume").chmod(0o777)
-    await sandbox(kit)
+    await create_sandbox(kit)
     container = ContainerConfig(
         "c",
         0,
@@ -71,26 +83,26 @@ async def test_a_container_of_another_user_has_its_files(kit: Kit, tmp_path: Pat
     )
     container_id = await kit.runtime.create_container(UID, container)
     await kit.runtime.start_container(container_id)
-    ended = await wait_for(kit, container_id, RunState.EXITED)
-    assert (await text(kit, container_id, LogOptions()), ended.exit_code) == (b"1234\nhello", 0)
+    ended = await wait_for_state(kit, container_id, RunState.EXITED)
+    assert (await read_log(kit, container_id, LogOptions()), ended.exit_code) == (b"1234\nhello", 0)
     assert ended.message == "bye\n"
     assert (tmp_path / "volume" / "made").stat().st_uid == 1234
 
 
-async def test_a_link_in_a_volume_leads_no_mount_elsewhere(kit: Kit, tmp_path: Path) -> None:
+async def test_a_link_in_a_volume_leads_no_mount_elsewhere(kit: RuntimeKit, tmp_path: Path) -> None:
     (tmp_path / "volume").mkdir()
     (tmp_path / "volume" / "link").symlink_to(tmp_path / "secret")
     (tmp_path / "given").touch()
-    await sandbox(kit)
+    await create_sandbox(kit)
     mounts = (Mount(str(tmp_path / "volume"), "/data"), Mount(str(tmp_path / "given"), "/data/link"))
     container = ContainerConfig("c", 0, "podium/sh", "", command=("sh", "-c", "id"), mounts=mounts, user=1234)
     container_id = await kit.runtime.create_container(UID, container)
     await kit.runtime.start_container(container_id)
-    assert (await wait_for(kit, container_id, RunState.EXITED)).exit_code == 128
+    assert (await wait_for_state(kit, container_id, RunState.EXITED)).exit_code == 128
     assert not (tmp_path / "secret").exists()
 
 
-async def serve(kit: Kit, uid: str) -> str:
+async def start_web_pod(kit: RuntimeKit, uid: str) -> str:
     """Run the demo's server in a pod, bound to every address of the pod's network. Returns the pod's address."""
     config = SandboxConfig(uid, "default", f"pod-{uid[-1]}", 0, hostname=f"host-{uid[-1]}", dns_servers=("10.96.0.10",))
     sandbox = await kit.runtime.create_sandbox(config)
@@ -100,7 +112,7 @@ async def serve(kit: Kit, uid: str) -> str:
     return sandbox.ip
 
 
-async def answer(ip: str) -> bytes:
+async def fetch_page(ip: str) -> bytes:
     async with asyncio.timeout(10):
         while True:
             try:
@@ -109,54 +121,54 @@ async def answer(ip: str) -> bytes:
                 await asyncio.sleep(0.01)
                 continue
             writer.write(b"GET / HTTP/1.1\r\nHost: web\r\nConnection: close\r\n\r\n")
-            said = await reader.read()
+            response = await reader.read()
             writer.close()
-            return said
+            return response
 
 
-async def test_two_pods_listen_on_the_same_port(kit: Kit, network: BridgeNetwork) -> None:
+async def test_two_pods_listen_on_the_same_port(kit: RuntimeKit, network: BridgeNetwork) -> None:
     await kit.runtime.start(lambda uid: None)
-    first, second = await serve(kit, UID), await serve(kit, OTHER)
+    first, second = await start_web_pod(kit, UID), await start_web_pod(kit, OTHER)
     assert first != second
     assert {ipaddress.IPv4Address(ip) in network.addresses.network for ip in (first, second)} == {True}
-    assert [b"200 OK" in await answer(ip) for ip in (first, second)] == [True, True]
+    assert [b"200 OK" in await fetch_page(ip) for ip in (first, second)] == [True, True]
 
 
-async def test_a_pod_reaches_another_and_has_its_own_host_name_and_resolver(kit: Kit) -> None:
+async def test_a_pod_reaches_another_and_has_its_own_host_name_and_resolver(kit: RuntimeKit) -> None:
     await kit.runtime.start(lambda uid: None)
-    ip = await serve(kit, OTHER)
-    await answer(ip)
+    ip = await start_web_pod(kit, OTHER)
+    await fetch_page(ip)
     names = {"hostname": "host-1", "domain": "db.default.svc", "host_aliases": (("192.0.2.1", ("other",)),)}
     config = SandboxConfig(UID, "default", "pod-1", 0, dns_servers=("10.96.0.10",), **names)  # type: ignore[arg-type]
-    made = await kit.runtime.create_sandbox(config)
-    ask = f"import urllib.request as u; print(u.urlopen('http://{ip}:8080/healthz').read())"
-    script = f'cat /proc/sys/kernel/hostname /etc/resolv.conf; tail -n 4 /etc/hosts; python3 -c "{ask}"'
-    container_id = await run(kit, "sh", "-c", script)
-    await wait_for(kit, container_id, RunState.EXITED)
-    said = await text(kit, container_id, LogOptions())
-    hosts = f"{made.ip}\thost-1.db.default.svc\thost-1\n\n# Entries added by HostAliases.\n192.0.2.1\tother\n"
-    assert said.decode() == f"host-1\nnameserver 10.96.0.10\n{hosts}b'ok\\n'\n"
+    pod_sandbox = await kit.runtime.create_sandbox(config)
+    program = f"import urllib.request as u; print(u.urlopen('http://{ip}:8080/healthz').read())"
+    script = f'cat /proc/sys/kernel/hostname /etc/resolv.conf; tail -n 4 /etc/hosts; python3 -c "{program}"'
+    container_id = await run_container(kit, "sh", "-c", script)
+    await wait_for_state(kit, container_id, RunState.EXITED)
+    output = await read_log(kit, container_id, LogOptions())
+    hosts = f"{pod_sandbox.ip}\thost-1.db.default.svc\thost-1\n\n# Entries added by HostAliases.\n192.0.2.1\tother\n"
+    assert output.decode() == f"host-1\nnameserver 10.96.0.10\n{hosts}b'ok\\n'\n"
 
 
-async def test_the_interfaces_of_a_pod_are_removed_with_it(kit: Kit, network: BridgeNetwork) -> None:
+async def test_the_interfaces_of_a_pod_are_removed_with_it(kit: RuntimeKit, network: BridgeNetwork) -> None:
     await kit.runtime.start(lambda uid: None)
-    assert links("master", network.name) == ""
-    await serve(kit, UID)
-    assert len(links("master", network.name).splitlines()) == 1
+    assert list_links("master", network.name) == ""
+    await start_web_pod(kit, UID)
+    assert len(list_links("master", network.name).splitlines()) == 1
     await kit.runtime.remove_pod(UID)
     async with asyncio.timeout(5):
         while True:
-            if links("master", network.name) == "":
+            if list_links("master", network.name) == "":
                 return
             await asyncio.sleep(0.02)
 
 
 async def test_a_restart_finds_the_existing_bridge_and_its_network(network: BridgeNetwork, tmp_path: Path) -> None:
-    again = BridgeNetwork(str(tmp_path))
-    await again.prepare()
-    assert again.addresses.network == network.addresses.network
-    await again.release(keep=True)
-    assert network.name in links()
+    restarted = BridgeNetwork(str(tmp_path))
+    await restarted.prepare()
+    assert restarted.addresses.network == network.addresses.network
+    await restarted.release(keep=True)
+    assert network.name in list_links()
 
 
 async def test_two_owners_have_separate_networks(network: BridgeNetwork) -> None:
@@ -166,4 +178,4 @@ async def test_two_owners_have_separate_networks(network: BridgeNetwork) -> None
         assert not other.addresses.network.overlaps(network.addresses.network)
     finally:
         await other.release(keep=False)
-    assert other.name not in links()
+    assert other.name not in list_links()

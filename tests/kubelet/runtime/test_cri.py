@@ -13,20 +13,20 @@ import pytest
 
 from orchestrator.kubelet.runtime.errors import ExecTimeout, RuntimeFailure
 from orchestrator.kubelet.runtime.runtime import LogOptions, RunState, SandboxConfig
-from tests.e2e.containerd import Containerd, add_image, running
+from tests.e2e.containerd import Containerd, add_image, start_containerd
 from tests.e2e.images import IMAGE
 from tests.kubelet.runtime_conformance import (
-    ANY,
-    REAL,
+    COMMON_GUARANTEES,
+    REAL_PROGRAM_GUARANTEES,
     UID,
-    Kit,
-    Promise,
+    Guarantee,
+    RuntimeKit,
     a_session_ends_with_its_program_even_if_input_is_left,
-    find,
-    run,
-    sandbox,
-    text,
-    wait_for,
+    create_sandbox,
+    find_container,
+    read_log,
+    run_container,
+    wait_for_state,
 )
 from tests.polling import wait_until
 
@@ -40,7 +40,7 @@ FOREVER = ("sh", "-c", "trap 'exit 0' TERM; echo up; while :; do sleep 0.05; don
 
 @pytest.fixture(scope="module")
 def engine(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Containerd]:
-    with running(tmp_path_factory.mktemp("containerd")) as engine:
+    with start_containerd(tmp_path_factory.mktemp("containerd")) as engine:
         yield engine
 
 
@@ -61,68 +61,74 @@ async def runtime(tmp_path: Path, socket: Path) -> AsyncIterator[CriRuntime]:
 
 
 @pytest.fixture
-def kit(runtime: CriRuntime) -> Kit:
-    return Kit(runtime, IMAGE, shell=True, run_forever=FOREVER)
+def kit(runtime: CriRuntime) -> RuntimeKit:
+    return RuntimeKit(runtime, IMAGE, shell=True, run_forever=FOREVER)
 
 
-STUCK = a_session_ends_with_its_program_even_if_input_is_left
+UNSUPPORTED_GUARANTEE = a_session_ends_with_its_program_even_if_input_is_left
 """Not kept with containerd: it stops reading a connection while one of its streams is full, and then every other time
 does not report the end."""
 
 
-@pytest.mark.parametrize("promise", [one for one in ANY + REAL if one is not STUCK], ids=lambda one: one.__name__)
-async def test_it_passes_the_conformance_suite(promise: Promise, kit: Kit) -> None:
+@pytest.mark.parametrize(
+    "promise",
+    [guarantee for guarantee in COMMON_GUARANTEES + REAL_PROGRAM_GUARANTEES if guarantee is not UNSUPPORTED_GUARANTEE],
+    ids=lambda guarantee: guarantee.__name__,
+)
+async def test_it_passes_the_conformance_suite(promise: Guarantee, kit: RuntimeKit) -> None:
     await promise(kit)
 
 
-async def test_pods_start_after_the_image_of_sandboxes_was_removed(kit: Kit, runtime: CriRuntime) -> None:
+async def test_pods_start_after_the_image_of_sandboxes_was_removed(kit: RuntimeKit, runtime: CriRuntime) -> None:
     await runtime.start(lambda uid: None)
     [name] = [name for image in await runtime.images() for name in image.names if "pause:" in name]
     await runtime.remove_image(name)
-    await sandbox(kit)
-    await wait_for(kit, await run(kit), RunState.RUNNING)
+    await create_sandbox(kit)
+    await wait_for_state(kit, await run_container(kit), RunState.RUNNING)
 
 
-async def test_a_restarted_kubelet_adopts_its_own_pods_alone(kit: Kit, tmp_path: Path, socket: Path) -> None:
+async def test_a_restarted_kubelet_adopts_its_own_pods_alone(kit: RuntimeKit, tmp_path: Path, socket: Path) -> None:
     from orchestrator.kubelet.runtime.cri.runtime import CriRuntime
 
     await kit.runtime.start(lambda uid: None)
-    await sandbox(kit)
-    container_id = await run(kit)
-    before = await wait_for(kit, container_id, RunState.RUNNING)
+    await create_sandbox(kit)
+    container_id = await run_container(kit)
+    before = await wait_for_state(kit, container_id, RunState.RUNNING)
     await kit.runtime.close()
-    told: list[str] = []
-    await kit.runtime.start(told.append)
-    assert await find(kit, container_id) == before
+    changed_uids: list[str] = []
+    await kit.runtime.start(changed_uids.append)
+    assert await find_container(kit, container_id) == before
     other = CriRuntime("somebody-else", tmp_path, socket)
     assert await other.pods() == []
     await other.close()
     await kit.runtime.kill_container(container_id)
-    await wait_until(lambda: UID in told, timeout_seconds=5)
-    await run(kit, attempt=1)
+    await wait_until(lambda: UID in changed_uids, timeout_seconds=5)
+    await run_container(kit, attempt=1)
 
 
-async def test_containers_outlive_a_runtime_that_is_killed(kit: Kit, runtime: CriRuntime, engine: Containerd) -> None:
-    async def told(is_down: bool) -> None:
+async def test_containers_outlive_a_runtime_that_is_killed(
+    kit: RuntimeKit, runtime: CriRuntime, engine: Containerd
+) -> None:
+    async def wait_for_runtime_state(is_down: bool) -> None:
         await wait_until(lambda: bool(runtime.problem) is is_down)
 
     await runtime.start(lambda uid: None)
-    await sandbox(kit)
-    container_id = await run(kit)
-    before = await wait_for(kit, container_id, RunState.RUNNING)
+    await create_sandbox(kit)
+    container_id = await run_container(kit)
+    before = await wait_for_state(kit, container_id, RunState.RUNNING)
     await asyncio.to_thread(engine.kill)
-    await told(True)
+    await wait_for_runtime_state(True)
     assert "does not answer" in runtime.problem
     await asyncio.to_thread(engine.start)
-    await told(False)
-    assert await find(kit, container_id) == before
-    await run(kit, attempt=1)
+    await wait_for_runtime_state(False)
+    assert await find_container(kit, container_id) == before
+    await run_container(kit, attempt=1)
 
 
-async def test_a_command_that_is_given_up_ends_with_what_it_started(kit: Kit) -> None:
+async def test_a_command_that_is_given_up_ends_with_what_it_started(kit: RuntimeKit) -> None:
     await kit.runtime.start(lambda uid: None)
-    await sandbox(kit)
-    container_id = await run(kit)
+    await create_sandbox(kit)
+    container_id = await run_container(kit)
     with pytest.raises(ExecTimeout):
         await kit.runtime.exec(container_id, ["sh", "-c", "sleep 61 & sleep 62"], 1)
     session = await kit.runtime.open_exec(
@@ -132,26 +138,26 @@ async def test_a_command_that_is_given_up_ends_with_what_it_started(kit: Kit) ->
         async for _ in output:
             break
     await session.close()
-    left = await kit.runtime.exec(container_id, ["sh", "-c", "cat /proc/[0-9]*/cmdline"], 10)
-    assert b"sleep\x006" not in left.output
+    remaining = await kit.runtime.exec(container_id, ["sh", "-c", "cat /proc/[0-9]*/cmdline"], 10)
+    assert b"sleep\x006" not in remaining.output
 
 
 @pytest.mark.parametrize("user", ["65532", "", "web"])
-async def test_the_user_of_the_image_decides_whether_it_is_not_root(kit: Kit, socket: Path, user: str) -> None:
+async def test_the_user_of_the_image_decides_whether_it_is_not_root(kit: RuntimeKit, socket: Path, user: str) -> None:
     kit.image = f"podium.test/user-{user or 'none'}:1"
     await add_image(socket, kit.image, User=user)
     await kit.runtime.start(lambda uid: None)
-    await sandbox(kit)
+    await create_sandbox(kit)
     if user == "65532":
-        container_id = await run(kit, "sh", "-c", "busybox id -u; busybox id -g", non_root=True, group=7)
-        await wait_for(kit, container_id, RunState.EXITED)
-        assert await text(kit, container_id, LogOptions()) == b"65532\n7\n"
+        container_id = await run_container(kit, "sh", "-c", "busybox id -u; busybox id -g", non_root=True, group=7)
+        await wait_for_state(kit, container_id, RunState.EXITED)
+        assert await read_log(kit, container_id, LogOptions()) == b"65532\n7\n"
     else:
         with pytest.raises(RuntimeFailure, match="non-numeric user" if user else "image will run as root"):
-            await run(kit, non_root=True)
+            await run_container(kit, non_root=True)
 
 
-CONFINED = """
+CONFINEMENT_SCRIPT = """
 cat /proc/self/oom_score_adj
 busybox grep -E '^(Seccomp|NoNewPrivs|CapEff):' /proc/self/status
 test -c /proc/interrupts && echo masked
@@ -161,33 +167,33 @@ exit 4
 """
 
 
-async def test_a_container_is_confined_as_configured(kit: Kit) -> None:
+async def test_a_container_is_confined_as_configured(kit: RuntimeKit) -> None:
     await kit.runtime.start(lambda uid: None)
-    await sandbox(kit)
+    await create_sandbox(kit)
     limits = {"cpu_millis": 5, "memory_bytes": 1 << 25, "oom_score": 900}
     security = {"read_only_root": True, "no_new_privileges": True, "drop_capabilities": ("ALL",)}
-    container_id = await run(kit, "sh", "-c", CONFINED, **limits, **security)
-    ended = await wait_for(kit, container_id, RunState.EXITED)
+    container_id = await run_container(kit, "sh", "-c", CONFINEMENT_SCRIPT, **limits, **security)
+    ended = await wait_for_state(kit, container_id, RunState.EXITED)
     assert (ended.exit_code, ended.message) == (4, "because\n")
-    said = (await text(kit, container_id, LogOptions())).decode().split()
-    assert said == [
+    output = (await read_log(kit, container_id, LogOptions())).decode().split()
+    assert output == [
         *("900", "CapEff:", "0000000000000000", "NoNewPrivs:", "1", "Seccomp:", "2", "masked", "read-only"),
     ]
 
 
-async def test_a_privileged_container_gets_what_the_machine_has(kit: Kit) -> None:
+async def test_a_privileged_container_gets_what_the_machine_has(kit: RuntimeKit) -> None:
     await kit.runtime.start(lambda uid: None)
     await kit.runtime.create_sandbox(SandboxConfig(UID, "default", "privileged", 0, privileged=True))
     script = "echo 1 > /proc/sys/net/ipv4/ip_forward && test -w /sys/kernel && busybox grep Seccomp: /proc/self/status"
-    container_id = await run(kit, "sh", "-c", script, privileged=True)
-    assert (await wait_for(kit, container_id, RunState.EXITED)).exit_code == 0
-    assert (await text(kit, container_id, LogOptions())).split() == [b"Seccomp:", b"0"]
+    container_id = await run_container(kit, "sh", "-c", script, privileged=True)
+    assert (await wait_for_state(kit, container_id, RunState.EXITED)).exit_code == 0
+    assert (await read_log(kit, container_id, LogOptions())).split() == [b"Seccomp:", b"0"]
 
 
-async def test_a_server_that_listens_on_localhost_alone_is_reached(runtime: CriRuntime, kit: Kit) -> None:
+async def test_a_server_that_listens_on_localhost_alone_is_reached(runtime: CriRuntime, kit: RuntimeKit) -> None:
     await runtime.start(lambda uid: None)
-    await sandbox(kit)
-    await run(kit, "/bin/busybox", "httpd", "-f", "-p", "127.0.0.1:5000", "-h", "/bin")
+    await create_sandbox(kit)
+    await run_container(kit, "/bin/busybox", "httpd", "-f", "-p", "127.0.0.1:5000", "-h", "/bin")
     received = b""
     async with asyncio.timeout(60):
         while not received:

@@ -33,22 +33,22 @@ def folders(tmp_path: Path) -> CniFolders:
 def test_a_runtime_without_a_network_gets_one(folders: CniFolders) -> None:
     assert write_configuration(folders)
     written = json.loads((folders.configuration / CONFIG_FILE).read_text())
-    assert [one["type"] for one in written["plugins"]] == ["bridge", "portmap"]
+    assert [plugin["type"] for plugin in written["plugins"]] == ["bridge", "portmap"]
     assert len(written["plugins"][0]["bridge"]) <= 15
     assert not write_configuration(folders)
     assert [file.name for file in folders.configuration.iterdir()] == [CONFIG_FILE]
 
 
-def ranges_of(folders: CniFolders) -> list[Any]:
-    found: list[Any] = json.loads((folders.configuration / CONFIG_FILE).read_text())["plugins"][0]["ipam"]["ranges"]
-    return found
+def read_ipam_ranges(folders: CniFolders) -> list[Any]:
+    ranges: list[Any] = json.loads((folders.configuration / CONFIG_FILE).read_text())["plugins"][0]["ipam"]["ranges"]
+    return ranges
 
 
 def test_its_own_configuration_gets_the_second_family_once(folders: CniFolders) -> None:
     assert write_configuration(folders)
-    [first] = ranges_of(folders)
+    [first] = read_ipam_ranges(folders)
     assert write_configuration(folders, IPv6Network("fd00:1::/64"))
-    assert ranges_of(folders) == [first, [{"subnet": "fd00:1::/64"}]]
+    assert read_ipam_ranges(folders) == [first, [{"subnet": "fd00:1::/64"}]]
     addresses = json.loads((folders.configuration / CONFIG_FILE).read_text())["plugins"][0]["ipam"]
     assert addresses["routes"] == [{"dst": "0.0.0.0/0"}, {"dst": "::/0"}]
     assert not write_configuration(folders, IPv6Network("fd00:1::/64"))
@@ -70,8 +70,8 @@ def test_missing_plugins_are_named(folders: CniFolders) -> None:
 
 
 def test_the_directories_are_those_of_the_runtime() -> None:
-    told = {"config": json.dumps({"cni": {"binDir": "/usr/lib/cni", "confDir": "/etc/own"}})}
-    assert read_cni_folders(told) == (Path("/etc/own"), (Path("/usr/lib/cni"),))
+    runtime_info = {"config": json.dumps({"cni": {"binDir": "/usr/lib/cni", "confDir": "/etc/own"}})}
+    assert read_cni_folders(runtime_info) == (Path("/etc/own"), (Path("/usr/lib/cni"),))
     usual = (Path("/etc/cni/net.d"), (Path("/usr/lib/cni"), Path("/opt/cni/bin")))
     assert read_cni_folders({}) == read_cni_folders({"config": "[crio]"}) == usual
 

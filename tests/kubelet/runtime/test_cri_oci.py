@@ -16,11 +16,11 @@ CONFIG = b'{"architecture": "amd64"}'
 LAYERS = {"one/layer.tar": b"first layer", "two/layer.tar": gzip.compress(b"second layer")}
 
 
-def saved() -> bytes:
+def build_saved_archive() -> bytes:
     """As an engine saves an image whose last layer equals its first."""
 
-    listed = [{"Config": "config.json", "RepoTags": ["web:1"], "Layers": [*LAYERS, "three/layer.tar"]}]
-    files = {"manifest.json": json.dumps(listed).encode(), "config.json": CONFIG, **LAYERS}
+    manifest = [{"Config": "config.json", "RepoTags": ["web:1"], "Layers": [*LAYERS, "three/layer.tar"]}]
+    files = {"manifest.json": json.dumps(manifest).encode(), "config.json": CONFIG, **LAYERS}
     buffer = io.BytesIO()
     with tarfile.open(fileobj=buffer, mode="w") as tar:
         for name, content in files.items():
@@ -33,7 +33,9 @@ def saved() -> bytes:
     return buffer.getvalue()
 
 
-@pytest.mark.parametrize("archive", [saved(), gzip.compress(saved())], ids=["plain", "compressed"])
+@pytest.mark.parametrize(
+    "archive", [build_saved_archive(), gzip.compress(build_saved_archive())], ids=["plain", "compressed"]
+)
 def test_an_archive_of_docker_save_is_read(archive: bytes) -> None:
     with tarfile.open(fileobj=decompress_archive(io.BytesIO(archive), io.BytesIO())) as tar:
         [image] = read_archive_images(tar)
@@ -52,7 +54,7 @@ def test_an_archive_of_docker_save_is_read(archive: bytes) -> None:
 def test_the_manifest_of_an_image_names_its_parts() -> None:
     image = single_layer_image(b"a tree", "arm64", {"Entrypoint": ["/pause"]})
     manifest = json.loads(image.manifest.open().read())
-    assert [manifest["config"]["digest"], *(one["digest"] for one in manifest["layers"])] == [
+    assert [manifest["config"]["digest"], *(layer["digest"] for layer in manifest["layers"])] == [
         part.digest for part in image.parts
     ]
     config = json.loads(image.parts[0].open().read())

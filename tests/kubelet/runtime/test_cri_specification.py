@@ -23,24 +23,29 @@ pytest.importorskip("google.protobuf")
 
 from orchestrator.kubelet.runtime.cri import api_pb2 as api
 from orchestrator.kubelet.runtime.cri.containerd import manages_cgroups
-from orchestrator.kubelet.runtime.cri.specification import MASKED_PATHS, OWNER_LABEL, container_config, sandbox_config
-from orchestrator.kubelet.runtime.cri.streaming import exit_status
+from orchestrator.kubelet.runtime.cri.specification import (
+    MASKED_PATHS,
+    OWNER_LABEL,
+    build_container_config,
+    build_sandbox_config,
+)
+from orchestrator.kubelet.runtime.cri.streaming import parse_exit_status
 from orchestrator.kubelet.runtime.cri.support import GROUPS_POLICY, support_for_features
 
 
 def sandbox(**fields: Any) -> api.SandboxConfig:
-    return sandbox_config("me", SandboxConfig("uid-1", "shop", "web", 2, **fields), "/logs")
+    return build_sandbox_config("me", SandboxConfig("uid-1", "shop", "web", 2, **fields), "/logs")
 
 
-def container(made: api.SandboxConfig, target: str = "", **fields: Any) -> api.ContainerConfig:
+def container(sandbox_request: api.SandboxConfig, target: str = "", **fields: Any) -> api.ContainerConfig:
     config = ContainerConfig("app", 3, "web:1", "sha256:abc", **fields)
-    return container_config(made, config, message_file="/m", seccomp_file="/s.json", target=target)
+    return build_container_config(sandbox_request, config, message_file="/m", seccomp_file="/s.json", target=target)
 
 
 def test_a_container_gets_its_devices_and_the_policy_for_its_groups() -> None:
-    made = container(sandbox(), devices=(Device("/dev/loop0", "/dev/data", "rw"),), only_these_groups=True)
-    assert made.devices == [api.Device(container_path="/dev/data", host_path="/dev/loop0", permissions="rw")]
-    assert made.linux.security_context.supplemental_groups_policy == api.STRICT
+    request = container(sandbox(), devices=(Device("/dev/loop0", "/dev/data", "rw"),), only_these_groups=True)
+    assert request.devices == [api.Device(container_path="/dev/data", host_path="/dev/loop0", permissions="rw")]
+    assert request.linux.security_context.supplemental_groups_policy == api.STRICT
     assert container(sandbox()).linux.security_context.supplemental_groups_policy == api.MERGE
 
 
@@ -63,14 +68,14 @@ def test_pods_are_limited_together_where_containerd_manages_control_groups(confi
 def test_a_sandbox_has_the_names_and_ports_of_its_pod() -> None:
     ports = (HostPort(8080, 80, "UDP", "192.0.2.1"),)
     names = {"hostname": "own", "domain": "db.example", "full_hostname": True}
-    made = sandbox(labels={"app": "web", OWNER_LABEL: "forged"}, ports=ports, **names)
-    assert (made.metadata.name, made.metadata.attempt, made.hostname) == ("web", 2, "own.db.example")
-    assert (made.labels[OWNER_LABEL], made.labels["app"], made.labels["io.kubernetes.pod.uid"]) == (
+    request = sandbox(labels={"app": "web", OWNER_LABEL: "forged"}, ports=ports, **names)
+    assert (request.metadata.name, request.metadata.attempt, request.hostname) == ("web", 2, "own.db.example")
+    assert (request.labels[OWNER_LABEL], request.labels["app"], request.labels["io.kubernetes.pod.uid"]) == (
         "me",
         "web",
         "uid-1",
     )
-    [port] = made.port_mappings
+    [port] = request.port_mappings
     assert (port.protocol, port.container_port, port.host_port, port.host_ip) == (api.UDP, 80, 8080, "192.0.2.1")
 
 
@@ -95,19 +100,19 @@ def test_a_container_is_confined_unless_it_is_privileged() -> None:
 
 
 def test_mounts_and_the_file_of_the_termination_message() -> None:
-    made = container(sandbox(), mounts=(Mount("/a", "/b", True, "rslave"),), termination_message_path="/end")
-    assert [(one.host_path, one.container_path, one.readonly, one.propagation) for one in made.mounts] == [
+    request = container(sandbox(), mounts=(Mount("/a", "/b", True, "rslave"),), termination_message_path="/end")
+    assert [(mount.host_path, mount.container_path, mount.readonly, mount.propagation) for mount in request.mounts] == [
         ("/a", "/b", True, api.HOST_TO_CONTAINER),
         ("/m", "/end", False, api.PRIVATE),
     ]
 
 
 def test_the_end_of_a_session_has_the_exit_status() -> None:
-    assert exit_status(b'{"status": "Success"}') == 0
+    assert parse_exit_status(b'{"status": "Success"}') == 0
     causes = [{"reason": "ExitCode", "message": "7"}]
     failed = {"status": "Failure", "reason": "NonZeroExitCode", "details": {"causes": causes}}
-    assert exit_status(json.dumps(failed).encode()) == 7
+    assert parse_exit_status(json.dumps(failed).encode()) == 7
     with pytest.raises(RuntimeFailure, match="no such program"):
-        exit_status(b'{"status": "Failure", "message": "no such program"}')
+        parse_exit_status(b'{"status": "Failure", "message": "no such program"}')
     with pytest.raises(RuntimeFailure, match="without a result"):
-        exit_status(b"")
+        parse_exit_status(b"")

@@ -18,12 +18,12 @@ def manifest(digest: str, architecture: str, system: str = "linux") -> dict[str,
 
 
 def test_the_manifest_for_the_machine_is_chosen() -> None:
-    found = [
+    manifests = [
         {"digest": "attestation"},
         manifest("w", "amd64", "windows"),
         manifest("a", "amd64"),
         manifest("b", "arm64"),
     ]
-    assert (choose_platform_manifest(found, "x86_64"), choose_platform_manifest(found, "aarch64")) == ("a", "b")
+    assert (choose_platform_manifest(manifests, "x86_64"), choose_platform_manifest(manifests, "aarch64")) == ("a", "b")
     with pytest.raises(RuntimeFailure, match="no files for linux/riscv64"):
-        choose_platform_manifest(found, "riscv64")
+        choose_platform_manifest(manifests, "riscv64")

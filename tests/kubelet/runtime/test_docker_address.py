@@ -11,7 +11,7 @@ import pytest
 from orchestrator.kubelet.runtime.docker.address import DEFAULT_SOCKET, EngineAddress, find_address
 
 
-def context(home: Path, name: str, host: str, *, current: bool = True) -> None:
+def write_docker_context(home: Path, name: str, host: str, *, current: bool = True) -> None:
     folder = home / ".docker" / "contexts" / "meta" / hashlib.sha256(name.encode()).hexdigest()
     folder.mkdir(parents=True)
     (folder / "meta.json").write_text(json.dumps({"Name": name, "Endpoints": {"docker": {"Host": host}}}))
@@ -24,7 +24,7 @@ def test_without_any_setting_it_is_the_usual_socket(tmp_path: Path) -> None:
 
 
 def test_docker_host_wins_over_the_current_context(tmp_path: Path) -> None:
-    context(tmp_path, "rootless", "unix:///run/user/1000/docker.sock")
+    write_docker_context(tmp_path, "rootless", "unix:///run/user/1000/docker.sock")
     home = {"HOME": str(tmp_path)}
     assert find_address(home) == EngineAddress("unix:///run/user/1000/docker.sock", "rootless")
     assert find_address(home | {"DOCKER_HOST": "unix:///other.sock"}) == EngineAddress("unix:///other.sock")

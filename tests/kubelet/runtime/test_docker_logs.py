@@ -16,25 +16,25 @@ from tests.kubelet.runtime.test_log_entries import frame
 START = 1_800_000_000
 
 
-class Response:
+class FakeResponse:
     def __init__(self):
         self.content = self
-        self.pieces = asyncio.Queue()
+        self.chunks = asyncio.Queue()
         self._ended = False
 
     def at_eof(self):
         return self._ended
 
     async def readany(self):
-        piece = await self.pieces.get()
-        self._ended = not piece
-        return piece
+        chunk = await self.chunks.get()
+        self._ended = not chunk
+        return chunk
 
     def close(self):
         pass
 
 
-class Engine:
+class FakeLogEngine:
     """The log requests of an engine with one container."""
 
     def __init__(self):
@@ -51,7 +51,7 @@ class Engine:
         time = datetime.fromtimestamp(START + second, UTC).strftime("%Y-%m-%dT%H:%M:%S.%f000Z ").encode()
         self.entries.append((START + second, frame(time + text, stream)))
         for response in self.followers:
-            response.pieces.put_nowait(self.entries[-1][1])
+            response.chunks.put_nowait(self.entries[-1][1])
 
     def stall(self):
         self.stalled += self.followers
@@ -59,30 +59,30 @@ class Engine:
 
     def end(self):
         for response in self.followers + self.stalled:
-            response.pieces.put_nowait(b"")
+            response.chunks.put_nowait(b"")
 
     @contextlib.asynccontextmanager
     async def _query(self, path, params, timeout):
         self.requests += 1
-        response = Response()
+        response = FakeResponse()
         first = 0 if params["tail"] == "all" else max(len(self.entries) - int(params["tail"]), 0)
         for time, data in self.entries[first:]:
             if time >= float(params.get("since", 0)):
-                response.pieces.put_nowait(data)
+                response.chunks.put_nowait(data)
         if params["follow"]:
             self.followers.append(response)
         else:
-            response.pieces.put_nowait(b"")
+            response.chunks.put_nowait(b"")
         yield response
 
 
-async def follow(engine, **options):
+async def follow_log(engine, **options):
     """Start to follow. Returns the text so far, and the task."""
     text = bytearray()
 
     async def read():
-        async for piece in read_log(engine, "one", LogOptions(follow=True, **options)):
-            text.extend(piece)
+        async for chunk in read_log(engine, "one", LogOptions(follow=True, **options)):
+            text.extend(chunk)
 
     task = asyncio.create_task(read())
     await asyncio.sleep(0.1)
@@ -91,10 +91,10 @@ async def follow(engine, **options):
 
 @pytest.mark.parametrize(("tail", "before"), [(None, b"a\nb\n"), (1, b"b\n"), (0, b"")])
 async def test_each_entry_comes_once_after_the_engine_has_stalled(tail, before):
-    engine = Engine()
+    engine = FakeLogEngine()
     engine.write(0.1, b"a\n", 2)
     engine.write(0.2, b"b\n")
-    text, task = await follow(engine, tail_lines=tail)
+    text, task = await follow_log(engine, tail_lines=tail)
     engine.write(0.5, b"long ")
     engine.stall()
     engine.write(0.5, b"long ")
@@ -110,8 +110,8 @@ async def test_each_entry_comes_once_after_the_engine_has_stalled(tail, before):
 
 @pytest.mark.parametrize("tail", [None, 0])
 async def test_the_rest_is_read_when_the_container_ends_during_a_stall(tail):
-    engine = Engine()
-    text, task = await follow(engine, tail_lines=tail, stream="Stderr", timestamps=True)
+    engine = FakeLogEngine()
+    text, task = await follow_log(engine, tail_lines=tail, stream="Stderr", timestamps=True)
     engine.stall()
     engine.write(1, b"out\n")
     engine.write(2, b"last words\n", 2)
@@ -121,9 +121,9 @@ async def test_the_rest_is_read_when_the_container_ends_during_a_stall(tail):
 
 
 async def test_a_silent_log_costs_two_requests_a_minute():
-    engine = Engine()
+    engine = FakeLogEngine()
     engine.write(0, b"a\n")
-    text, task = await follow(engine)
+    text, task = await follow_log(engine)
     await asyncio.sleep(60)
     engine.requests = 0
     await asyncio.sleep(600)
@@ -133,10 +133,10 @@ async def test_a_silent_log_costs_two_requests_a_minute():
 
 
 async def test_an_error_message_of_the_engine_is_passed_on():
-    engine = Engine()
+    engine = FakeLogEngine()
     engine.write(0, b"a\n")
-    text, task = await follow(engine)
-    engine.followers[0].pieces.put_nowait(frame(b"Error grabbing logs: unexpected EOF\n", 3))
+    text, task = await follow_log(engine)
+    engine.followers[0].chunks.put_nowait(frame(b"Error grabbing logs: unexpected EOF\n", 3))
     engine.end()
     await task
     assert text == b"a\nError grabbing logs: unexpected EOF\n"

@@ -23,8 +23,8 @@ def frame(text: bytes, stream: int = 1) -> bytes:
 def test_frames_are_entries_however_they_arrive(size: int) -> None:
     data = frame(TIME + b" one\n") + frame(TIME + b" two\n", 2)
     entries = LogEntryParser(tty=False, timestamps=True)
-    found = [entry for at in range(0, len(data), size) for entry in entries.feed(data[at : at + size])]
-    assert found == [LogEntry(1, TIME, b"one\n"), LogEntry(2, TIME, b"two\n")]
+    parsed = [entry for offset in range(0, len(data), size) for entry in entries.feed(data[offset : offset + size])]
+    assert parsed == [LogEntry(1, TIME, b"one\n"), LogEntry(2, TIME, b"two\n")]
 
 
 @pytest.mark.parametrize("size", [1, 1000, 100_000])
@@ -32,8 +32,8 @@ def test_the_output_of_a_terminal_is_split_where_the_engine_split_it(size: int) 
     part, rest = b"x" * ENTRY_BYTES, b"y z\r\n"
     data = b"".join(TIME + b" " + text for text in (part, rest, b"$ "))
     entries = LogEntryParser(tty=True, timestamps=True)
-    found = [entry for at in range(0, len(data), size) for entry in entries.feed(data[at : at + size])]
-    assert [*found, *entries.flush()] == [LogEntry(1, TIME, text) for text in (part, rest, b"$ ")]
+    parsed = [entry for offset in range(0, len(data), size) for entry in entries.feed(data[offset : offset + size])]
+    assert [*parsed, *entries.flush()] == [LogEntry(1, TIME, text) for text in (part, rest, b"$ ")]
 
 
 def test_a_line_of_several_entries_has_one_timestamp() -> None:
@@ -44,8 +44,8 @@ def test_a_line_of_several_entries_has_one_timestamp() -> None:
         LogEntry(1, TIME, b"b\n"),
         LogEntry(1, TIME, b"c\n"),
     )
-    shown = [lines.format_entry(entry) for entry in entries]
-    assert shown == [TIME + b" a", TIME + b" err\n", b"b\n", TIME + b" c\n"]
+    formatted = [lines.format_entry(entry) for entry in entries]
+    assert formatted == [TIME + b" a", TIME + b" err\n", b"b\n", TIME + b" c\n"]
 
 
 def test_the_entries_of_the_last_lines_are_counted() -> None:

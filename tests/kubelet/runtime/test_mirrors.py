@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from orchestrator.kubelet.runtime.docker.mirrors import full_name, mirror_names
+from orchestrator.kubelet.runtime.docker.mirrors import mirror_names, qualify_image_name
 
 
 @pytest.mark.parametrize(
@@ -19,7 +19,7 @@ from orchestrator.kubelet.runtime.docker.mirrors import full_name, mirror_names
     ],
 )
 def test_a_name_is_completed(image: str, full: str) -> None:
-    assert full_name(image) == full
+    assert qualify_image_name(image) == full
 
 
 def test_mirrors_keep_the_path_of_the_image() -> None:

@@ -14,7 +14,7 @@ from orchestrator.kubelet.runtime.docker.pod_network import (
     skip_duplicate_address_detection,
 )
 from orchestrator.kubelet.runtime.docker.resolv_conf import add_resolv_conf_mount, write_resolv_conf
-from orchestrator.kubelet.runtime.docker.specification import sandbox_spec
+from orchestrator.kubelet.runtime.docker.specification import build_sandbox_spec
 from orchestrator.kubelet.runtime.runtime import ContainerConfig, Mount, SandboxConfig
 
 NETWORK = DockerNetwork("podium-abc", "pdabc", ipaddress.IPv4Network("10.240.16.0/20"))
@@ -23,25 +23,25 @@ CONTAINER = ContainerConfig("c", 0, "nginx", "sha256:1")
 
 
 def test_the_network_has_the_range_and_the_bridge_of_the_cluster() -> None:
-    made = network_spec(NETWORK, 20)
-    assert made["IPAM"] == {"Config": [{"Subnet": "10.240.16.0/20", "Gateway": "10.240.16.1"}]}
-    assert made["Options"] == {"com.docker.network.bridge.name": "pdabc"}
+    spec = network_spec(NETWORK, 20)
+    assert spec["IPAM"] == {"Config": [{"Subnet": "10.240.16.0/20", "Gateway": "10.240.16.1"}]}
+    assert spec["Options"] == {"com.docker.network.bridge.name": "pdabc"}
 
 
 def test_it_has_a_range_of_each_family_in_clusters_with_two() -> None:
-    made = network_spec(NETWORK._replace(ipv6=ipaddress.IPv6Network("fd00:1::/64")), 28)
-    assert made["EnableIPv6"]
-    assert made["IPAM"]["Config"][1] == {"Subnet": "fd00:1::/64", "Gateway": "fd00:1::1"}
-    assert made["Options"]["com.docker.network.bridge.gateway_mode_ipv6"] == "nat-unprotected"
+    spec = network_spec(NETWORK._replace(ipv6=ipaddress.IPv6Network("fd00:1::/64")), 28)
+    assert spec["EnableIPv6"]
+    assert spec["IPAM"]["Config"][1] == {"Subnet": "fd00:1::/64", "Gateway": "fd00:1::1"}
+    assert spec["Options"]["com.docker.network.bridge.gateway_mode_ipv6"] == "nat-unprotected"
     assert "EnableIPv6" not in network_spec(NETWORK, 28)
 
 
-class Address(dict[str, int]):
+class FakeAddress(dict[str, int]):
     def get_attr(self, name: str) -> str:
         return "fd00:1::1"
 
 
-class Netlink:
+class FakeNetlink:
     def __init__(self, flags: int) -> None:
         self.flags = flags
         self.calls: list[tuple[str, int]] = []
@@ -49,8 +49,8 @@ class Netlink:
     def link_lookup(self, ifname: str) -> list[int]:
         return [7]
 
-    def get_addr(self, family: int, index: int) -> list[Address]:
-        return [Address(flags=self.flags)]
+    def get_addr(self, family: int, index: int) -> list[FakeAddress]:
+        return [FakeAddress(flags=self.flags)]
 
     def addr(self, verb: str, flags: int = 0, **place: object) -> None:
         self.calls.append((verb, flags))
@@ -58,27 +58,27 @@ class Netlink:
 
 def test_the_bridge_has_its_address_before_the_first_pod() -> None:
     for flags, calls in ((0x80, []), (0x80 | TENTATIVE, [("del", 0), ("add", 2)])):
-        netlink = Netlink(flags)
+        netlink = FakeNetlink(flags)
         skip_duplicate_address_detection(netlink, "pdabc", ipaddress.IPv6Network("fd00:1::/64"))
         assert netlink.calls == calls
 
 
-def test_newer_engines_are_told_to_let_other_machines_in() -> None:
+def test_newer_engines_are_configured_to_let_other_machines_in() -> None:
     assert network_spec(NETWORK, 28)["Options"]["com.docker.network.bridge.gateway_mode_ipv4"] == "nat-unprotected"
 
 
 def test_pods_join_it_unless_they_have_the_network_of_the_node() -> None:
-    assert sandbox_spec("owner", POD, "podium-abc")["HostConfig"]["NetworkMode"] == "podium-abc"
+    assert build_sandbox_spec("owner", POD, "podium-abc")["HostConfig"]["NetworkMode"] == "podium-abc"
     of_node = msgspec.structs.replace(POD, host_network=True)
-    assert sandbox_spec("owner", of_node, "podium-abc")["HostConfig"]["NetworkMode"] == "host"
-    assert "NetworkMode" not in sandbox_spec("owner", POD)["HostConfig"]
+    assert build_sandbox_spec("owner", of_node, "podium-abc")["HostConfig"]["NetworkMode"] == "host"
+    assert "NetworkMode" not in build_sandbox_spec("owner", POD)["HostConfig"]
 
 
 def test_containers_see_the_name_servers_of_the_pod(tmp_path: Path) -> None:
     assert add_resolv_conf_mount(CONTAINER, tmp_path) is CONTAINER
     write_resolv_conf(tmp_path, POD)
     mounts = add_resolv_conf_mount(CONTAINER, tmp_path).mounts
-    assert [one.target for one in mounts] == ["/etc/resolv.conf"]
+    assert [mount.target for mount in mounts] == ["/etc/resolv.conf"]
     assert Path(mounts[0].source).read_text() == "nameserver 10.96.0.10\nsearch default.svc\n"
     own = msgspec.structs.replace(CONTAINER, mounts=(Mount("/mine", "/etc/resolv.conf"),))
     assert add_resolv_conf_mount(own, tmp_path) is own

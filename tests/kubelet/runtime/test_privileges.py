@@ -16,37 +16,39 @@ from orchestrator.kubelet.runtime.docker.privileges import (
 from orchestrator.kubelet.runtime.errors import RuntimeFailure
 from orchestrator.kubelet.runtime.runtime import ExecResult
 
-EVERY = (1 << len(CAPABILITIES)) - 1
+ALL_CAPABILITIES_MASK = (1 << len(CAPABILITIES)) - 1
 
 
 @pytest.mark.parametrize(
     ("held", "expected"),
     [
-        (EVERY, ()),
+        (ALL_CAPABILITIES_MASK, ()),
         (0x1FFFEFFFFFF, ("SYS_RESOURCE",)),
-        (EVERY & ~(1 << 0 | 1 << 21 | 1 << 37), ("CHOWN", "SYS_ADMIN", "AUDIT_READ")),
+        (ALL_CAPABILITIES_MASK & ~(1 << 0 | 1 << 21 | 1 << 37), ("CHOWN", "SYS_ADMIN", "AUDIT_READ")),
     ],
 )
 def test_capabilities_are_named_by_their_number(held: int, expected: tuple[str, ...]) -> None:
     assert missing_capabilities(held) == expected
 
 
-def host(**fields: Any) -> dict[str, Any]:
+def host_config(**fields: Any) -> dict[str, Any]:
     return {"Privileged": False, "CapAdd": [], "CapDrop": [], "Binds": ["/data:/data"], **fields}
 
 
 def test_an_engine_that_lacks_nothing_gets_the_same_settings() -> None:
-    assert drop_withheld_capabilities(host(Privileged=True), ()) == host(Privileged=True)
+    assert drop_withheld_capabilities(host_config(Privileged=True), ()) == host_config(Privileged=True)
 
 
 def test_all_capabilities_are_all_that_there_are() -> None:
-    made = drop_withheld_capabilities(host(CapAdd=["ALL"], CapDrop=["CHOWN"]), ("SYS_RESOURCE",))
-    assert made == host(CapAdd=["ALL"], CapDrop=["CHOWN", "SYS_RESOURCE"])
+    restricted = drop_withheld_capabilities(host_config(CapAdd=["ALL"], CapDrop=["CHOWN"]), ("SYS_RESOURCE",))
+    assert restricted == host_config(CapAdd=["ALL"], CapDrop=["CHOWN", "SYS_RESOURCE"])
 
 
 def test_a_mount_of_the_user_at_sys_stays() -> None:
-    made = drop_withheld_capabilities(host(Privileged=True, Binds=["/elsewhere:/sys:ro"]), ("SYS_RESOURCE",))
-    assert made["Binds"] == ["/elsewhere:/sys:ro"]
+    restricted = drop_withheld_capabilities(
+        host_config(Privileged=True, Binds=["/elsewhere:/sys:ro"]), ("SYS_RESOURCE",)
+    )
+    assert restricted["Binds"] == ["/elsewhere:/sys:ro"]
 
 
 @pytest.mark.parametrize(
@@ -56,12 +58,12 @@ def test_a_mount_of_the_user_at_sys_stays() -> None:
 async def test_only_an_engine_that_lacks_a_capability_gets_other_settings(
     error: str, privileged: bool, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    async def run_tool(docker: Any, command: list[str], **named: Any) -> ExecResult:
-        if error and "Privileged" in named["host"]:
+    async def run_tool(docker: Any, command: list[str], **kwargs: Any) -> ExecResult:
+        if error and "Privileged" in kwargs["host"]:
             raise RuntimeFailure("ToolFailed", error)
         return ExecResult(0, b"000001fffeffffff\n")
 
     monkeypatch.setattr(privileges, "run_tool", run_tool)
-    found = await CapabilityLimits().restrict_host_config(None, host(Privileged=True))  # type: ignore[arg-type]
-    assert found["Privileged"] is privileged
-    assert found["CapDrop"] == ([] if privileged else ["SYS_RESOURCE"])
+    restricted = await CapabilityLimits().restrict_host_config(None, host_config(Privileged=True))  # type: ignore[arg-type]
+    assert restricted["Privileged"] is privileged
+    assert restricted["CapDrop"] == ([] if privileged else ["SYS_RESOURCE"])

@@ -7,7 +7,7 @@ from typing import Any
 
 import pytest
 
-from orchestrator.cluster.host.ports import free_port
+from orchestrator.cluster.host.ports import find_free_port
 from orchestrator.cluster.network.dual_stack import has_ipv6
 from orchestrator.kubelet.runtime.errors import RuntimeFailure
 from orchestrator.kubelet.runtime.process.host_ports import HostPortForwarder
@@ -17,7 +17,7 @@ from orchestrator.kubelet.runtime.runtime import HostPort
 pytestmark = pytest.mark.real_loop
 
 
-class Datagrams(asyncio.DatagramProtocol):
+class DatagramRecorder(asyncio.DatagramProtocol):
     """Collects datagrams and, with ``echo``, sends them back."""
 
     def __init__(self, *, echo: bool) -> None:
@@ -36,16 +36,19 @@ class Datagrams(asyncio.DatagramProtocol):
 
 async def test_udp_replies_reach_their_clients() -> None:
     loop = asyncio.get_running_loop()
-    server, _ = await loop.create_datagram_endpoint(lambda: Datagrams(echo=True), local_addr=("127.0.0.1", 0))
-    front = ("127.0.0.1", free_port())
-    relay = UdpRelay(front, server.get_extra_info("sockname"))
+    server, _ = await loop.create_datagram_endpoint(lambda: DatagramRecorder(echo=True), local_addr=("127.0.0.1", 0))
+    frontend = ("127.0.0.1", find_free_port())
+    relay = UdpRelay(frontend, server.get_extra_info("sockname"))
     await relay.open()
-    clients = [await loop.create_datagram_endpoint(lambda: Datagrams(echo=False), remote_addr=front) for _ in range(2)]
+    clients = [
+        await loop.create_datagram_endpoint(lambda: DatagramRecorder(echo=False), remote_addr=frontend)
+        for _ in range(2)
+    ]
     for number, (transport, _) in enumerate(clients):
         transport.sendto(b"from %d" % number)
     async with asyncio.timeout(5):
-        assert [await one.received.get() for _, one in clients] == [b"FROM 0", b"FROM 1"]
-    for transport in (server, *(one for one, _ in clients)):
+        assert [await protocol.received.get() for _, protocol in clients] == [b"FROM 0", b"FROM 1"]
+    for transport in (server, *(endpoint for endpoint, _ in clients)):
         transport.close()
     relay.close()
 
@@ -61,8 +64,10 @@ async def test_a_port_that_is_in_use_is_an_error_that_names_it() -> None:
 @pytest.mark.skipif(not has_ipv6(), reason="IPv6 is disabled")
 @pytest.mark.parametrize("protocol", ["TCP", "UDP"])
 async def test_a_pod_may_have_a_host_port_at_all_addresses_of_each_ip_family(protocol: str) -> None:
-    ports, number = HostPortForwarder(shared=False), free_port()
-    await ports.open("uid", ["127.0.0.2"], tuple(HostPort(number, 80, protocol, each) for each in ("0.0.0.0", "::")))
+    ports, number = HostPortForwarder(shared=False), find_free_port()
+    await ports.open(
+        "uid", ["127.0.0.2"], tuple(HostPort(number, 80, protocol, address) for address in ("0.0.0.0", "::"))
+    )
     ports.close_all()
 
 
@@ -72,7 +77,7 @@ async def test_a_host_port_of_ipv6_leads_to_a_program_that_listens_by_ipv4_alone
         writer.write(b"hello")
         writer.close()
 
-    ports, number = HostPortForwarder(shared=False), free_port()
+    ports, number = HostPortForwarder(shared=False), find_free_port()
     async with await asyncio.start_server(greet, "127.0.0.1", 0) as server:
         container_port = server.sockets[0].getsockname()[1]
         await ports.open("uid", ["127.0.0.1", "::1"], (HostPort(number, container_port, "TCP", "::1"),))

@@ -6,7 +6,12 @@ from typing import Any
 
 import pytest
 
-from orchestrator.kubelet.runtime.docker.specification import EngineSpec, JoinedNamespaces, container_spec, sandbox_spec
+from orchestrator.kubelet.runtime.docker.specification import (
+    EngineSpec,
+    JoinedNamespaces,
+    build_container_spec,
+    build_sandbox_spec,
+)
 from orchestrator.kubelet.runtime.runtime import (
     Confinement,
     ContainerConfig,
@@ -18,19 +23,19 @@ from orchestrator.kubelet.runtime.runtime import (
 
 
 def sandbox(**fields: Any) -> EngineSpec:
-    return sandbox_spec("owner", SandboxConfig("uid", "default", "web", 0, **fields))
+    return build_sandbox_spec("owner", SandboxConfig("uid", "default", "web", 0, **fields))
 
 
 def container(image_user: str = "", target: str = "", **fields: Any) -> EngineSpec:
     config = ContainerConfig("app", 0, "image", "sha", **fields)
     pod = SandboxConfig("uid", "default", "web", 0)
-    return container_spec("owner", pod, config, JoinedNamespaces("S", target), "/message", image_user=image_user)
+    return build_container_spec("owner", pod, config, JoinedNamespaces("S", target), "/message", image_user=image_user)
 
 
 def test_host_ports_are_published_by_the_sandbox() -> None:
-    made = sandbox(ports=(HostPort(8080, 80), HostPort(8081, 80, "TCP", "127.0.0.1"), HostPort(53, 53, "UDP")))
-    assert made["ExposedPorts"] == {"80/tcp": {}, "53/udp": {}}
-    assert made["HostConfig"]["PortBindings"] == {
+    spec = sandbox(ports=(HostPort(8080, 80), HostPort(8081, 80, "TCP", "127.0.0.1"), HostPort(53, 53, "UDP")))
+    assert spec["ExposedPorts"] == {"80/tcp": {}, "53/udp": {}}
+    assert spec["HostConfig"]["PortBindings"] == {
         "80/tcp": [{"HostIp": "", "HostPort": "8080"}, {"HostIp": "127.0.0.1", "HostPort": "8081"}],
         "53/udp": [{"HostIp": "", "HostPort": "53"}],
     }

@@ -12,14 +12,14 @@ from orchestrator.kubelet.streaming.dialing import connect_to_pod
 pytestmark = pytest.mark.real_loop
 
 
-async def hello(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
+async def send_hello(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
     writer.write(b"hello")
     writer.close()
 
 
 @pytest.mark.parametrize("address", ["127.0.0.1", "127.0.0.3"])
 async def test_a_server_is_reached_on_localhost_or_on_the_address_of_the_pod(address: str) -> None:
-    async with await asyncio.start_server(hello, address, 0) as server:
+    async with await asyncio.start_server(send_hello, address, 0) as server:
         port = server.sockets[0].getsockname()[1]
         reader, writer = await connect_to_pod("127.0.0.3", port, os.getpid())
         assert await reader.read() == b"hello"
@@ -27,7 +27,7 @@ async def test_a_server_is_reached_on_localhost_or_on_the_address_of_the_pod(add
 
 
 async def test_without_a_server_the_connection_is_refused() -> None:
-    async with await asyncio.start_server(hello, "127.0.0.1", 0) as server:
+    async with await asyncio.start_server(send_hello, "127.0.0.1", 0) as server:
         port = server.sockets[0].getsockname()[1]
     with pytest.raises(ConnectionRefusedError):
         await connect_to_pod("127.0.0.3", port, os.getpid())

@@ -20,6 +20,8 @@ from orchestrator.kubelet.volumes.access import VolumeAccess, read_volume_access
         ({"fsGroupChangePolicy": "OnRootMismatch"}, [{}], VolumeAccess(on_mismatch=True)),
     ],
 )
-def test_readers(pod: dict[str, Any], containers: list[dict[str, Any]], expected: VolumeAccess) -> None:
-    spec = {"securityContext": pod, "containers": [{"securityContext": one} for one in containers]}
+def test_volume_access_follows_the_security_contexts(
+    pod: dict[str, Any], containers: list[dict[str, Any]], expected: VolumeAccess
+) -> None:
+    spec = {"securityContext": pod, "containers": [{"securityContext": context} for context in containers]}
     assert read_volume_access(spec) == expected

@@ -8,12 +8,12 @@ from pathlib import Path
 from orchestrator.kubelet.volumes.atomic import PayloadFile, write_atomically
 
 
-def files(**contents: str) -> dict[str, PayloadFile]:
+def make_payload(**contents: str) -> dict[str, PayloadFile]:
     return {name: PayloadFile(text.encode(), 0o640) for name, text in contents.items()}
 
 
 def test_files_are_read_through_the_data_link(tmp_path: Path) -> None:
-    assert write_atomically(tmp_path, files(key="one") | {"deep/er": PayloadFile(b"two", 0o600)})
+    assert write_atomically(tmp_path, make_payload(key="one") | {"deep/er": PayloadFile(b"two", 0o600)})
     assert (tmp_path / "key").read_text() == "one"
     assert (tmp_path / "deep" / "er").read_text() == "two"
     assert os.readlink(tmp_path / "key") == "..data/key"
@@ -21,14 +21,14 @@ def test_files_are_read_through_the_data_link(tmp_path: Path) -> None:
 
 
 def test_nothing_is_written_when_nothing_changed(tmp_path: Path) -> None:
-    write_atomically(tmp_path, files(key="one"))
-    assert not write_atomically(tmp_path, files(key="one"))
+    write_atomically(tmp_path, make_payload(key="one"))
+    assert not write_atomically(tmp_path, make_payload(key="one"))
 
 
 def test_a_change_replaces_all_files_at_once(tmp_path: Path) -> None:
-    write_atomically(tmp_path, files(old="1", kept="1"))
+    write_atomically(tmp_path, make_payload(old="1", kept="1"))
     before = os.readlink(tmp_path / "..data")
-    assert write_atomically(tmp_path, files(kept="2", new="2"))
+    assert write_atomically(tmp_path, make_payload(kept="2", new="2"))
     assert sorted(path.name for path in tmp_path.iterdir() if not path.name.startswith("..")) == ["kept", "new"]
     assert (tmp_path / "kept").read_text() == "2"
     assert not (tmp_path / before).exists()

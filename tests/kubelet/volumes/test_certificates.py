@@ -28,7 +28,7 @@ SOURCE = {"signerName": "example.com/one", "keyType": "ED25519", "userAnnotation
 CHAIN = "-----BEGIN CERTIFICATE-----\nYQ==\n-----END CERTIFICATE-----\n"
 
 
-class Steps:
+class InstantClock:
     """A clock that advances only by sleeping, at once: keys are made in a thread, which a simulated loop has not."""
 
     def __init__(self) -> None:
@@ -45,10 +45,10 @@ class Steps:
         await asyncio.sleep(0)
 
 
-class Signer:
+class SignerHarness:
     """The kubelet's certificates, and the requests that their signer sees."""
 
-    def __init__(self, client: Client, clock: Steps) -> None:
+    def __init__(self, client: Client, clock: InstantClock) -> None:
         self.client, self.clock = client, clock
         self.certificates = PodCertificates(client, clock)
         self.pod = view(manifest(container(), uid="u1"))
@@ -59,27 +59,29 @@ class Signer:
     async def requests(self) -> list[dict[str, Any]]:
         return (await self.client.list(PODCERTIFICATEREQUESTS)).objects()
 
-    async def answer(self, status: dict[str, Any]) -> None:
+    async def set_request_status(self, status: dict[str, Any]) -> None:
         """Set the status of the request that has none."""
-        [last] = [each["metadata"] for each in await self.requests() if not each.get("status")]
+        [metadata] = [request["metadata"] for request in await self.requests() if not request.get("status")]
         await self.client.patch(
-            PODCERTIFICATEREQUESTS, last["name"], last["namespace"], {"status": status}, subresource="status"
+            PODCERTIFICATEREQUESTS, metadata["name"], metadata["namespace"], {"status": status}, subresource="status"
         )
 
     async def issue(self) -> None:
-        await self.answer({"certificateChain": f"a comment\n{CHAIN}", "beginRefreshAt": "2026-01-02T00:00:00Z"})
+        await self.set_request_status(
+            {"certificateChain": f"a comment\n{CHAIN}", "beginRefreshAt": "2026-01-02T00:00:00Z"}
+        )
 
 
 @pytest.fixture
-async def signer() -> AsyncIterator[Signer]:
+async def signer() -> AsyncIterator[SignerHarness]:
     async with System() as system:
         client = Client(MailboxTransport(await system.spawn(FakeApi), Identity("node")))
         await client.create(NODES, {"metadata": {"name": "node-1"}})
         await client.create(SERVICEACCOUNTS, {"metadata": {"name": "default", "namespace": "default"}})
-        yield Signer(client, Steps())
+        yield SignerHarness(client, InstantClock())
 
 
-async def test_a_pod_waits_for_its_certificate_with_one_request(signer: Signer) -> None:
+async def test_a_pod_waits_for_its_certificate_with_one_request(signer: SignerHarness) -> None:
     for _ in range(2):
         with pytest.raises(RuntimeFailure, match="is not issued yet"):
             await signer.credential()
@@ -87,13 +89,13 @@ async def test_a_pod_waits_for_its_certificate_with_one_request(signer: Signer) 
     assert request["spec"]["unverifiedUserAnnotations"] == {"a/b": "c"}
     assert (request["spec"]["podUID"], request["spec"]["nodeName"]) == ("u1", "node-1")
     await signer.issue()
-    found = await signer.credential()
-    assert found.chain.decode() == CHAIN
+    credential = await signer.credential()
+    assert credential.chain.decode() == CHAIN
     proof = x509.load_der_x509_csr(base64.b64decode(request["spec"]["stubPKCS10Request"]))
-    assert load_pem_private_key(found.key, None).public_key() == proof.public_key()
+    assert load_pem_private_key(credential.key, None).public_key() == proof.public_key()
 
 
-async def test_a_renewal_keeps_the_old_certificate_until_the_new_one_is_issued(signer: Signer) -> None:
+async def test_a_renewal_keeps_the_old_certificate_until_the_new_one_is_issued(signer: SignerHarness) -> None:
     with pytest.raises(RuntimeFailure):
         await signer.credential()
     await signer.issue()
@@ -106,10 +108,12 @@ async def test_a_renewal_keeps_the_old_certificate_until_the_new_one_is_issued(s
     assert (await signer.credential()).key != first.key
 
 
-async def test_a_refused_request_fails_the_mount(signer: Signer) -> None:
+async def test_a_refused_request_fails_the_mount(signer: SignerHarness) -> None:
     with pytest.raises(RuntimeFailure):
         await signer.credential()
-    await signer.answer({"conditions": [{"type": "Denied", "status": "True", "reason": "No", "message": "not you"}]})
+    await signer.set_request_status(
+        {"conditions": [{"type": "Denied", "status": "True", "reason": "No", "message": "not you"}]}
+    )
     with pytest.raises(RuntimeFailure, match='was denied, reason="No", not you'):
         await signer.credential()
 

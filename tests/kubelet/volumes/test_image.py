@@ -15,7 +15,7 @@ from orchestrator.kubelet.volumes.removal import remove_directory
 pytestmark = pytest.mark.real_loop
 
 
-class Unpacker:
+class FakeImageRuntime:
     """A runtime with images that hold one file."""
 
     name = "fake"
@@ -31,16 +31,16 @@ class Unpacker:
         (folder / "model").write_text(image_id)
 
 
-async def logins(image: str) -> Logins:
+async def get_empty_logins(image: str) -> Logins:
     return Logins()
 
 
 async def test_pods_share_the_files_of_an_image_until_the_last_is_gone(tmp_path: Path) -> None:
-    runtime: Any = Unpacker()
+    runtime: Any = FakeImageRuntime()
     volumes = ImageVolumes(runtime, tmp_path / "images", tmp_path / "volumes", remove_directory)
     links = [tmp_path / "volumes" / uid / "volumes" / "data" for uid in ("one", "two")]
     for link in (*links, *links):
-        await volumes.prepare(link, {"reference": "a"}, logins)
+        await volumes.prepare(link, {"reference": "a"}, get_empty_logins)
         assert (link / "model").read_text() == "sha256:a"
     assert runtime.unpacked == ["sha256:a"]
     links[0].unlink()
@@ -51,11 +51,11 @@ async def test_pods_share_the_files_of_an_image_until_the_last_is_gone(tmp_path:
     assert list((tmp_path / "images").iterdir()) == []
 
 
-async def test_a_runtime_without_them_says_so(tmp_path: Path) -> None:
-    class Plain:
+async def test_a_runtime_without_image_volumes_says_so(tmp_path: Path) -> None:
+    class PlainRuntime:
         name = "plain"
 
-    runtime: Any = Plain()
+    runtime: Any = PlainRuntime()
     volumes = ImageVolumes(runtime, tmp_path / "images", tmp_path / "volumes", remove_directory)
     with pytest.raises(RuntimeFailure, match="the plain runtime has no image volumes"):
-        await volumes.prepare(tmp_path / "volumes" / "data", {"reference": "a"}, logins)
+        await volumes.prepare(tmp_path / "volumes" / "data", {"reference": "a"}, get_empty_logins)

@@ -36,7 +36,7 @@ def test_a_file_with_two_names_counts_once(tmp_path: Path) -> None:
     assert measure_disk_usage(tmp_path) < 16 * 1024
 
 
-class Disk:
+class FakeDiskRuntime:
     """A runtime with containers that have written 2 MiB each."""
 
     async def disk_bytes(self, container_id: str) -> int:
@@ -44,12 +44,12 @@ class Disk:
 
 
 async def test_a_container_above_its_limit_of_ephemeral_storage_is_named() -> None:
-    def limited(name: str, amount: str) -> dict[str, Any]:
+    def limited_container(name: str, amount: str) -> dict[str, Any]:
         return container(name, resources={"limits": {"ephemeral-storage": amount}})
 
-    wanted = pod(container("free"), limited("wide", "2Mi"), limited("narrow", "1Mi"))
-    seen = observed(running("free"), running("wide"), running("narrow"))
+    desired_pod = pod(container("free"), limited_container("wide", "2Mi"), limited_container("narrow", "1Mi"))
+    observed_pod = observed(running("free"), running("wide"), running("narrow"))
     expected = 'Container narrow exceeded its local ephemeral storage limit "1Mi". '
-    assert await check_storage_limits(wanted, seen, Disk(), None) == expected
-    assert await check_storage_limits(wanted, observed(), Disk(), None) == ""
-    assert await check_storage_limits(wanted, seen, object(), None) == ""
+    assert await check_storage_limits(desired_pod, observed_pod, FakeDiskRuntime(), None) == expected
+    assert await check_storage_limits(desired_pod, observed(), FakeDiskRuntime(), None) == ""
+    assert await check_storage_limits(desired_pod, observed_pod, object(), None) == ""

@@ -12,17 +12,17 @@ from orchestrator.kubelet.runtime.errors import RuntimeFailure
 from orchestrator.kubelet.volumes import memory
 from orchestrator.kubelet.volumes.memory import create_memory_volume, memory_volume_size, release_memory_volumes
 
-PLACE = PodPlacement("node-1", "127.0.0.1", "", 1000, 1024**3)
+PLACEMENT = PodPlacement("node-1", "127.0.0.1", "", 1000, 1024**3)
 
 
 @pytest.mark.parametrize(("limit", "size"), [(None, 1024**3), ("10Mi", 10 * 1024**2), ("5Gi", 1024**3)])
 def test_the_size_is_limited_by_volume_and_node(limit: str | None, size: int) -> None:
-    assert memory_volume_size({"medium": "Memory", "sizeLimit": limit}, PLACE) == size
+    assert memory_volume_size({"medium": "Memory", "sizeLimit": limit}, PLACEMENT) == size
 
 
 def test_huge_pages_are_refused() -> None:
     with pytest.raises(RuntimeFailure, match="medium HugePages-2Mi are not supported"):
-        memory_volume_size({"medium": "HugePages-2Mi"}, PLACE)
+        memory_volume_size({"medium": "HugePages-2Mi"}, PLACEMENT)
 
 
 def test_without_the_permission_to_mount_the_volume_is_in_shared_memory(

@@ -14,11 +14,11 @@ pytestmark = pytest.mark.real_loop
 
 
 async def test_a_mount_that_does_not_answer_is_asked_once(tmp_path: Path) -> None:
-    answer, asked = threading.Event(), []
+    unblock, calls = threading.Event(), []
 
     def hang() -> bool:
-        asked.append(1)
-        return answer.wait(20)
+        calls.append(1)
+        return unblock.wait(20)
 
     with pytest.raises(RuntimeFailure, match="does not answer"):
         await run_with_timeout(tmp_path, hang, 0.05)
@@ -26,9 +26,9 @@ async def test_a_mount_that_does_not_answer_is_asked_once(tmp_path: Path) -> Non
     with pytest.raises(RuntimeFailure, match="does not answer"):
         await run_with_timeout(tmp_path, hang, 20)
     assert time.monotonic() - began < 10
-    assert asked == [1]
+    assert calls == [1]
     assert await run_with_timeout(tmp_path / "other", os.getpid) == os.getpid()
-    answer.set()
+    unblock.set()
 
 
 async def test_a_missing_mount_point_is_named(tmp_path: Path) -> None:

@@ -11,16 +11,16 @@ from orchestrator.kubelet.volumes.nfs import NfsExport, NfsVolumes, parse_export
 pytestmark = pytest.mark.real_loop
 
 
-class Programs:
-    """Records commands; ``answers`` has the results of the first ones."""
+class FakeProgramRunner:
+    """Records commands; ``results`` has the results of the first commands."""
 
-    def __init__(self, *answers: tuple[int, str]) -> None:
+    def __init__(self, *results: tuple[int, str]) -> None:
         self.commands: list[tuple[str, ...]] = []
-        self.answers = list(answers)
+        self.results = list(results)
 
     async def __call__(self, *command: str, seconds: float) -> tuple[int, str]:
         self.commands.append(command)
-        return self.answers.pop(0) if self.answers else (0, "")
+        return self.results.pop(0) if self.results else (0, "")
 
 
 @pytest.mark.parametrize(
@@ -37,7 +37,7 @@ def test_an_export_is_named_as_mount_expects(export: NfsExport, device: str, opt
 
 
 async def test_an_export_is_mounted_with_its_options(tmp_path: Path) -> None:
-    programs = Programs()
+    programs = FakeProgramRunner()
     await NfsVolumes(KubeletRoot(tmp_path), programs).prepare("u1", "data", NfsExport("files", "/a", ("hard", "ro")))
     folder = tmp_path / "kubelet/pods/u1/volumes/kubernetes.io~nfs/data"
     assert programs.commands == [("mount", "-t", "nfs", "-o", "hard,ro", "files:/a", str(folder))]
@@ -45,13 +45,13 @@ async def test_an_export_is_mounted_with_its_options(tmp_path: Path) -> None:
 
 
 async def test_a_failed_mount_says_what_mount_said(tmp_path: Path) -> None:
-    volumes = NfsVolumes(KubeletRoot(tmp_path), Programs((32, "access denied by server")))
+    volumes = NfsVolumes(KubeletRoot(tmp_path), FakeProgramRunner((32, "access denied by server")))
     with pytest.raises(RuntimeFailure, match="mount of files:/a failed: access denied by server"):
         await volumes.prepare("u1", "data", NfsExport("files", "/a"))
 
 
 async def test_the_folders_of_a_pod_that_ended_are_removed(tmp_path: Path) -> None:
-    volumes = NfsVolumes(KubeletRoot(tmp_path), Programs())
+    volumes = NfsVolumes(KubeletRoot(tmp_path), FakeProgramRunner())
     await volumes.prepare("u1", "data", NfsExport("files", "/a"))
     await volumes.release("u1")
     assert not (tmp_path / "kubelet/pods/u1").exists()

@@ -27,28 +27,28 @@ def volume(tmp_path: Path) -> Path:
     return root
 
 
-def found(path: Path) -> tuple[int, str]:
+def read_group_and_mode(path: Path) -> tuple[int, str]:
     status = path.stat()
     return status.st_gid, oct(status.st_mode & 0o7777)
 
 
 def test_a_writable_volume_lets_the_group_write_and_inherit(volume: Path) -> None:
     apply_fs_group(volume, GROUP, read_only=False)
-    assert found(volume) == (GROUP, "0o2775")
-    assert found(volume / "folder") == (GROUP, "0o2770")
-    assert found(volume / "folder" / "file") == (GROUP, "0o660")
+    assert read_group_and_mode(volume) == (GROUP, "0o2775")
+    assert read_group_and_mode(volume / "folder") == (GROUP, "0o2770")
+    assert read_group_and_mode(volume / "folder" / "file") == (GROUP, "0o660")
 
 
 def test_a_read_only_volume_lets_the_group_read(volume: Path) -> None:
     apply_fs_group(volume, GROUP, read_only=True)
-    assert found(volume / "folder") == (GROUP, "0o2750")
-    assert found(volume / "folder" / "file") == (GROUP, "0o440")
+    assert read_group_and_mode(volume / "folder") == (GROUP, "0o2750")
+    assert read_group_and_mode(volume / "folder" / "file") == (GROUP, "0o440")
 
 
 def test_the_target_of_a_link_stays_as_it_is(volume: Path, tmp_path: Path) -> None:
-    before = found(tmp_path / "outside")
+    before = read_group_and_mode(tmp_path / "outside")
     apply_fs_group(volume, GROUP, read_only=False)
-    assert found(tmp_path / "outside") == before
+    assert read_group_and_mode(tmp_path / "outside") == before
 
 
 def test_a_volume_is_recognized_by_its_root(volume: Path) -> None:
@@ -63,14 +63,14 @@ def test_a_volume_is_recognized_by_its_root(volume: Path) -> None:
 def test_without_permission_others_get_what_the_group_should_have(
     volume: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    def refused(*words: object, **named: object) -> None:
+    def deny_chown(*args: object, **kwargs: object) -> None:
         raise PermissionError
 
-    monkeypatch.setattr(os, "chown", refused)
+    monkeypatch.setattr(os, "chown", deny_chown)
     apply_fs_group(volume, GROUP, read_only=False)
-    assert found(volume / "folder")[1] == "0o2777"
-    assert found(volume / "folder" / "file")[1] == "0o666"
+    assert read_group_and_mode(volume / "folder")[1] == "0o2777"
+    assert read_group_and_mode(volume / "folder" / "file")[1] == "0o666"
     (volume / "token").write_text("")
     (volume / "token").chmod(0o600)
     set_file_owner(volume / "token", 1001)
-    assert found(volume / "token")[1] == "0o606"
+    assert read_group_and_mode(volume / "token")[1] == "0o606"

@@ -12,9 +12,9 @@ from orchestrator.kubelet.volumes.sub_path import resolve_sub_path
 
 def test_missing_directories_get_the_mode_of_the_volume(tmp_path: Path) -> None:
     tmp_path.chmod(0o777)
-    made = resolve_sub_path(tmp_path, "data/main")
-    assert made == tmp_path / "data" / "main"
-    assert [oct(one.stat().st_mode & 0o777) for one in (made, made.parent)] == ["0o777", "0o777"]
+    created = resolve_sub_path(tmp_path, "data/main")
+    assert created == tmp_path / "data" / "main"
+    assert [oct(directory.stat().st_mode & 0o777) for directory in (created, created.parent)] == ["0o777", "0o777"]
 
 
 def test_an_existing_file_is_found_through_links_of_the_volume(tmp_path: Path) -> None:

@@ -13,7 +13,7 @@ Object = dict[str, Any]
 
 def pem(*contents: str) -> str:
     blocks = [base64.b64encode(content.encode()).decode() for content in contents]
-    return "".join(f"-----BEGIN CERTIFICATE-----\n{one}\n-----END CERTIFICATE-----\n" for one in blocks)
+    return "".join(f"-----BEGIN CERTIFICATE-----\n{block}\n-----END CERTIFICATE-----\n" for block in blocks)
 
 
 def bundle(name: str, signer: str, text: str, **labels: str) -> Object:
@@ -51,7 +51,7 @@ def test_a_pod_waits_for_a_bundle_that_it_needs(source: Object, why: str) -> Non
 
 
 def test_long_certificates_have_lines_of_64_characters() -> None:
-    [found] = {
+    [line_length] = {
         len(line) for line in collect_trust_anchors({"name": "l"}, [bundle("l", "", pem("x" * 96))]).splitlines()[1:-1]
     }
-    assert found == 64
+    assert line_length == 64

@@ -22,7 +22,7 @@ from tests.kubelet.pod_builders import container, manifest, view
 pytestmark = pytest.mark.real_loop
 
 GROUP = 4711 if os.geteuid() == 0 else os.getegid()
-PLACE = PodPlacement("node-1", "127.0.0.1", "", 1000, 1, 1)
+PLACEMENT = PodPlacement("node-1", "127.0.0.1", "", 1000, 1, 1)
 PROVISIONED = {"metadata": {"name": "v", "annotations": {"pv.kubernetes.io/provisioned-by": "podium.io/local"}}}
 CLAIM = {"name": "data", "persistentVolumeClaim": {"claimName": "c"}}
 
@@ -37,7 +37,7 @@ class VolumeHarness(FakeApiHarness):
     async def prepare(self, *volumes: dict[str, Any], uid: str = "u1", **security: Any) -> None:
         self.pod = view(manifest(container(), uid=uid))
         self.spec = {"containers": [{}], "volumes": list(volumes), "securityContext": security}
-        await self.volumes.prepare(self.pod, self.spec, PLACE)
+        await self.volumes.prepare(self.pod, self.spec, PLACEMENT)
 
     async def mode(self, name: str, file: str = "") -> tuple[str, int]:
         status = (await self.volumes.find_path(self.pod, self.spec, name) / file).stat()

@@ -15,50 +15,53 @@ from orchestrator.network.dns.zone import Zone, parse_service
 DOMAIN = "cluster.local"
 
 
-def external(name: str, target: str) -> Zone:
+def zone_with_external_name(name: str, target: str) -> Zone:
     zone = Zone()
     zone.put_service(parse_service("default", name, {"type": "ExternalName", "externalName": target}))
     return zone
 
 
-async def resolved(zone: Zone, name: str, asked: list[str], kind: str = "A") -> list[str]:
-    async def ask(packed: bytes) -> bytes:
+async def resolve_with_aliases(zone: Zone, name: str, upstream_queries: list[str], kind: str = "A") -> list[str]:
+    async def query_upstream(packed: bytes) -> bytes:
         query = DNSRecord.parse(packed)
-        asked.append(str(query.q.qname))
+        upstream_queries.append(str(query.q.qname))
         reply = query.reply()
         reply.add_answer(RR(query.q.qname, QTYPE.A, rdata=A("192.0.2.7")))
         return bytes(reply.pack())
 
     reply = resolve_query(DNSRecord.question(f"{name}.default.svc.{DOMAIN}", kind), zone, DOMAIN)
     assert reply is not None
-    await follow_cnames(reply, zone, DOMAIN, ask)
+    await follow_cnames(reply, zone, DOMAIN, query_upstream)
     return [str(record.rdata) for record in reply.rr]
 
 
 async def test_a_name_outside_is_asked_for_upstream() -> None:
-    asked: list[str] = []
-    assert await resolved(external("db", "db.example.com"), "db", asked) == ["db.example.com.", "192.0.2.7"]
-    assert asked == ["db.example.com."]
+    upstream_queries: list[str] = []
+    assert await resolve_with_aliases(zone_with_external_name("db", "db.example.com"), "db", upstream_queries) == [
+        "db.example.com.",
+        "192.0.2.7",
+    ]
+    assert upstream_queries == ["db.example.com."]
 
 
 async def test_a_name_in_the_cluster_is_found_there() -> None:
-    zone = external("db", f"real.default.svc.{DOMAIN}")
+    zone = zone_with_external_name("db", f"real.default.svc.{DOMAIN}")
     zone.put_service(parse_service("default", "real", {"clusterIP": "10.96.0.7", "clusterIPs": ["10.96.0.7"]}))
-    asked: list[str] = []
-    assert (await resolved(zone, "db", asked))[-1] == "10.96.0.7"
-    assert asked == []
+    upstream_queries: list[str] = []
+    assert (await resolve_with_aliases(zone, "db", upstream_queries))[-1] == "10.96.0.7"
+    assert upstream_queries == []
 
 
 async def test_a_circle_of_aliases_ends() -> None:
-    zone = external("one", f"two.default.svc.{DOMAIN}")
+    zone = zone_with_external_name("one", f"two.default.svc.{DOMAIN}")
     zone.put_service(
         parse_service("default", "two", {"type": "ExternalName", "externalName": f"one.default.svc.{DOMAIN}"})
     )
-    assert len(await resolved(zone, "one", [])) < 20
+    assert len(await resolve_with_aliases(zone, "one", [])) < 20
 
 
 def test_only_questions_for_addresses_need_the_end_of_the_chain() -> None:
-    zone = external("db", "db.example.com")
+    zone = zone_with_external_name("db", "db.example.com")
     reply = resolve_query(DNSRecord.question(f"db.default.svc.{DOMAIN}", "CNAME"), zone, DOMAIN)
     assert reply is not None
     assert unresolved_cname(reply) == ""
@@ -67,26 +70,28 @@ def test_only_questions_for_addresses_need_the_end_of_the_chain() -> None:
 @pytest.mark.real_loop
 async def test_a_reply_that_fits_no_datagram_is_fetched_over_tcp() -> None:
     query = DNSRecord.question("large.example.com", "A")
-    whole = query.reply()
+    full_reply = query.reply()
     for number in range(100):
-        whole.add_answer(RR("large.example.com", QTYPE.A, rdata=A(f"192.0.2.{number}")))
+        full_reply.add_answer(RR("large.example.com", QTYPE.A, rdata=A(f"192.0.2.{number}")))
 
-    class Server(asyncio.DatagramProtocol):
+    class TruncatingServer(asyncio.DatagramProtocol):
         def connection_made(self, transport: asyncio.BaseTransport) -> None:
             self.transport = transport
 
         def datagram_received(self, data: bytes, addr: tuple[str, int]) -> None:
-            self.transport.sendto(whole.truncate().pack(), addr)  # type: ignore[attr-defined]
+            self.transport.sendto(full_reply.truncate().pack(), addr)  # type: ignore[attr-defined]
 
     async def serve(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
         await reader.readexactly(int.from_bytes(await reader.readexactly(2), "big"))
-        packed = whole.pack()
+        packed = full_reply.pack()
         writer.write(len(packed).to_bytes(2, "big") + packed)
         writer.close()
 
     stream = await asyncio.start_server(serve, "127.0.0.1", 0)
     port = stream.sockets[0].getsockname()[1]
-    datagrams, _ = await asyncio.get_running_loop().create_datagram_endpoint(Server, local_addr=("127.0.0.1", port))
+    datagrams, _ = await asyncio.get_running_loop().create_datagram_endpoint(
+        TruncatingServer, local_addr=("127.0.0.1", port)
+    )
     try:
         upstream = UpstreamResolver([f"127.0.0.1:{port}"])
         short = await upstream.forward_query(query.pack())

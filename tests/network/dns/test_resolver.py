@@ -33,7 +33,7 @@ def zone() -> Zone:
     return zone
 
 
-def ask(zone: Zone, name: str, kind: str = "A") -> tuple[str, list[str]] | None:
+def look_up(zone: Zone, name: str, kind: str = "A") -> tuple[str, list[str]] | None:
     reply = resolve_query(DNSRecord.question(name, kind), zone, DOMAIN)
     return None if reply is None else (RCODE[reply.header.rcode], [str(record.rdata) for record in reply.rr])
 
@@ -66,7 +66,7 @@ def ask(zone: Zone, name: str, kind: str = "A") -> tuple[str, list[str]] | None:
     ],
 )  # fmt: skip
 def test_names_in_the_cluster_have_their_records(zone: Zone, name: str, kind: str, expected: list[str]) -> None:
-    assert ask(zone, name, kind) == ("NOERROR", expected)
+    assert look_up(zone, name, kind) == ("NOERROR", expected)
 
 
 @pytest.mark.parametrize(
@@ -83,7 +83,7 @@ def test_names_in_the_cluster_have_their_records(zone: Zone, name: str, kind: st
     ],
 )
 def test_an_unknown_name_in_the_cluster_is_nxdomain(zone: Zone, name: str) -> None:
-    assert ask(zone, name) == ("NXDOMAIN", [])
+    assert look_up(zone, name) == ("NXDOMAIN", [])
 
 
 def test_an_empty_reply_has_the_soa_record(zone: Zone) -> None:
@@ -94,24 +94,24 @@ def test_an_empty_reply_has_the_soa_record(zone: Zone) -> None:
 
 @pytest.mark.parametrize("name", ["example.com", "notcluster.local", "1.0.168.192.in-addr.arpa"])
 def test_names_outside_the_cluster_are_forwarded(zone: Zone, name: str) -> None:
-    assert ask(zone, name) is None
+    assert look_up(zone, name) is None
 
 
 def test_the_names_of_a_removed_service_are_removed(zone: Zone) -> None:
     for name in ("web", "db", "out", "both", "pair"):
         zone.drop_service("default", name)
-    assert ask(zone, "default.svc.cluster.local") == ("NXDOMAIN", [])
-    assert ask(zone, "7.0.96.10.in-addr.arpa", "PTR") is None
+    assert look_up(zone, "default.svc.cluster.local") == ("NXDOMAIN", [])
+    assert look_up(zone, "7.0.96.10.in-addr.arpa", "PTR") is None
 
 
 def test_unready_addresses_are_published_if_the_service_wants_it(zone: Zone) -> None:
     zone.put_service(parse_service("default", "db", {"clusterIP": "None", "publishNotReadyAddresses": True}))
-    assert ask(zone, "db-1.db.default.svc.cluster.local") == ("NOERROR", ["10.1.0.2"])
+    assert look_up(zone, "db-1.db.default.svc.cluster.local") == ("NOERROR", ["10.1.0.2"])
 
 
 def test_endpoints_without_conditions_are_ready() -> None:
-    made = parse_endpoints({"ports": [{"port": 1}], "endpoints": [{"addresses": ["10.0.0.1"]}]})
-    assert made == (ZoneEndpoint("10.0.0.1", "", True, (ZonePort("", "TCP", 1),)),)
+    endpoints = parse_endpoints({"ports": [{"port": 1}], "endpoints": [{"addresses": ["10.0.0.1"]}]})
+    assert endpoints == (ZoneEndpoint("10.0.0.1", "", True, (ZonePort("", "TCP", 1),)),)
 
 
 def test_a_reply_too_large_for_udp_is_truncated(zone: Zone) -> None:

@@ -31,10 +31,10 @@ def test_only_pages_of_named_origins_may_use_a_response(origin: str, allowed: bo
 
 
 def test_a_preflight_request_learns_what_is_allowed() -> None:
-    asked = CIMultiDict({"origin": "https://a.test", "access-control-request-method": "PUT"})
-    assert is_preflight("OPTIONS", asked)
-    assert not is_preflight("GET", asked)
-    assert preflight_response_headers(CORS, asked) == {
+    request_headers = CIMultiDict({"origin": "https://a.test", "access-control-request-method": "PUT"})
+    assert is_preflight("OPTIONS", request_headers)
+    assert not is_preflight("GET", request_headers)
+    assert preflight_response_headers(CORS, request_headers) == {
         "Access-Control-Allow-Origin": "https://a.test",
         "Vary": "Origin",
         "Access-Control-Allow-Methods": "GET, PUT",
@@ -42,15 +42,15 @@ def test_a_preflight_request_learns_what_is_allowed() -> None:
     }
 
 
-def test_wildcards_are_answered_with_what_was_asked_for() -> None:
-    every = {"allowOrigins": ["*"], "allowMethods": ["*"], "allowHeaders": ["*"], "allowCredentials": True}
-    asked = {
+def test_wildcards_are_answered_with_the_requested_values() -> None:
+    allow_all = {"allowOrigins": ["*"], "allowMethods": ["*"], "allowHeaders": ["*"], "allowCredentials": True}
+    request_headers = {
         "Origin": "https://a.test",
         "Access-Control-Request-Method": "PUT",
         "Access-Control-Request-Headers": "x-one, x-two",
     }
-    answer = preflight_response_headers(every, asked)
-    assert answer["Access-Control-Allow-Origin"] == "https://a.test"
-    assert answer["Access-Control-Allow-Methods"] == "PUT"
-    assert answer["Access-Control-Allow-Headers"] == "x-one, x-two"
-    assert answer["Access-Control-Allow-Credentials"] == "true"
+    response_headers = preflight_response_headers(allow_all, request_headers)
+    assert response_headers["Access-Control-Allow-Origin"] == "https://a.test"
+    assert response_headers["Access-Control-Allow-Methods"] == "PUT"
+    assert response_headers["Access-Control-Allow-Headers"] == "x-one, x-two"
+    assert response_headers["Access-Control-Allow-Credentials"] == "true"

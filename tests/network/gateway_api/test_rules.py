@@ -19,14 +19,14 @@ from orchestrator.network.gateway_api.matching import (
     grpc_match_to_http,
 )
 from orchestrator.network.gateway_api.servers import build_service_and_slices, service_name
-from orchestrator.network.gateway_api.status import gateway_status, route_status
+from orchestrator.network.gateway_api.status import build_gateway_status, build_route_status
 
 SERVICES = {"apps/web": [80], "apps/api": [80], "other/web": [80]}
 LABELS = {"apps": {"team": "a"}, "other": {"team": "b"}}
 NOW = 1_767_225_600.0
 
 
-def facts(*grants: Object) -> ClusterInfo:
+def cluster_info(*grants: Object) -> ClusterInfo:
     def service(namespace: str, name: str) -> Object | None:
         ports = SERVICES.get(f"{namespace}/{name}")
         return None if ports is None else {"spec": {"ports": [{"port": port} for port in ports]}}
@@ -43,8 +43,8 @@ def grant(kind: str, to: str) -> Object:
     return {"metadata": {"namespace": "other"}, "spec": {"from": [source], "to": [{"group": "", "kind": to}]}}
 
 
-def listener(name: str = "http", port: int = 80, protocol: str = "HTTP", **more: Any) -> Object:
-    return {"name": name, "port": port, "protocol": protocol, **more}
+def listener(name: str = "http", port: int = 80, protocol: str = "HTTP", **fields: Any) -> Object:
+    return {"name": name, "port": port, "protocol": protocol, **fields}
 
 
 def gateway(*listeners: Object, **spec: Any) -> Object:
@@ -57,29 +57,35 @@ def route(*rules: Object, name: str = "shop", namespace: str = "apps", hosts: tu
     return {"kind": "HTTPRoute", "metadata": metadata, "spec": {"hostnames": list(hosts), "rules": list(rules)}}
 
 
-def to(name: str, **more: Any) -> Object:
+def rule_to(name: str, **match: Any) -> Object:
     """A rule that leads everything that matches to a Service."""
-    matches = {"matches": [more]} if more else {}
+    matches = {"matches": [match]} if match else {}
     return {"backendRefs": [{"name": name, "port": 80}], **matches}
 
 
-def joined(of: Object, into: Object, parent: Object | None = None, known: ClusterInfo | None = None) -> RouteAttachment:
-    known = known or facts()
-    return attach_route(of, parent or {"name": "front"}, into, validate_listeners(into, known), known)
+def attach(
+    http_route: Object, parent_gateway: Object, parent: Object | None = None, info: ClusterInfo | None = None
+) -> RouteAttachment:
+    info = info or cluster_info()
+    return attach_route(
+        http_route, parent or {"name": "front"}, parent_gateway, validate_listeners(parent_gateway, info), info
+    )
 
 
-def conditions(found: list[Object]) -> dict[str, tuple[str, str]]:
-    return {one["type"]: (one["status"], one["reason"]) for one in found}
+def conditions_by_type(conditions: list[Object]) -> dict[str, tuple[str, str]]:
+    return {condition["type"]: (condition["status"], condition["reason"]) for condition in conditions}
 
 
-def reasons(into: Object, known: ClusterInfo | None = None) -> dict[str, tuple[str, str]]:
+def listener_conditions(parent_gateway: Object, info: ClusterInfo | None = None) -> dict[str, tuple[str, str]]:
     """The conditions of the first listener."""
-    status = gateway_status(into, validate_listeners(into, known or facts()), {}, ["10.0.0.1"], NOW)
-    return conditions(status["listeners"][0]["conditions"])
+    status = build_gateway_status(
+        parent_gateway, validate_listeners(parent_gateway, info or cluster_info()), {}, ["10.0.0.1"], NOW
+    )
+    return conditions_by_type(status["listeners"][0]["conditions"])
 
 
-def tls(name: str, **more: str) -> Object:
-    return {"tls": {"certificateRefs": [{"name": name, **more}]}}
+def tls(name: str, **fields: str) -> Object:
+    return {"tls": {"certificateRefs": [{"name": name, **fields}]}}
 
 
 @pytest.mark.parametrize(
@@ -96,13 +102,15 @@ def tls(name: str, **more: str) -> Object:
     ],
 )
 def test_a_listener_says_what_is_wrong(one: Object, type: str, wanted: tuple[str, str]) -> None:
-    assert reasons(gateway(one))[type] == wanted
+    assert listener_conditions(gateway(one))[type] == wanted
 
 
 def test_a_grant_opens_the_secrets_of_another_namespace() -> None:
     secure = listener(protocol="HTTPS", **tls("good", namespace="other"))
-    assert reasons(gateway(secure), facts(grant("Gateway", "Secret")))["ResolvedRefs"][0] == "True"
-    assert reasons(gateway(secure), facts(grant("HTTPRoute", "Secret")))["ResolvedRefs"][0] == "False"
+    assert listener_conditions(gateway(secure), cluster_info(grant("Gateway", "Secret")))["ResolvedRefs"][0] == "True"
+    assert (
+        listener_conditions(gateway(secure), cluster_info(grant("HTTPRoute", "Secret")))["ResolvedRefs"][0] == "False"
+    )
 
 
 @pytest.mark.parametrize(
@@ -115,29 +123,39 @@ def test_a_grant_opens_the_secrets_of_another_namespace() -> None:
     ],
 )
 def test_two_listeners_of_a_port_need_different_hostnames(other: Object, reason: str) -> None:
-    assert reasons(gateway(listener("a"), other))["Conflicted"][1] == reason
+    assert listener_conditions(gateway(listener("a"), other))["Conflicted"][1] == reason
 
 
 def test_a_gateway_is_accepted_while_one_listener_is() -> None:
-    def of(*listeners: Object, **spec: Any) -> dict[str, tuple[str, str]]:
-        one = gateway(*listeners, **spec)
-        return conditions(gateway_status(one, validate_listeners(one, facts()), {}, ["10.0.0.1"], NOW)["conditions"])
+    def gateway_conditions(*listeners: Object, **spec: Any) -> dict[str, tuple[str, str]]:
+        obj = gateway(*listeners, **spec)
+        return conditions_by_type(
+            build_gateway_status(obj, validate_listeners(obj, cluster_info()), {}, ["10.0.0.1"], NOW)["conditions"]
+        )
 
     bad = listener("bad", 90, "TCP")
-    assert of(listener()) == {"Accepted": ("True", "Accepted"), "Programmed": ("True", "Programmed")}
-    assert of(listener(), bad)["Accepted"] == ("True", "ListenersNotValid")
-    assert of(bad) == {"Accepted": ("False", "ListenersNotValid"), "Programmed": ("False", "Invalid")}
-    assert of(listener(), addresses=[{"value": "10.0.0.9"}])["Accepted"] == ("False", "UnsupportedAddress")
+    assert gateway_conditions(listener()) == {"Accepted": ("True", "Accepted"), "Programmed": ("True", "Programmed")}
+    assert gateway_conditions(listener(), bad)["Accepted"] == ("True", "ListenersNotValid")
+    assert gateway_conditions(bad) == {"Accepted": ("False", "ListenersNotValid"), "Programmed": ("False", "Invalid")}
+    assert gateway_conditions(listener(), addresses=[{"value": "10.0.0.9"}])["Accepted"] == (
+        "False",
+        "UnsupportedAddress",
+    )
 
 
 def test_a_gateway_in_a_cluster_with_two_ip_families_has_an_address_of_each() -> None:
-    front = {"apiVersion": "gateway.networking.k8s.io/v1", **gateway(listener())}
-    service, slices = build_service_and_slices(front, ["10.0.0.1", "fd00::1"], {80: (4001, 4002)})
+    front_gateway = {"apiVersion": "gateway.networking.k8s.io/v1", **gateway(listener())}
+    service, slices = build_service_and_slices(front_gateway, ["10.0.0.1", "fd00::1"], {80: (4001, 4002)})
     assert service["spec"]["ipFamilyPolicy"] == "PreferDualStack"
-    found = [(one["metadata"]["name"], one["addressType"], one["ports"][0]["port"]) for one in slices]
-    assert found == [("front-podium", "IPv4", 4001), ("front-podium-2", "IPv6", 4002)]
-    status = gateway_status(front, validate_listeners(front, facts()), {}, ["10.96.0.7", "fd00:10:96::7"], NOW)
-    assert [one["value"] for one in status["addresses"]] == ["10.96.0.7", "fd00:10:96::7"]
+    summaries = [
+        (endpoint_slice["metadata"]["name"], endpoint_slice["addressType"], endpoint_slice["ports"][0]["port"])
+        for endpoint_slice in slices
+    ]
+    assert summaries == [("front-podium", "IPv4", 4001), ("front-podium-2", "IPv6", 4002)]
+    status = build_gateway_status(
+        front_gateway, validate_listeners(front_gateway, cluster_info()), {}, ["10.96.0.7", "fd00:10:96::7"], NOW
+    )
+    assert [address["value"] for address in status["addresses"]] == ["10.96.0.7", "fd00:10:96::7"]
 
 
 SELECTED = {"allowedRoutes": {"namespaces": {"from": "Selector", "selector": {"matchLabels": {"team": "b"}}}}}
@@ -157,8 +175,8 @@ SELECTED = {"allowedRoutes": {"namespaces": {"from": "Selector", "selector": {"m
     ],
 )
 def test_a_route_says_why_it_does_not_attach(one: Object, of: Object, parent: Object, reason: str | None) -> None:
-    fault = joined(of, gateway(one), parent).unaccepted
-    assert (fault and fault.reason) == reason
+    error = attach(of, gateway(one), parent).rejection
+    assert (error and error.reason) == reason
 
 
 @pytest.mark.parametrize(
@@ -173,8 +191,8 @@ def test_a_route_says_why_it_does_not_attach(one: Object, of: Object, parent: Ob
     ],
 )
 def test_hostnames_in_common(listens: str, stated: tuple[str, ...], common: list[str]) -> None:
-    [(_, found)] = joined(route(hosts=stated), gateway(listener(hostname=listens))).listeners
-    assert list(found) == common
+    [(_, hostnames)] = attach(route(hosts=stated), gateway(listener(hostname=listens))).listeners
+    assert list(hostnames) == common
 
 
 @pytest.mark.parametrize(
@@ -188,71 +206,78 @@ def test_hostnames_in_common(listens: str, stated: tuple[str, ...], common: list
     ],
 )
 def test_a_route_says_which_backend_is_wrong(backend: Object, reason: str | None) -> None:
-    one = route({"backendRefs": [backend]})
-    fault = find_unresolved_backend(one, facts())
-    assert (fault and fault.reason) == reason
-    status = route_status(one, [RouteAttachment({"name": "front"}, (), None)], fault, NOW)
-    assert conditions(status["parents"][0]["conditions"])["ResolvedRefs"][1] == (reason or "ResolvedRefs")
-    assert find_unresolved_backend(one, facts(grant("HTTPRoute", "Service"))) is None or reason != "RefNotPermitted"
-
-
-def served(table: RouteTable, path: str = "/", host: str = "a.test", method: str = "GET", **headers: str) -> str | None:
-    """The name of the Service for a request."""
-    texts = CIMultiDict({name.replace("_", "-"): value for name, value in headers.items()})
-    found = table.find(
-        RequestAttributes(host, path.partition("?")[0], method, texts, dict([("q", path[-1])] if "?" in path else []))
+    http_route = route({"backendRefs": [backend]})
+    error = find_unresolved_backend(http_route, cluster_info())
+    assert (error and error.reason) == reason
+    status = build_route_status(http_route, [RouteAttachment({"name": "front"}, (), None)], error, NOW)
+    assert conditions_by_type(status["parents"][0]["conditions"])["ResolvedRefs"][1] == (reason or "ResolvedRefs")
+    assert (
+        find_unresolved_backend(http_route, cluster_info(grant("HTTPRoute", "Service"))) is None
+        or reason != "RefNotPermitted"
     )
-    share = found and found.rule.choose_backend(0.5)
+
+
+def find_service(
+    table: RouteTable, path: str = "/", host: str = "a.test", method: str = "GET", **headers: str
+) -> str | None:
+    """The name of the Service for a request."""
+    request_headers = CIMultiDict({name.replace("_", "-"): value for name, value in headers.items()})
+    entry = table.find(
+        RequestAttributes(
+            host, path.partition("?")[0], method, request_headers, dict([("q", path[-1])] if "?" in path else [])
+        )
+    )
+    share = entry and entry.rule.choose_backend(0.5)
     return share.backend.service if share and share.backend else None
 
 
-def path(kind: str, value: str) -> Object:
+def path_match(kind: str, value: str) -> Object:
     return {"path": {"type": kind, "value": value}}
 
 
 def test_the_most_specific_match_serves_a_request() -> None:
     SERVICES.update({f"apps/{name}": [80] for name in ("exact", "long", "method", "header", "query", "pattern")})
-    one = route(
-        to("web"),
-        to("long", **path("PathPrefix", "/a/b")),
-        to("exact", **path("Exact", "/a")),
-        to("method", method="POST"),
-        to("header", headers=[{"name": "Version", "value": "2"}]),
-        to("query", queryParams=[{"name": "q", "value": "1"}]),
-        to("pattern", **path("RegularExpression", "/x[0-9]+")),
+    http_route = route(
+        rule_to("web"),
+        rule_to("long", **path_match("PathPrefix", "/a/b")),
+        rule_to("exact", **path_match("Exact", "/a")),
+        rule_to("method", method="POST"),
+        rule_to("header", headers=[{"name": "Version", "value": "2"}]),
+        rule_to("query", queryParams=[{"name": "q", "value": "1"}]),
+        rule_to("pattern", **path_match("RegularExpression", "/x[0-9]+")),
     )
-    table = RouteTable({"": build_route_entries(one, ("",), facts())})
-    assert served(table, "/a") == "exact"
-    assert served(table, "/a/b/c") == "long"
-    assert served(table, "/a/bc") == "web"
-    assert served(table, method="POST", version="2") == "method"
-    assert served(table, version="2") == "header"
-    assert served(table, "/?q=1") == "query"
-    assert served(table, "/x12") == "pattern"
-    assert served(table, "/x12y") == "web"
+    table = RouteTable({"": build_route_entries(http_route, ("",), cluster_info())})
+    assert find_service(table, "/a") == "exact"
+    assert find_service(table, "/a/b/c") == "long"
+    assert find_service(table, "/a/bc") == "web"
+    assert find_service(table, method="POST", version="2") == "method"
+    assert find_service(table, version="2") == "header"
+    assert find_service(table, "/?q=1") == "query"
+    assert find_service(table, "/x12") == "pattern"
+    assert find_service(table, "/x12y") == "web"
 
 
 def test_the_listener_with_the_most_specific_hostname_decides_alone() -> None:
-    everywhere, special = route(to("web")), route(to("api", **path("Exact", "/only")), name="special")
+    everywhere, special = route(rule_to("web")), route(rule_to("api", **path_match("Exact", "/only")), name="special")
     table = RouteTable(
         {
-            "": build_route_entries(everywhere, ("",), facts()),
-            "*.test": build_route_entries(special, ("*.test",), facts()),
+            "": build_route_entries(everywhere, ("",), cluster_info()),
+            "*.test": build_route_entries(special, ("*.test",), cluster_info()),
         }
     )
-    assert served(table, "/only") == "api"
-    assert served(table, "/") is None
-    assert served(table, "/", host="b.org") == "web"
+    assert find_service(table, "/only") == "api"
+    assert find_service(table, "/") is None
+    assert find_service(table, "/", host="b.org") == "web"
 
 
 def test_requests_are_shared_by_weight_and_fail_for_a_missing_backend() -> None:
     shares = [("web", 3), ("gone", 1), ("api", 0)]
     refs = [{"name": name, "port": 80, "weight": weight} for name, weight in shares]
-    [entry] = build_route_entries(route({"backendRefs": refs}), ("",), facts())
+    [entry] = build_route_entries(route({"backendRefs": refs}), ("",), cluster_info())
     chosen = [entry.rule.choose_backend(point / 100) for point in range(100)]
-    names = [one.backend.service if one and one.backend else None for one in chosen]
+    names = [share.backend.service if share and share.backend else None for share in chosen]
     assert (names.count("web"), names.count(None), names.count("api")) == (75, 25, 0)
-    assert build_route_entries(route({}), ("",), facts())[0].rule.choose_backend(0.0) is None
+    assert build_route_entries(route({}), ("",), cluster_info())[0].rule.choose_backend(0.0) is None
 
 
 @pytest.mark.parametrize(
@@ -266,16 +291,16 @@ def test_requests_are_shared_by_weight_and_fail_for_a_missing_backend() -> None:
     ],
 )
 def test_a_redirect_keeps_what_it_does_not_name(wanted: Object, location: str) -> None:
-    found = build_redirect(
+    redirect = build_redirect(
         [{"type": "RequestRedirect", "requestRedirect": wanted}], "http", 8080, "a.test", "/a/b?q=1", "/a"
     )
-    assert found == (302, location)
+    assert redirect == (302, location)
 
 
 def test_a_path_and_headers_are_rewritten() -> None:
     path = {"type": "ReplacePrefixMatch", "replacePrefixMatch": "/new"}
-    found = rewrite_url([{"type": "URLRewrite", "urlRewrite": {"hostname": "b.test", "path": path}}], "/a", "/a")
-    assert found == ("/new", "b.test")
+    rewritten = rewrite_url([{"type": "URLRewrite", "urlRewrite": {"hostname": "b.test", "path": path}}], "/a", "/a")
+    assert rewritten == ("/new", "b.test")
     headers = CIMultiDict({"One": "1", "Two": "2", "Gone": "x"})
     change = {"set": [{"name": "one", "value": "9"}], "add": [{"name": "two", "value": "3"}], "remove": ["gone"]}
     change_headers(
@@ -302,14 +327,16 @@ def test_long_gateways_have_services_with_names_of_their_own() -> None:
     ],
 )
 def test_the_method_of_a_grpc_route_is_a_path(method: Object | None, path: tuple[str, str]) -> None:
-    found = grpc_match_to_http({} if method is None else {"method": method})["path"]
-    assert (found["type"], found["value"]) == path
+    match = grpc_match_to_http({} if method is None else {"method": method})["path"]
+    assert (match["type"], match["value"]) == path
 
 
 def test_a_listener_allows_the_routes_of_its_protocol() -> None:
-    known = facts()._replace(kinds=("HTTPRoute", "GRPCRoute", "TLSRoute", "TCPRoute"))
-    passed = listener(protocol="TLS", tls={"mode": "Passthrough"})
-    found = [validate_listeners(gateway(one), known)[0].kinds for one in (listener(), passed, listener(protocol="TCP"))]
-    assert found == [("HTTPRoute", "GRPCRoute"), ("TLSRoute",), ("TCPRoute",)]
-    mixed = validate_listeners(gateway(passed, listener("b", protocol="TLS", **tls("good"))), known)
-    assert [one.unaccepted and one.unaccepted.reason for one in mixed] == ["ProtocolConflict"] * 2
+    info = cluster_info()._replace(kinds=("HTTPRoute", "GRPCRoute", "TLSRoute", "TCPRoute"))
+    passthrough = listener(protocol="TLS", tls={"mode": "Passthrough"})
+    kinds = [
+        validate_listeners(gateway(spec), info)[0].kinds for spec in (listener(), passthrough, listener(protocol="TCP"))
+    ]
+    assert kinds == [("HTTPRoute", "GRPCRoute"), ("TLSRoute",), ("TCPRoute",)]
+    mixed = validate_listeners(gateway(passthrough, listener("b", protocol="TLS", **tls("good"))), info)
+    assert [validated.rejection and validated.rejection.reason for validated in mixed] == ["ProtocolConflict"] * 2

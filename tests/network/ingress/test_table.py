@@ -15,13 +15,15 @@ def ingress(name: str = "web", created: str = "2026-01-01T00:00:00Z", **spec: An
     return {"metadata": {"name": name, "namespace": "shop", "creationTimestamp": created}, "spec": spec}
 
 
-def to(service: str, port: int | str = 80) -> dict[str, Any]:
+def service_backend(service: str, port: int | str = 80) -> dict[str, Any]:
     return {"service": {"name": service, "port": {"name": port} if isinstance(port, str) else {"number": port}}}
 
 
 def rule(host: str, *paths: tuple[str, str, str]) -> dict[str, Any]:
-    made = [{"path": path, "pathType": type, "backend": to(service)} for path, type, service in paths]
-    return {"host": host, "http": {"paths": made}} if host else {"http": {"paths": made}}
+    http_paths = [
+        {"path": path, "pathType": path_type, "backend": service_backend(service)} for path, path_type, service in paths
+    ]
+    return {"host": host, "http": {"paths": http_paths}} if host else {"http": {"paths": http_paths}}
 
 
 @pytest.mark.parametrize(
@@ -41,16 +43,16 @@ def rule(host: str, *paths: tuple[str, str, str]) -> dict[str, Any]:
     ],
 )
 def test_paths_match_as_the_documentation_of_ingress_says(type: str, path: str, asked: str, matches: bool) -> None:
-    found = build_table([ingress(rules=[rule("", (path, type, "web"))])]).find("example.com", asked)
-    assert (found is not None) == matches
+    backend = build_table([ingress(rules=[rule("", (path, type, "web"))])]).find("example.com", asked)
+    assert (backend is not None) == matches
 
 
 def test_the_longest_path_wins_and_an_exact_one_before_a_prefix() -> None:
     table = build_table(
         [ingress(rules=[rule("a.test", ("/", "Prefix", "all"), ("/v1", "Prefix", "v1"), ("/v1", "Exact", "x"))])]
     )
-    found = [table.find("a.test", path) for path in ("/", "/v1", "/v1/pods")]
-    assert [one.service for one in found if one] == ["all", "x", "v1"]
+    backends = [table.find("a.test", path) for path in ("/", "/v1", "/v1/pods")]
+    assert [backend.service for backend in backends if backend] == ["all", "x", "v1"]
 
 
 def test_a_host_is_more_specific_than_a_wildcard() -> None:
@@ -60,12 +62,19 @@ def test_a_host_is_more_specific_than_a_wildcard() -> None:
         rule("b.a.test", ("/", "Prefix", "b")),
     ]
     table = build_table([ingress(rules=hosts)])
-    asked = ("b.a.test", "c.a.test", "d.c.a.test", "a.test")
-    assert [found.service for host in asked if (found := table.find(host, "/"))] == ["b", "some", "any", "any"]
+    requested_hosts = ("b.a.test", "c.a.test", "d.c.a.test", "a.test")
+    assert [backend.service for host in requested_hosts if (backend := table.find(host, "/"))] == [
+        "b",
+        "some",
+        "any",
+        "any",
+    ]
 
 
 def test_the_default_backend_serves_what_no_rule_does() -> None:
-    table = build_table([ingress(defaultBackend=to("rest", "http"), rules=[rule("a.test", ("/api", "Prefix", "api"))])])
+    table = build_table(
+        [ingress(defaultBackend=service_backend("rest", "http"), rules=[rule("a.test", ("/api", "Prefix", "api"))])]
+    )
     assert table.find("a.test", "/other") == table.find("b.test", "/") == ServiceBackend("shop", "rest", "http")
     assert build_table([ingress(rules=[rule("a.test", ("/api", "Prefix", "api"))])]).find("b.test", "/api") is None
 
@@ -73,9 +82,9 @@ def test_the_default_backend_serves_what_no_rule_does() -> None:
 def test_of_two_equal_rules_the_older_ingress_wins() -> None:
     new = ingress("a", "2026-02-02T00:00:00Z", rules=[rule("a.test", ("/", "Prefix", "new"))])
     old = ingress("b", "2026-01-01T00:00:00Z", rules=[rule("a.test", ("/", "Prefix", "old"))])
-    found = build_table([new, old]).find("a.test", "/")
-    assert found is not None
-    assert found.service == "old"
+    backend = build_table([new, old]).find("a.test", "/")
+    assert backend is not None
+    assert backend.service == "old"
 
 
 @pytest.mark.parametrize(
@@ -86,9 +95,9 @@ def test_the_host_has_no_port(header: str, host: str) -> None:
 
 
 def test_the_annotation_of_ingress_nginx_names_backends_of_grpc() -> None:
-    asked = ingress(rules=[rule("a.test", ("/", "Prefix", "api"))])
-    asked["metadata"]["annotations"] = {"nginx.ingress.kubernetes.io/backend-protocol": "GRPC"}
-    assert build_table([asked]).find("a.test", "/x") == ServiceBackend("shop", "api", 80, http2=True)
+    annotated = ingress(rules=[rule("a.test", ("/", "Prefix", "api"))])
+    annotated["metadata"]["annotations"] = {"nginx.ingress.kubernetes.io/backend-protocol": "GRPC"}
+    assert build_table([annotated]).find("a.test", "/x") == ServiceBackend("shop", "api", 80, http2=True)
 
 
 def test_a_backend_is_reached_by_the_first_ip_family_that_has_endpoints() -> None:
@@ -96,8 +105,8 @@ def test_a_backend_is_reached_by_the_first_ip_family_that_has_endpoints() -> Non
         {"addressType": family, "ports": [{"port": 80}], "endpoints": [{"addresses": [address]}]}
         for family, address in (("IPv4", "10.0.0.1"), ("IPv6", "fd00::1"))
     ]
-    assert [one.address for one in endpoints_of_first_family(["IPv6", "IPv4"], slices, "")] == ["fd00::1"]
-    assert [one.address for one in endpoints_of_first_family(["IPv4", "IPv6"], slices[1:], "")] == ["fd00::1"]
+    assert [endpoint.address for endpoint in endpoints_of_first_family(["IPv6", "IPv4"], slices, "")] == ["fd00::1"]
+    assert [endpoint.address for endpoint in endpoints_of_first_family(["IPv4", "IPv6"], slices[1:], "")] == ["fd00::1"]
 
 
 def test_the_status_names_an_address_of_each_ip_family() -> None:

@@ -19,14 +19,14 @@ from orchestrator.network.proxy.errors import RulesError
 from orchestrator.network.proxy.service_ports import Endpoint, Frontend, ProxyLocation, ServicePort
 from tests.harness import FakeApiHarness
 
-FRONT = Frontend("TCP", "127.96.0.9", 80)
+FRONTEND = Frontend("TCP", "127.96.0.9", 80)
 
 
 class ProxyHarness(FakeApiHarness):
     dataplane: SimulatedDataplane
 
     async def service(self) -> None:
-        spec = {"clusterIP": FRONT.address, "ports": [{"name": "http", "port": FRONT.port}]}
+        spec = {"clusterIP": FRONTEND.address, "ports": [{"name": "http", "port": FRONTEND.port}]}
         await self.client.create(SERVICES, {"metadata": {"name": "web"}, "spec": spec}, "default")
 
     async def endpoints(self, name: str, *addresses: str) -> None:
@@ -37,28 +37,28 @@ class ProxyHarness(FakeApiHarness):
         }
         await self.client.create(ENDPOINTSLICES, obj, "default")
 
-    def behind(self) -> tuple[str, ...]:
-        return tuple(endpoint.address for endpoint in self.dataplane.service_ports[FRONT].endpoints)
+    def backend_addresses(self) -> tuple[str, ...]:
+        return tuple(endpoint.address for endpoint in self.dataplane.service_ports[FRONTEND].endpoints)
 
 
-class Translator:
-    """Records what is translated for pods, and refuses while ``problem`` is set."""
+class FakeDnatInstaller:
+    """Records the frontends that are translated for pods, and fails while ``problem`` is set."""
 
     def __init__(self) -> None:
-        self.fronts: list[Frontend] = []
+        self.frontends: list[Frontend] = []
         self.problem = ""
 
     async def install_rules(self, service_ports: Sequence[ServicePort], pods: Mapping[str, Collection[str]]) -> None:
         if self.problem:
             raise RulesError(self.problem)
         self.pods = pods
-        self.fronts = [portal.frontend for portal in service_ports]
+        self.frontends = [service_port.frontend for service_port in service_ports]
 
 
 @asynccontextmanager
 async def start_proxy(
     dataplane: SimulatedDataplane,
-    translator: Translator | None = None,
+    installer: FakeDnatInstaller | None = None,
     addresses: ServiceAddresses | None = None,
     pool: Sequence[IPv4Network] = (),
 ) -> AsyncIterator[ProxyHarness]:
@@ -68,156 +68,163 @@ async def start_proxy(
         factory = partial(
             ServiceProxy, harness.create_informers(), recorder, ProxyLocation(), lambda random, clock: dataplane
         )
-        await harness.system.spawn(child(factory, translator, addresses, pool), name="proxy")
+        await harness.system.spawn(child(factory, installer, addresses, pool), name="proxy")
         yield harness
 
 
-async def test_portals_follow_the_service_and_its_slices() -> None:
-    async with start_proxy(SimulatedDataplane()) as on:
-        await on.service()
-        await on.endpoints("web-1", "10.0.0.1")
-        await on.endpoints("web-2", "10.0.0.2")
-        await on.settle()
-        assert on.behind() == ("10.0.0.1", "10.0.0.2")
-        await on.client.delete(ENDPOINTSLICES, "web-1", "default")
-        await on.settle()
-        assert on.behind() == ("10.0.0.2",)
-        await on.client.delete(SERVICES, "web", "default")
-        await on.settle()
-        assert on.dataplane.service_ports == {}
+async def test_service_ports_follow_the_service_and_its_slices() -> None:
+    async with start_proxy(SimulatedDataplane()) as harness:
+        await harness.service()
+        await harness.endpoints("web-1", "10.0.0.1")
+        await harness.endpoints("web-2", "10.0.0.2")
+        await harness.settle()
+        assert harness.backend_addresses() == ("10.0.0.1", "10.0.0.2")
+        await harness.client.delete(ENDPOINTSLICES, "web-1", "default")
+        await harness.settle()
+        assert harness.backend_addresses() == ("10.0.0.2",)
+        await harness.client.delete(SERVICES, "web", "default")
+        await harness.settle()
+        assert harness.dataplane.service_ports == {}
 
 
 async def test_an_address_is_limited_once_it_is_that_of_the_load_balancer() -> None:
-    async with start_proxy(SimulatedDataplane()) as on:
+    async with start_proxy(SimulatedDataplane()) as harness:
         limited = {"externalIPs": ["192.0.2.7"], "loadBalancerSourceRanges": ["203.0.113.0/24"]}
-        spec = {"type": "LoadBalancer", "clusterIP": FRONT.address, "ports": [{"name": "http", "port": 80}], **limited}
-        await on.client.create(SERVICES, {"metadata": {"name": "web"}, "spec": spec}, "default")
-        await on.endpoints("web-1", "10.0.0.1")
-        await on.settle()
-        front = Frontend("TCP", "192.0.2.7", 80)
-        assert on.dataplane.service_ports[front].source_ranges == ()
-        status = {"loadBalancer": {"ingress": [{"ip": front.address}]}}
-        await on.client.patch(SERVICES, "web", "default", {"status": status}, subresource="status")
-        await on.settle()
-        assert on.dataplane.service_ports[front].source_ranges == ("203.0.113.0/24",)
+        spec = {
+            "type": "LoadBalancer",
+            "clusterIP": FRONTEND.address,
+            "ports": [{"name": "http", "port": 80}],
+            **limited,
+        }
+        await harness.client.create(SERVICES, {"metadata": {"name": "web"}, "spec": spec}, "default")
+        await harness.endpoints("web-1", "10.0.0.1")
+        await harness.settle()
+        frontend = Frontend("TCP", "192.0.2.7", 80)
+        assert harness.dataplane.service_ports[frontend].source_ranges == ()
+        status = {"loadBalancer": {"ingress": [{"ip": frontend.address}]}}
+        await harness.client.patch(SERVICES, "web", "default", {"status": status}, subresource="status")
+        await harness.settle()
+        assert harness.dataplane.service_ports[frontend].source_ranges == ("203.0.113.0/24",)
 
 
 async def test_the_address_of_another_load_balancer_need_not_be_one_of_this_machine() -> None:
     dataplane = SimulatedDataplane()
     dataplane.unavailable[Frontend("TCP", "192.0.2.7", 80)] = OSError(errno.EADDRNOTAVAIL, "no such address")
-    async with start_proxy(dataplane) as on:
+    async with start_proxy(dataplane) as harness:
         ports = [{"name": "http", "port": 80}]
         spec = {
             "type": "LoadBalancer",
-            "clusterIP": FRONT.address,
+            "clusterIP": FRONTEND.address,
             "loadBalancerClass": "example.com/l2",
             "ports": ports,
         }
         status = {"loadBalancer": {"ingress": [{"ip": "192.0.2.7"}]}}
-        await on.client.create(SERVICES, {"metadata": {"name": "web"}, "spec": spec, "status": status}, "default")
-        await on.endpoints("web-1", "10.0.0.1")
-        await on.settle()
-        assert on.dataplane.service_ports.keys() == {FRONT}
-        assert (await on.client.list(EVENTS)).objects() == []
+        await harness.client.create(SERVICES, {"metadata": {"name": "web"}, "spec": spec, "status": status}, "default")
+        await harness.endpoints("web-1", "10.0.0.1")
+        await harness.settle()
+        assert harness.dataplane.service_ports.keys() == {FRONTEND}
+        assert (await harness.client.list(EVENTS)).objects() == []
 
 
 async def test_this_machine_has_the_addresses_of_its_own_load_balancers() -> None:
     included: list[set[str]] = []
 
-    class Addresses(LoopbackAddresses):
+    class RecordingAddresses(LoopbackAddresses):
         async def set_extra_addresses(self, addresses: Collection[str]) -> None:
             included.append(set(addresses))
 
-    async with start_proxy(SimulatedDataplane(), addresses=Addresses(), pool=parse_address_pool("192.0.2.7")) as on:
-        spec = {"type": "LoadBalancer", "clusterIP": FRONT.address, "ports": [{"name": "http", "port": 80}]}
+    async with start_proxy(
+        SimulatedDataplane(), addresses=RecordingAddresses(), pool=parse_address_pool("192.0.2.7")
+    ) as harness:
+        spec = {"type": "LoadBalancer", "clusterIP": FRONTEND.address, "ports": [{"name": "http", "port": 80}]}
         status = {"loadBalancer": {"ingress": [{"ip": "192.0.2.7"}, {"ip": "192.0.2.8"}]}}
-        await on.client.create(SERVICES, {"metadata": {"name": "web"}, "spec": spec, "status": status}, "default")
-        await on.endpoints("web-1", "10.0.0.1")
-        await on.settle()
-        await on.client.delete(SERVICES, "web", "default")
-        await on.settle()
+        await harness.client.create(SERVICES, {"metadata": {"name": "web"}, "spec": spec, "status": status}, "default")
+        await harness.endpoints("web-1", "10.0.0.1")
+        await harness.settle()
+        await harness.client.delete(SERVICES, "web", "default")
+        await harness.settle()
     assert included == [{"192.0.2.7"}, set()]
 
 
 async def test_nothing_listens_for_a_service_without_endpoints() -> None:
-    async with start_proxy(SimulatedDataplane()) as on:
-        await on.service()
-        await on.settle()
-        assert on.dataplane.service_ports == {}
-        await on.endpoints("web-1", "10.0.0.1")
-        await on.settle()
-        assert on.behind() == ("10.0.0.1",)
-        await on.client.delete(ENDPOINTSLICES, "web-1", "default")
-        await on.settle()
-        assert on.dataplane.service_ports == {}
+    async with start_proxy(SimulatedDataplane()) as harness:
+        await harness.service()
+        await harness.settle()
+        assert harness.dataplane.service_ports == {}
+        await harness.endpoints("web-1", "10.0.0.1")
+        await harness.settle()
+        assert harness.backend_addresses() == ("10.0.0.1",)
+        await harness.client.delete(ENDPOINTSLICES, "web-1", "default")
+        await harness.settle()
+        assert harness.dataplane.service_ports == {}
 
 
 async def test_a_port_in_use_causes_one_event_and_is_retried() -> None:
     dataplane = SimulatedDataplane()
-    dataplane.unavailable[FRONT] = "address already in use"
-    async with start_proxy(dataplane) as on:
-        await on.service()
-        await on.endpoints("web-1", "10.0.0.1")
-        await on.settle(12.0)
-        events = (await on.client.list(EVENTS)).objects()
+    dataplane.unavailable[FRONTEND] = "address already in use"
+    async with start_proxy(dataplane) as harness:
+        await harness.service()
+        await harness.endpoints("web-1", "10.0.0.1")
+        await harness.settle(12.0)
+        events = (await harness.client.list(EVENTS)).objects()
         assert [event["count"] for event in events] == [1]
         assert events[0]["message"] == "cannot listen on TCP 127.96.0.9:80: address already in use"
         dataplane.unavailable.clear()
-        await on.settle(6.0)
-        assert FRONT in dataplane.service_ports
+        await harness.settle(6.0)
+        assert FRONTEND in dataplane.service_ports
 
 
-async def test_a_restarted_proxy_opens_all_portals_again() -> None:
-    async with start_proxy(SimulatedDataplane()) as on:
-        await on.service()
-        await on.endpoints("web-1", "10.0.0.1")
-        await on.settle()
-        assert on.system.kill("proxy")
-        await on.settle(3.0)
-        assert on.dataplane.service_ports[FRONT].endpoints == (Endpoint("10.0.0.1", 8080),)
+async def test_a_restarted_proxy_opens_all_service_ports_again() -> None:
+    async with start_proxy(SimulatedDataplane()) as harness:
+        await harness.service()
+        await harness.endpoints("web-1", "10.0.0.1")
+        await harness.settle()
+        assert harness.system.kill("proxy")
+        await harness.settle(3.0)
+        assert harness.dataplane.service_ports[FRONTEND].endpoints == (Endpoint("10.0.0.1", 8080),)
 
 
 async def test_the_kernel_translates_for_pods_what_they_can_reach() -> None:
-    dataplane, translator = SimulatedDataplane(), Translator()
-    front = replace(FRONT, address="10.96.0.9")
-    async with start_proxy(dataplane, translator) as on:
-        spec = {"clusterIP": front.address, "ports": [{"name": "http", "port": front.port}]}
-        await on.client.create(SERVICES, {"metadata": {"name": "web"}, "spec": spec}, "default")
-        await on.settle()
-        assert translator.fronts == []
-        await on.endpoints("web-1", "10.0.0.1")
-        await on.settle()
-        assert (translator.fronts, dataplane.service_ports[front].uses_dnat) == ([front], True)
-        await on.endpoints("web-2", "127.0.0.1")
-        await on.settle()
-        assert (translator.fronts, dataplane.service_ports[front].uses_dnat) == ([], False)
+    dataplane, installer = SimulatedDataplane(), FakeDnatInstaller()
+    frontend = replace(FRONTEND, address="10.96.0.9")
+    async with start_proxy(dataplane, installer) as harness:
+        spec = {"clusterIP": frontend.address, "ports": [{"name": "http", "port": frontend.port}]}
+        await harness.client.create(SERVICES, {"metadata": {"name": "web"}, "spec": spec}, "default")
+        await harness.settle()
+        assert installer.frontends == []
+        await harness.endpoints("web-1", "10.0.0.1")
+        await harness.settle()
+        assert (installer.frontends, dataplane.service_ports[frontend].uses_dnat) == ([frontend], True)
+        await harness.endpoints("web-2", "127.0.0.1")
+        await harness.settle()
+        assert (installer.frontends, dataplane.service_ports[frontend].uses_dnat) == ([], False)
 
 
 async def test_the_kernel_alone_serves_ports_of_sctp() -> None:
-    dataplane, translator = SimulatedDataplane(), Translator()
-    async with start_proxy(dataplane, translator) as on:
+    dataplane, installer = SimulatedDataplane(), FakeDnatInstaller()
+    async with start_proxy(dataplane, installer) as harness:
         ports = [{"name": "http", "port": 80, "protocol": protocol} for protocol in ("SCTP", "TCP")]
-        await on.client.create(
+        await harness.client.create(
             SERVICES,
             {"metadata": {"name": "web"}, "spec": {"clusterIP": "10.96.0.9", "ports": ports}},
             "default",
         )
-        await on.endpoints("web-1", "10.0.0.1")
-        await on.settle()
-        assert sorted(front.protocol for front in translator.fronts) == ["SCTP", "TCP"]
-        assert [front.protocol for front in dataplane.service_ports] == ["TCP"]
+        await harness.endpoints("web-1", "10.0.0.1")
+        await harness.settle()
+        assert sorted(frontend.protocol for frontend in installer.frontends) == ["SCTP", "TCP"]
+        assert [frontend.protocol for frontend in dataplane.service_ports] == ["TCP"]
 
 
 async def test_refused_rules_for_pods_are_tried_again() -> None:
-    dataplane, translator = SimulatedDataplane(), Translator()
-    translator.problem = "no permission"
-    front = replace(FRONT, address="10.96.0.9")
-    async with start_proxy(dataplane, translator) as on:
-        spec = {"clusterIP": front.address, "ports": [{"name": "http", "port": front.port}]}
-        await on.client.create(SERVICES, {"metadata": {"name": "web"}, "spec": spec}, "default")
-        await on.endpoints("web-1", "10.0.0.1")
-        await on.settle()
-        assert not dataplane.service_ports[front].uses_dnat
-        translator.problem = ""
-        await on.settle(6.0)
-        assert dataplane.service_ports[front].uses_dnat
+    dataplane, installer = SimulatedDataplane(), FakeDnatInstaller()
+    installer.problem = "no permission"
+    frontend = replace(FRONTEND, address="10.96.0.9")
+    async with start_proxy(dataplane, installer) as harness:
+        spec = {"clusterIP": frontend.address, "ports": [{"name": "http", "port": frontend.port}]}
+        await harness.client.create(SERVICES, {"metadata": {"name": "web"}, "spec": spec}, "default")
+        await harness.endpoints("web-1", "10.0.0.1")
+        await harness.settle()
+        assert not dataplane.service_ports[frontend].uses_dnat
+        installer.problem = ""
+        await harness.settle(6.0)
+        assert dataplane.service_ports[frontend].uses_dnat

@@ -10,7 +10,7 @@ from orchestrator.network.proxy.dataplane import SimulatedDataplane
 from tests.network.proxy.test_actor import start_proxy
 
 
-class Recorded(LoopbackAddresses):
+class RecordingAddresses(LoopbackAddresses):
     """Records what is made reachable."""
 
     def __init__(self) -> None:
@@ -22,14 +22,14 @@ class Recorded(LoopbackAddresses):
 
 
 async def test_addresses_of_other_ranges_are_made_reachable_while_services_have_them() -> None:
-    addresses = Recorded()
-    async with start_proxy(SimulatedDataplane(), addresses=addresses) as on:
-        await on.service()
-        await on.endpoints("web-1", "10.0.0.1")
-        await on.settle()
+    addresses = RecordingAddresses()
+    async with start_proxy(SimulatedDataplane(), addresses=addresses) as harness:
+        await harness.service()
+        await harness.endpoints("web-1", "10.0.0.1")
+        await harness.settle()
         assert addresses.included == []
-        await on.client.patch(SERVICES, "web", "default", {"spec": {"clusterIPs": ["10.200.0.5"]}})
-        await on.settle()
-        await on.client.delete(SERVICES, "web", "default")
-        await on.settle()
+        await harness.client.patch(SERVICES, "web", "default", {"spec": {"clusterIPs": ["10.200.0.5"]}})
+        await harness.settle()
+        await harness.client.delete(SERVICES, "web", "default")
+        await harness.settle()
         assert addresses.included == [{"10.200.0.5"}, set()]

@@ -1,4 +1,4 @@
-"""The translator with recorded commands."""
+"""The DNAT installer with recorded commands."""
 
 from __future__ import annotations
 
@@ -13,11 +13,11 @@ from orchestrator.network.proxy.nftables.bridges import BridgeNetfilter
 from orchestrator.network.proxy.nftables.kernel import NftablesTable
 from orchestrator.network.proxy.service_ports import Endpoint, Frontend, ServicePort
 
-ONE, TWO = Endpoint("10.0.0.1", 53), Endpoint("10.0.0.2", 53)
-FRONT = Frontend("UDP", "10.96.0.7", 53)
+FIRST_ENDPOINT, SECOND_ENDPOINT = Endpoint("10.0.0.1", 53), Endpoint("10.0.0.2", 53)
+FRONTEND = Frontend("UDP", "10.96.0.7", 53)
 
 
-class Hidden(BridgeNetfilter):
+class FakeBridgeNetfilter(BridgeNetfilter):
     """Bridges of a kernel without ``br_netfilter`` if ``problem`` is set."""
 
     problem = ""
@@ -30,12 +30,12 @@ class Hidden(BridgeNetfilter):
         return []
 
 
-class TranslatorHarness:
+class InstallerHarness:
     def __init__(self, folder: Path) -> None:
         self.commands: list[str] = []
         self.ended: list[tuple[Frontend, Endpoint]] = []
-        self.bridges = Hidden()
-        self.translator = NftablesDnatInstaller(NftablesTable("t", folder, self.load), self.bridges, self.end)
+        self.bridges = FakeBridgeNetfilter()
+        self.installer = NftablesDnatInstaller(NftablesTable("t", folder, self.load), self.bridges, self.end)
 
     async def end(self, lost: Iterable[tuple[Frontend, Endpoint]]) -> None:
         self.ended.extend(lost)
@@ -45,25 +45,29 @@ class TranslatorHarness:
 
 
 async def test_flows_to_an_endpoint_that_is_gone_end(tmp_path: Path) -> None:
-    on = TranslatorHarness(tmp_path)
-    await on.translator.install_rules([ServicePort(FRONT, "default/dns", (ONE, TWO))], {})
-    assert on.ended == []
-    await on.translator.install_rules([ServicePort(FRONT, "default/dns", (TWO,))], {})
-    assert on.ended == [(FRONT, ONE)]
+    harness = InstallerHarness(tmp_path)
+    await harness.installer.install_rules([ServicePort(FRONTEND, "default/dns", (FIRST_ENDPOINT, SECOND_ENDPOINT))], {})
+    assert harness.ended == []
+    await harness.installer.install_rules([ServicePort(FRONTEND, "default/dns", (SECOND_ENDPOINT,))], {})
+    assert harness.ended == [(FRONTEND, FIRST_ENDPOINT)]
 
 
 async def test_nothing_is_translated_if_answers_would_bypass_the_rules(tmp_path: Path) -> None:
-    on = TranslatorHarness(tmp_path)
-    on.bridges.problem = "no module"
+    harness = InstallerHarness(tmp_path)
+    harness.bridges.problem = "no module"
     with pytest.raises(RulesError, match="no module"):
-        await on.translator.install_rules([ServicePort(FRONT, "default/dns", (ONE,))], {})
-    assert on.commands == []
+        await harness.installer.install_rules([ServicePort(FRONTEND, "default/dns", (FIRST_ENDPOINT,))], {})
+    assert harness.commands == []
 
 
 async def test_only_bridges_of_pods_are_changed(tmp_path: Path) -> None:
-    on = TranslatorHarness(tmp_path)
-    await on.translator.install_rules(
-        [ServicePort(FRONT, "default/dns", (ONE, Endpoint("192.0.2.1", 53), Endpoint("10.0.0.3", 53, True)))],
+    harness = InstallerHarness(tmp_path)
+    await harness.installer.install_rules(
+        [
+            ServicePort(
+                FRONTEND, "default/dns", (FIRST_ENDPOINT, Endpoint("192.0.2.1", 53), Endpoint("10.0.0.3", 53, True))
+            )
+        ],
         {},
     )
-    assert on.bridges.exposed == ("10.0.0.3",)
+    assert harness.bridges.exposed == ("10.0.0.3",)

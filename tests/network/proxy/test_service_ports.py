@@ -20,51 +20,56 @@ def endpoint(address: str, node: str = "n1", **conditions: bool) -> Object:
     return {"addresses": [address], "nodeName": node, "conditions": conditions or {"ready": True}}
 
 
-def slice_of(*endpoints: Object, port: str = "http") -> Object:
+def endpoint_slice(*endpoints: Object, port: str = "http") -> Object:
     return {"ports": [{"name": port, "port": 8080}], "endpoints": list(endpoints)}
 
 
 def test_cluster_ip_and_node_port_have_the_ready_endpoints() -> None:
-    slices = [slice_of(endpoint("10.0.0.2")), slice_of(endpoint("10.0.0.1"), endpoint("10.0.0.3", ready=False))]
-    made = build_service_ports(service(), slices, ProxyLocation())
-    behind = (Endpoint("10.0.0.1", 8080), Endpoint("10.0.0.2", 8080))
-    assert made == {front: ServicePort(front, "default/web", behind) for front in (CLUSTER, NODE)}
+    slices = [
+        endpoint_slice(endpoint("10.0.0.2")),
+        endpoint_slice(endpoint("10.0.0.1"), endpoint("10.0.0.3", ready=False)),
+    ]
+    service_ports = build_service_ports(service(), slices, ProxyLocation())
+    endpoints = (Endpoint("10.0.0.1", 8080), Endpoint("10.0.0.2", 8080))
+    assert service_ports == {frontend: ServicePort(frontend, "default/web", endpoints) for frontend in (CLUSTER, NODE)}
 
 
 def test_terminating_endpoints_are_used_only_when_none_is_ready() -> None:
     leaving = endpoint("10.0.0.1", ready=False, serving=True, terminating=True)
-    assert build_service_ports(service(), [slice_of(leaving)], ProxyLocation())[CLUSTER].endpoints == (
+    assert build_service_ports(service(), [endpoint_slice(leaving)], ProxyLocation())[CLUSTER].endpoints == (
         Endpoint("10.0.0.1", 8080),
     )
-    both = build_service_ports(service(), [slice_of(leaving, endpoint("10.0.0.2"))], ProxyLocation())
+    both = build_service_ports(service(), [endpoint_slice(leaving, endpoint("10.0.0.2"))], ProxyLocation())
     assert both[CLUSTER].endpoints == (Endpoint("10.0.0.2", 8080),)
 
 
 def test_ports_are_matched_by_name() -> None:
     assert (
-        build_service_ports(service(), [slice_of(endpoint("10.0.0.1"), port="other")], ProxyLocation())[
+        build_service_ports(service(), [endpoint_slice(endpoint("10.0.0.1"), port="other")], ProxyLocation())[
             CLUSTER
         ].endpoints
         == ()
     )
 
 
-def test_headless_and_external_services_have_no_portals() -> None:
+def test_headless_and_external_services_have_no_service_ports() -> None:
     assert build_service_ports(service(clusterIP="None"), [], ProxyLocation()) == {}
     assert build_service_ports(service(type="ExternalName", externalName="example.com"), [], ProxyLocation()) == {}
 
 
 def test_with_local_traffic_policy_only_endpoints_on_the_node_are_used() -> None:
-    slices = [slice_of(endpoint("10.0.0.1", "n1"), endpoint("10.0.0.2", "n2"))]
-    made = build_service_ports(service(externalTrafficPolicy="Local"), slices, ProxyLocation(node="n2"))
-    assert made[NODE].endpoints == (Endpoint("10.0.0.2", 8080),)
-    assert len(made[CLUSTER].endpoints) == 2
+    slices = [endpoint_slice(endpoint("10.0.0.1", "n1"), endpoint("10.0.0.2", "n2"))]
+    service_ports = build_service_ports(service(externalTrafficPolicy="Local"), slices, ProxyLocation(node="n2"))
+    assert service_ports[NODE].endpoints == (Endpoint("10.0.0.2", 8080),)
+    assert len(service_ports[CLUSTER].endpoints) == 2
 
 
 def test_a_service_answers_at_its_external_addresses() -> None:
-    made = build_service_ports(service(externalIPs=["192.0.2.7"]), [slice_of(endpoint("10.0.0.1"))], ProxyLocation())
-    assert made.keys() == {CLUSTER, NODE, Frontend("TCP", "192.0.2.7", 80)}
-    assert made[Frontend("TCP", "192.0.2.7", 80)].endpoints == made[CLUSTER].endpoints
+    service_ports = build_service_ports(
+        service(externalIPs=["192.0.2.7"]), [endpoint_slice(endpoint("10.0.0.1"))], ProxyLocation()
+    )
+    assert service_ports.keys() == {CLUSTER, NODE, Frontend("TCP", "192.0.2.7", 80)}
+    assert service_ports[Frontend("TCP", "192.0.2.7", 80)].endpoints == service_ports[CLUSTER].endpoints
 
 
 def test_a_service_answers_at_the_address_that_another_load_balancer_gives_it() -> None:
@@ -74,12 +79,12 @@ def test_a_service_answers_at_the_address_that_another_load_balancer_gives_it() 
         {"ip": "192.0.2.9", "ipMode": "Proxy"},
         {"hostname": "a"},
     ]
-    given = service(type="LoadBalancer", loadBalancerClass="example.com/l2") | {
+    load_balancer = service(type="LoadBalancer", loadBalancerClass="example.com/l2") | {
         "status": {"loadBalancer": {"ingress": addresses}}
     }
-    made = build_service_ports(given, [slice_of(endpoint("10.0.0.1"))], ProxyLocation())
-    assert made.keys() == {CLUSTER, NODE, Frontend("TCP", "192.0.2.8", 80)}
-    assert made[Frontend("TCP", "192.0.2.8", 80)].endpoints == made[CLUSTER].endpoints
+    service_ports = build_service_ports(load_balancer, [endpoint_slice(endpoint("10.0.0.1"))], ProxyLocation())
+    assert service_ports.keys() == {CLUSTER, NODE, Frontend("TCP", "192.0.2.8", 80)}
+    assert service_ports[Frontend("TCP", "192.0.2.8", 80)].endpoints == service_ports[CLUSTER].endpoints
 
 
 def test_client_affinity_lasts_three_hours_by_default() -> None:
@@ -88,76 +93,89 @@ def test_client_affinity_lasts_three_hours_by_default() -> None:
         == 10_800
     )
     config = {"clientIP": {"timeoutSeconds": 7}}
-    made = build_service_ports(service(sessionAffinity="ClientIP", sessionAffinityConfig=config), [], ProxyLocation())
-    assert made[CLUSTER].affinity_seconds == 7
+    service_ports = build_service_ports(
+        service(sessionAffinity="ClientIP", sessionAffinityConfig=config), [], ProxyLocation()
+    )
+    assert service_ports[CLUSTER].affinity_seconds == 7
 
 
 def test_a_plan_closes_opens_and_updates_what_differs() -> None:
     old = {CLUSTER: ServicePort(CLUSTER, "default/web", ()), NODE: ServicePort(NODE, "default/web", ())}
-    gone, new = Frontend("UDP", "127.96.0.9", 53), Frontend("TCP", "127.96.0.10", 80)
-    observed = {**old, gone: ServicePort(gone, "default/dns", ())}
+    removed, new = Frontend("UDP", "127.96.0.9", 53), Frontend("TCP", "127.96.0.10", 80)
+    observed = {**old, removed: ServicePort(removed, "default/dns", ())}
     changed = ServicePort(NODE, "default/web", (Endpoint("10.0.0.1", 8080),))
     desired = {**old, NODE: changed, new: ServicePort(new, "default/api", ())}
-    made = plan_dataplane(desired, observed)
-    assert (made.close, made.open, made.update) == ((gone,), (desired[new],), (changed,))
+    plan = plan_dataplane(desired, observed)
+    assert (plan.close, plan.open, plan.update) == ((removed,), (desired[new],), (changed,))
     assert not plan_dataplane(desired, desired)
 
 
-def test_addresses_of_pods_are_told_from_those_of_users() -> None:
+def test_addresses_of_pods_are_distinguished_from_those_of_users() -> None:
     pod = {**endpoint("10.0.0.1"), "targetRef": {"kind": "Pod", "name": "web-1"}}
-    found = build_service_ports(service(), [slice_of(pod, endpoint("192.0.2.1"))], ProxyLocation())[CLUSTER].endpoints
-    assert [one.pod for one in found] == [True, False]
+    endpoints = build_service_ports(service(), [endpoint_slice(pod, endpoint("192.0.2.1"))], ProxyLocation())[
+        CLUSTER
+    ].endpoints
+    assert [backend.pod for backend in endpoints] == [True, False]
 
 
 def test_local_clients_get_the_endpoints_of_their_node() -> None:
-    slices = [slice_of(endpoint("10.0.0.1", "n1"), endpoint("10.0.0.2", "n2"), endpoint("10.0.0.3", "n9"))]
-    one, two = Endpoint("10.0.0.1", 8080), Endpoint("10.0.0.2", 8080)
-    place = ProxyLocation(
+    slices = [endpoint_slice(endpoint("10.0.0.1", "n1"), endpoint("10.0.0.2", "n2"), endpoint("10.0.0.3", "n9"))]
+    first, second = Endpoint("10.0.0.1", 8080), Endpoint("10.0.0.2", 8080)
+    location = ProxyLocation(
         node_addresses=("127.0.0.1", "10.1.0.1", "10.1.0.2"), nodes=(("n1", "10.1.0.1"), ("n2", "10.1.0.2"))
     )
-    made = build_service_ports(service(internalTrafficPolicy="Local", externalTrafficPolicy="Local"), slices, place)
-    assert made[CLUSTER].endpoints_by_node == (("n1", (one,)), ("n2", (two,)))
-    assert made[CLUSTER].endpoints == made[NODE].endpoints == (one, two)
-    assert made[Frontend("TCP", "10.1.0.2", 30080)].endpoints == (two,)
+    service_ports = build_service_ports(
+        service(internalTrafficPolicy="Local", externalTrafficPolicy="Local"), slices, location
+    )
+    assert service_ports[CLUSTER].endpoints_by_node == (("n1", (first,)), ("n2", (second,)))
+    assert service_ports[CLUSTER].endpoints == service_ports[NODE].endpoints == (first, second)
+    assert service_ports[Frontend("TCP", "10.1.0.2", 30080)].endpoints == (second,)
 
 
-def hinted(address: str, node: str, zone: str, *, same_node: bool = False) -> Object:
+def hinted_endpoint(address: str, node: str, zone: str, *, same_node: bool = False) -> Object:
     hints = {"forZones": [{"name": zone}]} | ({"forNodes": [{"name": node}]} if same_node else {})
     return endpoint(address, node) | {"hints": hints}
 
 
 def test_endpoints_nearby_are_preferred_if_there_are_any() -> None:
-    place = ProxyLocation(nodes=(("n1", ""), ("n2", ""), ("n3", "")))
+    location = ProxyLocation(nodes=(("n1", ""), ("n2", ""), ("n3", "")))
     zones = {"n1": "x", "n2": "x", "n3": "z"}
-    one, two = Endpoint("10.0.0.1", 8080), Endpoint("10.0.0.2", 8080)
-    slices = [slice_of(hinted("10.0.0.1", "n1", "x"), hinted("10.0.0.2", "n4", "y"))]
-    near = build_service_ports(service(), slices, place, zones)[CLUSTER].endpoints_by_node
-    assert near == (("n1", (one,)), ("n2", (one,)), ("n3", (one, two)))
-    slices = [slice_of(hinted("10.0.0.1", "n1", "x", same_node=True), hinted("10.0.0.2", "n2", "x", same_node=True))]
-    near = build_service_ports(service(), slices, place, zones)[CLUSTER].endpoints_by_node
-    assert near == (("n1", (one,)), ("n2", (two,)), ("n3", (one, two)))
-    without = [slice_of(hinted("10.0.0.1", "n1", "x"), endpoint("10.0.0.2", "n4"))]
-    assert build_service_ports(service(), without, place, zones)[CLUSTER].endpoints_by_node == ()
+    first, second = Endpoint("10.0.0.1", 8080), Endpoint("10.0.0.2", 8080)
+    slices = [endpoint_slice(hinted_endpoint("10.0.0.1", "n1", "x"), hinted_endpoint("10.0.0.2", "n4", "y"))]
+    by_node = build_service_ports(service(), slices, location, zones)[CLUSTER].endpoints_by_node
+    assert by_node == (("n1", (first,)), ("n2", (first,)), ("n3", (first, second)))
+    slices = [
+        endpoint_slice(
+            hinted_endpoint("10.0.0.1", "n1", "x", same_node=True),
+            hinted_endpoint("10.0.0.2", "n2", "x", same_node=True),
+        )
+    ]
+    by_node = build_service_ports(service(), slices, location, zones)[CLUSTER].endpoints_by_node
+    assert by_node == (("n1", (first,)), ("n2", (second,)), ("n3", (first, second)))
+    without = [endpoint_slice(hinted_endpoint("10.0.0.1", "n1", "x"), endpoint("10.0.0.2", "n4"))]
+    assert build_service_ports(service(), without, location, zones)[CLUSTER].endpoints_by_node == ()
 
 
 def test_labels_leave_a_service_or_its_endpoints_to_others() -> None:
     named = service()
     named["metadata"] = METADATA | {"labels": {"service.kubernetes.io/service-proxy-name": "other"}}
-    assert build_service_ports(named, [slice_of(endpoint("10.0.0.1"))], ProxyLocation()) == {}
-    headless = slice_of(endpoint("10.0.0.1")) | {"metadata": {"labels": {"service.kubernetes.io/headless": ""}}}
+    assert build_service_ports(named, [endpoint_slice(endpoint("10.0.0.1"))], ProxyLocation()) == {}
+    headless = endpoint_slice(endpoint("10.0.0.1")) | {"metadata": {"labels": {"service.kubernetes.io/headless": ""}}}
     assert build_service_ports(service(), [headless], ProxyLocation())[CLUSTER].endpoints == ()
 
 
 def test_each_address_leads_to_endpoints_of_its_own_family() -> None:
     both = service(clusterIPs=["127.96.0.9", "fd00::9"], clusterIP="127.96.0.9")
-    slices = [slice_of(endpoint("10.0.0.1")), {"addressType": "IPv6", **slice_of(endpoint("fd00:1::1"))}]
-    made = build_service_ports(both, slices, ProxyLocation(node_addresses=("127.0.0.1", "::1")))
-    four, six = (Endpoint("10.0.0.1", 8080),), (Endpoint("fd00:1::1", 8080),)
-    assert {(front.address, front.port): portal.endpoints for front, portal in made.items()} == {
-        ("127.96.0.9", 80): four,
-        ("127.0.0.1", 30080): four,
-        ("fd00::9", 80): six,
-        ("::1", 30080): six,
+    slices = [endpoint_slice(endpoint("10.0.0.1")), {"addressType": "IPv6", **endpoint_slice(endpoint("fd00:1::1"))}]
+    service_ports = build_service_ports(both, slices, ProxyLocation(node_addresses=("127.0.0.1", "::1")))
+    ipv4, ipv6 = (Endpoint("10.0.0.1", 8080),), (Endpoint("fd00:1::1", 8080),)
+    assert {
+        (frontend.address, frontend.port): service_port.endpoints for frontend, service_port in service_ports.items()
+    } == {
+        ("127.96.0.9", 80): ipv4,
+        ("127.0.0.1", 30080): ipv4,
+        ("fd00::9", 80): ipv6,
+        ("::1", 30080): ipv6,
     }
 
 
@@ -166,11 +184,13 @@ def test_a_load_balancer_on_loopback_listens_at_the_ports_of_its_status() -> Non
     spec = {"type": "LoadBalancer", "clusterIP": "10.160.0.9", "ports": ports}
     status = {"loadBalancer": {"ingress": [{"ip": "127.160.0.9", "ports": [{"port": 8080}, {"port": 9000}]}]}}
 
-    def listened(**more: str) -> set[int]:
-        found = {"metadata": {"name": "web", "namespace": "default"}, "spec": spec | more, "status": status}
+    def listening_ports(**fields: str) -> set[int]:
+        obj = {"metadata": {"name": "web", "namespace": "default"}, "spec": spec | fields, "status": status}
         return {
-            front.port for front in build_service_ports(found, [], ProxyLocation()) if front.address == "127.160.0.9"
+            frontend.port
+            for frontend in build_service_ports(obj, [], ProxyLocation())
+            if frontend.address == "127.160.0.9"
         }
 
-    assert listened() == {8080, 9000}
-    assert listened(loadBalancerClass="example.com/lb") == {80, 9000}
+    assert listening_ports() == {8080, 9000}
+    assert listening_ports(loadBalancerClass="example.com/lb") == {80, 9000}

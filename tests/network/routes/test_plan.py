@@ -6,7 +6,7 @@ from orchestrator.network.routes.plan import Machine, plan_routes, tunnel_link_l
 from tests.controllers.views import view
 
 
-def joined(name: str, address: str, pods: str, created: int = 1) -> View:
+def joined_node(name: str, address: str, pods: str, created: int = 1) -> View:
     metadata = {
         "name": name,
         "annotations": {KUBELET_AUTHORITY_ANNOTATION: "pem"},
@@ -16,7 +16,7 @@ def joined(name: str, address: str, pods: str, created: int = 1) -> View:
     return view({"kind": "Node", "metadata": metadata, "spec": {"podCIDR": pods}, "status": status})
 
 
-def home(networks: str) -> View:
+def server_node(networks: str) -> View:
     metadata = {
         "name": "node-1",
         "annotations": {NETWORKS_ANNOTATION: networks},
@@ -26,9 +26,9 @@ def home(networks: str) -> View:
 
 
 NODES = [
-    joined("a", "10.0.0.2", "10.240.0.0/20"),
-    joined("b", "10.0.0.3", "10.240.16.0/20"),
-    home("10.241.0.0/20,10.112.0.0/20"),
+    joined_node("a", "10.0.0.2", "10.240.0.0/20"),
+    joined_node("b", "10.0.0.3", "10.240.16.0/20"),
+    server_node("10.241.0.0/20,10.112.0.0/20"),
 ]
 
 
@@ -57,28 +57,28 @@ def test_the_ipv6_range_of_a_machine_is_behind_the_same_address() -> None:
     machine = Machine("10.0.0.2", "10.240.0.0/20")
     both = with_ipv6(NODES[0], "fd00:1:2:100::/64")
     assert plan_routes([both], {"node-1"}, "") == dict.fromkeys(("10.240.0.0/20", "fd00:1:2:100::/64"), machine)
-    late = with_ipv6(joined("c", "10.0.0.9", "10.240.32.0/20", created=5), "fd00:1:2:100::/64")
+    late = with_ipv6(joined_node("c", "10.0.0.9", "10.240.32.0/20", created=5), "fd00:1:2:100::/64")
     assert plan_routes([both, late], {"node-1"}, "")["fd00:1:2:100::/64"] == machine
     for wrong in ("fd00::/8", "2001:db8:1::/48", "::1/128", "fe80::/64", "10.250.0.0/20", "nonsense"):
         assert list(plan_routes([with_ipv6(NODES[0], wrong)], {"node-1"}, "")) == ["10.240.0.0/20"]
 
 
 def test_the_server_names_the_ranges_of_its_pods_and_nodes() -> None:
-    named = home("10.241.0.0/20,10.112.0.0/20,fd00:1:2:1::/64,fd00:1:2:2::/64")
-    found = plan_routes([named], {"a"}, "10.0.0.1")
-    assert set(found) == {"10.241.0.0/20", "10.112.0.0/20", "fd00:1:2:1::/64", "fd00:1:2:2::/64"}
-    assert set(found.values()) == {Machine("10.0.0.1", "10.241.0.0/20")}
+    node = server_node("10.241.0.0/20,10.112.0.0/20,fd00:1:2:1::/64,fd00:1:2:2::/64")
+    routes = plan_routes([node], {"a"}, "10.0.0.1")
+    assert set(routes) == {"10.241.0.0/20", "10.112.0.0/20", "fd00:1:2:1::/64", "fd00:1:2:2::/64"}
+    assert set(routes.values()) == {Machine("10.0.0.1", "10.241.0.0/20")}
 
 
 def test_a_node_cannot_claim_the_range_of_an_older_one() -> None:
-    late = joined("c", "10.0.0.9", "10.240.0.0/20", created=5)
+    late = joined_node("c", "10.0.0.9", "10.240.0.0/20", created=5)
     assert plan_routes([late, *NODES], {"node-1"}, "")["10.240.0.0/20"].address == "10.0.0.2"
     assert "10.240.0.0/20" not in plan_routes([late, *NODES], {"a"}, "10.0.0.1")
 
 
 def test_ranges_that_are_no_networks_of_a_machine_are_ignored() -> None:
     for wrong in ("0.0.0.0/0", "8.8.8.0/24", "10.0.0.0/8", "127.0.0.0/16", "nonsense", "192.168.1.0/24"):
-        assert plan_routes([joined("a", "10.0.0.2", wrong)], {"node-1"}, "") == {}
+        assert plan_routes([joined_node("a", "10.0.0.2", wrong)], {"node-1"}, "") == {}
 
 
 def test_both_ends_of_a_tunnel_derive_the_same_hardware_address() -> None:

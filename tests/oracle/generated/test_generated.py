@@ -6,27 +6,29 @@ from pathlib import Path
 
 import pytest
 
-from tests.oracle.generated.compare import SAMPLE, differing, prepare, read
-from tests.oracle.generated.endurance import outcome
-from tests.oracle.generated.episodes import requests
-from tests.oracle.podium import serving
+from tests.oracle.generated.compare import SAMPLE, compare_responses, prepare, read_recording
+from tests.oracle.generated.endurance import send_and_count
+from tests.oracle.generated.episodes import generate_requests
+from tests.oracle.podium import serve_podium
 
 pytestmark = [pytest.mark.slow, pytest.mark.real_loop]
 
 
 def test_generated_requests_are_answered_as_recorded(tmp_path: Path) -> None:
-    with serving(tmp_path) as server:
-        found = [f"{case.name}: {lines[0]}" for case, lines in differing(server, read(SAMPLE)) if lines]
-    assert found == []
+    with serve_podium(tmp_path) as server:
+        differences = [
+            f"{case.name}: {lines[0]}" for case, lines in compare_responses(server, read_recording(SAMPLE)) if lines
+        ]
+    assert differences == []
 
 
 def test_no_generated_request_fails_the_server(tmp_path: Path) -> None:
-    with serving(tmp_path) as server:
+    with serve_podium(tmp_path) as server:
         prepare(server)
-        found = outcome(server, requests(seed=7, amount=200))
-    assert found.failures == []
-    assert found.codes[200] > 0
+        counts = send_and_count(server, generate_requests(seed=7, amount=200))
+    assert counts.failures == []
+    assert counts.codes[200] > 0
 
 
 def test_a_seed_makes_the_same_requests_again() -> None:
-    assert list(requests(seed=3, amount=50)) == list(requests(seed=3, amount=50))
+    assert list(generate_requests(seed=3, amount=50)) == list(generate_requests(seed=3, amount=50))

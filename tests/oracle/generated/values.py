@@ -7,11 +7,11 @@ from typing import Any, Final
 
 from orchestrator.api.schema import Type
 
-MOMENT: Final = "2026-01-01T00:00:00Z"
-DEEPEST: Final = 4
+TIMESTAMP: Final = "2026-01-01T00:00:00Z"
+MAX_DEPTH: Final = 4
 """Below this depth only required fields are filled."""
 
-TEXTS: Final[dict[str, tuple[str, ...]]] = {
+STRING_VALUES: Final[dict[str, tuple[str, ...]]] = {
     "name": ("web", "main", "data", "sample"),
     "namespace": ("oracle", "default"),
     "image": ("busybox", "nginx:1.25", "registry.example.com/a/b:v1"),
@@ -96,8 +96,8 @@ NUMBERS: Final[dict[str, tuple[int, ...]]] = {
     "weight": (1, 100),
     "replicas": (1, 3, 0),
 }
-AMOUNTS: Final = ("100m", "1", "64Mi", "1Gi", "0.5", "1500m", "1024Mi")
-COUNTED: Final = ("cpu", "memory", "storage", "pods", "example.com/gpu", "ephemeral-storage")
+QUANTITIES: Final = ("100m", "1", "64Mi", "1Gi", "0.5", "1500m", "1024Mi")
+RESOURCE_NAMES: Final = ("cpu", "memory", "storage", "pods", "example.com/gpu", "ephemeral-storage")
 
 MISTAKES: Final[dict[str, tuple[Any, ...]]] = {
     "string": ("", "Not Valid", "a" * 300, 5, None, "UPPER", "-x", "a..b", True, ["a"]),
@@ -116,32 +116,34 @@ MISTAKES: Final[dict[str, tuple[Any, ...]]] = {
 }
 
 
-def plausible(kind: Type, name: str, random: Random, depth: int = 0) -> Any:
+def plausible_value(kind: Type, name: str, random: Random, depth: int = 0) -> Any:
     """A value that is valid in most places where a field of this name and type occurs."""
     if kind.enum and random.random() < 0.95:
         return random.choice(kind.enum)
     match kind.kind:
         case "object":
-            return _filled(kind, random, depth)
+            return _plausible_object(kind, random, depth)
         case "list":
             assert kind.items is not None
-            one = plausible(kind.items, name, random, depth + 1)
-            return [one] if random.random() < 0.9 else [one, plausible(kind.items, name, random, depth + 1)]
+            element = plausible_value(kind.items, name, random, depth + 1)
+            return (
+                [element] if random.random() < 0.9 else [element, plausible_value(kind.items, name, random, depth + 1)]
+            )
         case "map":
             assert kind.items is not None
-            return _mapped(kind.items, name, random, depth)
+            return _plausible_map(kind.items, name, random, depth)
         case "string":
-            return random.choice(TEXTS.get(name, ("abc", "x-1")))
+            return random.choice(STRING_VALUES.get(name, ("abc", "x-1")))
         case "boolean":
             return random.random() < 0.5
         case "int32" | "int64" | "number":
             return random.choice(NUMBERS.get(name, (1, 2, 5, 10)))
         case "quantity":
-            return random.choice(AMOUNTS)
+            return random.choice(QUANTITIES)
         case "int_or_string":
             return random.choice((80, "http", "50%", 1))
         case "time":
-            return MOMENT
+            return TIMESTAMP
         case "micro_time":
             return "2026-01-01T00:00:00.000000Z"
         case "bytes":
@@ -154,22 +156,26 @@ def plausible(kind: Type, name: str, random: Random, depth: int = 0) -> Any:
             return "abc"
 
 
-def _filled(kind: Type, random: Random, depth: int) -> dict[str, Any]:
+def _plausible_object(kind: Type, random: Random, depth: int) -> dict[str, Any]:
     optional = [name for name in kind.fields if name not in kind.required]
-    wanted = set(kind.required)
-    if optional and depth < DEEPEST:
-        wanted |= set(random.sample(optional, min(len(optional), random.choice((1, 1, 2)))))
-    return {name: plausible(each.type, name, random, depth + 1) for name, each in kind.fields.items() if name in wanted}
+    selected = set(kind.required)
+    if optional and depth < MAX_DEPTH:
+        selected |= set(random.sample(optional, min(len(optional), random.choice((1, 1, 2)))))
+    return {
+        name: plausible_value(field.type, name, random, depth + 1)
+        for name, field in kind.fields.items()
+        if name in selected
+    }
 
 
-def _mapped(items: Type, name: str, random: Random, depth: int) -> dict[str, Any]:
+def _plausible_map(items: Type, name: str, random: Random, depth: int) -> dict[str, Any]:
     if items.kind == "quantity":
-        return {random.choice(COUNTED): random.choice(AMOUNTS)}
+        return {random.choice(RESOURCE_NAMES): random.choice(QUANTITIES)}
     if items.kind == "string":
         return {random.choice(("app", "example.com/part", "tier")): random.choice(("web", "1", ""))}
-    return {"app": plausible(items, name, random, depth + 1)}
+    return {"app": plausible_value(items, name, random, depth + 1)}
 
 
-def mistaken(kind: Type, random: Random) -> Any:
+def mistaken_value(kind: Type, random: Random) -> Any:
     """A value that people put there by mistake; some fields accept it."""
     return random.choice(MISTAKES.get(kind.kind, ("x", 5, None)))

@@ -9,16 +9,16 @@ from orchestrator.apimachinery.encoded import Object
 DRIVER = "gpu.example.com"
 
 
-def made(kind: str, name: str, spec: Object) -> Object:
+def resource_object(kind: str, name: str, spec: Object) -> Object:
     return {"apiVersion": "resource.k8s.io/v1", "kind": kind, "metadata": {"name": name}, "spec": spec}
 
 
-def cel(*expressions: str) -> list[Object]:
-    return [{"cel": {"expression": each}} for each in expressions]
+def cel_selectors(*expressions: str) -> list[Object]:
+    return [{"cel": {"expression": expression}} for expression in expressions]
 
 
 def device_class(name: str = "gpu", **spec: Any) -> Object:
-    return made("DeviceClass", name, {"selectors": cel(f'device.driver == "{DRIVER}"'), **spec})
+    return resource_object("DeviceClass", name, {"selectors": cel_selectors(f'device.driver == "{DRIVER}"'), **spec})
 
 
 def device(name: str, fields: Object | None = None, **attributes: Any) -> Object:
@@ -32,39 +32,51 @@ def gpus(count: int) -> list[Object]:
 
 
 def resource_slice(
-    node: str, devices: list[Object], name: str = "", generation: int = 1, of: int = 1, **spec: Any
+    node: str, devices: list[Object], name: str = "", generation: int = 1, slice_count: int = 1, **spec: Any
 ) -> Object:
     """Its pool is named after the node, or ``network``."""
-    pool = {"name": node or "network", "generation": generation, "resourceSliceCount": of}
-    place = {"nodeName": node} if node else {}
-    listed = {"devices": devices} if devices else {}
-    return made("ResourceSlice", name or node or "network", {"driver": DRIVER, "pool": pool, **listed, **place, **spec})
+    pool = {"name": node or "network", "generation": generation, "resourceSliceCount": slice_count}
+    node_field = {"nodeName": node} if node else {}
+    devices_field = {"devices": devices} if devices else {}
+    return resource_object(
+        "ResourceSlice",
+        name or node or "network",
+        {"driver": DRIVER, "pool": pool, **devices_field, **node_field, **spec},
+    )
 
 
-def option(name: str, *selectors: str, **fields: Any) -> Object:
-    return {"name": name, "deviceClassName": "gpu", "selectors": cel(*selectors), **fields}
+def subrequest(name: str, *selectors: str, **fields: Any) -> Object:
+    return {"name": name, "deviceClassName": "gpu", "selectors": cel_selectors(*selectors), **fields}
 
 
-def exactly(name: str = "gpu", *selectors: str, **fields: Any) -> Object:
-    asked = option(name, *selectors, **fields)
-    return {"name": asked.pop("name"), "exactly": asked}
+def exact_request(name: str = "gpu", *selectors: str, **fields: Any) -> Object:
+    request = subrequest(name, *selectors, **fields)
+    return {"name": request.pop("name"), "exactly": request}
 
 
 def claim(name: str, *requests: Object, **devices: Any) -> Object:
-    return made("ResourceClaim", name, {"devices": {"requests": list(requests or [exactly()]), **devices}})
+    return resource_object(
+        "ResourceClaim", name, {"devices": {"requests": list(requests or [exact_request()]), **devices}}
+    )
 
 
 def template(name: str = "one", *requests: Object) -> Object:
-    return made("ResourceClaimTemplate", name, {"spec": claim("", *requests)["spec"]})
+    return resource_object("ResourceClaimTemplate", name, {"spec": claim("", *requests)["spec"]})
 
 
-def rule(name: str, effect: str, **selector: str) -> Object:
-    return made("DeviceTaintRule", name, {"deviceSelector": selector, "taint": {"key": "broken", "effect": effect}})
+def taint_rule(name: str, effect: str, **selector: str) -> Object:
+    return resource_object(
+        "DeviceTaintRule", name, {"deviceSelector": selector, "taint": {"key": "broken", "effect": effect}}
+    )
 
 
 def pod(name: str, *claims: str, templates: tuple[str, ...] = (), **spec: Any) -> Object:
-    entries = [{"name": each, "resourceClaimName": each} for each in claims]
-    entries += [{"name": each, "resourceClaimTemplateName": each} for each in templates]
-    container = {"name": "main", "image": "app", "resources": {"claims": [{"name": each["name"]} for each in entries]}}
+    entries = [{"name": claim_name, "resourceClaimName": claim_name} for claim_name in claims]
+    entries += [{"name": template_name, "resourceClaimTemplateName": template_name} for template_name in templates]
+    container = {
+        "name": "main",
+        "image": "app",
+        "resources": {"claims": [{"name": entry["name"]} for entry in entries]},
+    }
     spec = {"containers": [container], "resourceClaims": entries, **spec}
     return {"apiVersion": "v1", "kind": "Pod", "metadata": {"name": name}, "spec": spec}

@@ -19,64 +19,64 @@ STATUS_BYTES = max(150, 75_000 // SECONDS)
 """Enough to fill the room several times in an hour, and once in the short test."""
 RATE = 200
 PODS = 500
-ROOM = 16 << 20
+MAX_BYTES = 16 << 20
 
 encode = msgspec.msgpack.Encoder().encode
 
 
-class Pods:
+class ChangingPods:
     """Pods whose status changes at random."""
 
     def __init__(self, status_bytes: int) -> None:
         self.status_bytes = status_bytes
-        self.draw = random.Random(1)
+        self.rng = random.Random(1)
         self.revision = 0
         self.live: dict[str, Value] = {}
 
-    def change(self, at: int) -> CommittedChange:
+    def change(self, timestamp: int) -> CommittedChange:
         self.revision += 1
-        key = f"core/pods/default/web-{self.draw.randrange(PODS):05}"
+        key = f"core/pods/default/web-{self.rng.randrange(PODS):05}"
         before = self.live.get(key)
-        status = self.draw.randbytes(self.status_bytes)
+        status = self.rng.randbytes(self.status_bytes)
         created = before.create_revision if before else self.revision
         value = Value(key, (key.encode() * 20, status, b"the same spec " * 80), self.revision, created, 1)
         self.live[key] = value
-        return CommittedChange(self.revision, at, False, b"kubelet", value)
+        return CommittedChange(self.revision, timestamp, False, b"kubelet", value)
 
 
-def begin(files: ArchiveFiles, pods: Pods, at: int) -> None:
-    files.begin_segment(pods.revision, at)
+def begin_segment(files: ArchiveFiles, pods: ChangingPods, timestamp: int) -> None:
+    files.begin_segment(pods.revision, timestamp)
     if pods.live:
         files.add_state([pods.live[key] for key in sorted(pods.live)])
     files.complete_segment()
 
 
 def test_the_history_never_takes_more_room_than_it_may(tmp_path: Path) -> None:
-    pods, keeping = Pods(STATUS_BYTES), ArchiveRetention(86_400, ROOM)
-    files = ArchiveFiles(tmp_path, keeping)
+    pods, retention = ChangingPods(STATUS_BYTES), ArchiveRetention(86_400, MAX_BYTES)
+    files = ArchiveFiles(tmp_path, retention)
     files.open()
-    begin(files, pods, 0)
+    begin_segment(files, pods, 0)
     largest = 0
     for second in range(SECONDS):
-        at = second * 1000
-        files.append(encode([pods.change(at) for _ in range(RATE)]), pods.revision, at)
+        timestamp = second * 1000
+        files.append(encode([pods.change(timestamp) for _ in range(RATE)]), pods.revision, timestamp)
         largest = max(largest, files.size)
-        if files.needs_new_segment(at):
-            begin(files, pods, at)
+        if files.needs_new_segment(timestamp):
+            begin_segment(files, pods, timestamp)
     assert files.read_range(Range("", revision=pods.revision)).values == [pods.live[key] for key in sorted(pods.live)]
     files.close()
-    assert ROOM / 2 < largest <= ROOM, largest
+    assert MAX_BYTES / 2 < largest <= MAX_BYTES, largest
 
 
 def test_what_is_older_than_a_day_goes_and_the_rest_can_be_read(tmp_path: Path) -> None:
-    pods, hour = Pods(20), 3_600_000
+    pods, hour = ChangingPods(20), 3_600_000
     files = ArchiveFiles(tmp_path, ArchiveRetention())
     files.open()
-    begin(files, pods, 0)
-    for each in range(50):
-        files.append(encode([pods.change(each * hour)]), pods.revision, each * hour)
-        if files.needs_new_segment(each * hour):
-            begin(files, pods, each * hour)
+    begin_segment(files, pods, 0)
+    for hours in range(50):
+        files.append(encode([pods.change(hours * hour)]), pods.revision, hours * hour)
+        if files.needs_new_segment(hours * hour):
+            begin_segment(files, pods, hours * hour)
     assert files.find_history_point(timestamp=25 * hour).revision == 26
     with pytest.raises(NotRecorded, match="which begins at revision"):
         files.find_history_point(timestamp=22 * hour)

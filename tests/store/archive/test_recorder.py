@@ -27,38 +27,38 @@ from orchestrator.store.store import Store
 
 pytestmark = pytest.mark.real_loop
 
-MOMENTS = int(os.environ.get("PODIUM_MOMENTS", "60"))
+COMPARED_REVISIONS = int(os.environ.get("PODIUM_MOMENTS", "60"))
 """Revisions that the property test compares. ``make test-full ARGS=prove-history`` compares 1,000."""
 SEED = int(os.environ.get("PODIUM_SEED", "1"))
-LATE = 1 << 50
+FAR_FUTURE = 1 << 50
 
 
 @asynccontextmanager
-async def recorded(log: MemoryLog, folder: Path) -> AsyncIterator[tuple[Ref[Any], Ref[Any]]]:
+async def start_recorded_store(log: MemoryLog, folder: Path) -> AsyncIterator[tuple[Ref[Any], Ref[Any]]]:
     """A store and its recorder."""
     async with System() as system:
         store = await system.spawn(child(Store, log, name="store", mailbox=Mailbox(8192), later=8192))
         recorder = await system.spawn(child(HistoryRecorder, store, folder, ArchiveRetention(), name="recorder"))
         with suppress(Refused):
-            await recorder.ask(FindHistoryPoint(at=LATE))  # it has begun
+            await recorder.ask(FindHistoryPoint(at=FAR_FUTURE))  # it has begun
         yield store, recorder
 
 
-def stored(folder: Path, pattern: str = "*.sqlite") -> list[Path]:
+def list_segment_files(folder: Path, pattern: str = "*.sqlite") -> list[Path]:
     return sorted(folder.glob(pattern))
 
 
-def drawn(draw: random.Random, live: set[str]) -> Change:
-    key = f"core/{draw.choice(['pods', 'secrets', 'nodes'])}/{draw.randint(1, 40):03}"
-    if key in live and draw.random() < 0.2:
+def random_change(rng: random.Random, live: set[str]) -> Change:
+    key = f"core/{rng.choice(['pods', 'secrets', 'nodes'])}/{rng.randint(1, 40):03}"
+    if key in live and rng.random() < 0.2:
         live.discard(key)
         return Change(key, None, cause=b"gone")
     live.add(key)
-    parts = draw.randbytes(8), draw.randbytes(draw.randint(0, 30)), b"spec" * 10
-    return Change(key, parts, fields={"node": str(draw.randint(1, 3))}, cause=b"change")
+    parts = rng.randbytes(8), rng.randbytes(rng.randint(0, 30)), b"spec" * 10
+    return Change(key, parts, fields={"node": str(rng.randint(1, 3))}, cause=b"change")
 
 
-class WholeLog(MemoryLog):
+class RecordingLog(MemoryLog):
     """Remembers every entry that was ever appended."""
 
     def __init__(self) -> None:
@@ -71,7 +71,7 @@ class WholeLog(MemoryLog):
         await super().append(state, entries)
 
 
-def recount(log: WholeLog, revisions: list[int]) -> Iterator[tuple[int, list[Value]]]:
+def replay_states(log: RecordingLog, revisions: list[int]) -> Iterator[tuple[int, list[Value]]]:
     """The whole state at each revision, from the commands in the log."""
     machine, wanted = StateMachine(), sorted(revisions)
     state: dict[str, Value] = {}
@@ -84,12 +84,12 @@ def recount(log: WholeLog, revisions: list[int]) -> Iterator[tuple[int, list[Val
     yield from ((revision, [state[key] for key in sorted(state)]) for revision in wanted)
 
 
-async def live_through(store: Ref[Any], draw: random.Random, live: set[str], batches: int) -> int:
+async def write_random_batches(store: Ref[Any], rng: random.Random, live: set[str], batches: int) -> int:
     """Writes at random. Returns the revision at the end."""
     revision = 0
     for _ in range(batches):
-        changes = {change.key: change for change in (drawn(draw, live) for _ in range(draw.randint(1, 30)))}
-        message = Txn([], list(changes.values())) if draw.random() < 0.3 else Batch(list(changes.values()))
+        changes = {change.key: change for change in (random_change(rng, live) for _ in range(rng.randint(1, 30)))}
+        message = Txn([], list(changes.values())) if rng.random() < 0.3 else Batch(list(changes.values()))
         revision = (await store.ask(message)).revision
     return revision
 
@@ -98,22 +98,22 @@ async def test_every_revision_is_as_the_log_says(tmp_path: Path, monkeypatch: py
     """With compactions, restarts and many small segments."""
     monkeypatch.setattr(files, "LOOKUP_BATCH_KEYS", 7)
     monkeypatch.setattr(files.ArchiveFiles, "needs_new_segment", lambda self, now: self._segments[-1].size > 60_000)
-    draw, live, log = random.Random(SEED), set(), WholeLog()
+    rng, live, log = random.Random(SEED), set(), RecordingLog()
     for _ in range(3):
-        async with recorded(log, tmp_path) as (store, recorder):
+        async with start_recorded_store(log, tmp_path) as (store, recorder):
             for _ in range(3):
-                revision = await live_through(store, draw, live, batches=12)
+                revision = await write_random_batches(store, rng, live, batches=12)
                 await recorder.ask(FindHistoryPoint(revision))
-                await store.ask(Compact(revision - draw.randint(0, 20)))
-            await live_through(store, draw, live, batches=5)  # the recorder has not seen these when it stops
-    assert len(stored(tmp_path)) > 3
-    async with recorded(log, tmp_path) as (store, recorder):
+                await store.ask(Compact(revision - rng.randint(0, 20)))
+            await write_random_batches(store, rng, live, batches=5)  # the recorder has not seen these when it stops
+    assert len(list_segment_files(tmp_path)) > 3
+    async with start_recorded_store(log, tmp_path) as (store, recorder):
         last = (await store.ask(Get([]))).revision
-        for revision, values in recount(log, draw.choices(range(1, last + 1), k=MOMENTS)):
+        for revision, values in replay_states(log, rng.choices(range(1, last + 1), k=COMPARED_REVISIONS)):
             assert (await recorder.ask(Range("", revision=revision))).values == values, f"seed {SEED}, {revision}"
-            key = f"core/pods/{draw.randint(1, 40):03}"
-            found = next((value for value in values if value.key == key), None)
-            assert (await recorder.ask(Get([key], revision))).values == [found], f"seed {SEED}, {revision}, {key}"
+            key = f"core/pods/{rng.randint(1, 40):03}"
+            expected = next((value for value in values if value.key == key), None)
+            assert (await recorder.ask(Get([key], revision))).values == [expected], f"seed {SEED}, {revision}, {key}"
             page = await recorder.ask(Range("core/pods/", after=key, limit=5, revision=revision, fields={"node": "2"}))
             nodes = [v for v in values if v.key.startswith("core/pods/") and v.key > key and v.fields == {"node": "2"}]
             assert (page.values, page.more) == (nodes[:5], len(nodes) > 5), f"seed {SEED}, {revision}"
@@ -127,23 +127,23 @@ async def test_a_key_has_all_its_versions_beyond_the_segments_and_the_store(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(files.ArchiveFiles, "needs_new_segment", lambda self, now: True)
-    async with recorded(MemoryLog(), tmp_path) as (store, recorder):
+    async with start_recorded_store(MemoryLog(), tmp_path) as (store, recorder):
         written = []
         for number in range(6):
             written.append((await put(store, "a/x", f"x{number}"), f"x{number}".encode()))
             await recorder.ask(FindHistoryPoint(await put(store, "a/y", f"y{number}")))
-        gone = (await store.ask(Batch([Change("a/x", None, cause=b"end")]))).revision
-        await recorder.ask(FindHistoryPoint(gone))
-        await store.ask(Compact(gone))
-        found = await recorder.ask(GetKeyChanges("a/x"))
-        assert [(each.revision, each.cause) for each in found] == [(gone, b"end"), *reversed(written)]
-        assert found[0].deleted
-        assert await recorder.ask(GetKeyChanges("a/x", before=found[2].revision, limit=2)) == found[3:5]
+        deleted_at = (await store.ask(Batch([Change("a/x", None, cause=b"end")]))).revision
+        await recorder.ask(FindHistoryPoint(deleted_at))
+        await store.ask(Compact(deleted_at))
+        changes = await recorder.ask(GetKeyChanges("a/x"))
+        assert [(change.revision, change.cause) for change in changes] == [(deleted_at, b"end"), *reversed(written)]
+        assert changes[0].deleted
+        assert await recorder.ask(GetKeyChanges("a/x", before=changes[2].revision, limit=2)) == changes[3:5]
         assert await recorder.ask(GetKeyChanges("a/z")) == []
 
 
 async def test_a_time_means_the_last_change_before_it(tmp_path: Path) -> None:
-    async with recorded(MemoryLog(), tmp_path) as (store, recorder):
+    async with start_recorded_store(MemoryLog(), tmp_path) as (store, recorder):
         revisions = [await put(store, "a/x", str(number)) for number in range(3)]
         times = [(await recorder.ask(FindHistoryPoint(revision))).at for revision in revisions]
         assert times == sorted(times)
@@ -157,16 +157,16 @@ async def test_a_time_means_the_last_change_before_it(tmp_path: Path) -> None:
 
 async def test_changes_that_the_store_forgot_meanwhile_are_said_to_be_missing(tmp_path: Path) -> None:
     log = MemoryLog()
-    async with recorded(log, tmp_path) as (store, recorder):
+    async with start_recorded_store(log, tmp_path) as (store, recorder):
         first = await put(store, "a/x", "1")
         await recorder.ask(FindHistoryPoint(first))
     async with System() as system:
         store = await system.spawn(child(Store, log, name="store"))
         lost = [await put(store, "a/x", text) for text in "23"]
         await store.ask(Compact(lost[-1]))
-    async with recorded(log, tmp_path) as (store, recorder):
+    async with start_recorded_store(log, tmp_path) as (store, recorder):
         last = await put(store, "a/x", "4")
-        assert [each.value.parts[0] for each in await recorder.ask(GetKeyChanges("a/x"))] == [b"4", b"3", b"1"]
+        assert [change.value.parts[0] for change in await recorder.ask(GetKeyChanges("a/x"))] == [b"4", b"3", b"1"]
         assert (await recorder.ask(Get(["a/x"], last))).values[0].parts == (b"4",)
         assert (await recorder.ask(Get(["a/x"], first))).values[0].parts == (b"1",)
         with pytest.raises(Refused, match=f"revisions {lost[0]} to {lost[0]} were not recorded") as refused:
@@ -177,20 +177,20 @@ async def test_changes_that_the_store_forgot_meanwhile_are_said_to_be_missing(tm
 async def test_after_a_restore_the_history_continues_from_the_restored_state(tmp_path: Path) -> None:
     """Also if the store has become longer than before."""
     log = MemoryLog()
-    async with recorded(log, tmp_path) as (store, recorder):
+    async with start_recorded_store(log, tmp_path) as (store, recorder):
         shared = [await put(store, "a/x", text) for text in "12"]
         await recorder.ask(FindHistoryPoint(shared[-1]))
     restored = MemoryLog()
     restored._entries, restored._state = list(log._entries), log._state
-    async with recorded(log, tmp_path) as (store, recorder):
+    async with start_recorded_store(log, tmp_path) as (store, recorder):
         await recorder.ask(FindHistoryPoint(await put(store, "a/x", "undone")))
     async with System() as system:
         store = await system.spawn(child(Store, restored, name="store"))
         others = [await put(store, "a/x", text) for text in "345"]
-    async with recorded(restored, tmp_path) as (store, recorder):
-        found = await recorder.ask(GetKeyChanges("a/x"))
-        assert [each.value.parts[0] for each in found] == [b"5", b"4", b"3", b"2", b"1"]
-        assert [each.revision for each in found] == [*reversed(others), *reversed(shared)]
+    async with start_recorded_store(restored, tmp_path) as (store, recorder):
+        changes = await recorder.ask(GetKeyChanges("a/x"))
+        assert [change.value.parts[0] for change in changes] == [b"5", b"4", b"3", b"2", b"1"]
+        assert [change.revision for change in changes] == [*reversed(others), *reversed(shared)]
 
 
 async def test_secrets_are_encrypted_with_the_keys_of_the_store(tmp_path: Path) -> None:
@@ -210,19 +210,19 @@ async def test_secrets_are_encrypted_with_the_keys_of_the_store(tmp_path: Path) 
 
 async def test_a_damaged_file_is_set_aside_and_a_newer_format_is_left_alone(tmp_path: Path) -> None:
     log = MemoryLog()
-    async with recorded(log, tmp_path) as (store, recorder):
+    async with start_recorded_store(log, tmp_path) as (store, recorder):
         await recorder.ask(FindHistoryPoint(await put(store, "a/x", "1")))
-    (file,) = stored(tmp_path)
+    (file,) = list_segment_files(tmp_path)
     whole = file.read_bytes()
     file.write_bytes(b"no database" * 1000)
-    async with recorded(log, tmp_path) as (store, recorder):
+    async with start_recorded_store(log, tmp_path) as (store, recorder):
         assert (await recorder.ask(Get(["a/x"], await put(store, "a/x", "2")))).values[0].parts == (b"2",)
-    assert len(stored(tmp_path, "*.damaged")) == 1
-    (file,) = stored(tmp_path)
+    assert len(list_segment_files(tmp_path, "*.damaged")) == 1
+    (file,) = list_segment_files(tmp_path)
     file.write_bytes(whole)
     with closing(sqlite3.connect(file)) as connection:
         connection.execute("PRAGMA user_version = 9")
-    async with recorded(log, tmp_path) as (store, recorder):
+    async with start_recorded_store(log, tmp_path) as (store, recorder):
         revision = await put(store, "a/x", "3")
         with pytest.raises(Refused, match="has format 9, this version knows up to 1"):
             await recorder.ask(Get(["a/x"], revision))

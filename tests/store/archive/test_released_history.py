@@ -33,6 +33,6 @@ def test_a_released_history_can_be_read(tmp_path: Path, name: str) -> None:
         values = files.read_range(Range("", revision=int(revision))).values
         assert {value.key: sha256(b"".join(value.parts)).hexdigest()[:16] for value in values} == state
     versions = files.list_key_changes(WEB, 0, 100)
-    assert [[each.revision, each.deleted] for each in versions] == expected["versions"]
+    assert [[change.revision, change.deleted] for change in versions] == expected["versions"]
     assert versions[0].deleted
     files.close()

@@ -5,14 +5,14 @@ from __future__ import annotations
 from bisect import bisect_right
 
 from tests.store.checks import Violation
-from tests.store.checks.model import Model
+from tests.store.checks.model import StoreModel
 from tests.store.simulation.clients import Operation
 
 
-def check(operations: list[Operation], model: Model) -> None:
+def check(operations: list[Operation], model: StoreModel) -> None:
     """Every answer equals the model's at its revision, and every operation sees all operations that ended before it
     began."""
-    history = _history(model)
+    history = _build_key_history(model)
     answered = [operation for operation in operations if operation.ended is not None]
     for operation in answered:
         if operation.what == "read":
@@ -22,7 +22,7 @@ def check(operations: list[Operation], model: Model) -> None:
     _check_order(answered)
 
 
-def _history(model: Model) -> dict[str, tuple[list[int], list[bytes | None]]]:
+def _build_key_history(model: StoreModel) -> dict[str, tuple[list[int], list[bytes | None]]]:
     history: dict[str, tuple[list[int], list[bytes | None]]] = {}
     for revision in sorted(model.values):
         for key, value in model.values[revision].items():
@@ -36,16 +36,16 @@ def _check_read(read: Operation, history: dict[str, tuple[list[int], list[bytes 
     for key, (_, revision, value) in zip(read.keys, read.results, strict=True):
         revisions, values = history.get(key, ([], []))
         position = bisect_right(revisions, read.revision) - 1
-        stood = values[position] if position >= 0 else None
-        since = revisions[position] if position >= 0 and stood is not None else 0
-        if (revision, value) != (since, stood):
+        expected_value = values[position] if position >= 0 else None
+        expected_revision = revisions[position] if position >= 0 and expected_value is not None else 0
+        if (revision, value) != (expected_revision, expected_value):
             raise Violation(
                 f"client {read.client} read {key} = {value!r} of {revision} at revision {read.revision}, where"
-                f" {stood!r} of {since} stood"
+                f" {expected_value!r} of {expected_revision} stood"
             )
 
 
-def _check_write(write: Operation, model: Model) -> None:
+def _check_write(write: Operation, model: StoreModel) -> None:
     """Each change that succeeded is in the model, with the same revision and value."""
     for key, value, (outcome, revision, _) in zip(write.keys, write.values, write.results, strict=True):
         done = outcome == "DONE" and revision > 0
@@ -60,7 +60,7 @@ def _check_order(answered: list[Operation]) -> None:
     position, newest = 0, 0
     for operation in by_begin:
         while position < len(by_end) and (by_end[position].ended or 0.0) < operation.began:
-            newest = max(newest, _point(by_end[position]))
+            newest = max(newest, _linearization_point(by_end[position]))
             position += 1
         if operation.revision < newest:
             raise Violation(
@@ -75,5 +75,5 @@ def _check_order(answered: list[Operation]) -> None:
                 )
 
 
-def _point(operation: Operation) -> int:
+def _linearization_point(operation: Operation) -> int:
     return operation.revision

@@ -7,30 +7,30 @@ from tests.store.simulation.clients import Renewal
 from tests.store.simulation.node import MAX_SKEW
 
 
-class Keeping:
+class RenewalChecker:
     """The grants and renewals of one leader, in seconds on its own clock. They are cleared when a new term begins."""
 
     def __init__(self) -> None:
         self._term = 0
-        self._alive: dict[int, float] = {}
+        self._renewed_at: dict[int, float] = {}
 
     def granted(self, term: int, lease: int, now: float) -> None:
-        self._begin(term)
-        self._alive[lease] = now
+        self._enter_term(term)
+        self._renewed_at[lease] = now
 
     def extended(self, term: int, lease: int, ttl: float, now: float) -> None:
-        self._begin(term)
-        last = self._alive.get(lease)
+        self._enter_term(term)
+        last = self._renewed_at.get(lease)
         if last is not None and now > last + ttl:
             raise Violation(
                 f"the leader of term {term} kept lease {lease} of {ttl} s alive {now - last:.3f} s after it last had"
             )
-        self._alive[lease] = now
+        self._renewed_at[lease] = now
 
-    def _begin(self, term: int) -> None:
+    def _enter_term(self, term: int) -> None:
         if term != self._term:
             self._term = term
-            self._alive.clear()
+            self._renewed_at.clear()
 
 
 def check(renewals: list[Renewal], ended: dict[int, float]) -> None:

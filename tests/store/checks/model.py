@@ -23,8 +23,9 @@ Outcomes = tuple[int, list[tuple[str, int]]]
 """The revision of the reply, and the outcome and revision of each change."""
 
 
-class Model:
-    """``events``: every change, in order. ``replies``: by request id."""
+class StoreModel:
+    """A simple model of the state machine. ``events`` has every change, in order; ``replies`` has the replies by
+    request id."""
 
     def __init__(self) -> None:
         self.revision = 0
@@ -44,10 +45,14 @@ class Model:
             case WriteCommand() | TxnCommand():
                 if command.request_id not in self.replies:
                     changes = command.changes if isinstance(command, WriteCommand) else command.success
-                    answer = self._write(changes) if isinstance(command, WriteCommand) else self._transact(changes)
+                    reply = (
+                        self._apply_batch(changes)
+                        if isinstance(command, WriteCommand)
+                        else self._apply_transaction(changes)
+                    )
                     if not command.request_id:
-                        return answer
-                    self.replies[command.request_id] = answer
+                        return reply
+                    self.replies[command.request_id] = reply
                 else:
                     self.repeated += 1
                 return self.replies[command.request_id]
@@ -55,42 +60,42 @@ class Model:
                 self._granted += 1
                 self._leases.add(self._granted)
             case RevokeLeaseCommand():
-                self._revoke(command.lease)
+                self._revoke_lease(command.lease)
             case _:
                 pass
         return None
 
-    def _write(self, changes: list[Change]) -> Outcomes:
+    def _apply_batch(self, changes: list[Change]) -> Outcomes:
         results = []
         for change in changes:
-            refused = self._refusal(change)
-            if refused is None:
+            failure = self._check_change(change)
+            if failure is None:
                 self.revision += 1
-                self._do(change)
-            results.append(refused or ("DONE", self.revision))
+                self._apply_change(change)
+            results.append(failure or ("DONE", self.revision))
         return self.revision, results
 
-    def _transact(self, changes: list[Change]) -> Outcomes:
-        refusals = [self._refusal(change) for change in changes]
-        if any(refusals):
-            return self.revision, [refused or ("DONE", 0) for refused in refusals]
+    def _apply_transaction(self, changes: list[Change]) -> Outcomes:
+        failures = [self._check_change(change) for change in changes]
+        if any(failures):
+            return self.revision, [failure or ("DONE", 0) for failure in failures]
         self.revision += 1
         for change in changes:
-            self._do(change)
+            self._apply_change(change)
         return self.revision, [("DONE", self.revision) for _ in changes]
 
-    def _refusal(self, change: Change) -> tuple[str, int] | None:
-        stands = self.live.get(change.key)
-        revision = stands[1] if stands else 0
+    def _check_change(self, change: Change) -> tuple[str, int] | None:
+        current = self.live.get(change.key)
+        revision = current[1] if current else 0
         if change.expect is not None and change.expect != revision:
             return "CONFLICT", revision
-        if change.parts is None and stands is None:
+        if change.parts is None and current is None:
             return "MISSING", 0
         if change.parts is not None and change.lease and change.lease not in self._leases:
             return "NO_LEASE", revision
         return None
 
-    def _do(self, change: Change) -> None:
+    def _apply_change(self, change: Change) -> None:
         value = change.parts[0] if change.parts else None
         if value is None:
             del self.live[change.key]
@@ -99,21 +104,21 @@ class Model:
         self.events.append((self.revision, change.key, value is None))
         self.values.setdefault(self.revision, {})[change.key] = value
 
-    def _revoke(self, lease: int) -> None:
+    def _revoke_lease(self, lease: int) -> None:
         if lease not in self._leases:
             return
         self._leases.discard(lease)
-        keys = sorted(key for key, (_, _, held) in self.live.items() if held == lease)
+        keys = sorted(key for key, (_, _, key_lease) in self.live.items() if key_lease == lease)
         if keys:
             self.revision += 1
             for key in keys:
-                self._do(Change(key, None))
+                self._apply_change(Change(key, None))
 
 
-def replay(committed: dict[int, LogEntry], first: dict[int, ApplyResult | None]) -> Model:
+def replay(committed: dict[int, LogEntry], first_results: dict[int, ApplyResult | None]) -> StoreModel:
     """The model after all committed entries. Raises ``Violation`` if the real state machine gave another result for one
     of them."""
-    model = Model()
+    model = StoreModel()
     for index in range(1, max(committed, default=0) + 1):
         entry = committed.get(index)
         if entry is None:
@@ -121,22 +126,23 @@ def replay(committed: dict[int, LogEntry], first: dict[int, ApplyResult | None])
         if not entry.payload or decode_config(entry.payload) is not None:
             continue
         expected = model.apply(decode_command(entry.payload))
-        applied = first[index]
+        applied = first_results[index]
         if expected is None or applied is None:
             continue
         reply = applied.reply
         assert isinstance(reply, BatchReply | TxnReply), f"entry {index} is answered with {reply}"
-        found = (reply.revision, [(result.outcome.name, result.revision) for result in reply.results])
-        if found != expected:
-            raise Violation(f"entry {index}: the machine says {found}, the model {expected}")
+        actual = (reply.revision, [(result.outcome.name, result.revision) for result in reply.results])
+        if actual != expected:
+            raise Violation(f"entry {index}: the machine says {actual}, the model {expected}")
     return model
 
 
-def agree(model: Model, member: int, machine: StateMachine) -> None:
-    """Raises ``Violation`` unless a member that has applied all entries has the same state as the model."""
-    found = {key: (value.parts[0], value.mod_revision, value.lease) for key, value in machine.live.items()}
-    if machine.revision != model.revision or found != model.live:
+def check_final_state(model: StoreModel, member: int, machine: StateMachine) -> None:
+    """Check that a member that has applied all entries has the same state as the model. Raises ``Violation``
+    otherwise."""
+    actual = {key: (value.parts[0], value.mod_revision, value.lease) for key, value in machine.live.items()}
+    if machine.revision != model.revision or actual != model.live:
         raise Violation(
-            f"member {member} ends at revision {machine.revision} with {found}, the model at {model.revision} with"
+            f"member {member} ends at revision {machine.revision} with {actual}, the model at {model.revision} with"
             f" {model.live}"
         )

@@ -19,7 +19,7 @@ FOREVER = float("inf")
 
 
 @dataclass(frozen=True, slots=True)
-class Step:
+class RegisterStep:
     """One operation on the key. ``expects`` is the value that the key must have before it (``ANY``: any), ``writes``
     the value after it (``SAME``: unchanged). None: the key does not exist."""
 
@@ -34,18 +34,19 @@ SAME = object()
 
 
 def check(operations: list[Operation]) -> int:
-    """Raises ``Violation``. Returns the number of undecided keys."""
+    """Check that the operations on each key are linearizable, and return the number of undecided keys. Raises
+    ``Violation`` otherwise."""
     undecided = 0
     for key in sorted({key for operation in operations for key in operation.keys}):
-        steps = _steps(operations, key)
-        found = _search(steps)
-        if found is False:
+        steps = _steps_for_key(operations, key)
+        linearizable = _search_linearization(steps)
+        if linearizable is False:
             raise Violation(f"no order of the {len(steps)} operations on {key} explains what clients saw")
-        undecided += found is None
+        undecided += linearizable is None
     return undecided
 
 
-def _steps(operations: list[Operation], key: str) -> list[Step]:
+def _steps_for_key(operations: list[Operation], key: str) -> list[RegisterStep]:
     values = {0: None} | {
         revision: value
         for operation in operations
@@ -54,7 +55,7 @@ def _steps(operations: list[Operation], key: str) -> list[Step]:
         )
         if name == key and operation.what != "read" and outcome == "DONE" and revision
     }
-    seen: set[bytes | None] = {
+    read_values: set[bytes | None] = {
         result[2]
         for operation in operations
         for name, result in zip(operation.keys, operation.results, strict=False)
@@ -64,58 +65,64 @@ def _steps(operations: list[Operation], key: str) -> list[Step]:
     for operation in operations:
         if key not in operation.keys:
             continue
-        place = operation.keys.index(key)
-        step = _answered(operation, place) if operation.ended is not None else _unknown(operation, place, seen, values)
+        index = operation.keys.index(key)
+        step = (
+            _completed_step(operation, index)
+            if operation.ended is not None
+            else _pending_step(operation, index, read_values, values)
+        )
         if step is not None:
             steps.append(step)
     return steps
 
 
-def _answered(operation: Operation, place: int) -> Step | None:
+def _completed_step(operation: Operation, index: int) -> RegisterStep | None:
     assert operation.ended is not None
-    outcome, revision, value = operation.results[place]
+    outcome, revision, value = operation.results[index]
     if operation.what == "read":
-        return Step(operation.began, operation.ended, value, SAME)
+        return RegisterStep(operation.began, operation.ended, value, SAME)
     if outcome != "DONE" or not revision:
         return None  # ``model`` checks refused writes
-    return Step(operation.began, operation.ended, ANY, operation.values[place])
+    return RegisterStep(operation.began, operation.ended, ANY, operation.values[index])
 
 
-def _unknown(operation: Operation, place: int, seen: set[bytes | None], values: dict[int, bytes | None]) -> Step | None:
-    value = operation.values[place]
-    if operation.what == "read" or value not in seen:
+def _pending_step(
+    operation: Operation, index: int, read_values: set[bytes | None], values: dict[int, bytes | None]
+) -> RegisterStep | None:
+    value = operation.values[index]
+    if operation.what == "read" or value not in read_values:
         return None
-    return Step(operation.began, FOREVER, ANY, value)
+    return RegisterStep(operation.began, FOREVER, ANY, value)
 
 
-def _search(steps: list[Step]) -> bool | None:
+def _search_linearization(steps: list[RegisterStep]) -> bool | None:
     """Whether some order of the operations explains all answers; None if the search was given up."""
     steps = sorted(steps, key=lambda step: step.began)
-    must = sum(1 << place for place, step in enumerate(steps) if step.ended < FOREVER)
+    required = sum(1 << index for index, step in enumerate(steps) if step.ended < FOREVER)
     stack: list[tuple[int, object]] = [(0, None)]
-    known: set[tuple[int, object]] = {(0, None)}
+    visited_states: set[tuple[int, object]] = {(0, None)}
     visited = 0
     while stack:
         done, state = stack.pop()
-        if done & must == must:
+        if done & required == required:
             return True
         visited += 1
         if visited > MAX_STEPS:
             return None
         limit = FOREVER
         candidates = []
-        for place, step in enumerate(steps):
+        for index, step in enumerate(steps):
             if step.began > limit:
                 break
-            if not done >> place & 1:
-                candidates.append(place)
+            if not done >> index & 1:
+                candidates.append(index)
                 limit = min(limit, step.ended)
-        for place in reversed(candidates):
-            step = steps[place]
+        for index in reversed(candidates):
+            step = steps[index]
             if step.began > limit or (step.expects is not ANY and step.expects != state):
                 continue
-            after = (done | 1 << place, state if step.writes is SAME else step.writes)
-            if after not in known:
-                known.add(after)
+            after = (done | 1 << index, state if step.writes is SAME else step.writes)
+            if after not in visited_states:
+                visited_states.add(after)
                 stack.append(after)
     return False

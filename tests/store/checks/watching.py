@@ -4,20 +4,18 @@ from __future__ import annotations
 
 from tests.store.checks import Violation
 from tests.store.checks.model import Event
-from tests.store.simulation.watchers import Stretch
+from tests.store.simulation.watchers import WatchSpan
 
 
-def check(watcher: int, stretches: list[Stretch], events: list[Event]) -> None:
-    for stretch in stretches:
-        expected = [
-            event for event in events if stretch.start < event[0] <= stretch.end and event[1].startswith(stretch.prefix)
-        ]
-        if stretch.events == expected:
+def check(watcher: int, spans: list[WatchSpan], events: list[Event]) -> None:
+    for span in spans:
+        expected = [event for event in events if span.start < event[0] <= span.end and event[1].startswith(span.prefix)]
+        if span.events == expected:
             continue
-        for found, wanted in zip(stretch.events, expected, strict=False):
-            if found != wanted:
-                raise Violation(f"watcher {watcher} of {stretch.prefix!r}: saw {found}, expected {wanted}")
+        for actual, wanted in zip(span.events, expected, strict=False):
+            if actual != wanted:
+                raise Violation(f"watcher {watcher} of {span.prefix!r}: saw {actual}, expected {wanted}")
         raise Violation(
-            f"watcher {watcher} of {stretch.prefix!r}: saw {len(stretch.events)} events from {stretch.start} to"
-            f" {stretch.end}, expected {len(expected)}"
+            f"watcher {watcher} of {span.prefix!r}: saw {len(span.events)} events from {span.start} to"
+            f" {span.end}, expected {len(expected)}"
         )

@@ -20,30 +20,30 @@ KEYS = st.text(st.sampled_from("ab/é\x00\U0001f600\x7f"), min_size=1, max_size=
 def test_a_range_of_the_store_is_etcds_range(keys: set[str], start: str, end: bytes) -> None:
     machine = StateMachine()
     machine.apply(WriteCommand(0, [Change(key, (b"",)) for key in sorted(keys)]))
-    wanted = parse_key_range(start.encode(), end)
-    reply = read_range(machine, Range(wanted.prefix, wanted.after, before=wanted.before))
-    found = [value.key for value in reply.values if value.key >= wanted.start]
+    key_range = parse_key_range(start.encode(), end)
+    reply = read_range(machine, Range(key_range.prefix, key_range.after, before=key_range.before))
+    actual = [value.key for value in reply.values if value.key >= key_range.start]
     sorts_before = [key for key in sorted(keys) if key.encode() >= start.encode() and key.encode() < end]
     expected = sorted(key for key in keys if key >= start) if end == UNBOUNDED else sorts_before
-    assert found == expected
-    assert all(wanted.contains(key) for key in found)
+    assert actual == expected
+    assert all(key_range.contains(key) for key in actual)
 
 
 def test_a_prefix_is_read_as_one() -> None:
-    wanted = parse_key_range(b"pods/", b"pods0")
-    assert (wanted.prefix, wanted.after, wanted.before) == ("pods/", "", "")
+    key_range = parse_key_range(b"pods/", b"pods0")
+    assert (key_range.prefix, key_range.after, key_range.before) == ("pods/", "", "")
 
 
 def test_a_page_begins_after_the_last_key() -> None:
-    wanted = parse_key_range(b"pods/a\x00", b"pods0")
-    assert (wanted.prefix, wanted.after) == ("pods/", "pods/a")
+    key_range = parse_key_range(b"pods/a\x00", b"pods0")
+    assert (key_range.prefix, key_range.after) == ("pods/", "pods/a")
 
 
-def test_all_keys_are_asked_for_by_two_zeros() -> None:
-    wanted = parse_key_range(UNBOUNDED, UNBOUNDED)
-    assert (wanted.prefix, wanted.after, wanted.before) == ("", "", "")
+def test_two_zeros_request_all_keys() -> None:
+    key_range = parse_key_range(UNBOUNDED, UNBOUNDED)
+    assert (key_range.prefix, key_range.after, key_range.before) == ("", "", "")
     tree = KeyTree()
-    assert tree.keys(wanted.prefix, wanted.after) == []
+    assert tree.keys(key_range.prefix, key_range.after) == []
 
 
 @pytest.mark.parametrize("key", [b"", b"\xff\xfe", "a\U0010ffff".encode()])

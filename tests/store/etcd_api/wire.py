@@ -6,18 +6,18 @@ import asyncio
 import re
 from typing import Any, cast
 
-from orchestrator.http.http1_server import GatewayConnection
+from orchestrator.http.http1_server import Http1ServerConnection
 
-ANSWER = re.compile(rb"HTTP/1\.1 (\d{3}) [A-Za-z ]+\r\n(?:[^\r\n]+\r\n)*\r\n")
+RESPONSE_HEAD = re.compile(rb"HTTP/1\.1 (\d{3}) [A-Za-z ]+\r\n(?:[^\r\n]+\r\n)*\r\n")
 
 
-class Wire:
-    def __init__(self, connection: GatewayConnection) -> None:
+class RecordedConnection:
+    def __init__(self, connection: Http1ServerConnection) -> None:
         self.written = b""
         self.closed = False
         self.reading = True
         self._connection = connection
-        connection.connection_made(cast("asyncio.Transport", _Transport(self)))
+        connection.connection_made(cast("asyncio.Transport", _FakeTransport(self)))
 
     def feed(self, data: bytes) -> None:
         self._connection.data_received(data)
@@ -30,19 +30,19 @@ class Wire:
 
     def answers(self) -> list[tuple[int, bytes]]:
         """The status and body of each response. Raises ``AssertionError`` if the bytes are not valid responses."""
-        found, position = [], 0
+        responses, position = [], 0
         while position < len(self.written):
-            head = ANSWER.match(self.written, position)
+            head = RESPONSE_HEAD.match(self.written, position)
             assert head is not None, f"no answer begins at {self.written[position : position + 80]!r}"
             length = re.search(rb"Content-Length: (\d+)", head[0])
             size = int(length[1]) if length else 0
-            found.append((int(head[1]), self.written[head.end() : head.end() + size]))
+            responses.append((int(head[1]), self.written[head.end() : head.end() + size]))
             position = head.end() + size
-        return found
+        return responses
 
 
-class _Transport:
-    def __init__(self, wire: Wire) -> None:
+class _FakeTransport:
+    def __init__(self, wire: RecordedConnection) -> None:
         self._wire = wire
 
     def write(self, data: bytes) -> None:

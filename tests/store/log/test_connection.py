@@ -23,7 +23,7 @@ from orchestrator.store.raft.entry import HardState, LogEntry
 pytestmark = pytest.mark.real_loop
 
 
-class Disk:
+class SteppingClock:
     """A clock that advances by ``seconds`` each time it is read."""
 
     def __init__(self) -> None:
@@ -36,27 +36,27 @@ class Disk:
 
 
 async def test_after_a_slow_write_the_thread_has_the_next_ones() -> None:
-    disk = Disk()
+    clock = SteppingClock()
     connection = await aiosqlite.connect(":memory:", isolation_level=None, check_same_thread=False)
-    prompt = InlineWriteConnection(connection, disk.monotonic)
+    inline = InlineWriteConnection(connection, clock.monotonic)
     try:
-        assert prompt.should_write_inline(MAX_INLINE_BYTES)
-        assert not prompt.should_write_inline(MAX_INLINE_BYTES + 1)
-        disk.seconds = 2 * SLOW_SECONDS
-        prompt.execute_inline("CREATE TABLE rows (data)", ())
-        assert [prompt.should_write_inline(1) for _ in range(BACKOFF_WRITES + 1)] == [False] * BACKOFF_WRITES + [True]
-        prompt.execute_inline("INSERT INTO rows VALUES (1)", ())
-        assert [prompt.should_write_inline(1) for _ in range(2 * BACKOFF_WRITES + 1)] == [
+        assert inline.should_write_inline(MAX_INLINE_BYTES)
+        assert not inline.should_write_inline(MAX_INLINE_BYTES + 1)
+        clock.seconds = 2 * SLOW_SECONDS
+        inline.execute_inline("CREATE TABLE rows (data)", ())
+        assert [inline.should_write_inline(1) for _ in range(BACKOFF_WRITES + 1)] == [False] * BACKOFF_WRITES + [True]
+        inline.execute_inline("INSERT INTO rows VALUES (1)", ())
+        assert [inline.should_write_inline(1) for _ in range(2 * BACKOFF_WRITES + 1)] == [
             False
         ] * 2 * BACKOFF_WRITES + [True]
-        disk.seconds = 0.0
-        prompt.execute_inline("INSERT INTO rows VALUES (1)", ())
-        assert prompt.should_write_inline(1)
+        clock.seconds = 0.0
+        inline.execute_inline("INSERT INTO rows VALUES (1)", ())
+        assert inline.should_write_inline(1)
     finally:
-        await prompt.close()
+        await inline.close()
 
 
-async def test_a_prompt_log_has_what_was_appended_either_way_and_fails_as_any_other(tmp_path: Path) -> None:
+async def test_a_log_with_inline_writes_stores_all_appends_and_fails_as_any_other(tmp_path: Path) -> None:
     log = SqliteLog(tmp_path / "store.db", connect=connect_inline)
     await log.open()
     written = [LogEntry(index, 1, b"x" * (MAX_INLINE_BYTES if index % 3 == 0 else 100)) for index in range(1, 20)]
@@ -77,5 +77,7 @@ def test_a_process_ends_although_nobody_has_closed_the_log(tmp_path: Path) -> No
         "import asyncio, sys; from orchestrator.store.log.connection import connect;"
         "connection = asyncio.run(connect(sys.argv[1]))"
     )
-    done = subprocess.run([sys.executable, "-c", program, str(tmp_path / "store.db")], capture_output=True, timeout=20)
-    assert done.returncode == 0
+    result = subprocess.run(
+        [sys.executable, "-c", program, str(tmp_path / "store.db")], capture_output=True, timeout=20
+    )
+    assert result.returncode == 0

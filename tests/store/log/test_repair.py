@@ -29,7 +29,7 @@ async def fill(store: Ref[Any]) -> None:
         await store.ask(Batch([Change(f"k/{number}", (b"x" * 100,))]))
 
 
-async def keys(store: Ref[Any]) -> list[str]:
+async def list_keys(store: Ref[Any]) -> list[str]:
     return [value.key for value in (await store.ask(Range(""))).values]
 
 
@@ -40,47 +40,47 @@ async def path(tmp_path: Path) -> Path:
     return path
 
 
-def change(path: Path, sql: str, *parameters: Any) -> None:
+def execute_sql(path: Path, sql: str, *parameters: Any) -> None:
     with closing(sqlite3.connect(path, isolation_level=None)) as connection:
         connection.execute(sql, parameters)
 
 
-def content(path: Path) -> bytes:
+def read_file(path: Path) -> bytes:
     return path.read_bytes()
 
 
 async def test_a_sound_log_is_said_to_be_sound(path: Path) -> None:
-    found = await check_log(str(path))
-    assert found.damage == []
-    assert (found.keys, found.revision) == (APPENDS, APPENDS)
+    report = await check_log(str(path))
+    assert report.damage == []
+    assert (report.keys, report.revision) == (APPENDS, APPENDS)
 
 
 async def test_damage_is_named_and_changes_nothing(path: Path) -> None:
-    change(path, "UPDATE batches SET data = zeroblob(90) WHERE id = 6")
-    before = content(path)
-    found = await check_log(str(path))
-    assert "row 6" in found.damage[0]
-    assert content(path) == before
+    execute_sql(path, "UPDATE batches SET data = zeroblob(90) WHERE id = 6")
+    before = read_file(path)
+    report = await check_log(str(path))
+    assert "row 6" in report.damage[0]
+    assert read_file(path) == before
 
 
 async def test_a_repaired_log_has_everything_before_the_damage(path: Path) -> None:
-    change(path, "UPDATE batches SET data = zeroblob(90) WHERE id = 6")
-    done = await repair_log(str(path))
-    assert "checksum" in done.reason
-    assert done.dropped > 0
+    execute_sql(path, "UPDATE batches SET data = zeroblob(90) WHERE id = 6")
+    repair = await repair_log(str(path))
+    assert "checksum" in repair.reason
+    assert repair.dropped_rows > 0
     assert (await check_log(str(path))).damage == []
-    kept = await with_store(path, keys)
-    assert kept == sorted(f"k/{number}" for number in range(len(kept)))
-    assert 0 < len(kept) < APPENDS
-    assert content(Path(done.saved))
+    remaining = await with_store(path, list_keys)
+    assert remaining == sorted(f"k/{number}" for number in range(len(remaining)))
+    assert 0 < len(remaining) < APPENDS
+    assert read_file(Path(repair.backup_path))
 
 
 async def test_a_log_without_its_end_is_accepted_by_a_repair(path: Path) -> None:
-    change(path, "DELETE FROM batches WHERE id > 8")
+    execute_sql(path, "DELETE FROM batches WHERE id > 8")
     with pytest.raises(LogCorrupt, match="which was acknowledged"):
         await SqliteLog(path).open()
     await repair_log(str(path))
-    assert len(await with_store(path, keys)) > 0
+    assert len(await with_store(path, list_keys)) > 0
 
 
 async def test_a_repaired_log_keeps_its_snapshot(path: Path) -> None:
@@ -97,20 +97,20 @@ async def test_a_repaired_log_keeps_its_snapshot(path: Path) -> None:
     await replica.take_snapshot()
     await replica.close()
     await with_store(path, fill)
-    change(path, "UPDATE batches SET data = zeroblob(90) WHERE id = (SELECT max(id) FROM batches)")
+    execute_sql(path, "UPDATE batches SET data = zeroblob(90) WHERE id = (SELECT max(id) FROM batches)")
     await repair_log(str(path))
-    assert len(await with_store(path, keys)) == APPENDS
+    assert len(await with_store(path, list_keys)) == APPENDS
 
 
 async def test_entries_whose_snapshot_is_gone_cannot_be_repaired(path: Path) -> None:
-    change(path, "DELETE FROM batches WHERE id < 6")
+    execute_sql(path, "DELETE FROM batches WHERE id < 6")
     with pytest.raises(LogCorrupt, match="the snapshot"):
         await repair_log(str(path))
 
 
 async def test_a_defragmented_log_is_smaller_and_has_the_same(path: Path) -> None:
-    change(path, "CREATE TABLE waste AS SELECT zeroblob(1000000)")
-    change(path, "DROP TABLE waste")
+    execute_sql(path, "CREATE TABLE waste AS SELECT zeroblob(1000000)")
+    execute_sql(path, "DROP TABLE waste")
     before, after = defragment(str(path))
     assert after < before - 900_000
-    assert len(await with_store(path, keys)) == APPENDS
+    assert len(await with_store(path, list_keys)) == APPENDS

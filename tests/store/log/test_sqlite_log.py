@@ -43,9 +43,9 @@ async def reopen(log: SqliteLog) -> RecoveredLog:
 async def test_what_was_appended_is_found_again(log: SqliteLog) -> None:
     await log.append(HardState(3, 1, 0), entries(1, 2))
     await log.append(HardState(3, 1, 2), entries(3, 3))
-    found = await reopen(log)
-    assert found.state == HardState(3, 1, 2)
-    assert found.entries == entries(1, 3)
+    recovered = await reopen(log)
+    assert recovered.state == HardState(3, 1, 2)
+    assert recovered.entries == entries(1, 3)
 
 
 async def test_a_hard_state_alone_is_durable(log: SqliteLog) -> None:
@@ -61,8 +61,8 @@ async def test_entries_at_the_same_index_take_the_place_of_all_after_them(log: S
 
 async def test_the_log_is_written_ahead_and_synced_in_full(log: SqliteLog) -> None:
     assert log._connection is not None
-    found = [(await log._run_query(f"PRAGMA {name}"))[0][0] for name in ("journal_mode", "synchronous")]
-    assert found == ["wal", 3]
+    pragmas = [(await log._run_query(f"PRAGMA {name}"))[0][0] for name in ("journal_mode", "synchronous")]
+    assert pragmas == ["wal", 3]
 
 
 async def test_a_truncated_log_keeps_what_follows_and_the_hard_state(log: SqliteLog) -> None:
@@ -70,9 +70,9 @@ async def test_a_truncated_log_keeps_what_follows_and_the_hard_state(log: Sqlite
         await log.append(HardState(1, 1, index - 1), entries(index, index))
     await log.save_snapshot(LogPosition(4, 1), [b"chunk"])
     await log.truncate(4)
-    found = await reopen(log)
-    assert found.snapshot == LogPosition(4, 1)
-    assert found.state == HardState(1, 1, 3)
+    recovered = await reopen(log)
+    assert recovered.snapshot == LogPosition(4, 1)
+    assert recovered.state == HardState(1, 1, 3)
     await log.append(HardState(1, 1, 4), entries(5, 5))
     assert (await reopen(log)).entries[-1] == entries(5, 5)[0]
 
@@ -116,11 +116,11 @@ async def test_an_append_that_was_cut_is_reported(log: SqliteLog, tmp_path: Path
         (tmp_path / "other" / name).write_bytes((tmp_path / name).read_bytes())
     wal = tmp_path / "other" / "store.db-wal"
     wal.write_bytes(wal.read_bytes()[:-100])
-    cut = SqliteLog(tmp_path / "other" / "store.db")
-    found = await cut.open()
-    await cut.close()
-    assert found.entries == entries(1, 2)
-    assert "bytes of an append that was not completed" in found.cut
+    cut_log = SqliteLog(tmp_path / "other" / "store.db")
+    recovered = await cut_log.open()
+    await cut_log.close()
+    assert recovered.entries == entries(1, 2)
+    assert "bytes of an append that was not completed" in recovered.torn_tail
 
 
 async def test_a_snapshot_row_that_changed_is_refused(log: SqliteLog) -> None:
@@ -140,7 +140,7 @@ async def test_entries_that_replaced_all_of_a_truncated_log_stand(log: SqliteLog
     assert (await reopen(log)).entries == entries(3, 4, term=2)
 
 
-async def test_a_second_opener_is_told_who_holds_the_log(log: SqliteLog) -> None:
+async def test_a_second_opener_learns_who_holds_the_log(log: SqliteLog) -> None:
     with pytest.raises(LogLocked, match="is in use by process"):
         await SqliteLog(log.path).open()
 
@@ -231,8 +231,8 @@ async def test_a_cancelled_append_leaves_no_open_transaction(log: SqliteLog) -> 
         await asyncio.sleep(0)
         append.cancel()
         await asyncio.gather(append, return_exceptions=True)
-        found = await reopen(log)
-        assert found.entries == [] or found.entries[0].payload.isdigit()
+        recovered = await reopen(log)
+        assert recovered.entries == [] or recovered.entries[0].payload.isdigit()
     await log.append(HardState(1, 1, 0), [LogEntry(1, 1, b"last")])
     assert (await reopen(log)).entries == [LogEntry(1, 1, b"last")]
 
@@ -256,19 +256,19 @@ async def test_a_large_log_and_an_old_snapshot_are_removed_step_by_step(log: Sql
     await log.truncate(20)
     await log.save_snapshot(LogPosition(39, 1), [b"new"])
     await log.truncate(39)
-    found = await reopen(log)
-    assert [entry.index for entry in found.entries] == [40]
+    recovered = await reopen(log)
+    assert [entry.index for entry in recovered.entries] == [40]
     assert [chunk async for chunk in log.read_snapshot()] == [b"new"]
     rows = await log._run_query("SELECT (SELECT count(*) FROM batches), (SELECT count(*) FROM chunks)")
     assert rows == [(1, 1)]
 
 
-def copied(folder: Path, to: Path) -> Path:
+def copy_log_files(folder: Path, target: Path) -> Path:
     """A copy of the files, as after the sudden death of the process."""
-    to.mkdir()
+    target.mkdir()
     for file in folder.glob("store.db*"):
-        (to / file.name).write_bytes(file.read_bytes())
-    return to
+        (target / file.name).write_bytes(file.read_bytes())
+    return target
 
 
 async def test_a_reserved_write_ahead_log_is_opened_after_a_crash_before_and_after_its_first_append(
@@ -279,11 +279,11 @@ async def test_a_reserved_write_ahead_log_is_opened_after_a_crash_before_and_aft
     await log.close()
     await log.open()
     for rows in range(1, 5):
-        crashed = copied(tmp_path, tmp_path / f"crashed-{rows}")
+        crashed = copy_log_files(tmp_path, tmp_path / f"crashed-{rows}")
         assert (crashed / "store.db-wal").stat().st_size == 1 << 20
         again = SqliteLog(crashed / "store.db", reserved_bytes=1 << 20)
         recovered = await again.open()
-        assert (recovered.entries, recovered.cut) == (entries(1, rows - 1), "")
+        assert (recovered.entries, recovered.torn_tail) == (entries(1, rows - 1), "")
         await again.close()
         await log.append(HardState(1, 1, 0), entries(rows, rows))
     await log.close()

@@ -24,7 +24,7 @@ from orchestrator.store.raft.entry import HardState, LogEntry, LogPosition
 from tests.store.older import Append, encode_batch_2, write_log
 
 pytestmark = pytest.mark.real_loop
-OLDER = [1, 2]
+OLDER_FORMATS = [1, 2]
 ROWS = 2 * upgrade.UPGRADED_ROWS + 5
 
 
@@ -65,13 +65,17 @@ def path(tmp_path: Path) -> Path:
     return tmp_path / "log.sqlite"
 
 
-@pytest.mark.parametrize("older", OLDER)
+@pytest.mark.parametrize("older", OLDER_FORMATS)
 async def test_a_log_of_an_older_format_is_read_and_brought_to_this_one(path: Path, older: int) -> None:
     write_log(path, older, APPENDS, SNAPSHOT)
     for expected in (older, FORMAT):
         log = SqliteLog(path)
-        found = await log.open()
-        assert (found.state, found.snapshot, found.entries) == (HardState(2, 2, 2), LogPosition(1, 1), ENTRIES)
+        recovered = await log.open()
+        assert (recovered.state, recovered.snapshot, recovered.entries) == (
+            HardState(2, 2, 2),
+            LogPosition(1, 1),
+            ENTRIES,
+        )
         assert [chunk async for chunk in log.read_snapshot()] == SNAPSHOT[2]
         assert log.format == expected
         await log.close()
@@ -84,9 +88,9 @@ async def test_what_is_appended_after_an_upgrade_follows_it(path: Path) -> None:
     await log.open()
     await log.append(HardState(2, 2, 4), [entry(5, 2)])
     await log.close()
-    found = await log.open()
+    recovered = await log.open()
     await log.close()
-    assert found.entries == [*ENTRIES, entry(5, 2)]
+    assert recovered.entries == [*ENTRIES, entry(5, 2)]
 
 
 async def test_more_rows_than_one_statement_rewrites_are_all_rewritten(path: Path) -> None:
@@ -96,16 +100,16 @@ async def test_more_rows_than_one_statement_rewrites_are_all_rewritten(path: Pat
     await log.close()
 
 
-class Failing:
+class FailingConnection:
     """A connection that fails after this number of statements, as on a full disk."""
 
     def __init__(self, connection: SqliteConnection, statements: int) -> None:
         self._connection = connection
-        self._left = statements
+        self._statements_left = statements
 
     async def execute_fetchall(self, sql: str, parameters: Iterable[Any] | None = None) -> Iterable[Any]:
-        self._left -= 1
-        if self._left < 0:
+        self._statements_left -= 1
+        if self._statements_left < 0:
             raise sqlite3.OperationalError("database or disk is full")
         return await self._connection.execute_fetchall(sql, parameters or ())
 
@@ -113,16 +117,16 @@ class Failing:
         await self._connection.close()
 
 
-@pytest.mark.parametrize("older", OLDER)
+@pytest.mark.parametrize("older", OLDER_FORMATS)
 async def test_an_upgrade_that_ends_early_has_changed_nothing(path: Path, older: int) -> None:
     write_log(path, older, APPENDS, SNAPSHOT)
     failures = 0
     for statements in range(100):
 
-        async def failing(path: str, after: int = statements) -> SqliteConnection:
-            return Failing(await connect(path), after)
+        async def connect_failing(path: str, after: int = statements) -> SqliteConnection:
+            return FailingConnection(await connect(path), after)
 
-        log = SqliteLog(path, connect=failing)
+        log = SqliteLog(path, connect=connect_failing)
         try:
             await log.open()
             break
@@ -138,15 +142,15 @@ async def test_an_upgrade_that_ends_early_has_changed_nothing(path: Path, older:
     assert (await check_log(str(path))).revision == 4
 
 
-@pytest.mark.parametrize("older", OLDER)
+@pytest.mark.parametrize("older", OLDER_FORMATS)
 async def test_a_check_says_the_format_and_leaves_it(path: Path, older: int) -> None:
     write_log(path, older, APPENDS)
-    found = await check_log(str(path))
-    assert (found.format, found.damage, found.entries, found.revision) == (older, [], 4, 4)
+    report = await check_log(str(path))
+    assert (report.format, report.damage, report.entries, report.revision) == (older, [], 4, 4)
     assert user_version(path) == older
 
 
-@pytest.mark.parametrize("older", OLDER)
+@pytest.mark.parametrize("older", OLDER_FORMATS)
 async def test_damage_in_an_older_log_is_named_and_nothing_is_upgraded(path: Path, older: int) -> None:
     write_log(path, older, APPENDS)
     data = encode_batch_2(*APPENDS[2])
@@ -157,12 +161,12 @@ async def test_damage_in_an_older_log_is_named_and_nothing_is_upgraded(path: Pat
     assert "entry 4" in (await check_log(str(path))).damage[0]
 
 
-@pytest.mark.parametrize("older", OLDER)
+@pytest.mark.parametrize("older", OLDER_FORMATS)
 async def test_an_older_log_is_repaired_into_this_format(path: Path, older: int) -> None:
     write_log(path, older, APPENDS, SNAPSHOT)
     execute(path, "UPDATE batches SET data = zeroblob(90) WHERE id = 3")
-    found = await repair_log(str(path))
-    assert (found.kept, found.last, found.dropped) == (3, 3, 1)
+    repair = await repair_log(str(path))
+    assert (repair.kept_entries, repair.last_index, repair.dropped_rows) == (3, 3, 1)
     log = SqliteLog(path)
     recovered = await log.open()
     await log.close()

@@ -25,7 +25,7 @@ def wal(tmp_path: Path) -> bytes:
     return data
 
 
-def flipped(data: bytes, position: int) -> bytes:
+def flip_bit(data: bytes, position: int) -> bytes:
     return data[:position] + bytes([data[position] ^ 1]) + data[position + 1 :]
 
 
@@ -44,7 +44,7 @@ def test_a_log_that_was_reserved_and_never_written_has_no_tail() -> None:
 def test_what_is_reserved_behind_a_log_changes_nothing(wal: bytes) -> None:
     reserve = bytes(100 * FRAME_BYTES + 77)
     assert inspect_wal(wal + reserve) == inspect_wal(wal)
-    torn = flipped(wal, len(wal) - 50)
+    torn = flip_bit(wal, len(wal) - 50)
     assert inspect_wal(torn + reserve) == inspect_wal(torn)
     with pytest.raises(BatchDamaged, match="header"):
         inspect_wal(bytes(32) + wal[32:] + reserve)
@@ -57,19 +57,19 @@ def test_an_append_that_was_cut_is_a_tail(wal: bytes) -> None:
 
 
 def test_damage_in_the_last_append_is_a_tail(wal: bytes) -> None:
-    assert inspect_wal(flipped(wal, len(wal) - 50)).transactions == ROWS
+    assert inspect_wal(flip_bit(wal, len(wal) - 50)).transactions == ROWS
 
 
 @pytest.mark.parametrize("part", [0.1, 0.3, 0.5, 0.7, 0.9])
 def test_damage_before_the_last_append_was_acknowledged(wal: bytes, part: float) -> None:
     with pytest.raises(BatchDamaged, match="whole transactions after it"):
-        inspect_wal(flipped(wal, int(len(wal) * part)))
+        inspect_wal(flip_bit(wal, int(len(wal) * part)))
 
 
 @pytest.mark.parametrize("position", range(32))
-def test_a_damaged_header_is_told(wal: bytes, position: int) -> None:
+def test_a_damaged_header_is_reported(wal: bytes, position: int) -> None:
     with pytest.raises(BatchDamaged, match="header"):
-        inspect_wal(flipped(wal, position))
+        inspect_wal(flip_bit(wal, position))
 
 
 def test_frames_from_before_a_checkpoint_do_not_count(tmp_path: Path) -> None:

@@ -3,7 +3,8 @@ K]``.
 
 Each member is a process ``podium store serve`` with its log in SQLite. The members use TLS connections through TCP
 proxies, and clients use the members' gateways. ``process`` (a member), ``volume`` (its disk, for faults of disks),
-``link`` (the proxy between two members), ``trio`` (all three members), ``door`` (a connection to a gateway),
-``clients`` and ``watchers`` (they record what they saw), ``faults``, ``truth`` (reads the final history from each
-member and checks the records), ``life`` (one run). The checks are those of the simulation, ``tests.store.checks``.
+``link`` (the proxy between two members), ``member_group`` (all three members), ``gateway_client`` (a connection to a
+gateway), ``clients`` and ``watchers`` (they record what they saw), ``faults``, ``final_history`` (reads the final
+history from each member and checks the records), ``scenario`` (one run). The checks are those of the simulation,
+``tests.store.checks``.
 """

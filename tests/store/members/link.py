@@ -6,38 +6,38 @@ import asyncio
 from typing import Any
 
 
-class _End(asyncio.Protocol):
+class _ProxySocket(asyncio.Protocol):
     """One of the two sockets of a proxied connection. ``forth``: its data goes from the dialling member to the
     listening one."""
 
-    def __init__(self, link: Link, *, forth: bool) -> None:
+    def __init__(self, link: ProxyLink, *, forth: bool) -> None:
         self._link = link
         self.forth = forth
-        self.other: _End | None = None
+        self.other: _ProxySocket | None = None
         self.transport: Any = None
-        self._early: list[bytes] = []
+        self._buffered: list[bytes] = []
 
     def connection_made(self, transport: asyncio.BaseTransport) -> None:
         self.transport = transport
         self._link.ends.add(self)
-        self.look()
+        self.update_reading()
 
     def data_received(self, data: bytes) -> None:
         if self.other is None or self.other.transport is None:
-            self._early.append(data)
+            self._buffered.append(data)
         else:
             self.other.transport.write(data)
 
-    def joined(self, other: _End) -> None:
+    def pair_with(self, other: _ProxySocket) -> None:
         self.other = other
-        for data in self._early:
+        for data in self._buffered:
             other.transport.write(data)
-        self._early.clear()
+        self._buffered.clear()
 
-    def look(self) -> None:
+    def update_reading(self) -> None:
         """Pause or resume reading. Held data is not lost, as in a short network outage."""
-        held = self._link.held_forth if self.forth else self._link.held_back
-        (self.transport.pause_reading if held else self.transport.resume_reading)()
+        paused = self._link.held_forth if self.forth else self._link.held_back
+        (self.transport.pause_reading if paused else self.transport.resume_reading)()
 
     def pause_writing(self) -> None:
         if self.other is not None:
@@ -45,7 +45,7 @@ class _End(asyncio.Protocol):
 
     def resume_writing(self) -> None:
         if self.other is not None and not self.other.transport.is_closing():
-            self.other.look()
+            self.other.update_reading()
 
     def connection_lost(self, exc: Exception | None) -> None:
         self._link.ends.discard(self)
@@ -53,7 +53,7 @@ class _End(asyncio.Protocol):
             self.other.transport.close()
 
 
-class Link:
+class ProxyLink:
     """The proxy for the connections from the member ``source``, which dials, to the member ``target``."""
 
     def __init__(self, source: int, target: int, address: tuple[str, int]) -> None:
@@ -63,12 +63,12 @@ class Link:
         self.held_forth = False
         self.held_back = False
         self.broken = False
-        self.ends: set[_End] = set()
+        self.ends: set[_ProxySocket] = set()
         self._tasks: set[asyncio.Task[None]] = set()
         self.port = 0
 
     async def open(self) -> None:
-        self._server = await asyncio.get_running_loop().create_server(self._accept, "127.0.0.1", 0)
+        self._server = await asyncio.get_running_loop().create_server(self._accept_connection, "127.0.0.1", 0)
         self.port = self._server.sockets[0].getsockname()[1]
 
     def close(self) -> None:
@@ -78,7 +78,7 @@ class Link:
     def hold(self, *, forth: bool, back: bool) -> None:
         self.held_forth, self.held_back = forth, back
         for end in self.ends:
-            end.look()
+            end.update_reading()
 
     def break_off(self) -> None:
         """Reset all connections, and new ones too until ``heal``."""
@@ -90,19 +90,19 @@ class Link:
         self.broken = False
         self.hold(forth=False, back=False)
 
-    def _accept(self) -> _End:
-        end = _End(self, forth=True)
-        task = asyncio.get_running_loop().create_task(self._join(end))
+    def _accept_connection(self) -> _ProxySocket:
+        end = _ProxySocket(self, forth=True)
+        task = asyncio.get_running_loop().create_task(self._connect_to_target(end))
         self._tasks.add(task)
         task.add_done_callback(self._tasks.discard)
         return end
 
-    async def _join(self, end: _End) -> None:
+    async def _connect_to_target(self, end: _ProxySocket) -> None:
         await asyncio.sleep(0)  # asyncio calls ``connection_made`` first
         if self.broken:
             end.transport.abort()
             return
-        other = _End(self, forth=False)
+        other = _ProxySocket(self, forth=False)
         try:
             await asyncio.get_running_loop().create_connection(lambda: other, *self._address)
         except OSError:
@@ -111,5 +111,5 @@ class Link:
         if end.transport.is_closing():
             other.transport.abort()
             return
-        other.joined(end)
-        end.joined(other)
+        other.pair_with(end)
+        end.pair_with(other)

@@ -13,7 +13,7 @@ _forking = multiprocessing.get_context("forkserver")
 _forking.set_forkserver_preload([__name__, "tests.store.members.warm"])
 
 
-def _be(log: str, command: list[str]) -> None:
+def _run_command(log: str, command: list[str]) -> None:
     """Run the command in the child process, with its output in the file ``log``."""
     output = os.open(log, os.O_WRONLY | os.O_CREAT | os.O_APPEND)
     os.dup2(output, 1)
@@ -24,7 +24,7 @@ def _be(log: str, command: list[str]) -> None:
     sys.exit(main())
 
 
-class Process:
+class MemberProcess:
     """A process ``podium`` with these arguments, which can be started repeatedly."""
 
     def __init__(self, command: list[str], log: Path) -> None:
@@ -33,7 +33,7 @@ class Process:
         self._process: BaseProcess | None = None
 
     def start(self) -> None:
-        self._process = _forking.Process(target=_be, args=(str(self._log), self._command))
+        self._process = _forking.Process(target=_run_command, args=(str(self._log), self._command))
         self._process.start()
 
     @property
@@ -46,7 +46,7 @@ class Process:
         os.kill(self._process.pid, number)
 
     def kill(self) -> None:
-        """``kill -9``, and wait until it is gone."""
+        """Send SIGKILL to the process, and wait until it is gone."""
         if self._process is not None:
             if self._process.is_alive():
                 self.send(signal.SIGKILL)
@@ -54,7 +54,7 @@ class Process:
             self._process.close()
             self._process = None
 
-    def said(self) -> str:
+    def describe_state(self) -> str:
         """Whether the process runs, and its last line of output."""
         lines = self._log.read_text(errors="replace").splitlines() if self._log.exists() else []
         return f"{'lives' if self.alive else 'has ended'}, and said last: {lines[-1] if lines else 'nothing'}"

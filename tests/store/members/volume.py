@@ -16,7 +16,7 @@ FIFREEZE = 0xC0045877
 FITHAW = 0xC0045878
 
 
-class Volume:
+class LoopVolume:
     """An ext4 file system mounted at ``path``. While it is frozen, all writes block, as on a disk that does not
     respond."""
 
@@ -27,22 +27,22 @@ class Volume:
         path.mkdir(parents=True, exist_ok=True)
         with self._image.open("wb") as file:
             file.truncate(BYTES)
-        _run("mkfs.ext4", "-q", "-F", "-m", "0", str(self._image))
-        _run("mount", "-o", "loop", str(self._image), str(path))
+        _run_command("mkfs.ext4", "-q", "-F", "-m", "0", str(self._image))
+        _run_command("mount", "-o", "loop", str(self._image), str(path))
 
     def freeze(self) -> None:
-        self._control(FIFREEZE)
+        self._send_ioctl(FIFREEZE)
         self._frozen = True
 
     def thaw(self) -> None:
         if self._frozen:
-            self._control(FITHAW)
+            self._send_ioctl(FITHAW)
             self._frozen = False
 
     def fill(self) -> None:
         """Use up all free space."""
         size = BYTES
-        with self._ballast.open("wb") as file:
+        with self._ballast_path.open("wb") as file:
             while size >= BLOCK_BYTES:
                 try:
                     os.posix_fallocate(file.fileno(), os.fstat(file.fileno()).st_size, size)
@@ -50,7 +50,7 @@ class Volume:
                     size //= 2
 
     def make_room(self) -> None:
-        self._ballast.unlink(missing_ok=True)
+        self._ballast_path.unlink(missing_ok=True)
 
     def close(self) -> None:
         self.thaw()
@@ -58,10 +58,10 @@ class Volume:
         self._image.unlink(missing_ok=True)
 
     @property
-    def _ballast(self) -> Path:
+    def _ballast_path(self) -> Path:
         return self.path / "ballast"
 
-    def _control(self, request: int) -> None:
+    def _send_ioctl(self, request: int) -> None:
         handle = os.open(self.path, os.O_RDONLY)
         try:
             fcntl.ioctl(handle, request, 0)
@@ -69,18 +69,18 @@ class Volume:
             os.close(handle)
 
 
-def unavailable(folder: Path) -> str:
+def unavailable_reason(folder: Path) -> str:
     """Why this machine cannot have such disks; "" if it can."""
     if os.geteuid() != 0:
         return "not root: no file system can be mounted"
     try:
-        volume = Volume(folder / "probe")
+        volume = LoopVolume(folder / "probe")
     except (OSError, subprocess.CalledProcessError) as error:
-        said = getattr(error, "stderr", b"") or str(error).encode()
-        return f"no file system in a file: {said.decode(errors='replace').strip()}"
+        output = getattr(error, "stderr", b"") or str(error).encode()
+        return f"no file system in a file: {output.decode(errors='replace').strip()}"
     volume.close()
     return ""
 
 
-def _run(*command: str) -> None:
+def _run_command(*command: str) -> None:
     subprocess.run(command, check=True, capture_output=True)

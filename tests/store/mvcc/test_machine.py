@@ -37,7 +37,7 @@ def transact(machine: StateMachine, command: TxnCommand) -> TxnReply:
     return reply
 
 
-def keys(machine: StateMachine, prefix: str = "", **query: object) -> list[str]:
+def list_keys(machine: StateMachine, prefix: str = "", **query: object) -> list[str]:
     return [value.key for value in read_range(machine, Range(prefix, **query)).values]  # type: ignore[arg-type]
 
 
@@ -107,7 +107,7 @@ def test_a_transaction_takes_the_other_branch_when_a_compare_fails() -> None:
     compare = Compare("a/1", CompareTarget.VERSION, CompareRelation.GREATER, 0)
     reply = transact(machine, TxnCommand(0, [compare], [put("yes/1")], [put("no/1")]))
     assert not reply.succeeded
-    assert keys(machine) == ["no/1"]
+    assert list_keys(machine) == ["no/1"]
 
 
 def test_the_same_request_id_is_applied_once() -> None:
@@ -120,7 +120,7 @@ def test_the_same_request_id_is_applied_once() -> None:
 def test_a_range_is_ordered_across_directories() -> None:
     machine = StateMachine()
     write(machine, put("p/b/2"), put("p/a-1/9"), put("p/a/1"), put("p/b"), put("p/b/1"), put("q/1"))
-    assert keys(machine, "p/") == ["p/a-1/9", "p/a/1", "p/b", "p/b/1", "p/b/2"]
+    assert list_keys(machine, "p/") == ["p/a-1/9", "p/a/1", "p/b", "p/b/1", "p/b/2"]
 
 
 def test_a_range_goes_on_after_a_key_and_counts_what_is_left() -> None:
@@ -138,21 +138,21 @@ def test_a_range_at_an_old_revision_sees_what_stood_then() -> None:
     write(machine, put("a/1", b"new"), Change("a/2", None), put("a/3"))
     page = read_range(machine, Range("a/", revision=2))
     assert [(value.key, value.parts) for value in page.values] == [("a/1", (b"one",)), ("a/2", (b"two",))]
-    assert keys(machine, "a/") == ["a/1", "a/3"]
+    assert list_keys(machine, "a/") == ["a/1", "a/3"]
 
 
 def test_a_key_that_came_back_is_absent_at_the_revision_between() -> None:
     machine = StateMachine()
     write(machine, put("a/1"), Change("a/1", None), put("a/1"))
-    assert [keys(machine, "a/", revision=revision) for revision in (1, 2, 3)] == [["a/1"], [], ["a/1"]]
+    assert [list_keys(machine, "a/", revision=revision) for revision in (1, 2, 3)] == [["a/1"], [], ["a/1"]]
 
 
 def test_fields_filter_a_range_now_and_then() -> None:
     machine = StateMachine()
     write(machine, put("p/1", fields={"node": "a"}), put("p/2", fields={"node": "b"}))
     write(machine, put("p/1", fields={"node": "b"}))
-    assert keys(machine, "p/", fields={"node": "b"}) == ["p/1", "p/2"]
-    assert keys(machine, "p/", fields={"node": "a"}, revision=2) == ["p/1"]
+    assert list_keys(machine, "p/", fields={"node": "b"}) == ["p/1", "p/2"]
+    assert list_keys(machine, "p/", fields={"node": "a"}, revision=2) == ["p/1"]
 
 
 def test_fields_that_are_not_given_stay() -> None:

@@ -45,17 +45,17 @@ def test_a_page_is_what_a_model_of_all_states_has(
     assert read_range(machine, Range(prefix, after, 0, revision, count_only=True, before=before)).count == len(model)
 
 
-class Watched(dict[str, Value]):
+class LookupCountingDict(dict[str, Value]):
     """Counts the lookups of keys."""
 
-    looks = 0
+    lookups = 0
 
     def __getitem__(self, key: str) -> Value:
-        self.looks += 1
+        self.lookups += 1
         return super().__getitem__(key)
 
     def get(self, key: str, default: Any = None) -> Any:
-        self.looks += 1
+        self.lookups += 1
         return super().get(key, default)
 
 
@@ -64,10 +64,10 @@ def test_a_page_looks_at_its_own_values_only_at_any_revision(back: int) -> None:
     machine = StateMachine()
     machine.apply(WriteCommand(0, [Change(f"p/{number % 5}/{number:04}", (b"",)) for number in range(4000)]))
     machine.apply(WriteCommand(0, [Change("p/0/0000", None), Change("p/1/0001", None), Change("p/9/new", (b"",))]))
-    machine.live = watched = Watched(machine.live)
+    machine.live = counting = LookupCountingDict(machine.live)
     page = read_range(machine, Range("p/", after="p/2/", limit=50, revision=machine.revision - back))
     assert (len(page.values), page.count) == (50, 2400 if back else 2401)
-    assert watched.looks <= 52
+    assert counting.lookups <= 52
 
 
 def test_an_old_page_without_a_count_does_not_pass_over_the_history(monkeypatch: pytest.MonkeyPatch) -> None:

@@ -10,21 +10,21 @@ from orchestrator.store.mvcc.retention import (
 )
 from orchestrator.store.protocol import Change
 
-KEPT = 5_000
+MAX_RECORDS = 5_000
 HOUR = 3_600_000
 
 
-def wrote(records: int, *, machine: StateMachine | None = None, at: int = 0) -> StateMachine:
+def apply_puts(records: int, *, machine: StateMachine | None = None, at: int = 0) -> StateMachine:
     """A machine after ``records`` puts to ten keys."""
     machine = machine or StateMachine()
     machine.apply(WriteCommand(at, [Change(f"k/{number % 10}", (b"%d" % number,)) for number in range(records)], ""))
     return machine
 
 
-def forgotten(machine: StateMachine, forgetting: CompactionPlanner) -> list[int]:
+def run_compactions(machine: StateMachine, planner: CompactionPlanner) -> list[int]:
     """Perform all compactions that are due. Returns the number of records removed by each."""
     steps = []
-    while revision := forgetting.next_compaction_revision(machine.history):
+    while revision := planner.next_compaction_revision(machine.history):
         before = len(machine.history)
         machine.apply(CompactCommand(0, revision))
         steps.append(before - len(machine.history))
@@ -32,60 +32,60 @@ def forgotten(machine: StateMachine, forgetting: CompactionPlanner) -> list[int]
 
 
 def test_nothing_goes_while_there_is_room() -> None:
-    forgetting, machine = CompactionPlanner(Retention(records=KEPT)), wrote(KEPT)
-    forgetting.update_target(machine.history, 0)
-    assert forgetting.next_compaction_revision(machine.history) == 0
+    planner, machine = CompactionPlanner(Retention(records=MAX_RECORDS)), apply_puts(MAX_RECORDS)
+    planner.update_target(machine.history, 0)
+    assert planner.next_compaction_revision(machine.history) == 0
 
 
 def test_what_is_too_much_goes_without_waiting_for_a_look() -> None:
-    machine = wrote(KEPT + 2 * STEP_RECORDS)
-    assert forgotten(machine, CompactionPlanner(Retention(records=KEPT))) == [STEP_RECORDS, STEP_RECORDS]
-    assert len(machine.history) == KEPT
+    machine = apply_puts(MAX_RECORDS + 2 * STEP_RECORDS)
+    assert run_compactions(machine, CompactionPlanner(Retention(records=MAX_RECORDS))) == [STEP_RECORDS, STEP_RECORDS]
+    assert len(machine.history) == MAX_RECORDS
 
 
 def test_a_few_more_than_are_kept_wait_for_a_look() -> None:
-    forgetting, machine = CompactionPlanner(Retention(records=KEPT)), wrote(KEPT + STEP_RECORDS - 1)
-    assert forgetting.next_compaction_revision(machine.history) == 0
-    forgetting.update_target(machine.history, round(COMPACT_MAX_SECONDS * 1000))
-    assert forgotten(machine, forgetting) == [STEP_RECORDS - 1]
+    planner, machine = CompactionPlanner(Retention(records=MAX_RECORDS)), apply_puts(MAX_RECORDS + STEP_RECORDS - 1)
+    assert planner.next_compaction_revision(machine.history) == 0
+    planner.update_target(machine.history, round(COMPACT_MAX_SECONDS * 1000))
+    assert run_compactions(machine, planner) == [STEP_RECORDS - 1]
 
 
 def test_what_is_too_old_goes_step_by_step() -> None:
-    machine = wrote(2 * COMPACT_REVISIONS)
-    wrote(10, machine=machine, at=HOUR)
-    forgetting = CompactionPlanner(Retention(seconds=60.0))
-    assert forgetting.next_compaction_revision(machine.history) == 0
-    forgetting.update_target(machine.history, HOUR)
-    steps = forgotten(machine, forgetting)
+    machine = apply_puts(2 * COMPACT_REVISIONS)
+    apply_puts(10, machine=machine, at=HOUR)
+    planner = CompactionPlanner(Retention(seconds=60.0))
+    assert planner.next_compaction_revision(machine.history) == 0
+    planner.update_target(machine.history, HOUR)
+    steps = run_compactions(machine, planner)
     assert set(steps) == {STEP_RECORDS}
     assert len(machine.history) == 10
 
 
 def test_little_that_is_too_old_waits_for_its_minute() -> None:
-    machine = wrote(10)
-    forgetting = CompactionPlanner(Retention(seconds=1.0))
-    forgetting.update_target(machine.history, HOUR)
-    assert forgotten(machine, forgetting) == [10]
-    wrote(10, machine=machine, at=HOUR)
-    forgetting.update_target(machine.history, HOUR + 30_000)
-    assert forgetting.next_compaction_revision(machine.history) == 0
-    forgetting.update_target(machine.history, HOUR + 60_000)
-    assert forgotten(machine, forgetting) == [10]
+    machine = apply_puts(10)
+    planner = CompactionPlanner(Retention(seconds=1.0))
+    planner.update_target(machine.history, HOUR)
+    assert run_compactions(machine, planner) == [10]
+    apply_puts(10, machine=machine, at=HOUR)
+    planner.update_target(machine.history, HOUR + 30_000)
+    assert planner.next_compaction_revision(machine.history) == 0
+    planner.update_target(machine.history, HOUR + 60_000)
+    assert run_compactions(machine, planner) == [10]
 
 
 def test_far_too_much_goes_in_larger_steps() -> None:
-    machine = wrote(KEPT + 40 * STEP_RECORDS)
-    steps = forgotten(machine, CompactionPlanner(Retention(records=KEPT)))
+    machine = apply_puts(MAX_RECORDS + 40 * STEP_RECORDS)
+    steps = run_compactions(machine, CompactionPlanner(Retention(records=MAX_RECORDS)))
     assert steps[0] == 40 * STEP_RECORDS // CATCH_UP_STEPS
     assert steps[-1] <= STEP_RECORDS
-    assert len(machine.history) < KEPT + STEP_RECORDS
+    assert len(machine.history) < MAX_RECORDS + STEP_RECORDS
 
 
 def test_the_default_keeps_five_minutes_and_forgets_before_ten() -> None:
-    machine, forgetting = StateMachine(), CompactionPlanner(Retention())
-    wrote(10, machine=machine, at=HOUR)
-    wrote(10, machine=machine, at=HOUR + 1000)
-    forgetting.update_target(machine.history, HOUR + 300_000)
-    assert forgotten(machine, forgetting) == []
-    forgetting.update_target(machine.history, HOUR + 540_000)
-    assert forgotten(machine, forgetting) == [20]
+    machine, planner = StateMachine(), CompactionPlanner(Retention())
+    apply_puts(10, machine=machine, at=HOUR)
+    apply_puts(10, machine=machine, at=HOUR + 1000)
+    planner.update_target(machine.history, HOUR + 300_000)
+    assert run_compactions(machine, planner) == []
+    planner.update_target(machine.history, HOUR + 540_000)
+    assert run_compactions(machine, planner) == [20]

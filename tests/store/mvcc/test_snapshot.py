@@ -16,40 +16,40 @@ from orchestrator.store.mvcc.snapshot import UnreadableSnapshot, dump_snapshot, 
 from orchestrator.store.protocol import Change, Range
 
 
-def random_change(draw: random.Random, leases: list[int]) -> Change:
-    key = f"p/{draw.randrange(3)}/{draw.randrange(8)}"
-    if draw.random() < 0.25:
+def random_change(rng: random.Random, leases: list[int]) -> Change:
+    key = f"p/{rng.randrange(3)}/{rng.randrange(8)}"
+    if rng.random() < 0.25:
         return Change(key, None, cause=b"why")
-    parts = tuple(None if draw.random() < 0.3 else draw.randbytes(8) for _ in range(3))
-    fields = draw.choice([None, {}, {"node": draw.choice("ab")}])
-    return Change(key, parts, None, fields, draw.choice([0, 0, *leases]))
+    parts = tuple(None if rng.random() < 0.3 else rng.randbytes(8) for _ in range(3))
+    fields = rng.choice([None, {}, {"node": rng.choice("ab")}])
+    return Change(key, parts, None, fields, rng.choice([0, 0, *leases]))
 
 
-def lived(seed: int) -> StateMachine:
+def build_random_machine(seed: int) -> StateMachine:
     """A state machine after random writes, transactions, expired leases and compactions."""
-    draw = random.Random(seed)
+    rng = random.Random(seed)
     machine = StateMachine()
     leases: list[int] = []
-    for at in range(60):
-        command: Command = WriteCommand(at, [random_change(draw, leases) for _ in range(4)], f"r{at}")
-        chance = draw.random()
+    for timestamp in range(60):
+        command: Command = WriteCommand(timestamp, [random_change(rng, leases) for _ in range(4)], f"r{timestamp}")
+        chance = rng.random()
         if chance < 0.1:
             leases.append(machine.leases.last_generated_id + 1)
-            command = GrantLeaseCommand(at, 1000)
+            command = GrantLeaseCommand(timestamp, 1000)
         elif chance < 0.2 and leases:
-            command = RevokeLeaseCommand(at, leases.pop())
+            command = RevokeLeaseCommand(timestamp, leases.pop())
         elif chance < 0.3:
-            command = CompactCommand(at, draw.randint(machine.history.compacted, machine.revision))
+            command = CompactCommand(timestamp, rng.randint(machine.history.compacted, machine.revision))
         elif chance < 0.4:
-            changes = {change.key: change for change in (random_change(draw, leases) for _ in range(3))}
-            command = TxnCommand(at, [], list(changes.values()), [])
+            changes = {change.key: change for change in (random_change(rng, leases) for _ in range(3))}
+            command = TxnCommand(timestamp, [], list(changes.values()), [])
         machine.apply(command)
     return machine
 
 
 @pytest.mark.parametrize("seed", range(20))
 def test_a_restored_machine_answers_as_the_one_that_was_saved(seed: int) -> None:
-    machine = lived(seed)
+    machine = build_random_machine(seed)
     restored = load_snapshot(list(dump_snapshot(machine)))
     assert restored.revision == machine.revision
     for revision in range(machine.history.compacted, machine.revision + 1):
@@ -64,11 +64,11 @@ def test_a_restored_machine_answers_as_the_one_that_was_saved(seed: int) -> None
 
 @pytest.mark.parametrize("seed", range(10))
 def test_a_restored_machine_goes_on_like_the_one_that_was_saved(seed: int) -> None:
-    machine = lived(seed)
+    machine = build_random_machine(seed)
     restored = load_snapshot(list(dump_snapshot(machine)))
-    draw = random.Random(seed)
+    rng = random.Random(seed)
     leases = [lease.lease for lease in machine.leases.all()]
-    commands: list[Command] = [WriteCommand(100, [random_change(draw, leases) for _ in range(9)])]
+    commands: list[Command] = [WriteCommand(100, [random_change(rng, leases) for _ in range(9)])]
     commands += [RevokeLeaseCommand(101, lease) for lease in leases]
     commands.append(CompactCommand(102, machine.revision))
     for command in commands:

@@ -13,7 +13,7 @@ from orchestrator.store.mvcc.watch import MAX_RETRY_SECONDS, RETRY_SECONDS, Watc
 from orchestrator.store.protocol import Change, Changes, Refusal, Watch, WatchEnded
 
 
-class Subscriber:
+class FakeSubscriber:
     """A fake mailbox; while it is ``full`` it accepts nothing."""
 
     def __init__(self) -> None:
@@ -21,11 +21,11 @@ class Subscriber:
         self.ref = cast(Ref[Any], self)
         self.got: list[Changes | WatchEnded] = []
         self.again: list[float] = []
-        self.watches = WatchRegistry(self._take, self.again.append)
+        self.watches = WatchRegistry(self._accept_message, self.again.append)
         self.machine = StateMachine()
         self.number = self.watches.open(Watch(self.ref, prefix="", credit=4), 0, [])
 
-    def _take(self, subscriber: Ref[Any], message: Changes | WatchEnded) -> bool:
+    def _accept_message(self, subscriber: Ref[Any], message: Changes | WatchEnded) -> bool:
         if not self.full:
             self.got.append(message)
         return not self.full
@@ -39,60 +39,60 @@ class Subscriber:
 
 
 def test_what_a_full_mailbox_did_not_take_is_sent_a_moment_later() -> None:
-    one = Subscriber()
-    one.full = True
-    one.put("a")
-    one.put("b")
-    assert (one.got, one.again) == ([], [RETRY_SECONDS])
-    one.full = False
-    one.watches.retry_stalled()
-    assert (one.revisions(), one.again) == ([2], [RETRY_SECONDS])
-    one.put("c")
-    assert one.revisions() == [2, 3]
+    subscriber = FakeSubscriber()
+    subscriber.full = True
+    subscriber.put("a")
+    subscriber.put("b")
+    assert (subscriber.got, subscriber.again) == ([], [RETRY_SECONDS])
+    subscriber.full = False
+    subscriber.watches.retry_stalled()
+    assert (subscriber.revisions(), subscriber.again) == ([2], [RETRY_SECONDS])
+    subscriber.put("c")
+    assert subscriber.revisions() == [2, 3]
 
 
 def test_a_mailbox_that_stays_full_is_tried_less_and_less_often() -> None:
-    one = Subscriber()
-    one.full = True
-    one.put("a")
+    subscriber = FakeSubscriber()
+    subscriber.full = True
+    subscriber.put("a")
     for _ in range(9):
-        one.watches.retry_stalled()
-    assert one.again[:4] == [RETRY_SECONDS, 2 * RETRY_SECONDS, 4 * RETRY_SECONDS, 8 * RETRY_SECONDS]
-    assert one.again[-1] == MAX_RETRY_SECONDS
-    one.full = False
-    one.watches.retry_stalled()
-    one.full = True
-    one.put("b")
-    assert one.again[-1] == RETRY_SECONDS
+        subscriber.watches.retry_stalled()
+    assert subscriber.again[:4] == [RETRY_SECONDS, 2 * RETRY_SECONDS, 4 * RETRY_SECONDS, 8 * RETRY_SECONDS]
+    assert subscriber.again[-1] == MAX_RETRY_SECONDS
+    subscriber.full = False
+    subscriber.watches.retry_stalled()
+    subscriber.full = True
+    subscriber.put("b")
+    assert subscriber.again[-1] == RETRY_SECONDS
 
 
-def test_that_a_watch_is_over_is_told_when_the_mailbox_has_room() -> None:
-    one = Subscriber()
-    one.full = True
-    one.watches.end_all(Refusal.STOPPED, "the store stops")
-    assert (len(one.watches), one.got) == (0, [])
-    one.full = False
-    one.watches.retry_stalled()
-    assert [type(message) for message in one.got] == [WatchEnded]
+def test_the_end_of_a_watch_is_sent_when_the_mailbox_has_room() -> None:
+    subscriber = FakeSubscriber()
+    subscriber.full = True
+    subscriber.watches.end_all(Refusal.STOPPED, "the store stops")
+    assert (len(subscriber.watches), subscriber.got) == (0, [])
+    subscriber.full = False
+    subscriber.watches.retry_stalled()
+    assert [type(message) for message in subscriber.got] == [WatchEnded]
 
 
 def test_who_is_gone_is_not_tried_again() -> None:
-    one = Subscriber()
-    one.full = True
-    one.watches.end_all(Refusal.STOPPED, "the store stops")
-    one.watches.close_subscriber(one.ref)
-    one.full = False
-    one.watches.retry_stalled()
-    assert one.got == []
+    subscriber = FakeSubscriber()
+    subscriber.full = True
+    subscriber.watches.end_all(Refusal.STOPPED, "the store stops")
+    subscriber.watches.close_subscriber(subscriber.ref)
+    subscriber.full = False
+    subscriber.watches.retry_stalled()
+    assert subscriber.got == []
 
 
 @pytest.mark.parametrize(("repeats", "frames"), [(True, [0, 0, 1]), (False, [1])])
 def test_a_watch_without_events_learns_the_revision(repeats: bool, frames: list[int]) -> None:
-    one = Subscriber()
-    one.watches.close(one.number)
-    one.watches.open(Watch(one.ref, prefix="other/", progress=True, repeats=repeats), 0, [])
-    one.watches.send_progress(0)
-    one.watches.send_progress(0)
-    one.put("a")
-    one.watches.send_progress(1)
-    assert one.revisions() == frames
+    subscriber = FakeSubscriber()
+    subscriber.watches.close(subscriber.number)
+    subscriber.watches.open(Watch(subscriber.ref, prefix="other/", progress=True, repeats=repeats), 0, [])
+    subscriber.watches.send_progress(0)
+    subscriber.watches.send_progress(0)
+    subscriber.put("a")
+    subscriber.watches.send_progress(1)
+    assert subscriber.revisions() == frames

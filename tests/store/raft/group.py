@@ -12,7 +12,7 @@ from orchestrator.store.raft.ready import Ready
 from orchestrator.store.raft.settings import RaftSettings
 
 
-class Disk:
+class MemberDisk:
     """The durable state of one member, and the entries that its state machine has applied."""
 
     def __init__(self) -> None:
@@ -31,13 +31,13 @@ class Disk:
             self.entries += ready.entries
 
 
-class Group:
+class SteppedGroup:
     """Members 1 to ``size``. They do nothing by themselves: the test decides which member acts and which message is
     delivered."""
 
     def __init__(self, size: int, say: Callable[[str], None], jitter: Callable[[int], int], **settings: int) -> None:
         self.voters = tuple(range(1, size + 1))
-        self.disks = {member: Disk() for member in self.voters}
+        self.disks = {member: MemberDisk() for member in self.voters}
         self.members: dict[int, Raft] = {}
         self.mail: list[RaftMessage] = []
         self.cut: set[int] = set()
@@ -57,7 +57,7 @@ class Group:
 
     def join(self, member: int) -> None:
         """Start a new member with an empty disk, which is not in the configuration yet."""
-        self.disks[member] = Disk()
+        self.disks[member] = MemberDisk()
         self.start(member)
 
     def crash(self, member: int) -> None:
@@ -70,7 +70,7 @@ class Group:
         if ready is None:
             return False
         disk = self.disks[member]
-        self.send(ready.early)
+        self.send(ready.early_messages)
         if ready.restore is not None:
             self.restore(member, ready.restore)
         disk.write(ready)
@@ -89,14 +89,14 @@ class Group:
         raft.advance(ready)
         return True
 
-    def restore(self, member: int, mark: LogPosition) -> None:
+    def restore(self, member: int, position: LogPosition) -> None:
         """Restore a snapshot, copied from any member that has applied all its entries."""
         disk = self.disks[member]
-        source = next(other for other in self.disks.values() if len(other.applied) >= mark.index)
-        disk.applied = source.applied[: mark.index]
-        disk.mark, disk.entries = mark, []
-        disk.config = self.members[member].log.config_at(mark.index)
-        self.say(f"{member} restores the snapshot at {mark.index}, term {mark.term}")
+        source = next(other for other in self.disks.values() if len(other.applied) >= position.index)
+        disk.applied = source.applied[: position.index]
+        disk.mark, disk.entries = position, []
+        disk.config = self.members[member].log.config_at(position.index)
+        self.say(f"{member} restores the snapshot at {position.index}, term {position.term}")
 
     def send(self, messages: list[RaftMessage]) -> None:
         for message in messages:
@@ -121,18 +121,18 @@ class Group:
         raise AssertionError("the group does not come to rest")
 
 
-def describe(thing: LogEntry | RaftMessage) -> str:
+def describe(item: LogEntry | RaftMessage) -> str:
     """An entry or a message in one line."""
-    if isinstance(thing, LogEntry):
-        config = decode_config(thing.payload)
-        what = describe_config(config) if config else thing.payload.decode() or "opens the term"
-        return f"{thing.index}/{thing.term} {what}"
-    parts = [type(thing).__name__]
-    for name in thing.__struct_fields__:
-        value = getattr(thing, name)
+    if isinstance(item, LogEntry):
+        config = decode_config(item.payload)
+        content = describe_config(config) if config else item.payload.decode() or "opens the term"
+        return f"{item.index}/{item.term} {content}"
+    parts = [type(item).__name__]
+    for name in item.__struct_fields__:
+        value = getattr(item, name)
         if name in ("sender", "to", "protocol") or value is False or (name == "read" and not value):
             continue
-        if name == "hint" and not getattr(thing, "refused", False):
+        if name == "hint" and not getattr(item, "refused", False):
             continue
         if isinstance(value, Membership):
             parts.append(describe_config(value))

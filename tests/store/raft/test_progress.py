@@ -5,7 +5,7 @@ from __future__ import annotations
 from orchestrator.store.raft.progress import MAX_IN_FLIGHT, PeerProgress, ReplicationState
 
 
-def streaming() -> PeerProgress:
+def streaming_progress() -> PeerProgress:
     """The progress of a member that has entry 1, with the maximum number of appends in flight."""
     progress = PeerProgress(2)
     progress.on_append_accepted(1)
@@ -17,14 +17,14 @@ def streaming() -> PeerProgress:
 
 def test_of_many_refusals_one_sends_a_stream_anew() -> None:
     """The first append arrived last, so the member refused all others before it."""
-    progress = streaming()
+    progress = streaming_progress()
     believed = [progress.on_append_rejected(index, 1) for index in range(3, 2 + MAX_IN_FLIGHT)]
     assert believed == [True, *[False] * (MAX_IN_FLIGHT - 2)]
     assert (progress.state, progress.next) == (ReplicationState.PROBE, 2)
 
 
 def test_a_refused_stream_is_followed_by_a_shorter_one() -> None:
-    progress = streaming()
+    progress = streaming_progress()
     progress.on_append_rejected(3, 1)
     progress.on_append_sent(2)
     progress.on_append_accepted(2)
@@ -36,7 +36,7 @@ def test_a_refused_stream_is_followed_by_a_shorter_one() -> None:
 
 
 def test_a_refusal_after_news_or_an_answered_heartbeat_is_believed_again() -> None:
-    progress = streaming()
+    progress = streaming_progress()
     assert progress.on_append_rejected(3, 1)
     progress.on_append_accepted(2)
     assert progress.on_append_rejected(4, 1)

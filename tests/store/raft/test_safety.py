@@ -8,42 +8,42 @@ import random
 import pytest
 
 from orchestrator.store.raft.core import NotLeader, Role
-from tests.store.raft.group import Group
+from tests.store.raft.group import SteppedGroup
 
 STEPS = 600
 
 
-class Universe:
+class RandomRun:
     """The run of one seed, with the checks."""
 
     def __init__(self, seed: int) -> None:
         self.random = random.Random(seed)
         size = self.random.choice([1, 2, 3, 3, 3, 4, 5, 5])
-        self.group = Group(size, lambda line: None, self.random.randrange, election_ticks=5)
+        self.group = SteppedGroup(size, lambda line: None, self.random.randrange, election_ticks=5)
         self.leaders: dict[int, int] = {}
         self.committed: list[tuple[int, bytes]] = []
         self.proposed = 0
 
     def step(self) -> None:
-        group, draw = self.group, self.random
-        chance = draw.random()
-        up = sorted(group.members)
-        if chance < 0.35 and up:
-            group.perform(draw.choice(up))
+        group, rng = self.group, self.random
+        chance = rng.random()
+        running = sorted(group.members)
+        if chance < 0.35 and running:
+            group.perform(rng.choice(running))
         elif chance < 0.75 and group.mail:
-            message = group.mail.pop(draw.randrange(len(group.mail)))
-            if draw.random() > 0.08:
+            message = group.mail.pop(rng.randrange(len(group.mail)))
+            if rng.random() > 0.08:
                 group.deliver(message)
-            if draw.random() < 0.05:
+            if rng.random() < 0.05:
                 group.mail.append(message)
-        elif chance < 0.90 and up:
-            group.members[draw.choice(up)].tick()
-        elif chance < 0.96 and up:
-            self.propose(draw.choice(up))
-        elif chance < 0.97 and up:
-            self.forget(draw.choice(up))
-        elif chance < 0.98 and up:
-            self.transfer(draw.choice(up), draw.choice(group.voters))
+        elif chance < 0.90 and running:
+            group.members[rng.choice(running)].tick()
+        elif chance < 0.96 and running:
+            self.propose(rng.choice(running))
+        elif chance < 0.97 and running:
+            self.forget(rng.choice(running))
+        elif chance < 0.98 and running:
+            self.transfer(rng.choice(running), rng.choice(group.voters))
         else:
             self.disturb()
 
@@ -69,13 +69,13 @@ class Universe:
 
     def disturb(self) -> None:
         group, member = self.group, self.random.choice(self.group.voters)
-        what = self.random.choice(["crash", "cut", "heal", "heal"])
-        if what == "crash":
+        fault = self.random.choice(["crash", "cut", "heal", "heal"])
+        if fault == "crash":
             if member in group.members:
                 group.crash(member)
             else:
                 group.start(member)
-        elif what == "cut":
+        elif fault == "cut":
             group.cut.add(member)
         else:
             group.cut.discard(member)
@@ -86,12 +86,12 @@ class Universe:
                 assert self.leaders.setdefault(raft.term, member) == member, f"two leaders in term {raft.term}"
         for member, disk in self.group.disks.items():
             for position, entry in enumerate(disk.applied):
-                found = (entry.term, entry.payload)
+                actual = (entry.term, entry.payload)
                 assert entry.index == position + 1, f"member {member} applied {entry.index} as number {position + 1}"
                 if position < len(self.committed):
-                    assert self.committed[position] == found, f"member {member} applied another entry {entry.index}"
+                    assert self.committed[position] == actual, f"member {member} applied another entry {entry.index}"
                 else:
-                    self.committed.append(found)
+                    self.committed.append(actual)
 
     def heal(self) -> None:
         """Start and connect all members. Within some election timeouts they must agree and make progress."""
@@ -113,20 +113,20 @@ class Universe:
         raise AssertionError("the healed group makes no progress")
 
 
-def live(seed: int) -> Universe:
-    universe = Universe(seed)
+def run_seed(seed: int) -> RandomRun:
+    run = RandomRun(seed)
     for step in range(STEPS):
-        universe.step()
+        run.step()
         if step % 10 == 0:
-            universe.check()
-    universe.check()
-    universe.heal()
-    return universe
+            run.check()
+    run.check()
+    run.heal()
+    return run
 
 
 @pytest.mark.parametrize("seed", range(8))
 def test_no_history_breaks_a_promise(seed: int) -> None:
-    live(seed)
+    run_seed(seed)
 
 
 @pytest.mark.slow
@@ -134,7 +134,7 @@ def test_no_history_of_many_breaks_a_promise() -> None:
     committed = 0
     for seed in range(1000):
         try:
-            committed += len(live(seed).committed)
+            committed += len(run_seed(seed).committed)
         except AssertionError as error:
             raise AssertionError(f"seed {seed}: {error}") from error
     assert committed > 10_000

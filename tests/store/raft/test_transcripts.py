@@ -2,14 +2,14 @@ from pathlib import Path
 
 import pytest
 
-from tests.store.raft.transcript import FOLDER, retell
+from tests.store.raft.transcript import FOLDER, replay_transcript
 
 FILES = sorted(FOLDER.glob("*.txt"))
 
 
 @pytest.mark.parametrize("path", FILES, ids=lambda path: path.stem)
-def test_the_transcript_is_told_as_it_was(path: Path) -> None:
-    assert retell(path.read_text()) == path.read_text()
+def test_a_replay_reproduces_the_transcript(path: Path) -> None:
+    assert replay_transcript(path.read_text()) == path.read_text()
 
 
 def test_there_are_transcripts() -> None:

@@ -11,41 +11,41 @@ from pathlib import Path
 from orchestrator.store.raft.config import Membership, UnsafeMembershipChange
 from orchestrator.store.raft.core import NotLeader
 from orchestrator.store.raft.messages import RaftMessage
-from tests import retelling
-from tests.store.raft.group import Group, describe, describe_config
+from tests import transcripts
+from tests.store.raft.group import SteppedGroup, describe, describe_config
 
 FOLDER = Path(__file__).parent / "testdata"
 
 
-class Story:
+class TranscriptRunner:
     """Runs the commands of one file."""
 
     def __init__(self) -> None:
         self._lines: list[str] = []
-        self._group: Group | None = None
-        self._held: list[RaftMessage] = []
+        self._group: SteppedGroup | None = None
+        self._delayed_messages: list[RaftMessage] = []
 
     @property
-    def group(self) -> Group:
+    def group(self) -> SteppedGroup:
         assert self._group is not None, "a transcript begins with `members N`"
         return self._group
 
     def run(self, command: str) -> list[str]:
         self._lines = []
-        verb, *words = command.split()
-        getattr(self, f"do_{verb}")(*words)
+        verb, *arguments = command.split()
+        getattr(self, f"do_{verb}")(*arguments)
         return self._lines
 
-    def do_members(self, size: str, patience: str = "0", lease: str = "0") -> None:
-        """``patience``: ticks that each member adds to its election timeout."""
-        extra = int(patience)
-        self._group = Group(int(size), self._lines_append, lambda ticks: extra, lease_ticks=int(lease))
+    def do_members(self, size: str, extra_timeout: str = "0", lease: str = "0") -> None:
+        """Create the group. Each member adds ``extra_timeout`` ticks to its election timeout."""
+        extra = int(extra_timeout)
+        self._group = SteppedGroup(int(size), self._append_line, lambda ticks: extra, lease_ticks=int(lease))
 
     def do_join(self, member: str) -> None:
         self.group.join(int(member))
 
     def do_reconfigure(self, member: str, voters: str, learners: str = "") -> None:
-        config = Membership(_numbers(voters), _numbers(learners))
+        config = Membership(_parse_numbers(voters), _parse_numbers(learners))
         try:
             self.group.members[int(member)].reconfigure(config)
         except (NotLeader, UnsafeMembershipChange) as error:
@@ -53,12 +53,12 @@ class Story:
 
     def do_hold(self, to: str) -> None:
         """Hold back the messages to a member until ``release``."""
-        self._held += [message for message in self.group.mail if message.to == int(to)]
+        self._delayed_messages += [message for message in self.group.mail if message.to == int(to)]
         self.group.mail = [message for message in self.group.mail if message.to != int(to)]
 
     def do_release(self) -> None:
-        self.group.mail += self._held
-        self._held = []
+        self.group.mail += self._delayed_messages
+        self._delayed_messages = []
 
     def do_duplicate(self) -> None:
         """Duplicate all messages that are not delivered yet."""
@@ -104,9 +104,9 @@ class Story:
 
     def do_drop(self, to: str) -> None:
         """Drop the messages to a member that are not delivered yet."""
-        kept = [message for message in self.group.mail if message.to != int(to)]
+        remaining = [message for message in self.group.mail if message.to != int(to)]
         self._lines += [f"lost: {m.sender} -> {m.to} {describe(m)}" for m in self.group.mail if m.to == int(to)]
-        self.group.mail = kept
+        self.group.mail = remaining
 
     def do_stabilize(self) -> None:
         self.group.stabilize()
@@ -128,23 +128,23 @@ class Story:
             log = raft.log
             line = (
                 f"{member} {raft.role.value} term {raft.term} leader {raft.leader}"
-                f" log {log.base.index + 1}..{log.last} commit {log.commit} applied {log.applied}"
+                f" log {log.base.index + 1}..{log.last_index} commit {log.commit} applied {log.applied}"
             )
             changed = log.config_index or raft.config.members != self.group.voters
             self._lines.append(f"{line} {describe_config(raft.config)}" if changed else line)
 
-    def _lines_append(self, line: str) -> None:
+    def _append_line(self, line: str) -> None:
         self._lines.append(line)
 
 
-def _numbers(text: str) -> tuple[int, ...]:
+def _parse_numbers(text: str) -> tuple[int, ...]:
     return tuple(int(number) for number in text.split(",")) if text else ()
 
 
-def retell(text: str) -> str:
+def replay_transcript(text: str) -> str:
     """The transcript with the outputs of a new run."""
-    return retelling.retell(text, Story().run)
+    return transcripts.rerun_transcript(text, TranscriptRunner().run)
 
 
 if __name__ == "__main__":
-    retelling.review(FOLDER, retell)
+    transcripts.review_transcripts(FOLDER, replay_transcript)

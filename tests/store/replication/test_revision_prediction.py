@@ -8,7 +8,7 @@ def put(key: str, text: bytes, expect: int | None = None) -> Change:
     return Change(key, (text,), expect)
 
 
-def outcomes(machine: StateMachine, write: WriteCommand) -> list[ChangeOutcome]:
+def apply_write(machine: StateMachine, write: WriteCommand) -> list[ChangeOutcome]:
     """Propose the write with nothing pending, and apply it."""
     (command,) = predict_revisions([write], machine.revision, [])
     reply = machine.apply(command).reply
@@ -19,32 +19,32 @@ def outcomes(machine: StateMachine, write: WriteCommand) -> list[ChangeOutcome]:
 def test_changes_of_one_key_follow_each_other() -> None:
     machine = StateMachine()
     write = WriteCommand(0, [put("a", b"1", 0), put("b", b"1"), put("a", b"2", AFTER), put("a", b"3", AFTER)])
-    assert outcomes(machine, write) == [ChangeOutcome.DONE] * 4
+    assert apply_write(machine, write) == [ChangeOutcome.DONE] * 4
     assert (machine.live["a"].parts, machine.live["a"].version) == ((b"3",), 3)
 
 
 def test_what_follows_a_refused_change_is_refused() -> None:
     machine = StateMachine()
-    outcomes(machine, WriteCommand(0, [put("a", b"old")]))
+    apply_write(machine, WriteCommand(0, [put("a", b"old")]))
     write = WriteCommand(0, [put("a", b"1", 7), put("a", b"2", AFTER), put("a", b"3", AFTER)])
-    assert outcomes(machine, write) == [ChangeOutcome.CONFLICT] * 3
+    assert apply_write(machine, write) == [ChangeOutcome.CONFLICT] * 3
     assert machine.live["a"].parts == (b"old",)
 
 
 def test_a_change_that_follows_none_is_refused() -> None:
     machine = StateMachine()
-    outcomes(machine, WriteCommand(0, [put("a", b"old")]))
-    assert outcomes(machine, WriteCommand(0, [put("b", b"1"), put("a", b"2", AFTER)])) == [
+    apply_write(machine, WriteCommand(0, [put("a", b"old")]))
+    assert apply_write(machine, WriteCommand(0, [put("b", b"1"), put("a", b"2", AFTER)])) == [
         ChangeOutcome.DONE,
         ChangeOutcome.CONFLICT,
     ]
 
 
 def test_a_wrong_forecast_refuses_what_follows() -> None:
-    """The first change is refused and takes no revision, so that the others get lower ones than foreseen."""
+    """The first change is refused and takes no revision, so that the others get lower ones than predicted."""
     machine = StateMachine()
     write = WriteCommand(0, [put("b", b"1", 7), put("a", b"1", 0), put("a", b"2", AFTER)])
-    assert outcomes(machine, write) == [ChangeOutcome.CONFLICT, ChangeOutcome.DONE, ChangeOutcome.CONFLICT]
+    assert apply_write(machine, write) == [ChangeOutcome.CONFLICT, ChangeOutcome.DONE, ChangeOutcome.CONFLICT]
     assert machine.live["a"].parts == (b"1",)
 
 

@@ -13,8 +13,8 @@ from orchestrator.store.raft.settings import RaftSettings
 from orchestrator.store.replication.member import StoreMember
 from orchestrator.store.replication.replica import AppliedEntries, Replica
 from orchestrator.store.replication.wire import MemberMessage
-from tests.store.simulation.disk import SimulatedLog, Wait
-from tests.store.simulation.software import Software
+from tests.store.simulation.disk import DiskDelay, SimulatedLog
+from tests.store.simulation.software import StoreVersion
 from tests.store.simulation.world import EPOCH_MILLISECONDS, World
 
 TICK_MILLISECONDS = 50.0
@@ -27,7 +27,7 @@ MAX_SKEW = 1.2
 """How much faster or slower than real time a clock may run."""
 
 
-class _Observed(StoreMember):
+class _ObservedMember(StoreMember):
     """A member that reports what it has applied."""
 
     observe: Callable[[AppliedEntries], None]
@@ -50,28 +50,28 @@ class _Observed(StoreMember):
 
 
 class SimulatedMember:
-    """Reports events through callbacks: ``applied`` (node, applied entries), ``extended`` (node, lease, milliseconds),
-    ``led`` (node) when the member has become leader, ``told`` (subscriber, frame) for a frame of a watch.
-    """
+    """A store member with a simulated disk and clock. It reports events through callbacks: ``applied`` (node, applied
+    entries), ``extended`` (node, lease, milliseconds), ``led`` (node) when the member has become leader,
+    ``deliver_frame`` (subscriber, frame) for a frame of a watch."""
 
     def __init__(
         self,
         world: World,
         number: int,
         founders: tuple[int, ...],
-        software: Software,
+        software: StoreVersion,
         *,
         leases: bool,
         send: Callable[[MemberMessage], None],
         applied: Callable[[SimulatedMember, AppliedEntries], None],
         extended: Callable[[SimulatedMember, int, int], None],
         led: Callable[[SimulatedMember], None],
-        told: Callable[[Ref[Any], Tell], bool],
+        deliver_frame: Callable[[Ref[Any], Tell], bool],
     ) -> None:
-        draw = world.random
+        rng = world.random
         self.number = number
         self.software = software
-        self.log = SimulatedLog(draw, world.tally, software.format)
+        self.log = SimulatedLog(rng, world.tally, software.format)
         self.life = 0
         self.up = False
         self.paused = False
@@ -80,21 +80,21 @@ class SimulatedMember:
         self._founders = founders if number in founders else ()
         self._leases = leases
         self._send = send
-        self._applied = applied
-        self._extended = extended
-        self._led_by = led
-        self._told = told
-        self._rate = draw.choice([1 / MAX_SKEW, MAX_SKEW, draw.uniform(1 / MAX_SKEW, MAX_SKEW)])
+        self._on_applied = applied
+        self._on_lease_extended = extended
+        self._on_elected = led
+        self._deliver_frame = deliver_frame
+        self._rate = rng.choice([1 / MAX_SKEW, MAX_SKEW, rng.uniform(1 / MAX_SKEW, MAX_SKEW)])
         if abs(self._rate - 1) > 0.02:
             world.tally.happened("fast clock" if self._rate > 1 else "slow clock")
-        self._offset = draw.uniform(0.0, 1000.0)
-        self._append_bytes = draw.choice([1, 1, 500, 1 << 20])
-        self._kept = draw.choice([4, 30, 1000])
-        self._coroutine: Coroutine[Wait, None, None] | None = None
-        self._again = False
+        self._offset = rng.uniform(0.0, 1000.0)
+        self._append_bytes = rng.choice([1, 1, 500, 1 << 20])
+        self._retained_entries = rng.choice([4, 30, 1000])
+        self._coroutine: Coroutine[DiskDelay, None, None] | None = None
+        self._work_pending = False
         self._backlog: list[Callable[[], None]] = []
-        self._led = 0
-        self.member: _Observed
+        self._last_led_term = 0
+        self.member: _ObservedMember
 
     @property
     def ready(self) -> bool:
@@ -106,12 +106,12 @@ class SimulatedMember:
     def milliseconds(self) -> int:
         return EPOCH_MILLISECONDS + round(self._world.now)
 
-    # Lives
+    # Start, crash and pause
 
     def start(self) -> None:
-        """Raises ``UnknownFormat`` if a newer version has written the log."""
+        """Start the member from its log. Raises ``UnknownFormat`` if a newer version has written the log."""
         self.life += 1
-        self._again = False
+        self._work_pending = False
         settings = RaftSettings(
             self.number,
             self._founders,
@@ -121,9 +121,9 @@ class SimulatedMember:
             append_bytes=self._append_bytes,
             lease_ticks=LEASE_TICKS if self._leases else 0,
         )
-        self._replica = Replica(self.log, settings, self._send, retained_entries=self._kept)
-        self.watches = WatchRegistry(self._told, partial(self._tell_again, self.life))
-        self.member = _Observed(
+        self._replica = Replica(self.log, settings, self._send, retained_entries=self._retained_entries)
+        self.watches = WatchRegistry(self._deliver_frame, partial(self._schedule_watch_retry, self.life))
+        self.member = _ObservedMember(
             self._replica,
             send=self._send,
             now=self.seconds,
@@ -133,10 +133,10 @@ class SimulatedMember:
         )
         self.log.software = self.software.format
         self.member.restored = lambda: self._world.tally.happened("snapshot installed")
-        self.member.observe = lambda done: self._applied(self, done)
-        self.member.extended = lambda lease, ttl: self._extended(self, lease, ttl)
-        self._coroutine = self._open()
-        self._resume(self.life)
+        self.member.observe = lambda entries: self._on_applied(self, entries)
+        self.member.extended = lambda lease, ttl: self._on_lease_extended(self, lease, ttl)
+        self._coroutine = self._open_member()
+        self._step_coroutine(self.life)
 
     def crash(self) -> None:
         if self._coroutine is not None:
@@ -150,7 +150,7 @@ class SimulatedMember:
     def pause(self) -> None:
         self.paused = True
 
-    def go_on(self) -> None:
+    def resume(self) -> None:
         self.paused = False
         backlog, self._backlog = self._backlog, []
         self._world.random.shuffle(backlog)  # inputs of different connections and of the clock have no fixed order
@@ -178,24 +178,24 @@ class SimulatedMember:
 
     def kick(self) -> None:
         if self._coroutine is not None:
-            self._again = True
+            self._work_pending = True
         elif self.up:
-            self._coroutine = self._work()
-            self._resume(self.life)
+            self._coroutine = self._process_until_idle()
+            self._step_coroutine(self.life)
 
     # Time
 
-    def _tick(self, life: int) -> None:
+    def _on_tick_timer(self, life: int) -> None:
         if life == self.life:
             self.do(self.member.process_due_ticks)
-            self._world.after(TICK_MILLISECONDS / self._rate, self._tick, life)
+            self._world.after(TICK_MILLISECONDS / self._rate, self._on_tick_timer, life)
 
-    def _expire(self, life: int) -> None:
+    def _on_expiry_timer(self, life: int) -> None:
         if life == self.life:
             self.do(lambda: self.member.expire_leases(self.milliseconds()))
-            self._world.after(EXPIRE_MILLISECONDS, self._expire, life)
+            self._world.after(EXPIRE_MILLISECONDS, self._on_expiry_timer, life)
 
-    def _tell_again(self, life: int, seconds: float) -> None:
+    def _schedule_watch_retry(self, life: int, seconds: float) -> None:
         def retry() -> None:
             if life == self.life:
                 self.do(self.watches.retry_stalled)
@@ -204,29 +204,29 @@ class SimulatedMember:
 
     # The one task
 
-    async def _open(self) -> None:
+    async def _open_member(self) -> None:
         await self.member.open()
         self.up = True
-        self._world.after(self._world.random.random() * TICK_MILLISECONDS, self._tick, self.life)
-        self._world.after(EXPIRE_MILLISECONDS, self._expire, self.life)
+        self._world.after(self._world.random.random() * TICK_MILLISECONDS, self._on_tick_timer, self.life)
+        self._world.after(EXPIRE_MILLISECONDS, self._on_expiry_timer, self.life)
 
-    async def _work(self) -> None:
+    async def _process_until_idle(self) -> None:
         busy = True
         while busy:
             busy = await self.member.process_ready()
             raft = self._replica.raft
-            if self.member.is_leader and raft.term != self._led:
-                self._led = raft.term
-                self._led_by(self)
+            if self.member.is_leader and raft.term != self._last_led_term:
+                self._last_led_term = raft.term
+                self._on_elected(self)
             if self.snapshot_due and self._replica.applied > 0 and not self._replica.is_restoring:
                 self.snapshot_due = False
                 await self._replica.take_snapshot()
 
-    def _resume(self, life: int) -> None:
+    def _step_coroutine(self, life: int) -> None:
         if life != self.life:
             return
         if self.paused:
-            self._backlog.append(lambda: self._resume(life))
+            self._backlog.append(lambda: self._step_coroutine(life))
             return
         coroutine = self._coroutine
         assert coroutine is not None
@@ -234,8 +234,8 @@ class SimulatedMember:
             wait = coroutine.send(None)
         except StopIteration:
             self._coroutine = None
-            if self._again:
-                self._again = False
+            if self._work_pending:
+                self._work_pending = False
                 self.kick()
         else:
-            self._world.after(wait.milliseconds, self._resume, life)
+            self._world.after(wait.milliseconds, self._step_coroutine, life)

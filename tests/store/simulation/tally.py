@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections import Counter
 
-TROUBLES = (
+EVENT_NAMES = (
     "message lost",
     "message doubled",
     "message overtaken",
@@ -58,14 +58,14 @@ TROUBLES = (
 )
 
 
-class Tally(Counter[str]):
+class EventTally(Counter[str]):
     """How often each fault or event occurred."""
 
-    def happened(self, trouble: str) -> None:
-        self[trouble] += 1
+    def happened(self, event: str) -> None:
+        self[event] += 1
 
     def rows(self) -> list[str]:
-        return [f"{self[trouble]:>12,}  {trouble}" for trouble in TROUBLES]
+        return [f"{self[event]:>12,}  {event}" for event in EVENT_NAMES]
 
     def missing(self) -> list[str]:
-        return [trouble for trouble in TROUBLES if not self[trouble]]
+        return [event for event in EVENT_NAMES if not self[event]]

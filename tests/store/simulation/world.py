@@ -10,11 +10,18 @@ from typing import Any
 import msgspec
 
 from orchestrator.store.replication.wire import MemberMessage
-from tests.store.simulation.software import CURRENT, NEWER, Software, heard, spoken, unknown_word
-from tests.store.simulation.tally import Tally
+from tests.store.simulation.software import (
+    CURRENT,
+    NEWER,
+    StoreVersion,
+    decode_as_version,
+    encode_as_version,
+    encode_unknown_message,
+)
+from tests.store.simulation.tally import EventTally
 
 EPOCH_MILLISECONDS = 1_767_225_600_000
-UNKNOWN_WORDS = 0.02
+UNKNOWN_MESSAGE_SHARE = 0.02
 """The probability that a member of a newer version also sends a message that this version does not know."""
 
 
@@ -27,7 +34,7 @@ class World:
         self.apart = random.Random(f"apart {seed}")
         """The random source of features that were added later, so that older seeds still give the same simulation
         without them."""
-        self.tally = Tally()
+        self.tally = EventTally()
         self.now = 0.0
         self._events: list[tuple[float, int, Callable[..., None], tuple[Any, ...]]] = []
         self._count = 0
@@ -44,20 +51,21 @@ class World:
         self.now = until
 
 
-class Network:
-    """``loss`` and ``doubled`` are chances, ``slow`` the longest usual delay. ``cut`` holds pairs (from, to)."""
+class SimulatedNetwork:
+    """An unreliable network. ``loss`` and ``doubled`` are probabilities, ``slow`` is the longest usual delay, and
+    ``cut`` holds the partitioned pairs (from, to)."""
 
     def __init__(
         self,
         world: World,
         deliver: Callable[[MemberMessage], None],
-        software: Callable[[int], Software],
+        software: Callable[[int], StoreVersion],
         *,
         mixed: bool,
     ) -> None:
-        """``deliver`` passes a message to its receiver. ``software`` returns the version that a member runs; ``mixed``:
-        there may be several versions."""
-        draw = world.random
+        """Create a network with random faults. ``deliver`` passes a message to its receiver, and ``software`` returns
+        the version that a member runs. With ``mixed``, there may be several versions."""
+        rng = world.random
         self._world = world
         self._deliver_to = deliver
         self._software = software
@@ -65,11 +73,11 @@ class Network:
         self._sent = 0
         self._delivered: dict[tuple[int, int], int] = {}
         # ``_delivered``: the number of the newest message that has arrived, for each pair (from, to).
-        self.loss = draw.choice([0.0, 0.0, 0.02, 0.1, 0.3])
-        self.doubled = draw.choice([0.0, 0.02, 0.1])
-        self.late = draw.choice([0.0, 0.0, 0.01, 0.05])
-        self.slow = draw.choice([4.0, 15.0, 40.0])
-        self.coded = draw.random() < 0.1
+        self.loss = rng.choice([0.0, 0.0, 0.02, 0.1, 0.3])
+        self.doubled = rng.choice([0.0, 0.02, 0.1])
+        self.late = rng.choice([0.0, 0.0, 0.01, 0.05])
+        self.slow = rng.choice([4.0, 15.0, 40.0])
+        self.coded = rng.random() < 0.1
         """Whether messages are encoded and decoded, as on a real wire."""
         self.cut: set[tuple[int, int]] = set()
         self.silenced: set[tuple[int, int]] = set()
@@ -78,35 +86,39 @@ class Network:
         """The additional delay in milliseconds for each pair."""
 
     def send(self, message: MemberMessage) -> None:
-        draw, pair = self._world.random, (message.sender, message.to)
-        said: MemberMessage | bytes = self._said(message, pair) if self._mixed or self.coded else message
-        if pair in self.silenced or draw.random() < self.loss:
+        rng, pair = self._world.random, (message.sender, message.to)
+        payload: MemberMessage | bytes = self._encode_for_pair(message, pair) if self._mixed or self.coded else message
+        if pair in self.silenced or rng.random() < self.loss:
             self._world.tally.happened("message lost")
             return
-        self._send_once(pair, said)
-        if draw.random() < self.doubled:
+        self._send_once(pair, payload)
+        if rng.random() < self.doubled:
             self._world.tally.happened("message doubled")
-            self._send_once(pair, said)
+            self._send_once(pair, payload)
 
-    def _said(self, message: MemberMessage, pair: tuple[int, int]) -> MemberMessage | bytes:
-        speaker, hearer = self._software(pair[0]), self._software(pair[1])
-        if speaker is not hearer:
+    def _encode_for_pair(self, message: MemberMessage, pair: tuple[int, int]) -> MemberMessage | bytes:
+        sender_version, receiver_version = self._software(pair[0]), self._software(pair[1])
+        if sender_version is not receiver_version:
             self._world.tally.happened("message between versions")
-        if speaker is NEWER and self._world.random.random() < UNKNOWN_WORDS:
-            self._send_once(pair, unknown_word(*pair, self._world.random))
-        return message if speaker is hearer is CURRENT and not self.coded else spoken(message, speaker)
+        if sender_version is NEWER and self._world.random.random() < UNKNOWN_MESSAGE_SHARE:
+            self._send_once(pair, encode_unknown_message(*pair, self._world.random))
+        return (
+            message
+            if sender_version is receiver_version is CURRENT and not self.coded
+            else encode_as_version(message, sender_version)
+        )
 
-    def _send_once(self, pair: tuple[int, int], said: MemberMessage | bytes) -> None:
-        draw = self._world.random
-        delay = 0.5 + draw.random() * self.slow
-        if draw.random() < self.late:
-            delay += draw.random() * 1500.0
+    def _send_once(self, pair: tuple[int, int], payload: MemberMessage | bytes) -> None:
+        rng = self._world.random
+        delay = 0.5 + rng.random() * self.slow
+        if rng.random() < self.late:
+            delay += rng.random() * 1500.0
         if self.delayed:
             delay += self.delayed.get(pair, 0.0)
         self._sent += 1
-        self._world.after(delay, self._deliver, pair, said, self._sent)
+        self._world.after(delay, self._on_arrival, pair, payload, self._sent)
 
-    def _deliver(self, pair: tuple[int, int], said: MemberMessage | bytes, number: int) -> None:
+    def _on_arrival(self, pair: tuple[int, int], payload: MemberMessage | bytes, number: int) -> None:
         tally = self._world.tally
         if pair in self.cut:
             tally["message cut off"] += 1
@@ -115,13 +127,13 @@ class Network:
             tally["message overtaken"] += 1
         else:
             self._delivered[pair] = number
-        if isinstance(said, bytes):
+        if isinstance(payload, bytes):
             try:
-                said = heard(said, self._software(pair[1]))
+                payload = decode_as_version(payload, self._software(pair[1]))
             except msgspec.MsgspecError:  # ignored, as the store does
                 tally.happened("word of a newer version")
                 return
-        self._deliver_to(said)
+        self._deliver_to(payload)
 
     def rejoin_all(self) -> None:
         self.cut.clear()

@@ -11,8 +11,8 @@ from orchestrator.testing.envtest.flags import build_settings, parse_flags
 
 
 def test_flags_have_their_value_after_an_equals_sign_or_a_space() -> None:
-    words = ["--secure-port=1", "--v", "4", "--anonymous-auth", "--audit-log-path", "-", "--x=1", "--x=2", "-y=a=b"]
-    assert parse_flags(words) == {
+    arguments = ["--secure-port=1", "--v", "4", "--anonymous-auth", "--audit-log-path", "-", "--x=1", "--x=2", "-y=a=b"]
+    assert parse_flags(arguments) == {
         "secure-port": "1",
         "v": "4",
         "anonymous-auth": "true",
@@ -25,24 +25,24 @@ def test_flags_have_their_value_after_an_equals_sign_or_a_space() -> None:
 
 
 def test_envtest_configures_ports_keys_and_admission(tmp_path: Path) -> None:
-    words = [
+    arguments = [
         "--allow-privileged=true", "--authorization-mode=RBAC", "--bind-address=127.0.0.1", f"--cert-dir={tmp_path}",
         f"--client-ca-file={tmp_path}/ca.crt", "--disable-admission-plugins=ServiceAccount",
         "--disable-admission-plugins=PodSecurity", "--secure-port=12345", "--service-cluster-ip-range=10.0.0.0/24",
         "--service-account-issuer=https://127.0.0.1:12345/", "--service-account-signing-key-file=sa.key",
         "--max-requests-inflight=3", "--anonymous-auth=false", "--event-ttl=1m", "--feature-gates=A=true",
     ]  # fmt: skip
-    found = build_settings(parse_flags(words), tmp_path / "work")
-    assert (found.cluster.listen, found.cluster.service_cidr) == (("127.0.0.1", 12345), "10.0.0.0/24")
-    assert found.cluster.apiserver == {
+    settings = build_settings(parse_flags(arguments), tmp_path / "work")
+    assert (settings.cluster.listen, settings.cluster.service_cidr) == (("127.0.0.1", 12345), "10.0.0.0/24")
+    assert settings.cluster.apiserver == {
         "authorization-mode": "RBAC", "disable-admission-plugins": "ServiceAccount,PodSecurity",
         "max-requests-inflight": 3, "anonymous-auth": False,
     }  # fmt: skip
-    assert (found.certificate, found.client_ca) == (tmp_path / "apiserver.crt", tmp_path / "ca.crt")
-    assert found.signing_key == tmp_path / "work" / "sa.key"
+    assert (settings.certificate, settings.client_ca) == (tmp_path / "apiserver.crt", tmp_path / "ca.crt")
+    assert settings.signing_key == tmp_path / "work" / "sa.key"
     url = "https://127.0.0.1:12345/"
-    assert found.server == {"issuer": url, "audiences": (url,), "event_ttl_seconds": 60.0}
-    assert found.ignored == ("feature-gates",)
+    assert settings.server == {"issuer": url, "audiences": (url,), "event_ttl_seconds": 60.0}
+    assert settings.ignored == ("feature-gates",)
 
 
 @pytest.mark.parametrize(

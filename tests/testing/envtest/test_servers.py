@@ -40,11 +40,11 @@ DEFINITION = {
 @pytest.fixture(scope="module")
 def assets() -> Iterator[Path]:
     """The directory in ``KUBEBUILDER_ASSETS`` of a command that runs as long as the tests of this module."""
-    words = [sys.executable, "-m", "orchestrator.cli.main", "test", "--nodes", "0", "--"]
+    arguments = [sys.executable, "-m", "orchestrator.cli.main", "test", "--nodes", "0", "--"]
     environment = {**os.environ, "PYTHONPATH": str(Path(__file__).parents[3])}
     shell = ["sh", "-c", "echo $KUBEBUILDER_ASSETS; read end"]
     with subprocess.Popen(
-        [*words, *shell], env=environment, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True
+        [*arguments, *shell], env=environment, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True
     ) as command:
         assert command.stdout is not None
         yield Path(command.stdout.readline().strip())
@@ -52,12 +52,12 @@ def assets() -> Iterator[Path]:
 
 
 def free_port() -> int:
-    with socket.create_server(("127.0.0.1", 0)) as taken:
-        port: int = taken.getsockname()[1]
+    with socket.create_server(("127.0.0.1", 0)) as listener:
+        port: int = listener.getsockname()[1]
         return port
 
 
-class Environment:
+class EnvtestEnvironment:
     """What envtest does, in short. In the end it kills what still runs."""
 
     def __init__(self, assets: Path, folder: Path) -> None:
@@ -74,7 +74,7 @@ class Environment:
         self.context.load_cert_chain(folder / "admin.crt", folder / "admin.key")
         self.started: list[subprocess.Popen[str]] = []
 
-    def __enter__(self) -> Environment:
+    def __enter__(self) -> EnvtestEnvironment:
         return self
 
     def __exit__(self, *error: object) -> None:
@@ -88,16 +88,16 @@ class Environment:
         assert self.get_when_reachable(f"{self.etcd_url}/health") == {"health": "true"}
         return command
 
-    def start_server(self, *more: str) -> subprocess.Popen[str]:
+    def start_server(self, *extra_flags: str) -> subprocess.Popen[str]:
         return self.start(
             "kube-apiserver", f"--etcd-servers={self.etcd_url}", f"--secure-port={self.port}", "--cert-dir=.",
             "--client-ca-file=ca.crt", "--service-account-signing-key-file=ca.key", "--authorization-mode=RBAC",
-            "--disable-admission-plugins=ServiceAccount", *more,
+            "--disable-admission-plugins=ServiceAccount", *extra_flags,
         )  # fmt: skip
 
     def start(self, program: str, *flags: str) -> subprocess.Popen[str]:
-        words = [self.assets / program, *flags]
-        self.started.append(subprocess.Popen(words, cwd=self.folder, stderr=subprocess.PIPE, text=True))
+        arguments = [self.assets / program, *flags]
+        self.started.append(subprocess.Popen(arguments, cwd=self.folder, stderr=subprocess.PIPE, text=True))
         return self.started[-1]
 
     def get_when_reachable(self, url: str) -> Any:
@@ -106,64 +106,64 @@ class Environment:
         return response
 
     def get(self, url: str) -> Any:
-        with urllib.request.urlopen(url, context=self.context if url.startswith("https") else None) as answer:
-            text = answer.read()
+        with urllib.request.urlopen(url, context=self.context if url.startswith("https") else None) as response:
+            text = response.read()
             return json.loads(text) if text[:1] == b"{" else text
 
     def ask(self, path: str, body: Any = None) -> Any:
         url = f"https://127.0.0.1:{self.port}{path}"
         if body is None:
             return self.get_when_reachable(url)
-        head = {"Content-Type": "application/json"}
-        request = urllib.request.Request(url, json.dumps(body).encode(), head)
-        with urllib.request.urlopen(request, context=self.context) as answer:
-            return json.load(answer)
+        headers = {"Content-Type": "application/json"}
+        request = urllib.request.Request(url, json.dumps(body).encode(), headers)
+        with urllib.request.urlopen(request, context=self.context) as response:
+            return json.load(response)
 
     def namespaces(self) -> set[str]:
-        return {each["metadata"]["name"] for each in self.ask("/api/v1/namespaces")["items"]}
+        return {namespace["metadata"]["name"] for namespace in self.ask("/api/v1/namespaces")["items"]}
 
 
-def end(command: subprocess.Popen[str]) -> tuple[int, str]:
+def terminate(command: subprocess.Popen[str]) -> tuple[int, str]:
     command.terminate()
     _, errors = command.communicate(timeout=30)
     return command.returncode, errors
 
 
 @pytest.fixture
-def made(assets: Path, tmp_path: Path) -> Iterator[Environment]:
-    with Environment(assets, tmp_path) as environment:
+def made(assets: Path, tmp_path: Path) -> Iterator[EnvtestEnvironment]:
+    with EnvtestEnvironment(assets, tmp_path) as environment:
         yield environment
 
 
-def test_an_environment_has_an_api_server_alone(made: Environment) -> None:
+def test_an_environment_has_an_api_server_alone(made: EnvtestEnvironment) -> None:
     etcd, server = made.start_etcd(), made.start_server("--feature-gates=A=true")
     assert made.ask("/healthz") == b"ok"
     made.ask("/apis/apiextensions.k8s.io/v1/customresourcedefinitions", DEFINITION)
-    found = made.ask("/apis/example.com/v1/sites")
-    assert (found["kind"], found["items"]) == ("SiteList", [])
+    sites = made.ask("/apis/example.com/v1/sites")
+    assert (sites["kind"], sites["items"]) == ("SiteList", [])
     pod = {"metadata": {"labels": {"app": "web"}}, "spec": {"containers": [{"name": "c", "image": "x"}]}}
     spec = {"selector": {"matchLabels": {"app": "web"}}, "template": pod}
     made.ask("/apis/apps/v1/namespaces/default/deployments", {"metadata": {"name": "web"}, "spec": spec})
     assert made.ask("/apis/apps/v1/replicasets")["items"] == []
     assert made.ask("/api/v1/nodes")["items"] == []
-    assert end(server) == (0, "kube-apiserver: --feature-gates has no effect in Podium\n")
+    assert terminate(server) == (0, "kube-apiserver: --feature-gates has no effect in Podium\n")
 
     server = made.start_server()  # on the same port
-    assert [one["metadata"]["name"] for one in made.ask("/apis/apps/v1/deployments")["items"]] == ["web"]
+    assert [deployment["metadata"]["name"] for deployment in made.ask("/apis/apps/v1/deployments")["items"]] == ["web"]
     assert made.ask("/apis/example.com/v1/sites")["items"] == []
-    assert (end(server), end(etcd)) == ((0, ""), (0, ""))
+    assert (terminate(server), terminate(etcd)) == ((0, ""), (0, ""))
 
 
-def test_environments_are_independent(made: Environment, tmp_path: Path) -> None:
-    with Environment(made.assets, tmp_path / "other") as other:
-        for one in (made, other):
-            one.start_etcd()
-            one.start_server()
+def test_environments_are_independent(made: EnvtestEnvironment, tmp_path: Path) -> None:
+    with EnvtestEnvironment(made.assets, tmp_path / "other") as other:
+        for environment in (made, other):
+            environment.start_etcd()
+            environment.start_server()
         made.ask("/api/v1/namespaces", {"metadata": {"name": "mine"}})
         assert made.namespaces() - other.namespaces() == {"mine"}
 
 
-def test_service_accounts_get_tokens(made: Environment) -> None:
+def test_service_accounts_get_tokens(made: EnvtestEnvironment) -> None:
     made.start_etcd()
     made.start_server(f"--service-account-issuer=https://127.0.0.1:{made.port}/")
     assert made.ask("/healthz") == b"ok"
@@ -171,11 +171,11 @@ def test_service_accounts_get_tokens(made: Environment) -> None:
     made.ask(accounts, {"metadata": {"name": "robot"}})
     token = made.ask(f"{accounts}/robot/token", {"spec": {}})["status"]["token"]
     review = {"spec": {"token": token}}
-    found = made.ask("/apis/authentication.k8s.io/v1/tokenreviews", review)["status"]
-    assert found["user"]["username"] == "system:serviceaccount:default:robot"
+    status = made.ask("/apis/authentication.k8s.io/v1/tokenreviews", review)["status"]
+    assert status["user"]["username"] == "system:serviceaccount:default:robot"
 
 
-def test_a_server_creates_keys_and_waits_for_its_etcd(made: Environment) -> None:
+def test_a_server_creates_keys_and_waits_for_its_etcd(made: EnvtestEnvironment) -> None:
     for name in ("apiserver.crt", "apiserver.key"):
         (made.folder / name).unlink()
     server = made.start(
@@ -185,7 +185,7 @@ def test_a_server_creates_keys_and_waits_for_its_etcd(made: Environment) -> None
     made.context = ssl._create_unverified_context()
     assert made.ask("/healthz") == b"ok"
     assert (made.folder / "apiserver.key").exists()
-    assert end(server) == (0, "")
+    assert terminate(server) == (0, "")
 
 
 @pytest.mark.parametrize(
@@ -197,21 +197,21 @@ def test_a_server_creates_keys_and_waits_for_its_etcd(made: Environment) -> None
         ("--secure-port=1x", "invalid literal"),
     ],
 )
-def test_a_server_that_cannot_start_says_why(flag: str, message: str, made: Environment) -> None:
+def test_a_server_that_cannot_start_says_why(flag: str, message: str, made: EnvtestEnvironment) -> None:
     made.start_etcd()
-    words = [f"--etcd-servers={made.etcd_url}", f"--secure-port={made.port}", "--cert-dir=.", flag]
-    server = made.start("kube-apiserver", *{word.partition("=")[0]: word for word in words}.values())
+    arguments = [f"--etcd-servers={made.etcd_url}", f"--secure-port={made.port}", "--cert-dir=.", flag]
+    server = made.start("kube-apiserver", *{argument.partition("=")[0]: argument for argument in arguments}.values())
     _, errors = server.communicate(timeout=30)
     assert (server.returncode, message in errors) == (1, True), errors
 
 
-def test_a_killed_environment_leaves_nothing_behind(made: Environment) -> None:
+def test_a_killed_environment_leaves_nothing_behind(made: EnvtestEnvironment) -> None:
     started = [made.start_etcd(), made.start_server()]
     made.ask("/healthz")
     made.ask("/api/v1/namespaces", {"metadata": {"name": "mine"}})
-    for one in started:
-        one.kill()
-        one.communicate()
+    for process in started:
+        process.kill()
+        process.communicate()
     made.start_etcd()
     made.start_server()
     assert "mine" not in made.namespaces()

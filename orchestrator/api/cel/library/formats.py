@@ -29,7 +29,7 @@ FormatValidator = Callable[[str], list[str]]
 
 class NamedFormat(msgspec.Struct, frozen=True, eq=False):
     name: str
-    faults: FormatValidator
+    validate: FormatValidator
     pattern_length: int
     """The length of a regular expression equivalent to this format, from which a validation's cost is computed."""
 
@@ -96,7 +96,7 @@ def _find_format(name: str) -> Optional:
 
 def _validate_format(format: NamedFormat, text: str) -> Optional:
     """An optional with the reasons why ``text`` does not have the format; an empty optional if it is valid."""
-    messages = format.faults(text)
+    messages = format.validate(text)
     return Optional(messages) if messages else NOTHING
 
 

@@ -16,7 +16,7 @@ from orchestrator.apimachinery.quoting import quote
 MAX_PRECISION = 1000
 _CLAUSE = re.compile(r"%(?:(%)|(?:\.(\d*))?(.?))", re.DOTALL)
 _TO_TEXT: dict[str, Callable[[Any], str]] = {
-    overload.parameters[0].kind: overload.work for overload in CONVERSIONS if overload.function == "string"
+    overload.parameters[0].kind: overload.implementation for overload in CONVERSIONS if overload.function == "string"
 }
 _SUPERSCRIPTS = str.maketrans("0123456789-", "⁰¹²³⁴⁵⁶⁷⁸⁹⁻")
 _ESCAPES = {"\a": "\\a", "\b": "\\b", "\f": "\\f", "\n": "\\n", "\r": "\\r", "\t": "\\t", "\v": "\\v"}

@@ -29,7 +29,11 @@ _ADDED = ("int", "uint", "double", "duration")
 def _sum_items(items: list[Any]) -> Any:
     kind = runtime_type(items[0]).kind
     add = next(
-        (overload.work for overload in OPERATORS if overload.function == "_+_" and overload.parameters[0].kind == kind),
+        (
+            overload.implementation
+            for overload in OPERATORS
+            if overload.function == "_+_" and overload.parameters[0].kind == kind
+        ),
         None,
     )
     if add is None or kind not in _ADDED:

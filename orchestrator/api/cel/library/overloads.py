@@ -21,7 +21,7 @@ class Overload(msgspec.Struct, frozen=True, eq=False):
     member: bool
     parameters: tuple[Type, ...]
     result: Type
-    work: Callable[..., Any]
+    implementation: Callable[..., Any]
     generic: bool
     """Whether the overload's signature has type parameters."""
 

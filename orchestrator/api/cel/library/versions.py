@@ -22,11 +22,15 @@ _match_semver = re.compile(
 @total_ordering
 class SemanticVersion(msgspec.Struct, frozen=True):
     numbers: tuple[int, int, int]
-    before: tuple[tuple[int, int, str], ...]
+    prerelease: tuple[tuple[int, int, str], ...]
     """The pre-release identifiers as sort keys. Numeric identifiers sort before alphanumeric ones."""
 
     def __lt__(self, other: SemanticVersion) -> bool:
-        return (self.numbers, not self.before, self.before) < (other.numbers, not other.before, other.before)
+        return (self.numbers, not self.prerelease, self.prerelease) < (
+            other.numbers,
+            not other.prerelease,
+            other.prerelease,
+        )
 
 
 TYPES[SemanticVersion] = SEMVER

@@ -11,7 +11,7 @@ from orchestrator.api.groups.apps.workload import (
     validate_selector_unchanged,
     validate_workload_template,
 )
-from orchestrator.api.groups.core.warnings import template_warnings
+from orchestrator.api.groups.core.warnings import make_template_warning_collector
 from orchestrator.api.groups.workload_rules import WorkloadRules
 from orchestrator.api.groups.workload_status import validate_daemon_set_status
 from orchestrator.api.groups.workload_validation import (
@@ -156,12 +156,12 @@ RULES = (
         has_status=True,
         bumps_generation=spec_changed,
         default=set_daemon_set_defaults,
-        create=_prepare_for_create,
-        update=_prepare_for_update,
-        status=_restore_template_generation,
+        on_create=_prepare_for_create,
+        on_update=_prepare_for_update,
+        on_status_update=_restore_template_generation,
         check=validate_daemon_set,
         check_new=_validate_rolling_percentages,
-        warn=template_warnings(),
+        warn=make_template_warning_collector(),
         check_update=_validate_daemon_set_update,
         check_status=validate_daemon_set_status,
         columns=parse_columns(

@@ -6,7 +6,7 @@ from dataclasses import dataclass
 from typing import Any
 
 from orchestrator.api.groups.apps.workload import validate_workload_template
-from orchestrator.api.groups.core.warnings import template_warnings
+from orchestrator.api.groups.core.warnings import make_template_warning_collector
 from orchestrator.api.groups.workload_rules import WorkloadRules
 from orchestrator.api.groups.workload_status import validate_stateful_set_status
 from orchestrator.api.groups.workload_validation import (
@@ -179,11 +179,11 @@ RULES = (
         has_status=True,
         bumps_generation=_has_stateful_set_changed,
         default=set_stateful_set_defaults,
-        create=WORKLOAD_DISABLED_FIELDS.drop_on_create,
-        update=WORKLOAD_DISABLED_FIELDS.drop_on_update,
+        on_create=WORKLOAD_DISABLED_FIELDS.drop_on_create,
+        on_update=WORKLOAD_DISABLED_FIELDS.drop_on_update,
         check=validate_stateful_set,
         check_new=_validate_claim_templates,
-        warn=template_warnings(),
+        warn=make_template_warning_collector(),
         check_update=_validate_stateful_set_update,
         check_status=validate_stateful_set_status,
         columns=parse_columns("Name", "Ready", "Age", "Containers*", "Images*"),

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from orchestrator.apimachinery.addresses import ADDRESS_TEXT, address_errors, endpoint_errors
+from orchestrator.apimachinery.addresses import ADDRESS_TEXT, validate_endpoint_ip, validate_ip
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.field import FieldError, Path, invalid, not_supported, required
 from orchestrator.apimachinery.names import check_dns_label, check_dns_subdomain, check_label_key, check_port_number
@@ -29,7 +29,7 @@ def validate_endpoints(obj: Object) -> list[FieldError]:
 def _validate_address(address: Object, path: Path, errors: list[FieldError]) -> None:
     ip = address.get("ip") or ""
     ip_path = path.child("ip")
-    if ip_errors := address_errors(ip_path, ip) or endpoint_errors(ip_path, ip):
+    if ip_errors := validate_ip(ip_path, ip) or validate_endpoint_ip(ip_path, ip):
         errors.extend(ip_errors)
         if ip_errors[0].detail == ADDRESS_TEXT:  # upstream parses the address twice, and reports both failures
             errors.append(invalid(ip_path, ip, "must be a valid IP address"))

@@ -174,7 +174,7 @@ def _build_event_rules(group: str) -> Rules:
         check=partial(_validate_event, "reportingController" if group else "reportingComponent"),
         check_new=_validate_new_event if group else no_errors,
         check_update=_validate_event_update if group else no_update_errors,
-        own_fields=_get_selectable_fields,
+        selectable_fields=_get_selectable_fields,
         columns=_COLUMNS,
         row=_build_event_row,
     )

@@ -11,7 +11,7 @@ from orchestrator.api.kind_warnings import warn_noncanonical_addresses
 from orchestrator.api.pod.defaults import canonicalize_quantities
 from orchestrator.api.strategy import Rules
 from orchestrator.api.table_cells import NONE, format_object_age, name_of, parse_columns
-from orchestrator.apimachinery.addresses import network_errors
+from orchestrator.apimachinery.addresses import validate_cidr
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.field import (
     ErrorType,
@@ -97,7 +97,7 @@ def _validate_new_node(obj: Object) -> list[FieldError]:
 def _validate_pod_cidrs(networks: list[str]) -> list[FieldError]:
     errors: list[FieldError] = []
     for position, network in enumerate(networks):
-        errors.extend(network_errors(_POD_CIDRS_PATH.index(position), network))
+        errors.extend(validate_cidr(_POD_CIDRS_PATH.index(position), network))
     if len(networks) > 1 and len({":" in network for network in networks}) != len(networks):
         text = "may specify no more than one CIDR for each IP family"
         errors.append(invalid("spec.podCIDRs", networks, text))
@@ -252,16 +252,16 @@ RULES = (
         namespaced=False,
         has_status=True,
         initial_status=_get_initial_status,
-        create=_prepare_for_create,
-        update=_drop_disabled_fields,
-        status=_drop_status_config,
+        on_create=_prepare_for_create,
+        on_update=_drop_disabled_fields,
+        on_status_update=_drop_status_config,
         warn=_collect_warnings,
         default=_default_node,
-        complete=_fill_status_defaults,
+        fill_status=_fill_status_defaults,
         check_new=_validate_new_node,
         check_update=_validate_node_update,
         check_status=_validate_status_update,
-        own_fields=lambda obj: {
+        selectable_fields=lambda obj: {
             "spec.unschedulable": "true" if (obj.get("spec") or {}).get("unschedulable") else "false"
         },
         columns=parse_columns(

@@ -42,7 +42,7 @@ class _PodRowSummary(msgspec.Struct):
     initializing: bool = False
 
 
-def pod_row(pod: Object, now: float) -> list[Any]:
+def build_pod_row(pod: Object, now: float) -> list[Any]:
     spec, status, meta = pod.get("spec") or {}, pod.get("status") or {}, pod["metadata"]
     summary = _summarize_pod(spec, status)
     reason = summary.reason
@@ -69,9 +69,9 @@ def pod_row(pod: Object, now: float) -> list[Any]:
     ]
 
 
-def status_text(pod: Object) -> str:
+def format_pod_status(pod: Object) -> str:
     """The text in the STATUS column: ``Running``, ``CrashLoopBackOff``, ``Init:0/1``, ``Terminating`` ..."""
-    return str(pod_row(pod, 0.0)[2])
+    return str(build_pod_row(pod, 0.0)[2])
 
 
 def _is_sidecar(container: Object | None) -> bool:

@@ -7,8 +7,8 @@ from typing import Any
 
 import msgspec
 
-from orchestrator.api.groups.core.pod_table import POD_COLUMNS, pod_row, pod_row_conditions
-from orchestrator.api.groups.core.warnings import pod_warnings, template_warnings
+from orchestrator.api.groups.core.pod_table import POD_COLUMNS, build_pod_row, pod_row_conditions
+from orchestrator.api.groups.core.warnings import make_template_warning_collector, pod_warnings
 from orchestrator.api.groups.workload_rules import WorkloadRules
 from orchestrator.api.pod.defaults import default_pod, default_pod_status, default_template
 from orchestrator.api.pod.disabled_fields import POD_DISABLED_FIELDS, DisabledFields
@@ -147,21 +147,21 @@ RULES = (
         has_status=True,
         initial_status=_build_pending_status,
         bumps_generation=spec_changed,
-        index=("spec.nodeName",),
+        indexed_fields=("spec.nodeName",),
         default=default_pod,
-        create=_prepare_for_create,
-        update=POD_DISABLED_FIELDS.drop_on_update,
-        status=_prepare_for_status_update,
+        on_create=_prepare_for_create,
+        on_update=POD_DISABLED_FIELDS.drop_on_update,
+        on_status_update=_prepare_for_status_update,
         check=validate_pod,
         check_new=validate_new_pod,
         check_status=validate_pod_status,
         warn=pod_warnings,
-        complete=_fill_status_defaults,
+        fill_status=_fill_status_defaults,
         check_update=validate_pod_update,
-        own_address=_read_pod_ip,
-        own_fields=pod_selectable_fields,
+        read_status_ip=_read_pod_ip,
+        selectable_fields=pod_selectable_fields,
         columns=POD_COLUMNS,
-        row=pod_row,
+        row=build_pod_row,
         row_conditions=pod_row_conditions,
         grace_seconds=grace_seconds,
     ),
@@ -170,9 +170,9 @@ RULES = (
         kind="PodTemplate",
         bumps_generation=lambda new, old: new.get("template") != old.get("template"),
         default=_default_pod_template,
-        create=_TEMPLATE_DISABLED_FIELDS.drop_on_create,
-        update=_TEMPLATE_DISABLED_FIELDS.drop_on_update,
-        warn=template_warnings("template"),
+        on_create=_TEMPLATE_DISABLED_FIELDS.drop_on_create,
+        on_update=_TEMPLATE_DISABLED_FIELDS.drop_on_update,
+        warn=make_template_warning_collector("template"),
         check=lambda obj: validate_template(obj.get("template") or {}, Path("template")),
         columns=parse_columns("Name", "Containers", "Images", "Pod Labels"),
         row=_build_template_row,

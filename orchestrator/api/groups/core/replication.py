@@ -72,12 +72,12 @@ RULES = (
         has_status=True,
         bumps_generation=spec_changed,
         default=_default_replication_controller,
-        create=WORKLOAD_DISABLED_FIELDS.drop_on_create,
-        update=WORKLOAD_DISABLED_FIELDS.drop_on_update,
+        on_create=WORKLOAD_DISABLED_FIELDS.drop_on_create,
+        on_update=WORKLOAD_DISABLED_FIELDS.drop_on_update,
         check=_validate_replication_controller,
         check_status=validate_replica_set_status,
         warn=workload_warnings,
-        own_fields=lambda obj: {"status.replicas": str((obj.get("status") or {}).get("replicas") or 0)},
+        selectable_fields=lambda obj: {"status.replicas": str((obj.get("status") or {}).get("replicas") or 0)},
         columns=parse_columns(
             "Name", "Desired:int", "Current:int", "Ready:int", "Age", "Containers*", "Images*", "Selector*"
         ),

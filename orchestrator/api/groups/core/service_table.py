@@ -12,7 +12,7 @@ ENDPOINTS_COLUMNS = parse_columns("Name", "Endpoints", "Age")
 _MAX_LISTED_ENDPOINTS = 3
 
 
-def service_row(obj: Object, now: float) -> list[Any]:
+def build_service_row(obj: Object, now: float) -> list[Any]:
     spec = obj.get("spec") or {}
     addresses = spec.get("clusterIPs") or [spec.get("clusterIP") or NONE]
     ports = ",".join(map(_format_port, spec.get("ports") or ()))
@@ -47,7 +47,7 @@ def _format_external_ips(spec: Object, status: Object) -> str:
     return ",".join(external) or NONE
 
 
-def endpoints_row(obj: Object, now: float) -> list[Any]:
+def build_endpoints_row(obj: Object, now: float) -> list[Any]:
     return [name_of(obj), _format_endpoints(obj.get("subsets") or ()), format_object_age(obj, now)]
 
 

@@ -6,7 +6,7 @@ from ipaddress import ip_address
 from typing import Any
 
 from orchestrator.api.pod.container_validation import PROTOCOLS, validate_port_number_or_name
-from orchestrator.apimachinery.addresses import address_errors, network_errors
+from orchestrator.apimachinery.addresses import validate_cidr, validate_ip
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.field import FieldError, Path, duplicate, forbidden, invalid, not_supported, required
 from orchestrator.apimachinery.meta import validate_labels
@@ -69,7 +69,7 @@ def _validate_load_balancer_fields(spec: Object, kind: str, errors: list[FieldEr
         if kind != "LoadBalancer" and spec.get(key) not in (None, []):
             errors.append(forbidden(_SPEC.child(key), "may only be used when `type` is 'LoadBalancer'"))
     for position, text in enumerate(spec.get("loadBalancerSourceRanges") or ()):
-        errors.extend(network_errors(_SPEC.child("loadBalancerSourceRanges").index(position), text.strip()))
+        errors.extend(validate_cidr(_SPEC.child("loadBalancerSourceRanges").index(position), text.strip()))
     name = spec.get("loadBalancerClass")
     if name is not None:
         errors.extend(invalid(_SPEC.child("loadBalancerClass"), name, text) for text in check_label_key(name))
@@ -145,10 +145,10 @@ def _validate_addresses(spec: Object, errors: list[FieldError]) -> None:
     for position, address in enumerate(addresses):
         path = _SPEC.child("clusterIPs").index(position)
         if address != "None":
-            errors.extend(address_errors(path, address))
+            errors.extend(validate_ip(path, address))
     for position, address in enumerate(spec.get("externalIPs") or ()):
         path = _SPEC.child("externalIPs").index(position)
-        ip_errors = address_errors(path, address)
+        ip_errors = validate_ip(path, address)
         errors.extend(ip_errors)
         if not ip_errors and _is_loopback(address):
             errors.append(invalid(path, address, "may not be in the loopback range (127.0.0.0/8, ::1/128)"))
@@ -210,14 +210,14 @@ def validate_service_status(new: Object, old: Object) -> list[FieldError]:
         place, address, name = path.index(position), ingress.get("ip"), ingress.get("hostname")
         mode = ingress.get("ipMode")
         if address:
-            errors.extend(address_errors(place.child("ip"), address))
+            errors.extend(validate_ip(place.child("ip"), address))
         elif mode is not None:
             errors.append(forbidden(place.child("ipMode"), "may not be specified when `ip` is not set"))
         if address and mode not in _ADDRESS_MODES:
             errors.append(not_supported(place.child("ipMode"), mode, _ADDRESS_MODES))
         if name:
             errors.extend(invalid(place.child("hostname"), name, text) for text in check_dns_subdomain(name))
-            if not address_errors(place, name):
+            if not validate_ip(place, name):
                 errors.append(invalid(place.child("hostname"), name, "must be a DNS name, not an IP address"))
     return errors
 

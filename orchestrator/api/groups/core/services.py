@@ -3,7 +3,12 @@
 from __future__ import annotations
 
 from orchestrator.api.groups.core.endpoints_validation import validate_endpoints
-from orchestrator.api.groups.core.service_table import ENDPOINTS_COLUMNS, SERVICE_COLUMNS, endpoints_row, service_row
+from orchestrator.api.groups.core.service_table import (
+    ENDPOINTS_COLUMNS,
+    SERVICE_COLUMNS,
+    build_endpoints_row,
+    build_service_row,
+)
 from orchestrator.api.groups.core.service_validation import (
     is_externally_accessible,
     validate_service,
@@ -151,17 +156,17 @@ RULES = (
         has_status=True,
         create_on_update=True,
         default=default_service,
-        create=_drop_traffic_policy,
-        update=_prepare_for_update,
-        status=lambda new, old: _default_ip_mode(new),
+        on_create=_drop_traffic_policy,
+        on_update=_prepare_for_update,
+        on_status_update=lambda new, old: _default_ip_mode(new),
         check=validate_service,
         check_update=validate_service_update,
         check_status=validate_service_status,
         warn=_collect_service_warnings,
         warn_status=collect_load_balancer_warnings,
-        own_fields=_get_selectable_fields,
+        selectable_fields=_get_selectable_fields,
         columns=SERVICE_COLUMNS,
-        row=service_row,
+        row=build_service_row,
     ),
     Rules(
         group="",
@@ -170,6 +175,6 @@ RULES = (
         default=_default_endpoints,
         check=validate_endpoints,
         columns=ENDPOINTS_COLUMNS,
-        row=endpoints_row,
+        row=build_endpoints_row,
     ),
 )

@@ -8,7 +8,7 @@ from typing import Any
 
 from orchestrator.api.kind_warnings import DEPRECATED_NODE_LABELS
 from orchestrator.api.pod import deprecations
-from orchestrator.api.pod.volume_warnings import fraction_warning, is_fraction, volume_warnings
+from orchestrator.api.pod.volume_warnings import format_fractional_bytes_warning, is_fraction, volume_warnings
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.field import Path
 from orchestrator.apimachinery.names import check_dns_label
@@ -28,7 +28,7 @@ def pod_warnings(pod: Object) -> list[str]:
     return [*name_warnings(pod, "the Pod's hostname"), *_iter_pod_warnings(pod, _ROOT)]
 
 
-def template_warnings(*keys: str) -> Callable[[Object], list[str]]:
+def make_template_warning_collector(*keys: str) -> Callable[[Object], list[str]]:
     """Returns the function that lists the warnings for the pod template at ``keys``, by default ``spec.template``."""
     keys = keys or ("spec", "template")
     path = Path(*keys)
@@ -41,7 +41,7 @@ def template_warnings(*keys: str) -> Callable[[Object], list[str]]:
     return collect_warnings
 
 
-_collect_template_warnings = template_warnings()
+_collect_template_warnings = make_template_warning_collector()
 
 
 def workload_warnings(obj: Object) -> list[str]:
@@ -81,7 +81,7 @@ def _iter_pod_warnings(pod: Object, root: Path) -> Iterator[str]:
     if overhead := spec.get("overhead"):
         for name in _BYTES:
             if is_fraction(overhead.get(name)):
-                yield fraction_warning(path.child("overhead").key(name), overhead[name])
+                yield format_fractional_bytes_warning(path.child("overhead").key(name), overhead[name])
     yield from _iter_container_warnings(spec, annotations, root)
     if (spec.get("terminationGracePeriodSeconds") or 0) < 0:
         text = "must be >= 0; negative values are invalid and will be treated as 1"
@@ -152,7 +152,7 @@ def _warn_fractional_bytes(resources: Object, path: Path) -> Iterator[str]:
     for name in _BYTES:
         for key in ("limits", "requests"):
             if is_fraction(amount := (resources.get(key) or {}).get(name)):
-                yield fraction_warning(path.child(key).key(name), amount)
+                yield format_fractional_bytes_warning(path.child(key).key(name), amount)
 
 
 def _warn_duplicate_env_vars(variables: list[Object], path: Path) -> Iterator[str]:

@@ -33,12 +33,12 @@ def device_id(result: Object) -> DeviceId:
     return result.get("driver") or "", result.get("pool") or "", result.get("device") or ""
 
 
-def pod_consumer(name: str, uid: str) -> Object:
+def build_consumer_reference(name: str, uid: str) -> Object:
     """The entry of a pod in ``status.reservedFor``."""
     return {"resource": "pods", "name": name, "uid": uid}
 
 
-def pod_owner(name: str, uid: str) -> Object:
+def build_pod_owner_reference(name: str, uid: str) -> Object:
     """The owner reference of a claim that was made for a pod."""
     return {"apiVersion": "v1", "kind": "Pod", "name": name, "uid": uid, "controller": True}
 
@@ -49,7 +49,7 @@ def tolerates(toleration: Object, taint: Object) -> bool:
     return toleration.get("operator") == "Exists" or (toleration.get("value") or "") == (taint.get("value") or "")
 
 
-def rule_selects(rule: Object, device: DeviceId) -> bool:
+def taint_rule_selects(rule: Object, device: DeviceId) -> bool:
     """Whether the spec of a DeviceTaintRule applies to the device. A rule without a selector applies to none."""
     selector = rule.get("deviceSelector")
     if selector is None:
@@ -58,7 +58,7 @@ def rule_selects(rule: Object, device: DeviceId) -> bool:
     return all(selector.get(field) in (None, value) for field, value in fields)
 
 
-def quota_usage(spec: Object) -> Counter[str]:
+def compute_device_quota_usage(spec: Object) -> Counter[str]:
     """The most devices that a claim can get of each DeviceClass, by the resource name in a ResourceQuota."""
     usage: Counter[str] = Counter()
     for request in (spec.get("devices") or {}).get("requests") or ():

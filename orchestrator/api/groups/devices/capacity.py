@@ -12,7 +12,7 @@ MAX_OPTIONS = 10
 _BOTH = 'exactly one policy can be specified, cannot specify "validValues" and "validRange" at the same time'
 
 
-def capacity_errors(capacity: Object, path: Path, *, shared: bool) -> list[FieldError]:
+def validate_request_policy(capacity: Object, path: Path, *, shared: bool) -> list[FieldError]:
     """Validates a capacity's ``requestPolicy``. ``shared`` says whether several claims can use the device at once."""
     policy, place = capacity.get("requestPolicy"), path.child("requestPolicy")
     if policy is None:

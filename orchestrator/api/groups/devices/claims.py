@@ -17,8 +17,8 @@ from orchestrator.api.groups.devices.names import (
     validate_name,
     validate_unique_keys,
 )
-from orchestrator.api.groups.devices.selectors import selector_errors
-from orchestrator.api.groups.devices.taints import toleration_errors
+from orchestrator.api.groups.devices.selectors import validate_device_selector
+from orchestrator.api.groups.devices.taints import validate_device_toleration
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.field import (
     FieldError,
@@ -46,11 +46,11 @@ RequestNames = Mapping[str, Collection[str]]
 """The requests of a claim, each with its alternatives."""
 
 
-def claim_errors(obj: Object) -> list[FieldError]:
-    return spec_errors(obj.get("spec") or {}, _SPEC)
+def validate_resource_claim(obj: Object) -> list[FieldError]:
+    return validate_resource_claim_spec(obj.get("spec") or {}, _SPEC)
 
 
-def template_errors(obj: Object) -> list[FieldError]:
+def validate_resource_claim_template(obj: Object) -> list[FieldError]:
     spec, path = obj.get("spec") or {}, _SPEC.child("metadata")
     meta = spec.get("metadata") or {}
     errors = validate_annotations(meta.get("annotations") or {}, path.child("annotations"))
@@ -60,12 +60,12 @@ def template_errors(obj: Object) -> list[FieldError]:
         for key, value in meta.items()
         if value and key not in _TEMPLATE_METADATA_FIELDS
     )
-    return errors + spec_errors(spec.get("spec") or {}, _SPEC.child("spec"))
+    return errors + validate_resource_claim_spec(spec.get("spec") or {}, _SPEC.child("spec"))
 
 
-def class_errors(obj: Object) -> list[FieldError]:
+def validate_device_class(obj: Object) -> list[FieldError]:
     spec = obj.get("spec") or {}
-    errors = validate_list(spec.get("selectors"), MAX_LIST, _SPEC.child("selectors"), selector_errors)
+    errors = validate_list(spec.get("selectors"), MAX_LIST, _SPEC.child("selectors"), validate_device_selector)
     errors.extend(validate_list(spec.get("config"), MAX_LIST, _SPEC.child("config"), _validate_opaque_config))
     name, path = spec.get("extendedResourceName"), _SPEC.child("extendedResourceName")
     if name is not None and not is_extended(name):
@@ -83,14 +83,14 @@ def _validate_extended_resource_name(name: str, path: Path) -> list[FieldError]:
     return [invalid(path, name, text) for text in check_label_key(f"requests.{name}")]
 
 
-def spec_errors(spec: Object, path: Path) -> list[FieldError]:
+def validate_resource_claim_spec(spec: Object, path: Path) -> list[FieldError]:
     """The errors in the specification of a claim."""
     devices, path = spec.get("devices") or {}, path.child("devices")
     requests = devices.get("requests") or []
     names = request_names(spec)
     errors = validate_list(requests, MAX_LIST, path.child("requests"), _validate_request)
     errors.extend(validate_unique_keys(map(_get_request_name, requests), path.child("requests")))
-    constraint, configuration = partial(_validate_constraint, names), partial(configuration_errors, names)
+    constraint, configuration = partial(_validate_constraint, names), partial(validate_device_configuration, names)
     errors.extend(validate_list(devices.get("constraints"), MAX_LIST, path.child("constraints"), constraint))
     errors.extend(validate_list(devices.get("config"), MAX_LIST, path.child("config"), configuration))
     return errors
@@ -136,7 +136,7 @@ def _validate_request_fields(request: Object, path: Path) -> list[FieldError]:
     """The errors in a device request's fields, except in its name."""
     place, class_name = path.child("deviceClassName"), request.get("deviceClassName")
     errors = validate_name(class_name, place, check_dns_subdomain) if class_name else [required(place)]
-    errors.extend(validate_list(request.get("selectors"), MAX_LIST, path.child("selectors"), selector_errors))
+    errors.extend(validate_list(request.get("selectors"), MAX_LIST, path.child("selectors"), validate_device_selector))
     mode, count = request.get("allocationMode") or "", request.get("count") or 0
     if mode == "All":
         if count:
@@ -147,7 +147,7 @@ def _validate_request_fields(request: Object, path: Path) -> list[FieldError]:
     elif count <= 0:
         errors.append(invalid(path.child("count"), count, "must be greater than zero"))
     tolerations = request.get("tolerations") or ()
-    return errors + validate_list(tolerations, len(tolerations), path.child("tolerations"), toleration_errors)
+    return errors + validate_list(tolerations, len(tolerations), path.child("tolerations"), validate_device_toleration)
 
 
 def _validate_constraint(names: RequestNames, constraint: Object, path: Path) -> list[FieldError]:
@@ -161,12 +161,12 @@ def _validate_constraint(names: RequestNames, constraint: Object, path: Path) ->
 
 def _validate_request_references(names: RequestNames, holder: Object, path: Path) -> list[FieldError]:
     references, place = holder.get("requests") or [], path.child("requests")
-    return validate_list(references, MAX_LIST, place, partial(reference_errors, names)) + validate_unique_keys(
-        references, place
-    )
+    return validate_list(
+        references, MAX_LIST, place, partial(validate_request_reference, names)
+    ) + validate_unique_keys(references, place)
 
 
-def reference_errors(names: RequestNames, name: str, path: Path) -> list[FieldError]:
+def validate_request_reference(names: RequestNames, name: str, path: Path) -> list[FieldError]:
     """The errors in the name of a request or a subrequest of the claim."""
     parts = name.split("/")
     if len(parts) > 2:
@@ -177,7 +177,7 @@ def reference_errors(names: RequestNames, name: str, path: Path) -> list[FieldEr
     return errors
 
 
-def configuration_errors(names: RequestNames, config: Object, path: Path) -> list[FieldError]:
+def validate_device_configuration(names: RequestNames, config: Object, path: Path) -> list[FieldError]:
     return _validate_request_references(names, config, path) + _validate_opaque_config(config, path)
 
 
@@ -185,12 +185,12 @@ def _validate_opaque_config(config: Object, path: Path) -> list[FieldError]:
     opaque, path = config.get("opaque"), path.child("opaque")
     if opaque is None:
         return [required(path)]
-    return validate_driver_name(opaque.get("driver") or "", path.child("driver")) + json_errors(
+    return validate_driver_name(opaque.get("driver") or "", path.child("driver")) + validate_opaque_json(
         opaque.get("parameters"), path.child("parameters"), MAX_PARAMETERS
     )
 
 
-def json_errors(value: Any, path: Path, limit: int) -> list[FieldError]:
+def validate_opaque_json(value: Any, path: Path, limit: int) -> list[FieldError]:
     """Validates opaque driver data: it must be a JSON object of at most ``limit`` bytes."""
     if value is None:
         return [required(path)]

@@ -20,7 +20,7 @@ GUARD_ADVICE = (
 )
 
 
-def selector_errors(selector: Object, path: Path) -> list[FieldError]:
+def validate_device_selector(selector: Object, path: Path) -> list[FieldError]:
     cel = selector.get("cel")
     if cel is None:
         return [required(path.child("cel"))]
@@ -52,7 +52,7 @@ def _compile_selector(text: str) -> Program | str:
         "capacity": parse_type("map(string,map(string,quantity))"),
     }
     try:
-        program = compile_program(text, Environment({"device": device}, {device.name: fields}, binds=True))
+        program = compile_program(text, Environment({"device": device}, {device.name: fields}, allows_bind=True))
     except CelError as error:
         return f"compilation failed: {error}"
     if program.type.kind in ("bool", "dyn"):

@@ -7,7 +7,7 @@ from collections.abc import Callable, Iterator
 from functools import partial
 from typing import Any
 
-from orchestrator.api.groups.devices.capacity import capacity_errors
+from orchestrator.api.groups.devices.capacity import validate_request_policy
 from orchestrator.api.groups.devices.names import (
     validate_device_name,
     validate_driver_name,
@@ -17,7 +17,7 @@ from orchestrator.api.groups.devices.names import (
     validate_qualified_name,
     validate_unique_keys,
 )
-from orchestrator.api.groups.devices.taints import taint_errors
+from orchestrator.api.groups.devices.taints import validate_device_taint
 from orchestrator.api.pod.placement_validation import validate_node_selector
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.field import (
@@ -60,7 +60,7 @@ _is_version = re.compile(
 ).fullmatch
 
 
-def slice_errors(obj: Object) -> list[FieldError]:
+def validate_resource_slice(obj: Object) -> list[FieldError]:
     spec = obj.get("spec") or {}
     errors = validate_driver_name(spec.get("driver") or "", _SPEC.child("driver"))
     errors.extend(_validate_pool(spec.get("pool") or {}, _SPEC.child("pool")))
@@ -158,8 +158,10 @@ def _validate_device(per_device_selection: bool, device: Object, path: Path) -> 
     shared = bool(device.get("allowMultipleAllocations"))
     for name, value in capacity.items():
         place = path.child("capacity")
-        errors.extend(validate_qualified_name(name, place) + capacity_errors(value, place.key(name), shared=shared))
-    errors.extend(validate_list(device.get("taints"), MAX_TAINTS, path.child("taints"), taint_errors))
+        errors.extend(
+            validate_qualified_name(name, place) + validate_request_policy(value, place.key(name), shared=shared)
+        )
+    errors.extend(validate_list(device.get("taints"), MAX_TAINTS, path.child("taints"), validate_device_taint))
     consumed, place = device.get("consumesCounters"), path.child("consumesCounters")
     errors.extend(
         _validate_keyed_list(consumed, MAX_CONSUMED, place, partial(_validate_counter_set, "counterSet"), "counterSet")

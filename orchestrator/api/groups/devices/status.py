@@ -11,7 +11,12 @@ from orchestrator.api.groups.devices.allocation import (
     allocation_results,
     device_id,
 )
-from orchestrator.api.groups.devices.claims import RequestNames, configuration_errors, reference_errors, request_names
+from orchestrator.api.groups.devices.claims import (
+    RequestNames,
+    request_names,
+    validate_device_configuration,
+    validate_request_reference,
+)
 from orchestrator.api.groups.devices.names import (
     validate_device_name,
     validate_driver_name,
@@ -55,7 +60,7 @@ def _get_share_id(device: Object) -> tuple[DeviceId, str | None]:
     return device_id(device), device.get("shareID")
 
 
-def status_errors(new: Object, old: Object) -> list[FieldError]:
+def validate_resource_claim_status(new: Object, old: Object) -> list[FieldError]:
     status, before = new.get("status") or {}, old.get("status") or {}
     errors = _validate_consumers(status, before, deleting=bool(new["metadata"].get("deletionTimestamp")))
     allocation = status.get("allocation")
@@ -84,7 +89,7 @@ def status_errors(new: Object, old: Object) -> list[FieldError]:
 def _validate_allocation_config(names: RequestNames, config: Object, path: Path) -> list[FieldError]:
     source, place = config.get("source"), path.child("source")
     errors = [] if source in _SOURCES else [not_supported(place, source, _SOURCES) if source else required(place)]
-    return errors + configuration_errors(names, config, path)
+    return errors + validate_device_configuration(names, config, path)
 
 
 def _validate_consumers(status: Object, before: Object, *, deleting: bool) -> list[FieldError]:
@@ -110,7 +115,7 @@ def _validate_consumer_fields(consumer: Object, path: Path) -> list[FieldError]:
 def _validate_allocation_result(names: RequestNames, result: Object, path: Path) -> list[FieldError]:
     driver, pool, device = device_id(result)
     return [
-        *reference_errors(names, result.get("request") or "", path.child("request")),
+        *validate_request_reference(names, result.get("request") or "", path.child("request")),
         *validate_driver_name(driver, path.child("driver")),
         *validate_pool_name(pool, path.child("pool")),
         *validate_device_name(device, path.child("device")),

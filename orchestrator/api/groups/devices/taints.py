@@ -17,7 +17,7 @@ _OPERATORS = ("Equal", "Exists")
 _SPEC = Path("spec")
 
 
-def taint_errors(taint: Object, path: Path) -> list[FieldError]:
+def validate_device_taint(taint: Object, path: Path) -> list[FieldError]:
     errors = validate_name(taint.get("key") or "", path.child("key"), check_label_key)
     if value := taint.get("value"):
         errors.extend(validate_name(value, path.child("value"), check_label_value))
@@ -31,7 +31,7 @@ def _validate_effect(effect: str, path: Path) -> list[FieldError]:
     return [] if effect in _EFFECTS else [not_supported(path.child("effect"), effect, _EFFECTS)]
 
 
-def toleration_errors(toleration: Object, path: Path) -> list[FieldError]:
+def validate_device_toleration(toleration: Object, path: Path) -> list[FieldError]:
     key, value, operator = (toleration.get(name) or "" for name in ("key", "value", "operator"))
     errors = validate_name(key, path.child("key"), check_label_key) if key else []
     if operator == "Exists":
@@ -47,7 +47,7 @@ def toleration_errors(toleration: Object, path: Path) -> list[FieldError]:
     return errors + (_validate_effect(effect, path) if effect else [])
 
 
-def taint_rule_errors(obj: Object) -> list[FieldError]:
+def validate_taint_rule(obj: Object) -> list[FieldError]:
     """The errors in a DeviceTaintRule."""
     spec = obj.get("spec") or {}
     selector, path = spec.get("deviceSelector") or {}, _SPEC.child("deviceSelector")
@@ -59,4 +59,4 @@ def taint_rule_errors(obj: Object) -> list[FieldError]:
     ):
         if selector.get(key) is not None:
             errors.extend(check(selector[key], path.child(key)))
-    return errors + taint_errors(spec.get("taint") or {}, _SPEC.child("taint"))
+    return errors + validate_device_taint(spec.get("taint") or {}, _SPEC.child("taint"))

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 
+from orchestrator.api.admission.environment import create_activation
 from orchestrator.api.admission.expressions import BOOL, MATCH_BUDGET, AccessDecider, OutOfBudget, PolicyScope
-from orchestrator.api.admission.validation import create_activation
 from orchestrator.apimachinery.encoded import Object
 
 

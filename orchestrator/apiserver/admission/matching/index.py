@@ -9,7 +9,7 @@ from typing import Generic, TypeVar
 from orchestrator.api.custom.catalog import ResourceCatalog
 from orchestrator.api.schema import Resource
 from orchestrator.apimachinery.encoded import Object
-from orchestrator.apiserver.admission.matching.rules import equivalents_of
+from orchestrator.apiserver.admission.matching.rules import list_equivalent_resources
 from orchestrator.apiserver.mirror import ObjectMirror
 from orchestrator.apiserver.writes.write import Operation
 
@@ -49,7 +49,7 @@ class CoverageIndex(ABC, Generic[PhaseT, EntryT, MatchT]):
         key = phase, operation, resource.group, resource.version, resource.plural, subresource
         matches = self._matches.get(key)
         if matches is None:
-            equivalents = equivalents_of(self._kinds, resource)
+            equivalents = list_equivalent_resources(self._kinds, resource)
             results = (self._match_entry(entry, operation, resource, equivalents, subresource) for entry in entries)
             matches = self._matches[key] = tuple(match for match in results if match is not None)
         return matches

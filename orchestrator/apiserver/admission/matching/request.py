@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from orchestrator.api.schema import Resource
 from orchestrator.apimachinery.encoded import Object
-from orchestrator.apiserver.admission.matching.views import kind_of
+from orchestrator.apiserver.admission.matching.views import get_body_kind
 from orchestrator.apiserver.registry.eviction import EVICTED
 from orchestrator.apiserver.writes.write import Operation, Write
 from orchestrator.client.protocol import Options
@@ -32,7 +32,7 @@ def old_object_of(write: Write) -> Object | None:
     return None if operation_of(write) is Operation.CREATE else write.old
 
 
-def skips_admission(write: Write) -> bool:
+def is_delete_without_admission(write: Write) -> bool:
     """Whether a delete skips admission, because the object does not exist or its eviction was already admitted."""
     return write.action.operation is Operation.DELETE and (write.old is None or write.action is EVICTED)
 
@@ -67,7 +67,7 @@ def build_admission_request(write: Write, resource: Resource) -> Object:
 
 
 def _build_group_version_kind(resource: Resource, subresource: str) -> Object:
-    group, version, kind = kind_of(resource, subresource)
+    group, version, kind = get_body_kind(resource, subresource)
     return {"group": group, "version": version, "kind": kind}
 
 

@@ -90,7 +90,7 @@ def find_matched_resource(
     )
 
 
-def equivalents_of(kinds: ResourceCatalog, resource: Resource) -> tuple[Resource, ...]:
+def list_equivalent_resources(kinds: ResourceCatalog, resource: Resource) -> tuple[Resource, ...]:
     """The other resources that serve the same stored objects: versions, and Events of both groups."""
     prefix = resource_prefix(resource.group, resource.plural)
     return tuple(

@@ -16,14 +16,14 @@ from orchestrator.apimachinery.copying import deep_copy
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.patch import json_patch
 from orchestrator.apiserver.objects import rules_of
-from orchestrator.apiserver.registry.scale import scale_of
+from orchestrator.apiserver.registry.scale import build_scale
 from orchestrator.apiserver.versions import get_conversion
 
 Kind = tuple[str, str, str]
 """Group, version and kind."""
 
 
-def kind_of(resource: Resource, subresource: str) -> Kind:
+def get_body_kind(resource: Resource, subresource: str) -> Kind:
     """The kind of the object in the body of a request for the resource or its subresource."""
     subresource_info = resource.subresources.get(subresource)
     if subresource_info is None or subresource_info.kind == resource.kind:
@@ -36,7 +36,7 @@ def view_as_resource(kinds: ResourceCatalog, obj: Object | None, resource: Resou
     if obj is None:
         return None
     if subresource == "scale" and obj.get("kind") != "Scale":
-        return scale_of(obj, resource.scale if isinstance(resource, CustomResource) else None)
+        return build_scale(obj, resource.scale if isinstance(resource, CustomResource) else None)
     return convert_to_version(kinds, obj, resource)
 
 
@@ -47,14 +47,14 @@ def convert_to_version(kinds: ResourceCatalog, obj: Object, resource: Resource) 
         return obj
     converted: Object = deep_copy(obj)
     if isinstance(resource, CustomResource):
-        return resource.read(converted)
+        return resource.convert_stored(converted)
     group, _, version = api_version.rpartition("/")
     source = kinds.resource(group, version, resource.plural)
     conversion = None if source is None else get_conversion(source)
     if conversion is not None:
-        converted = conversion.write(converted)
+        converted = conversion.to_stored(converted)
     conversion = get_conversion(resource)
-    return converted if conversion is None else conversion.read(converted)
+    return converted if conversion is None else conversion.from_stored(converted)
 
 
 def apply_admission_patch(
@@ -66,7 +66,7 @@ def apply_admission_patch(
     except json_patch.PatchError as error:
         raise errors.internal(str(error)) from error
     if not isinstance(result, dict):
-        kind = kind_of(resource, subresource)[2]
+        kind = get_body_kind(resource, subresource)[2]
         raise errors.internal(f"expected an object of kind {kind} after the patch, found none")
     return normalize_mutated_object(kinds, obj, result, resource, subresource)
 
@@ -78,7 +78,7 @@ def normalize_mutated_object(
 
     Raises InternalError.
     """
-    kind = kind_of(resource, subresource)
+    kind = get_body_kind(resource, subresource)
     if kinds.has_type(*kind):
         result = check_and_prune(mutated, kinds.type(*kind))
         if result.errors:

@@ -9,7 +9,7 @@ from orchestrator.apiserver.admission.pod_security.violation import (
     containers_of,
     describe_offenders,
     format_container_names,
-    format_usage,
+    format_containers_using,
     join_quoted,
     pluralize,
     security_context_of,
@@ -21,14 +21,14 @@ _APP_ARMOR = "container.apparmor.security.beta.kubernetes.io/"
 def check_app_armor(metadata: Object, spec: Object) -> Violation | None:
     values: set[str] = set()
 
-    def is_bad(context: Object) -> bool:
+    def is_forbidden_profile(context: Object) -> bool:
         profile = context.get("appArmorProfile")
         if profile is None or profile.get("type") in ("RuntimeDefault", "Localhost"):
             return False
         values.add(profile.get("type") or "")
         return True
 
-    offenders = describe_offenders(spec, is_bad)
+    offenders = describe_offenders(spec, is_forbidden_profile)
     annotations = sorted(
         f"{key}={quote(value)}"
         for key, value in (metadata.get("annotations") or {}).items()
@@ -100,7 +100,8 @@ def check_host_ports(metadata: Object, spec: Object) -> Violation | None:
         return None
     return Violation(
         "hostPort",
-        f"{format_container_names(bad)} {format_usage(bad, 'hostPort', set().union(*used.values()), quoted=False)}",
+        f"{format_container_names(bad)} "
+        f"{format_containers_using(bad, 'hostPort', set().union(*used.values()), quoted=False)}",
     )
 
 
@@ -113,7 +114,7 @@ def _collect_handler_hosts(container: Object) -> set[str]:
     return {action["host"] for action in actions if action.get("host")}
 
 
-def check_handler_hosts(metadata: Object, spec: Object) -> Violation | None:
+def check_probe_and_hook_hosts(metadata: Object, spec: Object) -> Violation | None:
     bad = sorted(
         [container for container in containers_of(spec) if _collect_handler_hosts(container)],
         key=lambda container: str(container["name"]),
@@ -123,7 +124,7 @@ def check_handler_hosts(metadata: Object, spec: Object) -> Violation | None:
     hosts = set().union(*(_collect_handler_hosts(container) for container in bad))
     return Violation(
         "probe or lifecycle host",
-        f"{format_container_names(bad)} {format_usage(bad, 'probe or lifecycle host', hosts, quoted=True)}",
+        f"{format_container_names(bad)} {format_containers_using(bad, 'probe or lifecycle host', hosts, quoted=True)}",
     )
 
 
@@ -157,7 +158,7 @@ def check_selinux_options(types: frozenset[str], metadata: Object, spec: Object)
     bad_types: set[str] = set()
     fields: set[str] = set()
 
-    def is_bad(context: Object) -> bool:
+    def has_forbidden_options(context: Object) -> bool:
         options = context.get("seLinuxOptions") or {}
         kind = options.get("type") or ""
         set_fields = {field for field in ("user", "role") if options.get(field)}
@@ -166,7 +167,7 @@ def check_selinux_options(types: frozenset[str], metadata: Object, spec: Object)
             bad_types.add(kind)
         return kind not in types or bool(set_fields)
 
-    offenders = describe_offenders(spec, is_bad)
+    offenders = describe_offenders(spec, has_forbidden_options)
     if not offenders:
         return None
     details = [f"{pluralize('type', bad_types)} {join_quoted(sorted(bad_types))}"] if bad_types else []
@@ -196,14 +197,14 @@ def check_seccomp_annotations(metadata: Object, spec: Object) -> Violation | Non
 def check_seccomp_profile(metadata: Object, spec: Object) -> Violation | None:
     kinds: set[str] = set()
 
-    def is_bad(context: Object) -> bool:
+    def is_forbidden_profile(context: Object) -> bool:
         profile = context.get("seccompProfile")
         if profile is None or profile.get("type") in _SECCOMP_TYPES:
             return False
         kinds.add(profile.get("type") or "")
         return True
 
-    offenders = describe_offenders(spec, is_bad)
+    offenders = describe_offenders(spec, is_forbidden_profile)
     if not offenders:
         return None
     return Violation(

@@ -46,7 +46,7 @@ CHECKS = (
     SecurityCheck("hostNamespaces", Level.BASELINE, {0: baseline.check_host_namespaces}),
     SecurityCheck("hostPathVolumes", Level.BASELINE, {0: baseline.check_host_path_volumes}),
     SecurityCheck("hostPorts", Level.BASELINE, {0: baseline.check_host_ports}),
-    SecurityCheck("hostProbesAndHostLifecycle", Level.BASELINE, {34: baseline.check_handler_hosts}),
+    SecurityCheck("hostProbesAndHostLifecycle", Level.BASELINE, {34: baseline.check_probe_and_hook_hosts}),
     SecurityCheck("privileged", Level.BASELINE, {0: baseline.check_privileged}),
     SecurityCheck(
         "procMount",

@@ -15,7 +15,7 @@ NEWEST = max(minor for check in CHECKS for minor in check.versions)
 
 
 @lru_cache(256)
-def checks_of(standard: Standard) -> tuple[CheckFunction, ...]:
+def list_checks(standard: Standard) -> tuple[CheckFunction, ...]:
     """The checks of a standard. The restricted level includes the baseline checks that no restricted check replaces."""
     if not standard.level:
         return ()
@@ -30,7 +30,7 @@ def checks_of(standard: Standard) -> tuple[CheckFunction, ...]:
 
 
 def find_violations(standard: Standard, metadata: Object, spec: Object) -> list[Violation]:
-    results = (run(metadata, spec) for run in checks_of(standard))
+    results = (run(metadata, spec) for run in list_checks(standard))
     return [violation for violation in results if violation is not None]
 
 

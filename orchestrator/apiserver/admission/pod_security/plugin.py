@@ -13,7 +13,7 @@ from orchestrator.apiserver.admission.pod_security.policy import (
     PodSecuritySettings,
     SecurityPolicy,
     Standard,
-    policy_of,
+    parse_namespace_policy,
 )
 from orchestrator.apiserver.keys import list_prefix, object_key
 from orchestrator.apiserver.mirror import ObjectMirror
@@ -74,7 +74,7 @@ class PodSecurity:
         if namespace in settings.exempt_namespaces or write.call.identity.user in settings.exempt_users:
             return
         namespace_object = self._mirror.get(object_key("", "namespaces", "", namespace))
-        policy, _ = policy_of(
+        policy, _ = parse_namespace_policy(
             namespace_object["metadata"].get("labels") if namespace_object else None, settings.defaults
         )
         if policy.is_privileged:
@@ -112,9 +112,10 @@ class PodSecurity:
         assert write.new is not None
         name, defaults = write.new["metadata"]["name"], self._settings.defaults
         labels = write.new["metadata"].get("labels") or {}
-        policy, label_errors = policy_of(labels, defaults)
+        policy, label_errors = parse_namespace_policy(labels, defaults)
         if label_errors and (
-            write.old is None or label_errors != policy_of(write.old["metadata"].get("labels"), defaults)[1]
+            write.old is None
+            or label_errors != parse_namespace_policy(write.old["metadata"].get("labels"), defaults)[1]
         ):
             raise errors.invalid("", "Namespace", name, list(label_errors))
         if name not in self._settings.exempt_namespaces or policy.is_privileged or policy == defaults:
@@ -132,7 +133,7 @@ class PodSecurity:
         if write.old is None:
             return None
         new, old = (
-            policy_of(namespace["metadata"].get("labels"), self._settings.defaults)[0].enforce
+            parse_namespace_policy(namespace["metadata"].get("labels"), self._settings.defaults)[0].enforce
             for namespace in (write.new, write.old)
         )
         relaxed = new.minor == old.minor and new.level <= old.level
@@ -146,7 +147,7 @@ class PodSecurity:
             return
         reply = await storage.range(list_prefix("", "pods", name), limit=MAX_EXISTING_PODS)
         pods = [_decode_stored_pod(value) for value in reply.values]
-        checked = [pod for pod in pods if self._is_checked(pod)]
+        checked = [pod for pod in pods if self._is_subject_to_checks(pod)]
         if reply.more:
             count = f"{len(pods)} of {reply.count}"
             write.call.warnings.append(
@@ -154,7 +155,7 @@ class PodSecurity:
             )
         write.call.warnings.extend(warn_of_existing_violations(name, standard, checked))
 
-    def _is_checked(self, pod: Object) -> bool:
+    def _is_subject_to_checks(self, pod: Object) -> bool:
         return pod["spec"].get("runtimeClassName") not in self._settings.exempt_runtime_classes
 
 

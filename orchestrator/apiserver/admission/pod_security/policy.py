@@ -67,7 +67,7 @@ NO_SETTINGS = PodSecuritySettings()
 """The default settings, under which a namespace without labels admits every pod."""
 
 
-def policy_of(
+def parse_namespace_policy(
     labels: Mapping[str, str] | None, defaults: SecurityPolicy
 ) -> tuple[SecurityPolicy, tuple[FieldError, ...]]:
     """The policy of a namespace with these labels, and the errors in them.

@@ -9,7 +9,7 @@ from orchestrator.apiserver.admission.pod_security.violation import (
     containers_of,
     describe_offenders,
     format_container_names,
-    format_usage,
+    format_containers_using,
     join_quoted,
     pluralize,
     security_context_of,
@@ -69,7 +69,8 @@ def check_volume_types(metadata: Object, spec: Object) -> Violation | None:
     names = f"{pluralize('volume', bad)} {join_quoted(volume['name'] for volume in bad)}"
     kinds = {_get_volume_type(volume) for volume in bad}
     return Violation(
-        "restricted volume types", f"{names} {format_usage(bad, 'restricted volume type', kinds, quoted=True)}"
+        "restricted volume types",
+        f"{names} {format_containers_using(bad, 'restricted volume type', kinds, quoted=True)}",
     )
 
 

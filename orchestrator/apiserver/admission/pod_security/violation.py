@@ -52,7 +52,7 @@ def describe_offenders(spec: Object, is_bad: Callable[[Object], bool]) -> str:
     return " and ".join(offenders)
 
 
-def format_usage(bad: list[Object], noun: str, values: set[str], *, quoted: bool) -> str:
+def format_containers_using(bad: list[Object], noun: str, values: set[str], *, quoted: bool) -> str:
     """Formats the end of a message such as ``container "a" uses hostPort 80``, from the verb on."""
     verb = "uses" if len(bad) == 1 else "use"
     texts = join_quoted(sorted(values)) if quoted else ", ".join(sorted(values))

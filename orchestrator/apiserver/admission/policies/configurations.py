@@ -102,8 +102,10 @@ class PolicyRegistry(CoverageIndex[PolicyPhase, AdmissionPolicy, PolicyCandidate
         super().__init__(mirror, kinds, changed)
         for phase in (MUTATING, VALIDATING):
             for plural in phase:
-                mirror.listen(GROUP, plural, self._make_listener(phase))
-        mirror.listen("apiextensions.k8s.io", "customresourcedefinitions", lambda *change: self._mirror_parameters())
+                mirror.add_listener(GROUP, plural, self._make_listener(phase))
+        mirror.add_listener(
+            "apiextensions.k8s.io", "customresourcedefinitions", lambda *change: self._mirror_parameters()
+        )
 
     def _make_listener(self, phase: PolicyPhase) -> Callable[[str, Object | None, Object | None], None]:
         def listen(key: str, before: Object | None, after: Object | None) -> None:

@@ -5,8 +5,8 @@ from __future__ import annotations
 from collections.abc import Iterable
 from typing import Any
 
+from orchestrator.api.admission.environment import create_activation
 from orchestrator.api.admission.expressions import BOOL, BUDGET, AccessDecider
-from orchestrator.api.admission.validation import create_activation
 from orchestrator.api.custom.catalog import ResourceCatalog
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apiserver.admission.matching.access import make_access_checker
@@ -50,7 +50,7 @@ class PolicyEvaluation:
         self._decide = decide
         self._activation = create_activation(self._scope, values, decide)
 
-    def matches(self) -> bool:
+    def meets_match_conditions(self) -> bool:
         """Whether the match conditions hold. Raises EvaluationFailed."""
         holds, error = evaluate_match_conditions(self._conditions, self._values, self._decide, self._scope)
         if error:

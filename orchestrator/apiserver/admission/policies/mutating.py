@@ -14,7 +14,7 @@ from orchestrator.apimachinery.patch import json_patch
 from orchestrator.apiserver.admission.matching.reinvocation import ReinvocationState
 from orchestrator.apiserver.admission.matching.views import (
     convert_to_version,
-    kind_of,
+    get_body_kind,
     normalize_mutated_object,
     view_as_resource,
 )
@@ -37,18 +37,18 @@ class MutatingPolicyPlugin:
     def run(self, write: Write) -> None:
         """Apply the mutating policies to a write. A second run evaluates only the policies that are due. Raises
         ``StatusError``."""
-        first = write.policies is None
-        invoked = write.policies = write.policies or ReinvocationState()
+        first = write.invoked_policies is None
+        invoked = write.invoked_policies = write.invoked_policies or ReinvocationState()
         if not first:
             invoked.detect_changes(write.new)
         denials: list[Denial] = []
         for invocation in self._selection.iter_invocations(MUTATING, write):
-            write.seen = None  # ``writes.template_cache`` must not give this result to equal writes
-            if invocation.problem:
-                denials.append(Denial(invocation, invocation.problem))
+            write.cache_key = None  # ``writes.template_cache`` must not give this result to equal writes
+            if invocation.error:
+                denials.append(Denial(invocation, invocation.error))
                 continue
             key = _build_reinvocation_key(invocation)
-            if not first and key not in invoked.due:
+            if not first and key not in invoked.to_reinvoke:
                 continue
             before = write.new
             if not self._apply_policy(write, invocation, denials):
@@ -57,8 +57,8 @@ class MutatingPolicyPlugin:
                 invoked.mark_object_changed()
                 write.reinvokes = True
             if invocation.policy.spec.get("reinvocationPolicy") == "IfNeeded":
-                invoked.unchanged.add(key)
-        invoked.last = deep_copy(write.new) if first and invoked.unchanged else None
+                invoked.up_to_date.add(key)
+        invoked.last_object = deep_copy(write.new) if first and invoked.up_to_date else None
         fatal = [denial for denial in denials if not denial.invocation.policy.ignores_failure]
         if fatal:
             raise mutation_failed_error(write, fatal)
@@ -66,7 +66,7 @@ class MutatingPolicyPlugin:
     def _apply_policy(self, write: Write, invocation: PolicyInvocation, denials: list[Denial]) -> bool:
         """Apply the mutations of a policy. False: its match conditions do not hold."""
         try:
-            if not self._expressions.create_evaluation(write, invocation).matches():
+            if not self._expressions.create_evaluation(write, invocation).meets_match_conditions():
                 return False
         except EvaluationFailed as error:
             denials.append(Denial(invocation, str(error), "Invalid"))
@@ -97,7 +97,7 @@ class MutatingPolicyPlugin:
                 raise MutationError(f"JSON Patch: {error}") from error
         else:
             configuration = evaluation.evaluate(mutation["applyConfiguration"]["expression"].strip(), CONFIGURATION)
-            kind = kind_of(resource, subresource)
+            kind = get_body_kind(resource, subresource)
             mutated = merge_apply_configuration(
                 obj, configuration, self._kinds.type(*kind) if self._kinds.has_type(*kind) else None
             )

@@ -37,7 +37,7 @@ class ParameterResolver:
             raise BadParameters(f"failed to find resource referenced by paramKind: '{group}/{version}, Kind={kind}'")
         return resource
 
-    def find(self, resource: Resource | None, binding: PolicyBinding, namespace: str) -> list[Object | None]:
+    def find_parameters(self, resource: Resource | None, binding: PolicyBinding, namespace: str) -> list[Object | None]:
         """The parameter objects of a binding; the policy is evaluated once for each. ``namespace`` is the namespace of
         the request.
 

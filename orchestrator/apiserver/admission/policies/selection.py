@@ -9,7 +9,12 @@ import msgspec
 from orchestrator.api.schema import Resource
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apiserver.admission.matching.constraints import Coverage
-from orchestrator.apiserver.admission.matching.request import is_namespace, name_of, operation_of, skips_admission
+from orchestrator.apiserver.admission.matching.request import (
+    is_delete_without_admission,
+    is_namespace,
+    name_of,
+    operation_of,
+)
 from orchestrator.apiserver.admission.matching.selectors import matches_selectors
 from orchestrator.apiserver.admission.policies.configurations import (
     AdmissionPolicy,
@@ -32,7 +37,7 @@ class PolicyInvocation(msgspec.Struct, frozen=True, eq=False):
     binding: PolicyBinding | None = None
     """The policy's binding; None if the policy itself cannot be used."""
     parameter: Object | None = None
-    problem: str = ""
+    error: str = ""
     """Why the policy cannot be evaluated."""
 
 
@@ -45,7 +50,7 @@ class PolicySelector:
         self._parameters = parameters
 
     def iter_invocations(self, phase: PolicyPhase, write: Write) -> Iterator[PolicyInvocation]:
-        if skips_admission(write):
+        if is_delete_without_admission(write):
             return
         call = write.call
         for candidate in self._configurations.find_matches(
@@ -72,14 +77,14 @@ class PolicySelector:
         try:
             resource = self._parameters.resolve_param_kind(policy)
         except BadParameters as error:
-            yield PolicyInvocation(policy, matched, problem=f"failed to configure policy: {error}")
+            yield PolicyInvocation(policy, matched, error=f"failed to configure policy: {error}")
             return
         namespace = write.call.name if is_namespace(write.resource) else write.call.namespace
         for binding in bindings:
             try:
-                parameters = self._parameters.find(resource, binding, namespace)
+                parameters = self._parameters.find_parameters(resource, binding, namespace)
             except BadParameters as error:
-                yield PolicyInvocation(policy, matched, binding, problem=f"failed to configure binding: {error}")
+                yield PolicyInvocation(policy, matched, binding, error=f"failed to configure binding: {error}")
                 continue
             for parameter in parameters:
                 yield PolicyInvocation(policy, matched, binding, parameter)

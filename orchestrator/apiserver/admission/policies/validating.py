@@ -50,11 +50,11 @@ class ValidatingPolicyPlugin:
         """Evaluate all validating policies for a write, then raise the first denial."""
         outcome = ValidationOutcome()
         for invocation in self._selection.iter_invocations(VALIDATING, write):
-            write.seen = None  # ``writes.template_cache`` must not give this result to equal writes
-            if not invocation.problem:
+            write.cache_key = None  # ``writes.template_cache`` must not give this result to equal writes
+            if not invocation.error:
                 self._evaluate_policy(write, invocation, outcome)
             elif not invocation.policy.ignores_failure:
-                outcome.denials.append(Denial(invocation, invocation.problem))
+                outcome.denials.append(Denial(invocation, invocation.error))
         for key, values in outcome.annotations.items():
             write.annotate(key, ", ".join(dict.fromkeys(values)))
         if outcome.audited:
@@ -65,7 +65,7 @@ class ValidatingPolicyPlugin:
     def _evaluate_policy(self, write: Write, invocation: PolicyInvocation, outcome: ValidationOutcome) -> None:
         evaluation, policy = self._expressions.create_evaluation(write, invocation), invocation.policy
         try:
-            if not evaluation.matches():
+            if not evaluation.meets_match_conditions():
                 return
         except EvaluationFailed as error:
             if not policy.ignores_failure:

@@ -79,12 +79,12 @@ class WebhookClient:
         import aiohttp
 
         session = self._ensure_session()
-        options: dict[str, Any] = {"ssl": tls_context(address.authorities), "headers": HEADERS}
+        options: dict[str, Any] = {"ssl": get_cached_tls_context(address.authorities), "headers": HEADERS}
         options["timeout"] = aiohttp.ClientTimeout(total=seconds)
         target = url
         if address.service:
             host, port = await self._endpoints.choose_endpoint(address.namespace, address.service, address.port)
-            name = server_name(address)
+            name = get_tls_server_name(address)
             options["server_hostname"] = name
             options["headers"] = HEADERS | {"Host": f"{name}:{address.port}"}
             target = url.replace(f"{name}:{address.port}", f"[{host}]:{port}" if ":" in host else f"{host}:{port}", 1)
@@ -121,11 +121,11 @@ async def _post_and_read(session: aiohttp.ClientSession, url: str, body: bytes, 
             if len(content) > MAX_RESPONSE_BYTES:
                 raise CallFailed(f"the response has more than {MAX_RESPONSE_BYTES} bytes")
         if not 200 <= response.status <= 206:
-            raise CallFailed(status_text(response.status, bytes(content)))
+            raise CallFailed(describe_http_error(response.status, bytes(content)))
         return bytes(content)
 
 
-def status_text(code: int, body: bytes) -> str:
+def describe_http_error(code: int, body: bytes) -> str:
     if code == 500:
         body_text = body[:2048].decode(errors="replace").strip() or "unknown"
         return f"an error on the server ({quote(body_text)}) has prevented the request from succeeding"
@@ -134,17 +134,17 @@ def status_text(code: int, body: bytes) -> str:
     )
 
 
-def server_name(address: WebhookAddress) -> str:
+def get_tls_server_name(address: WebhookAddress) -> str:
     """The name in the certificate of a webhook that is reached through a Service."""
     return f"{address.service}.{address.namespace}.svc"
 
 
 def url_of(address: WebhookAddress) -> str:
-    return f"https://{server_name(address)}:{address.port}{address.path}" if address.service else address.url
+    return f"https://{get_tls_server_name(address)}:{address.port}{address.path}" if address.service else address.url
 
 
 @lru_cache(MAX_TLS_CONTEXTS)
-def tls_context(authorities: bytes) -> ssl.SSLContext:
+def get_cached_tls_context(authorities: bytes) -> ssl.SSLContext:
     """Returns the cached TLS context that trusts ``authorities``. Raises ``CallFailed``."""
     return new_tls_context(authorities)
 

@@ -100,7 +100,7 @@ class WebhookRegistry(CoverageIndex[str, Webhook, WebhookInvocation]):
     def __init__(self, mirror: ObjectMirror, kinds: ResourceCatalog, changed: Callable[[], None]) -> None:
         super().__init__(mirror, kinds, changed)
         for plural in (MUTATING, VALIDATING):
-            mirror.listen(GROUP, plural, self._on_configuration_changed)
+            mirror.add_listener(GROUP, plural, self._on_configuration_changed)
 
     def _on_configuration_changed(self, key: str, before: Object | None, after: Object | None) -> None:
         plural = split_key(key)[1]

@@ -13,7 +13,7 @@ from orchestrator.apimachinery.quoting import quote
 from orchestrator.apiserver.admission.webhooks.denials import CallFailed
 from orchestrator.apiserver.keys import list_prefix, object_key
 from orchestrator.apiserver.mirror import ObjectMirror
-from orchestrator.apiserver.storage import StoreClient, encoded_of
+from orchestrator.apiserver.storage import StoreClient, to_encoded_object
 
 CACHE_SECONDS = 1.0
 """How long the endpoints of a Service are used before they are read again."""
@@ -25,7 +25,7 @@ Endpoint = tuple[str, int]
 
 
 class CachedEndpoints(msgspec.Struct, frozen=True):
-    until: float
+    expires_at: float
     endpoints: Sequence[Endpoint]
 
 
@@ -43,9 +43,9 @@ class EndpointResolver:
         """Returns a random ready endpoint of a Service's port. Raises ``CallFailed``, ``StatusError``."""
         now, key = self._clock.monotonic(), (namespace, name, port)
         cached = self._cache.get(key)
-        if cached is None or cached.until < now:
+        if cached is None or cached.expires_at < now:
             cached = CachedEndpoints(now + CACHE_SECONDS, await self._read_endpoints(namespace, name, port))
-            self._cache = {cache_key: value for cache_key, value in self._cache.items() if value.until >= now} | {
+            self._cache = {cache_key: value for cache_key, value in self._cache.items() if value.expires_at >= now} | {
                 key: cached
             }
         return self._random.choice(cached.endpoints)
@@ -65,14 +65,14 @@ class EndpointResolver:
         if not ports:
             raise CallFailed(f"no service port {port} found for service {quote(name)}")
         reply = await self._storage.range(list_prefix("discovery.k8s.io", "endpointslices", namespace))
-        slices = [encoded_of(value).decode() for value in reply.values]
-        endpoints = list(ready_endpoints(slices, name, ports[0].get("name") or ""))
+        slices = [to_encoded_object(value).decode() for value in reply.values]
+        endpoints = list(list_ready_endpoints(slices, name, ports[0].get("name") or ""))
         if not endpoints:
             raise CallFailed(f"no endpoints available for service {quote(name)}")
         return endpoints
 
 
-def ready_endpoints(slices: Sequence[Object], service: str, port_name: str) -> Iterator[Endpoint]:
+def list_ready_endpoints(slices: Sequence[Object], service: str, port_name: str) -> Iterator[Endpoint]:
     """The ready endpoints of a Service in the EndpointSlices of its namespace."""
     for endpoint_slice in slices:
         if (endpoint_slice["metadata"].get("labels") or {}).get(SERVICE_NAME) != service:

@@ -38,25 +38,25 @@ class MutatingWebhookPlugin:
 
     def needs_reinvocation(self, write: Write) -> bool:
         """Whether a webhook has to run a second time."""
-        invoked = write.invoked
+        invoked = write.invoked_webhooks
         if invoked is None:
             return False
         invoked.detect_changes(write.new)
-        return bool(invoked.due)
+        return bool(invoked.to_reinvoke)
 
     async def run(self, write: Write) -> None:
         """Call the mutating webhooks for a write. A second run calls only the webhooks that are due."""
-        first = write.invoked is None
-        invoked = write.invoked = write.invoked or ReinvocationState()
-        for invocation in self._selection.find_covering(MUTATING, write):
+        first = write.invoked_webhooks is None
+        invoked = write.invoked_webhooks = write.invoked_webhooks or ReinvocationState()
+        for invocation in self._selection.find_covering_webhooks(MUTATING, write):
             key = invocation.webhook.configuration, invocation.webhook.name
             await self._selection.prepare_conversions(write, [invocation])
-            if (first or key in invoked.due) and self._selection.is_selected(write, invocation):
+            if (first or key in invoked.to_reinvoke) and self._selection.is_selected(write, invocation):
                 if await self._call_and_patch(write, invocation, 0 if first else 1):
                     invoked.mark_object_changed()
                 if invocation.webhook.reinvoked:
-                    invoked.unchanged.add(key)
-        invoked.last = deep_copy(write.new) if first and invoked.unchanged else None
+                    invoked.up_to_date.add(key)
+        invoked.last_object = deep_copy(write.new) if first and invoked.up_to_date else None
 
     async def _call_and_patch(self, write: Write, invocation: WebhookInvocation, round_number: int) -> bool:
         """Call one webhook and apply its patch. Returns whether the object changed."""

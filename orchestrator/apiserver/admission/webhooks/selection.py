@@ -12,9 +12,9 @@ from orchestrator.apiserver.admission.matching.access import make_access_checker
 from orchestrator.apiserver.admission.matching.conditions import evaluate_match_conditions
 from orchestrator.apiserver.admission.matching.request import (
     build_admission_request,
+    is_delete_without_admission,
     old_object_of,
     operation_of,
-    skips_admission,
 )
 from orchestrator.apiserver.admission.matching.selectors import matches_selectors
 from orchestrator.apiserver.admission.matching.views import convert_to_version, view_as_resource
@@ -46,13 +46,13 @@ class WebhookSelector:
     def has_matching_webhook(self, plural: str, write: Write) -> bool:
         """Whether any webhook of these configurations is to be called, or refuses the write by its conditions."""
         try:
-            return any(self.is_selected(write, invocation) for invocation in self.find_covering(plural, write))
+            return any(self.is_selected(write, invocation) for invocation in self.find_covering_webhooks(plural, write))
         except errors.StatusError:
             return True
 
-    def find_covering(self, plural: str, write: Write) -> tuple[WebhookInvocation, ...]:
+    def find_covering_webhooks(self, plural: str, write: Write) -> tuple[WebhookInvocation, ...]:
         """The webhooks whose rules cover the write."""
-        if skips_admission(write):
+        if is_delete_without_admission(write):
             return ()
         return self._configurations.find_matches(plural, operation_of(write), write.resource, write.call.subresource)
 
@@ -88,7 +88,7 @@ class WebhookSelector:
         conversion webhook."""
         if isinstance(write.resource, CustomResource) and write.resource.webhook is not None:
             selected = (invocation for invocation in invocations if self._matches_label_selectors(write, invocation))
-            write.views = None  # plugins may have changed the object since the last conversion
+            write.converted_objects = None  # plugins may have changed the object since the last conversion
             await prepare_views(self._converter, write, [invocation.resource for invocation in selected])
 
     def _matches_label_selectors(self, write: Write, invocation: WebhookInvocation) -> bool:

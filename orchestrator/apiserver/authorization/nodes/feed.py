@@ -25,7 +25,7 @@ TAG = "nodes:"
 class NodeRelationsWatcher:
     """Updates the node authorizer's index from the store.
 
-    ``subscriber`` is the server's actor, which passes the frames on to ``apply`` and ``list_and_watch``.
+    ``subscriber`` is the server's actor, which passes the frames on to ``apply_watch_frame`` and ``list_and_watch``.
     """
 
     def __init__(self, storage: StoreClient, subscriber: Ref[WatchFrame]) -> None:
@@ -35,7 +35,7 @@ class NodeRelationsWatcher:
         self._started = asyncio.Lock()
         self._ready = False
 
-    async def prepare(self, node: str, requests: Sequence[RequestAttributes]) -> None:
+    async def refresh_for_requests(self, node: str, requests: Sequence[RequestAttributes]) -> None:
         """Bring the index up to date for these requests of ``node``.
 
         The index lags behind the store, so the node's current pods are read before a request is refused.
@@ -62,7 +62,7 @@ class NodeRelationsWatcher:
             if value is not None:
                 self.relations.put(value)
 
-    def apply(self, frame: Changes) -> None:
+    def apply_watch_frame(self, frame: Changes) -> None:
         for event in frame.events:
             if event.deleted:
                 self.relations.drop(event.value.key, event.value.mod_revision)

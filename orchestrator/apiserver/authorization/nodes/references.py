@@ -21,7 +21,7 @@ WITHOUT_API = (
 """Volume types that refer to no API object, except through a ``secretRef``."""
 
 
-def pod_references(name: str, spec: Object, status: Object) -> Iterator[ObjectReference]:
+def iter_pod_references(name: str, spec: Object, status: Object) -> Iterator[ObjectReference]:
     """Every object that the kubelet needs for the pod."""
     if account := spec.get("serviceAccountName"):
         yield "serviceaccounts", account
@@ -77,7 +77,7 @@ def _iter_claim_references(spec: Object, status: Object) -> Iterator[ObjectRefer
     yield "resourceclaims", (status.get("extendedResourceClaimStatus") or {}).get("resourceClaimName") or ""
 
 
-def volume_secrets(spec: Object) -> Iterator[tuple[str, str]]:
+def iter_volume_secrets(spec: Object) -> Iterator[tuple[str, str]]:
     """The namespace and name of each Secret that a kubelet needs for a persistent volume."""
     claimed = (spec.get("claimRef") or {}).get("namespace", "")
     if source := spec.get("azureFile"):
@@ -96,7 +96,7 @@ def find_api_reference(pod: Object) -> str:
     """Names the first API resource that the pod refers to; "" if there is none. A mirror pod must have no such
     reference, because its node would get access to the object."""
     spec = pod.get("spec") or {}
-    for resource, name in pod_references("", spec, {}):
+    for resource, name in iter_pod_references("", spec, {}):
         if name and resource in ("serviceaccounts", "secrets", "configmaps"):
             return resource
     if spec.get("resourceClaims"):

@@ -11,7 +11,7 @@ from collections.abc import Iterable
 
 from orchestrator.apimachinery.encoded import Object, decode_part
 from orchestrator.apimachinery.meta import MIRROR
-from orchestrator.apiserver.authorization.nodes.references import pod_references, volume_secrets
+from orchestrator.apiserver.authorization.nodes.references import iter_pod_references, iter_volume_secrets
 from orchestrator.apiserver.keys import object_key, resource_prefix, split_key
 from orchestrator.client.nodes.joining import JOINED_NODES_CONFIGMAP, parse_removal_time
 from orchestrator.pki.signing import BACKDATE_SECONDS
@@ -54,7 +54,7 @@ class NodeRelations:
         self._removed: dict[str, float] = {}
         """The deletion time of each deleted node that ran on another machine, by name."""
 
-    def is_removed(self, node: str, since: float) -> bool:
+    def was_node_removed(self, node: str, since: float) -> bool:
         """Whether the node was deleted after it got its certificate, which is valid from ``since``."""
         return since + BACKDATE_SECONDS < self._removed.get(node, 0.0)
 
@@ -126,7 +126,7 @@ class NodeRelations:
         places: tuple[ObjectId, ...] = ()
         # A node creates its own mirror pods, so their references must not grant it access.
         if MIRROR not in (decode_part(metadata).get("annotations") or {}):
-            references = pod_references(name, spec, decode_part(status))
+            references = iter_pod_references(name, spec, decode_part(status))
             places = tuple({(resource, namespace, other) for resource, other in references if other})
         self._pods[key] = node, places
         for place in places:
@@ -138,7 +138,7 @@ class NodeRelations:
         if not claim:
             return
         self._claims[name] = ("persistentvolumeclaims", claim.get("namespace", ""), claim.get("name", ""))
-        secrets = tuple({("secrets", namespace, secret) for namespace, secret in volume_secrets(spec) if secret})
+        secrets = tuple({("secrets", namespace, secret) for namespace, secret in iter_volume_secrets(spec) if secret})
         self._secrets[name] = secrets
         for place in secrets:
             self._volumes.setdefault(place, set()).add(name)

@@ -16,9 +16,9 @@ from orchestrator.apiserver.authorization.nodes.references import find_api_refer
 from orchestrator.apiserver.authorization.nodes.rules import LEASES
 from orchestrator.apiserver.authorization.rbac import RequestAttributes
 from orchestrator.apiserver.keys import object_key
-from orchestrator.apiserver.storage import StoreClient, encoded_of
+from orchestrator.apiserver.storage import StoreClient, to_encoded_object
 from orchestrator.apiserver.writes.write import Operation, Write
-from orchestrator.pki.signing import KUBELET_CLIENT, KUBELET_SERVING, common_name, read_request
+from orchestrator.pki.signing import KUBELET_CLIENT, KUBELET_SERVING, common_name, parse_signing_request
 
 KUBELET_LABELS = frozenset(
     (
@@ -255,7 +255,7 @@ class NodeRestriction:
         if write.old is not None or spec.get("signerName") not in (KUBELET_CLIENT, KUBELET_SERVING):
             return
         try:
-            name = common_name(read_request(base64.b64decode(spec.get("request") or "")))
+            name = common_name(parse_signing_request(base64.b64decode(spec.get("request") or "")))
         except (ValueError, binascii.Error) as error:
             raise write.build_forbidden_error(f"unable to parse csr: {error}") from error
         if name != f"system:node:{node}":
@@ -308,7 +308,7 @@ class NodeRestriction:
         attributes = RequestAttributes(
             verb, written_resource.group, written_resource.version, resource, "", write.call.namespace, name
         )
-        return await self._authorizer.decide(write.call.identity, attributes) is not None
+        return await self._authorizer.prefetch_and_decide(write.call.identity, attributes) is not None
 
     async def _get_required_object(self, plural: str, namespace: str, name: str) -> Object:
         obj = await self._get_object(plural, namespace, name)
@@ -318,7 +318,7 @@ class NodeRestriction:
 
     async def _get_object(self, plural: str, namespace: str, name: str, group: str = "") -> Object | None:
         value = (await self._storage.get([object_key(group, plural, namespace, name)])).values[0]
-        return None if value is None else encoded_of(value).decode()
+        return None if value is None else to_encoded_object(value).decode()
 
 
 def _check_pod_status(node: str, write: Write) -> None:

@@ -17,7 +17,7 @@ from orchestrator.apiserver.keys import object_key
 
 NODE_RULES = tuple(PolicyRule.from_object(build_policy_rule(row)) for row in NODE)
 MAX_DECISIONS = 4096
-"""The cache size of ``any_node_may``, which has one entry per verb, resource and subresource."""
+"""The cache size of ``is_allowed_for_all_nodes``, which has one entry per verb, resource and subresource."""
 READS = ("get", "list", "watch")
 LEASES = "kube-node-lease"
 
@@ -31,11 +31,15 @@ def authorize_node_request(relations: NodeRelations, node: str, attributes: Requ
     authorize = None if attributes.path else AUTHORIZERS.get((attributes.group, attributes.resource))
     if authorize is not None:
         return authorize(relations, node, attributes)
-    return None if any_node_may(attributes.verb, attributes.group, attributes.resource, attributes.subresource) else ""
+    return (
+        None
+        if is_allowed_for_all_nodes(attributes.verb, attributes.group, attributes.resource, attributes.subresource)
+        else ""
+    )
 
 
 @lru_cache(MAX_DECISIONS)
-def any_node_may(verb: str, group: str, resource: str, subresource: str) -> bool:
+def is_allowed_for_all_nodes(verb: str, group: str, resource: str, subresource: str) -> bool:
     """Whether the role of nodes has the permission. Its rules name no objects."""
     attributes = RequestAttributes(verb, group, "", resource, subresource)
     return any(node_rule.allows(attributes) for node_rule in NODE_RULES)
@@ -131,7 +135,10 @@ def _authorize_resource_slice(relations: NodeRelations, node: str, attributes: R
         return None
     if attributes.verb in ("get", "update", "patch", "delete"):
         return _authorize_owned_object(relations, node, attributes)
-    if attributes.verb in ("watch", "list", "deletecollection") and attributes.selected_value("spec.nodeName") == node:
+    if (
+        attributes.verb in ("watch", "list", "deletecollection")
+        and attributes.get_field_selector_value("spec.nodeName") == node
+    ):
         return None
     return "can only list/watch/deletecollection resourceslices with nodeName field selector"
 
@@ -145,7 +152,7 @@ def _authorize_pod_certificate(relations: NodeRelations, node: str, attributes: 
         return _authorize_owned_object(relations, node, attributes)
     if attributes.verb not in ("list", "watch"):
         return f"nodes may not {attributes.verb} podcertificaterequests"
-    if attributes.selected_value("spec.nodeName") == node:
+    if attributes.get_field_selector_value("spec.nodeName") == node:
         return None
     return "can only list/watch podcertificaterequests with nodeName field selector"
 
@@ -168,7 +175,7 @@ def _authorize_node(relations: NodeRelations, node: str, attributes: RequestAttr
 
 def _authorize_pod(relations: NodeRelations, node: str, attributes: RequestAttributes) -> Decision:
     match attributes.subresource, attributes.verb:
-        case ("", "list" | "watch") if attributes.selected_value("spec.nodeName") == node:
+        case ("", "list" | "watch") if attributes.get_field_selector_value("spec.nodeName") == node:
             return None
         case ("", "list" | "watch") if not attributes.name:
             return "can only list/watch pods with spec.nodeName field selector"

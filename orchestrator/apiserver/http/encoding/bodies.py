@@ -33,17 +33,17 @@ def parse_patch_type(content_type: str) -> PatchType:
 class EncodedBody(NamedTuple):
     """A request body as MessagePack.
 
-    ``problems`` has the duplicate-field errors for ``fieldValidation``. ``order`` lists all possible duplicate-field
-    and unknown-field errors in the order of the text, so that they can be reported in Go's order
+    ``duplicate_errors`` has the duplicate-field errors for ``fieldValidation``. ``error_order`` lists all possible
+    duplicate-field and unknown-field errors in the order of the text, so that they can be reported in Go's order
     (``jsontext.list_strict_errors_in_order``).
     """
 
     encoded: bytes
-    problems: tuple[str, ...] = ()
-    order: tuple[str, ...] = ()
+    duplicate_errors: tuple[str, ...] = ()
+    error_order: tuple[str, ...] = ()
 
 
-def encode_body(body: bytes, content_type: str, resource_kind: str) -> EncodedBody:
+def body_to_msgpack(body: bytes, content_type: str, resource_kind: str) -> EncodedBody:
     """Converts a request body to MessagePack. Raises BadRequest or UnsupportedMediaType."""
     kind = parse_media_type(content_type).type if content_type else JSON
     if not body and resource_kind == "":
@@ -79,7 +79,7 @@ GO_MESSAGES = {
 """Go's messages for errors of our JSON parser."""
 
 
-def encode_patch(body: bytes, kind: PatchType) -> EncodedBody:
+def patch_to_msgpack(body: bytes, kind: PatchType) -> EncodedBody:
     try:
         parsed = _parse_body(body, YAML if kind is PatchType.APPLY else JSON)
     except errors.StatusError as error:

@@ -75,7 +75,7 @@ class JsonCache:
 
 def to_json(encoded: EncodedObject) -> bytes:
     """Like ``orjson.dumps(ordered(encoded.decode()))``, but encodes parts that pods of one template share only once."""
-    head, tail = _encode_rest(encoded.rest)
+    head, tail = _encode_non_metadata_fields(encoded.rest)
     metadata = metadata_json(encoded)
     if encoded.status:
         return b"".join((head, metadata, tail, b',"status":', _encode_status(encoded.status), b"}"))
@@ -101,10 +101,10 @@ def _encode_metadata(part: bytes) -> bytes:
         metadata["managedFields"] = (
             None if entries is None else _join_json_array([_encode_managed_entry(bytes(entry)) for entry in entries])
         )
-    return _copy_compactly(orjson.dumps(metadata))
+    return _copy_without_spare_capacity(orjson.dumps(metadata))
 
 
-def _copy_compactly(text: bytes) -> bytes:
+def _copy_without_spare_capacity(text: bytes) -> bytes:
     """A copy for a cache. The result of ``orjson.dumps`` holds a buffer that is several times as long as the text."""
     return b"%b" % text
 
@@ -121,16 +121,16 @@ def _encode_managed_entry(entry: bytes) -> bytes:
         decoded["fieldsV1"] = orjson.Fragment(orjson.dumps(fields, option=orjson.OPT_SORT_KEYS))
     elif fields:
         decoded["fieldsV1"] = sort_field_set(fields)
-    return _copy_compactly(orjson.dumps(decoded))
+    return _copy_without_spare_capacity(orjson.dumps(decoded))
 
 
 @lru_cache(MAX_STATUSES)
 def _encode_status(status: bytes) -> bytes:
-    return _copy_compactly(orjson.dumps(decode_part(status)))
+    return _copy_without_spare_capacity(orjson.dumps(decode_part(status)))
 
 
 @lru_cache(MAX_RESTS)
-def _encode_rest(rest: bytes) -> tuple[bytes, bytes]:
+def _encode_non_metadata_fields(rest: bytes) -> tuple[bytes, bytes]:
     """The JSON before the metadata (kind and apiVersion) and after it (all other fields)."""
     obj = decode_part(rest)
     type_meta = {key: obj.pop(key) for key in ("kind", "apiVersion") if key in obj}

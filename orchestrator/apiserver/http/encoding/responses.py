@@ -19,7 +19,7 @@ from orchestrator.apiserver.http.encoding.json_cache import JsonCache, put_type_
 from orchestrator.apiserver.http.encoding.list_cache import ListCacheEntry
 from orchestrator.apiserver.http.encoding.negotiation import JSON, PROTOBUF, YAML, MediaType
 from orchestrator.apiserver.http.encoding.protobuf import json_to_protobuf
-from orchestrator.apiserver.http.encoding.tables import list_metadata, partial_of, table_of
+from orchestrator.apiserver.http.encoding.tables import build_list_metadata, build_partial_metadata, build_table
 from orchestrator.client.protocol import Response
 
 GZIP_FROM_BYTES = 128 * 1024
@@ -126,11 +126,11 @@ def _encode_object(
     version = view.media.parameters.get("v", "v1")
     match view.media.as_kind:
         case "Table":
-            table = table_of(resource, [encoded], now, include=view.include, version=version)
+            table = build_table(resource, [encoded], now, include=view.include, version=version)
             table["metadata"] = {"resourceVersion": str(encoded.revision)}
             return orjson.dumps(table)
         case "PartialObjectMetadata":
-            return orjson.dumps(partial_of(encoded, version))
+            return orjson.dumps(build_partial_metadata(encoded, version))
     return cache.get(encoded, resource.api_version)
 
 
@@ -144,17 +144,17 @@ async def _encode_list(
 ) -> bytes:
     items = response.items or []
     version = view.media.parameters.get("v", "v1")
-    metadata = list_metadata(response)
+    metadata = build_list_metadata(response)
     if view.media.as_kind == "Table":
-        table = table_of(resource, items[:LIST_ITEMS], now, include=view.include, version=version)
+        table = build_table(resource, items[:LIST_ITEMS], now, include=view.include, version=version)
         for start in range(LIST_ITEMS, len(items), LIST_ITEMS):
             await asyncio.sleep(0)
             batch = items[start : start + LIST_ITEMS]
-            table["rows"] += table_of(resource, batch, now, include=view.include, version=version)["rows"]
+            table["rows"] += build_table(resource, batch, now, include=view.include, version=version)["rows"]
         return orjson.dumps(table | {"metadata": metadata})
     if view.media.as_kind.startswith("PartialObjectMetadata"):
         head = {"kind": "PartialObjectMetadataList", "apiVersion": f"meta.k8s.io/{version}", "metadata": metadata}
-        return orjson.dumps(head | {"items": [partial_of(item, version) for item in items]})
+        return orjson.dumps(head | {"items": [build_partial_metadata(item, version) for item in items]})
     head = {"kind": resource.list_kind, "apiVersion": resource.api_version, "metadata": metadata}
     if isinstance(resource, CustomResource):
         metadata.setdefault("continue", "")

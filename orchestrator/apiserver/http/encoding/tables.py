@@ -15,7 +15,7 @@ from orchestrator.apiserver.objects import rules_of
 from orchestrator.client.protocol import Response
 
 
-def table_of(
+def build_table(
     resource: Resource,
     items: Sequence[EncodedObject],
     now: float,
@@ -64,14 +64,14 @@ def _strip_template_count(obj: Object) -> Object:
     return obj | {"metadata": metadata | ({"annotations": annotations} if annotations else {})}
 
 
-def partial_of(encoded: EncodedObject, version: str = "v1") -> Object:
+def build_partial_metadata(encoded: EncodedObject, version: str = "v1") -> Object:
     """The object as PartialObjectMetadata, with its metadata as a fragment of JSON."""
     return partial_object_metadata({"metadata": orjson.Fragment(metadata_json(encoded))}) | {
         "apiVersion": f"meta.k8s.io/{version}"
     }
 
 
-def list_metadata(response: Response) -> Object:
+def build_list_metadata(response: Response) -> Object:
     metadata: Object = {"resourceVersion": str(response.revision)}
     if response.continue_token:
         metadata["continue"] = response.continue_token

@@ -51,8 +51,8 @@ def run(options: argparse.Namespace) -> int:
         if len(sources) == 1 and not options.prefix:
             return copy_log(session, sources[0], options)
         if options.follow:
-            return follow_all(session, sources, options)
-        codes = [copy_lines(session, source, options) for source in sources]
+            return follow_all_logs(session, sources, options)
+        codes = [copy_log_lines(session, source, options) for source in sources]
         return max(codes, default=0)
 
 
@@ -111,7 +111,7 @@ def copy_log(session: CommandSession, source: LogSource, options: argparse.Names
     return 0
 
 
-def copy_lines(session: CommandSession, source: LogSource, options: argparse.Namespace) -> int:
+def copy_log_lines(session: CommandSession, source: LogSource, options: argparse.Namespace) -> int:
     prefix = f"[pod/{source.pod}/{source.container}] ".encode() if options.prefix else b""
     try:
         with session.connection.open_stream(
@@ -125,11 +125,11 @@ def copy_lines(session: CommandSession, source: LogSource, options: argparse.Nam
     return 0
 
 
-def follow_all(session: CommandSession, sources: Sequence[LogSource], options: argparse.Namespace) -> int:
+def follow_all_logs(session: CommandSession, sources: Sequence[LogSource], options: argparse.Namespace) -> int:
     if len(sources) > MAX_FOLLOWED:
         raise CommandError(f"expected at most {MAX_FOLLOWED} containers to follow, found {len(sources)}")
     threads = [
-        threading.Thread(target=copy_lines, args=(session, source, options), name=f"log {source.pod}", daemon=True)
+        threading.Thread(target=copy_log_lines, args=(session, source, options), name=f"log {source.pod}", daemon=True)
         for source in sources
     ]
     for thread in threads:

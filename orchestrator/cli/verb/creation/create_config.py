@@ -41,7 +41,7 @@ def add_configmap_arguments(parser: argparse.ArgumentParser) -> None:
     add_data_arguments(parser)
 
 
-def collect_data(options: argparse.Namespace) -> dict[str, bytes]:
+def collect_data_entries(options: argparse.Namespace) -> dict[str, bytes]:
     """The keys and values from the options. Raises ``CommandError`` for a duplicate key or an unreadable file."""
     values: dict[str, bytes] = {}
     for argument in options.from_file:
@@ -95,7 +95,7 @@ def read_file(path: Path) -> bytes:
 
 def build_configmap(options: argparse.Namespace) -> Object:
     manifest: Object = {"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": options.name}}
-    for key, value in collect_data(options).items():
+    for key, value in collect_data_entries(options).items():
         try:
             manifest.setdefault("data", {})[key] = value.decode()
         except UnicodeDecodeError:
@@ -125,7 +125,7 @@ def build_secret(options: argparse.Namespace) -> Object:
 
 def collect_secret_values(options: argparse.Namespace) -> tuple[str, dict[str, bytes]]:
     if options.type_word == "generic":
-        return options.type or "Opaque", collect_data(options)
+        return options.type or "Opaque", collect_data_entries(options)
     if options.type_word == "tls":
         if options.cert is None or options.key is None:
             raise CommandError("create secret tls needs --cert and --key", code=2)

@@ -55,7 +55,7 @@ def run(options: argparse.Namespace) -> int:
     prefix = options.name or (template.get("metadata") or {}).get("name") or DEFAULT_PREFIX
     with CommandSession.from_options(options) as session:
         if KWOK_ANNOTATION not in ((template.get("metadata") or {}).get("annotations") or {}):
-            check_server(session.connection)
+            check_server_simulates_nodes(session.connection)
         nodes = session.find_resource("nodes")
         taken = {node["metadata"]["name"] for node in session.list(nodes)}
         for name in generate_free_names(prefix, taken, options.count):
@@ -64,7 +64,7 @@ def run(options: argparse.Namespace) -> int:
     return 0
 
 
-def check_server(connection: ApiConnection) -> None:
+def check_server_simulates_nodes(connection: ApiConnection) -> None:
     """Raise ``CommandError`` if the server is a Podium that starts no machines for new Nodes. Warn of other servers."""
     try:
         status = connection.get(STATUS_PATH)

@@ -42,7 +42,7 @@ async def watch_task_events(client: CriClient) -> AsyncIterator[tuple[str, bool]
             yield event.container_id, ended
 
 
-def sandbox_image(info: Mapping[str, str]) -> str:
+def read_sandbox_image(info: Mapping[str, str]) -> str:
     """The image of sandboxes in the verbose status of containerd; "" if it names none."""
     try:
         return str(json.loads(info.get("config", "{}")).get("sandboxImage") or "")
@@ -50,7 +50,7 @@ def sandbox_image(info: Mapping[str, str]) -> str:
         return ""
 
 
-def image_folder(info: Mapping[str, str]) -> str:
+def read_image_folder(info: Mapping[str, str]) -> str:
     """Where images are kept, by the verbose status of containerd; else the usual place of CRI-O."""
     try:
         return str(json.loads(info["config"])["containerdRootDir"])

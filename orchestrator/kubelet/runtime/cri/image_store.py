@@ -12,7 +12,7 @@ from orchestrator.kubelet.runtime.cri import api_pb2 as api
 from orchestrator.kubelet.runtime.cri import containerd, images
 from orchestrator.kubelet.runtime.cri.client import CallFailure, CriClient
 from orchestrator.kubelet.runtime.cri.oci import OciImage, decompress_archive, read_archive_images
-from orchestrator.kubelet.runtime.docker.mirrors import full_name
+from orchestrator.kubelet.runtime.docker.mirrors import qualify_image_name
 from orchestrator.kubelet.runtime.errors import RuntimeFailure
 
 LOAD_FAILED, REMOVE_FAILED = "LoadFailed", "RemoveFailed"
@@ -44,7 +44,7 @@ async def load_images(client: CriClient, archive: AsyncIterator[bytes], folder: 
 
 async def _import_image(client: CriClient, image: OciImage) -> list[str]:
     for name in image.names:
-        await containerd.import_image(client, full_name(name), image)
+        await containerd.import_image(client, qualify_image_name(name), image)
     return list(image.names)
 
 
@@ -53,7 +53,7 @@ async def remove_image(client: CriClient, name: str) -> None:
 
     Raises ``RuntimeFailure`` if a container uses the image.
     """
-    tagged_name = _with_default_tag(full_name(name))
+    tagged_name = _with_default_tag(qualify_image_name(name))
     image = await images.find_image(client, tagged_name)
     if not image.id:
         raise RuntimeFailure(REMOVE_FAILED, f"there is no image {name}")

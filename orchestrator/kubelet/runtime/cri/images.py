@@ -5,7 +5,7 @@ from __future__ import annotations
 from orchestrator.client.nodes.images import NodeImage
 from orchestrator.kubelet.runtime.cri import api_pb2 as api
 from orchestrator.kubelet.runtime.cri.client import CallFailure, CriClient
-from orchestrator.kubelet.runtime.docker.mirrors import HUB, Mirrors, full_name, mirror_names
+from orchestrator.kubelet.runtime.docker.mirrors import HUB, Mirrors, mirror_names, qualify_image_name
 from orchestrator.kubelet.runtime.errors import ImageFailure, never_pull_error
 from orchestrator.kubelet.runtime.runtime import FindLogins, Login, Logins
 
@@ -18,7 +18,7 @@ async def ensure_image(client: CriClient, image: str, policy: str, logins: FindL
     With the policy Always it is pulled. If that fails, an image that is already present is used. CRI cannot rename
     images, so one from a mirror keeps the name that it has there.
     """
-    names = (*mirror_names(image, mirrors), full_name(image))
+    names = (*mirror_names(image, mirrors), qualify_image_name(image))
     local_id = ""
     for name in reversed(names):
         local_id = local_id or await _local_image_id(client, image, name)
@@ -31,8 +31,8 @@ async def ensure_image(client: CriClient, image: str, policy: str, logins: FindL
     for name in names:
         # A mirror gets only credentials of its own.
         credentials = Logins() if logins is None else await logins(name)
-        notes = credentials.problems
-        for login in credentials.found or (None,):
+        notes = credentials.errors
+        for login in credentials.credentials or (None,):
             try:
                 return await _pull_image(client, name, login)
             except CallFailure as failure:

@@ -14,7 +14,7 @@ from pathlib import Path
 from typing import Any, NamedTuple
 
 from orchestrator.kubelet.runtime.errors import RuntimeFailure
-from orchestrator.kubelet.runtime.process.firewall import allow_clients
+from orchestrator.kubelet.runtime.process.firewall import allow_service_clients
 
 CONFIG_FILE = "99-podium.conflist"
 SUFFIXES = (".conf", ".conflist", ".json")
@@ -68,7 +68,7 @@ def write_configuration(folders: CniFolders, ipv6: ipaddress.IPv6Network | None 
     return True
 
 
-def open_to_clients(folders: CniFolders) -> str:
+def allow_remote_service_clients(folders: CniFolders) -> str:
     """Let the clients of Services on other machines reach the pods, if their network is ours. Blocking.
 
     Returns the error, or "" on success.
@@ -77,7 +77,7 @@ def open_to_clients(folders: CniFolders) -> str:
     if not folder.is_dir() or [file.name for file in folder.iterdir() if file.suffix in SUFFIXES] != [CONFIG_FILE]:
         return ""
     ranges = json.loads((folder / CONFIG_FILE).read_text())["plugins"][0]["ipam"]["ranges"]
-    errors = [allow_clients(bridge_name(str(folder)), address_range["subnet"]) for [address_range] in ranges]
+    errors = [allow_service_clients(bridge_name(str(folder)), address_range["subnet"]) for [address_range] in ranges]
     return next(filter(None, errors), "")
 
 

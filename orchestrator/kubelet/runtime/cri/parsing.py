@@ -24,7 +24,7 @@ def sandbox_addresses(network: api.SandboxStatus.Network) -> tuple[str, str]:
     return first, next((ip for ip in addresses if ":" in ip and ip != first), "")
 
 
-def read_sandbox(sandbox: api.Sandbox, ip: str, ipv6: str = "") -> Sandbox:
+def parse_sandbox(sandbox: api.Sandbox, ip: str, ipv6: str = "") -> Sandbox:
     return Sandbox(
         sandbox.id,
         sandbox.labels[POD_UID],
@@ -36,7 +36,7 @@ def read_sandbox(sandbox: api.Sandbox, ip: str, ipv6: str = "") -> Sandbox:
     )
 
 
-def read_container(status: api.ContainerStatus, message: str) -> RuntimeContainer:
+def parse_container(status: api.ContainerStatus, message: str) -> RuntimeContainer:
     """Translate the status of a container. ``message`` is the termination message, if there is one."""
     state = STATES.get(status.state, RunState.EXITED)
     ended = state is RunState.EXITED
@@ -60,7 +60,7 @@ def read_container(status: api.ContainerStatus, message: str) -> RuntimeContaine
     )
 
 
-def read_stats(stats: api.Stats, started_at: float) -> ContainerMetrics:
+def parse_stats(stats: api.Stats, started_at: float) -> ContainerMetrics:
     return ContainerMetrics(
         stats.attributes.metadata.name,
         stats.cpu.usage_core_nano_seconds.value,
@@ -70,7 +70,7 @@ def read_stats(stats: api.Stats, started_at: float) -> ContainerMetrics:
     )
 
 
-def read_pid(info: Mapping[str, str]) -> int:
+def parse_pid(info: Mapping[str, str]) -> int:
     """The process id in the verbose part of a status; 0 if it has none."""
     try:
         return int(json.loads(info["info"])["pid"])

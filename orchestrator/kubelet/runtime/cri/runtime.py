@@ -39,7 +39,12 @@ from orchestrator.kubelet.runtime.cri.specification import (
     STOP_SIGNAL,
     TTY,
 )
-from orchestrator.kubelet.runtime.cri.streaming import PORT_PROTOCOL, open_session, port_streams, program_streams
+from orchestrator.kubelet.runtime.cri.streaming import (
+    PORT_PROTOCOL,
+    open_session,
+    port_stream_headers,
+    program_stream_headers,
+)
 from orchestrator.kubelet.runtime.cri.support import SUPPORT, support_for_features
 from orchestrator.kubelet.runtime.cri.view import RuntimeView
 from orchestrator.kubelet.runtime.cri.watcher import RuntimeWatcher
@@ -107,11 +112,11 @@ class CriRuntime:
         self._tasks: set[asyncio.Task[None]] = set()
 
     @property
-    def _client(self) -> CriClient:
+    def _connected_client(self) -> CriClient:
         return self._ensure_connected()[0]
 
     @property
-    def _view(self) -> RuntimeView:
+    def _runtime_view(self) -> RuntimeView:
         return self._ensure_connected()[1]
 
     def _ensure_connected(self) -> tuple[CriClient, RuntimeView]:
@@ -121,7 +126,7 @@ class CriRuntime:
         return self._connection
 
     async def start(self, notify: Notify) -> None:
-        version = await self._client.version()
+        version = await self._connected_client.version()
         self.name = version.runtime_name
         self._version = f"{version.runtime_name}://{version.runtime_version}"
         status = await self._fetch_runtime_status()
@@ -129,28 +134,28 @@ class CriRuntime:
         self._limits_pods = containerd.manages_cgroups(status.info) and await asyncio.to_thread(pod_cgroup.is_available)
         policy = status.features.supplemental_groups_policy
         self.support = support_for_features(groups_policy=policy, pod_limits=self._limits_pods)
-        for listed in await self._view.list_containers():
+        for listed in await self._runtime_view.list_containers():
             if listed.state == api.CREATED:  # The daemon died between creating this container and starting it.
                 await self.remove_container(listed.id)
         if self._watcher is None:
-            self._watcher = RuntimeWatcher(self._client, self._view, notify, self._check_health)
+            self._watcher = RuntimeWatcher(self._connected_client, self._runtime_view, notify, self._check_health)
 
     async def _fetch_runtime_status(self) -> api.Status:
-        return await self._client.call(
+        return await self._connected_client.call(
             "Status", api.StatusRequest(verbose=True), api.Status, reason="EngineFailed", seconds=HEALTH_CHECK_SECONDS
         )
 
     async def _prepare_network_and_image(self, status: api.Status) -> None:
         """Provide the network of pods and the image of sandboxes if the runtime has none."""
-        self._sandbox_image = containerd.sandbox_image(status.info)
-        self.image_folder = containerd.image_folder(status.info)
+        self._sandbox_image = containerd.read_sandbox_image(status.info)
+        self.image_folder = containerd.read_image_folder(status.info)
         await self._ensure_sandbox_image()
         self.problem = describe_unready_conditions(status)
         folders = network.read_cni_folders(status.info)
         outdated = self._ipv6 is not None and (folders.configuration / network.CONFIG_FILE).exists()
         if outdated or _is_without_network(status):
             await self._write_cni_configuration(folders)
-        if error := await asyncio.to_thread(network.open_to_clients, folders):
+        if error := await asyncio.to_thread(network.allow_remote_service_clients, folders):
             log.warning("other machines do not reach the Services", reason=error)
 
     async def _write_cni_configuration(self, folders: network.CniFolders) -> None:
@@ -181,7 +186,7 @@ class CriRuntime:
             log.warning("the container runtime changed", problem=self.problem or "none")
 
     async def _rotate_logs(self) -> None:
-        for listed in await self._view.list_containers():
+        for listed in await self._runtime_view.list_containers():
             file = self._pod_folder(listed.labels) / specification.log_name(
                 listed.metadata.name, listed.metadata.attempt
             )
@@ -205,14 +210,16 @@ class CriRuntime:
         return await asyncio.to_thread(read_machine_info, self._root, self._version)
 
     async def pods(self) -> list[RuntimePod]:
-        return await self._view.list_pods()
+        return await self._runtime_view.list_pods()
 
     async def observe(self, uid: str) -> RuntimePod | None:
-        return next(iter(await self._view.list_pods(uid)), None)
+        return next(iter(await self._runtime_view.list_pods(uid)), None)
 
     async def _ensure_sandbox_image(self) -> None:
         async with self._importing:
-            if self._sandbox_image and await containerd.ensure_sandbox_image(self._client, self._sandbox_image):
+            if self._sandbox_image and await containerd.ensure_sandbox_image(
+                self._connected_client, self._sandbox_image
+            ):
                 log.info("created the image of sandboxes", image=self._sandbox_image)
 
     async def create_sandbox(self, config: SandboxConfig) -> Sandbox:
@@ -222,11 +229,11 @@ class CriRuntime:
         if size is not None:
             group = pod_cgroup.cgroup_path(config.pod_uid)
             await asyncio.to_thread(pod_cgroup.create_cgroup, config.pod_uid, size)
-        sandbox = specification.sandbox_config(self._owner, config, str(folder), group)
+        sandbox = specification.build_sandbox_config(self._owner, config, str(folder), group)
         await asyncio.to_thread(files.store_sandbox, folder, sandbox)
         request = api.RunSandbox(config=sandbox, runtime_handler=config.sharing.handler)
         try:
-            created = await self._client.call("RunPodSandbox", request, api.SandboxId, reason="SandboxFailed")
+            created = await self._connected_client.call("RunPodSandbox", request, api.SandboxId, reason="SandboxFailed")
         except RuntimeFailure:
             await self._remove_sandboxes(config.pod_uid, only_failed=True)
             raise
@@ -238,7 +245,7 @@ class CriRuntime:
         return pod.sandbox
 
     async def stop_sandbox(self, pod_uid: str) -> None:
-        for sandbox in await self._view.list_sandboxes(pod_uid):
+        for sandbox in await self._runtime_view.list_sandboxes(pod_uid):
             await self._call_ignoring_missing(
                 "StopPodSandbox", api.SandboxId(pod_sandbox_id=sandbox.id), reason="RemoveFailed"
             )
@@ -249,9 +256,11 @@ class CriRuntime:
         A sandbox that failed to start blocks its name until removed.
         """
         used = (
-            {container.pod_sandbox_id for container in await self._view.list_containers(pod_uid)} if only_failed else ()
+            {container.pod_sandbox_id for container in await self._runtime_view.list_containers(pod_uid)}
+            if only_failed
+            else ()
         )
-        for sandbox in await self._view.list_sandboxes(pod_uid):
+        for sandbox in await self._runtime_view.list_sandboxes(pod_uid):
             if only_failed and (sandbox.state == api.READY or sandbox.id in used):
                 continue
             for method in ("StopPodSandbox", "RemovePodSandbox"):
@@ -261,7 +270,9 @@ class CriRuntime:
 
     async def remove_pod(self, pod_uid: str) -> None:
         await self._remove_sandboxes(pod_uid)
-        for container in await self._view.list_containers(pod_uid):  # Containers whose sandbox was removed by hand.
+        for container in await self._runtime_view.list_containers(
+            pod_uid
+        ):  # Containers whose sandbox was removed by hand.
             await self._call_ignoring_missing(
                 "RemoveContainer", api.ContainerId(container_id=container.id), reason="RemoveFailed"
             )
@@ -271,28 +282,28 @@ class CriRuntime:
     async def _call_ignoring_missing(self, method: str, request: Any, *, reason: str) -> None:
         """Call a method without a reply. It is no error if its object is gone."""
         try:
-            await self._client.call(method, request, api.Empty, reason=reason)
+            await self._connected_client.call(method, request, api.Empty, reason=reason)
         except CallFailure as failure:
             if not failure.is_missing:
                 raise
 
     async def ensure_image(self, image: str, policy: str, logins: FindLogins | None = None) -> str:
-        return await images.ensure_image(self._client, image, policy, logins, self._mirrors)
+        return await images.ensure_image(self._connected_client, image, policy, logins, self._mirrors)
 
-    async def image_store(self) -> str:
+    async def image_store_id(self) -> str:
         return f"cri {self._socket}"
 
     async def images(self) -> list[NodeImage]:
-        return await images.list_images(self._client)
+        return await images.list_images(self._connected_client)
 
     async def load_images(self, archive: AsyncIterator[bytes]) -> list[str]:
-        return await image_store.load_images(self._client, archive, self._root)
+        return await image_store.load_images(self._connected_client, archive, self._root)
 
     async def remove_image(self, name: str) -> None:
-        await image_store.remove_image(self._client, name)
+        await image_store.remove_image(self._connected_client, name)
 
     async def unpack_image(self, image_id: str, folder: Path) -> None:
-        await unpacking.unpack_image(self._client, image_id, folder)
+        await unpacking.unpack_image(self._connected_client, image_id, folder)
 
     async def create_container(self, pod_uid: str, config: ContainerConfig) -> str:
         pod, folder = await self.observe(pod_uid), self._root / pod_uid
@@ -303,7 +314,7 @@ class CriRuntime:
         await asyncio.to_thread(files.create_message_file, message)
         profile = config.confinement.seccomp
         has_file = profile not in ("", specification.UNCONFINED)
-        request = specification.container_config(
+        request = specification.build_container_config(
             sandbox,
             config,
             message_file=str(message),
@@ -314,7 +325,7 @@ class CriRuntime:
         )
         if config.user is None and (config.non_root or config.group is not None):
             await self._set_image_user(request, config)
-        created = await self._client.call(
+        created = await self._connected_client.call(
             "CreateContainer",
             api.CreateContainer(pod_sandbox_id=pod.sandbox.id, config=request, sandbox_config=sandbox),
             api.ContainerId,
@@ -329,7 +340,7 @@ class CriRuntime:
 
         Raises ``RuntimeFailure`` if the user violates ``runAsNonRoot``.
         """
-        user = await images.image_user(self._client, config.image_id)
+        user = await images.image_user(self._connected_client, config.image_id)
         if config.non_root:
             check_non_root(user, config.name)
         security = request.linux.security_context
@@ -342,17 +353,17 @@ class CriRuntime:
         """Start a container. If its program cannot be started, it counts as ended, and nothing is raised."""
         try:
             request = api.ContainerId(container_id=container_id)
-            await self._client.call("StartContainer", request, api.Empty, reason="RunContainerError")
+            await self._connected_client.call("StartContainer", request, api.Empty, reason="RunContainerError")
         except CallFailure:
-            if (await self._view.fetch_status(container_id)).state != api.EXITED:
+            if (await self._runtime_view.fetch_status(container_id)).state != api.EXITED:
                 raise
 
     async def stop_container(self, container_id: str) -> None:
         with contextlib.suppress(NoSuchContainer):
-            reply = await self._view.fetch_status_reply(container_id, verbose=True)
+            reply = await self._runtime_view.fetch_status_reply(container_id, verbose=True)
             if reply.status.state != api.RUNNING:
                 return
-            stop_signal, pid = reply.status.annotations[STOP_SIGNAL], parsing.read_pid(reply.info)
+            stop_signal, pid = reply.status.annotations[STOP_SIGNAL], parsing.parse_pid(reply.info)
             if not stop_signal or not await asyncio.to_thread(
                 exec_processes.send_signal, pid, container_id, stop_signal
             ):
@@ -367,7 +378,7 @@ class CriRuntime:
         """Send the stop signal. The call lasts until the container has ended."""
         try:
             request = api.StopContainer(container_id=container_id, timeout=GRACE_SECONDS)
-            await self._client.call("StopContainer", request, api.Empty, reason="KillFailed", seconds=None)
+            await self._connected_client.call("StopContainer", request, api.Empty, reason="KillFailed", seconds=None)
         except CallFailure as failure:
             if not failure.is_missing:
                 log.warning("a container could not be stopped", container=container_id, reason=failure.message)
@@ -381,7 +392,7 @@ class CriRuntime:
         request = api.UpdateContainer(
             container_id=container_id, linux=specification.to_cri_resources(cpu_and_memory_settings(size))
         )
-        await self._client.call("UpdateContainerResources", request, api.Empty, reason="ResizeFailed")
+        await self._connected_client.call("UpdateContainerResources", request, api.Empty, reason="ResizeFailed")
 
     async def resize_pod(self, pod_uid: str, size: ContainerSize) -> None:
         if self._limits_pods:
@@ -389,7 +400,7 @@ class CriRuntime:
 
     async def remove_container(self, container_id: str) -> None:
         with contextlib.suppress(NoSuchContainer):
-            status = await self._view.fetch_status(container_id)
+            status = await self._runtime_view.fetch_status(container_id)
             await self._call_ignoring_missing(
                 "RemoveContainer", api.ContainerId(container_id=container_id), reason="RemoveFailed"
             )
@@ -402,7 +413,7 @@ class CriRuntime:
     async def exec(self, container_id: str, command: list[str], timeout: float) -> ExecResult:
         exec_start = exec_processes.seconds_since_boot()
         request = api.ExecSync(container_id=container_id, cmd=command)
-        call = self._client.call("ExecSync", request, api.ExecSyncReply, reason="ExecFailed", seconds=None)
+        call = self._connected_client.call("ExecSync", request, api.ExecSyncReply, reason="ExecFailed", seconds=None)
         task = asyncio.create_task(call, name=f"cri exec {container_id[:12]}")
         try:
             if not (await asyncio.wait((task,), timeout=timeout))[0]:
@@ -418,26 +429,26 @@ class CriRuntime:
 
     async def _kill_exec_process(self, container_id: str, command: list[str], exec_start: float) -> None:
         with contextlib.suppress(NoSuchContainer):
-            init_pid = parsing.read_pid((await self._view.fetch_status_reply(container_id, verbose=True)).info)
+            init_pid = parsing.parse_pid((await self._runtime_view.fetch_status_reply(container_id, verbose=True)).info)
             await asyncio.to_thread(exec_processes.kill_exec_process, init_pid, container_id, command, exec_start)
 
     async def open_exec(self, container_id: str, command: list[str], *, tty: bool, stdin: bool) -> Session:
         exec_start = exec_processes.seconds_since_boot()
         request = api.Exec(container_id=container_id, cmd=command, tty=tty, stdin=stdin, stdout=True, stderr=not tty)
-        url = (await self._client.call("Exec", request, api.Url, reason="ExecFailed")).url
-        session = await open_session(url, program_streams(tty=tty, stdin=stdin))
+        url = (await self._connected_client.call("Exec", request, api.Url, reason="ExecFailed")).url
+        session = await open_session(url, program_stream_headers(tty=tty, stdin=stdin))
         session.on_abort = lambda: self._kill_exec_process(container_id, command, exec_start)
         return session
 
     async def attach(self, container_id: str, *, stdin: bool) -> Session:
-        annotations = (await self._view.fetch_status(container_id)).annotations
+        annotations = (await self._runtime_view.fetch_status(container_id)).annotations
         tty = bool(annotations[TTY])
         request = api.Attach(container_id=container_id, stdin=stdin, tty=tty, stdout=True, stderr=not tty)
-        url = (await self._client.call("Attach", request, api.Url, reason="AttachFailed")).url
-        session = await open_session(url, program_streams(tty=tty, stdin=stdin))
+        url = (await self._connected_client.call("Attach", request, api.Url, reason="AttachFailed")).url
+        session = await open_session(url, program_stream_headers(tty=tty, stdin=stdin))
 
         async def fetch_exit_code() -> int:
-            return (await self._view.fetch_container(container_id)).exit_code
+            return (await self._runtime_view.fetch_container(container_id)).exit_code
 
         session.get_exit_code, session.keeps_input = fetch_exit_code, not annotations[STDIN_ONCE]
         return session
@@ -445,25 +456,27 @@ class CriRuntime:
     async def network_pid(self, pod_uid: str) -> int | None:
         sandbox = await self._ready_sandbox_id(pod_uid)
         request = api.SandboxId(pod_sandbox_id=sandbox, verbose=True)
-        reply = await self._client.call("PodSandboxStatus", request, api.SandboxStatusReply, reason="EngineFailed")
-        pid = parsing.read_pid(reply.info)
+        reply = await self._connected_client.call(
+            "PodSandboxStatus", request, api.SandboxStatusReply, reason="EngineFailed"
+        )
+        pid = parsing.parse_pid(reply.info)
         return pid if await asyncio.to_thread(exec_processes.is_in_container, pid, sandbox) else None
 
     async def open_localhost(self, pod_uid: str, port: int) -> Session:
         request = api.PortForward(pod_sandbox_id=await self._ready_sandbox_id(pod_uid), port=[port])
-        url = (await self._client.call("PortForward", request, api.Url, reason="PortForwardFailed")).url
-        return await open_session(url, port_streams(port), PORT_PROTOCOL)
+        url = (await self._connected_client.call("PortForward", request, api.Url, reason="PortForwardFailed")).url
+        return await open_session(url, port_stream_headers(port), PORT_PROTOCOL)
 
     async def _ready_sandbox_id(self, pod_uid: str) -> str:
-        for sandbox in await self._view.list_sandboxes(pod_uid):
+        for sandbox in await self._runtime_view.list_sandboxes(pod_uid):
             if sandbox.state == api.READY:
                 return sandbox.id
         raise NoSuchContainer(f"the sandbox of pod {pod_uid}")
 
     async def logs(self, container_id: str, options: LogOptions) -> AsyncIterator[bytes]:
-        container = await self._view.fetch_container(container_id)
+        container = await self._runtime_view.fetch_container(container_id)
         file = self._root / container.pod_uid / specification.log_name(container.name, container.attempt)
-        async for chunk in read_log(file, options, lambda: self._view.is_running(container_id)):
+        async for chunk in read_log(file, options, lambda: self._runtime_view.is_running(container_id)):
             yield chunk
 
     async def disk_bytes(self, container_id: str) -> int:
@@ -477,13 +490,17 @@ class CriRuntime:
         by_pod: dict[str, list[ContainerMetrics]] = {}
         for stats in await self._list_container_stats(api.StatsFilter(label_selector={OWNER_LABEL: self._owner})):
             if stats.HasField("cpu") and stats.attributes.labels[CONTAINER_LABEL]:
-                started = self._view.started_at(stats.attributes.id)
-                by_pod.setdefault(stats.attributes.labels[POD_UID], []).append(parsing.read_stats(stats, started))
+                started = self._runtime_view.started_at(stats.attributes.id)
+                by_pod.setdefault(stats.attributes.labels[POD_UID], []).append(parsing.parse_stats(stats, started))
         return [PodMetrics(uid, tuple(containers)) for uid, containers in by_pod.items()]
 
     async def _list_container_stats(self, stats_filter: api.StatsFilter) -> list[api.Stats]:
         request = api.ListStats(filter=stats_filter)
-        return list((await self._client.call("ListContainerStats", request, api.StatsList, reason="StatsFailed")).stats)
+        return list(
+            (
+                await self._connected_client.call("ListContainerStats", request, api.StatsList, reason="StatsFailed")
+            ).stats
+        )
 
 
 def describe_unready_conditions(status: api.Status) -> str:

@@ -47,7 +47,7 @@ NAMESPACE_MODES = {
 PROPAGATIONS = {"": api.PRIVATE, "rslave": api.HOST_TO_CONTAINER, "rshared": api.BIDIRECTIONAL}
 
 
-def sandbox_config(owner: str, pod: SandboxConfig, folder: str, group: str = "") -> api.SandboxConfig:
+def build_sandbox_config(owner: str, pod: SandboxConfig, folder: str, group: str = "") -> api.SandboxConfig:
     """Build the CRI configuration of a sandbox.
 
     ``folder`` is the directory for the logs of the pod, ``group`` its control group, if it has one.
@@ -86,7 +86,7 @@ def _namespace_options(sharing: PodSharedSettings, *, host_network: bool, target
     )
 
 
-def container_config(
+def build_container_config(
     sandbox: api.SandboxConfig, config: ContainerConfig, *, message_file: str, seccomp_file: str, target: str
 ) -> api.ContainerConfig:
     """Build the CRI configuration of a container.

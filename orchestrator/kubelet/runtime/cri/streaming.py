@@ -97,7 +97,7 @@ class StreamedSession:
         if not self._ended:
             async for _ in self.output():
                 pass
-        return await self.get_exit_code() if self.get_exit_code is not None else exit_status(self._result)
+        return await self.get_exit_code() if self.get_exit_code is not None else parse_exit_status(self._result)
 
     async def close(self) -> None:
         if not self._ended and self.on_abort is not None:
@@ -139,7 +139,7 @@ async def _upgrade_to_spdy(
         raise ConnectionError(f"expected a change to SPDY, found {status!r}")
 
 
-def exit_status(result: bytes) -> int:
+def parse_exit_status(result: bytes) -> int:
     """The exit status in the ``Status`` that ends a session. Raises ``RuntimeFailure`` if the program did not run."""
     try:
         status = orjson.loads(result)
@@ -153,11 +153,11 @@ def exit_status(result: bytes) -> int:
     raise RuntimeFailure("ExecFailed", str(status.get("message")))
 
 
-def program_streams(*, tty: bool, stdin: bool) -> list[dict[str, str]]:
+def program_stream_headers(*, tty: bool, stdin: bool) -> list[dict[str, str]]:
     """The headers of the streams for a program. A terminal has no separate error output."""
     names = ["error", *(["stdin"] if stdin else []), "stdout", *(["resize"] if tty else ["stderr"])]
     return [{"streamtype": name} for name in names]
 
 
-def port_streams(port: int) -> list[dict[str, str]]:
+def port_stream_headers(port: int) -> list[dict[str, str]]:
     return [{"streamtype": name, "port": str(port), "requestid": "0"} for name in ("error", "data")]

@@ -9,7 +9,7 @@ from orchestrator.kubelet.support import RuntimeSupport
 
 GROUPS_POLICY = "securityContext.supplementalGroupsPolicy"
 SUPPORT = RuntimeSupport(
-    served=DOCKER.served,
+    supported=DOCKER.supported,
     refused={
         "hostUsers": "user namespaces are not set up for pods",
         "os": "the node runs Linux",
@@ -23,7 +23,7 @@ SUPPORT = RuntimeSupport(
         "containers.volumeMounts.recursiveReadOnly": "mounts below a read-only mount stay writable",
     },
     unenforced=DOCKER.unenforced,
-    kernel_ports=True,
+    kernel_forwards_ports=True,
 )
 
 

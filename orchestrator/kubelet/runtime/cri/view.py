@@ -97,7 +97,7 @@ class RuntimeView:
             request = api.SandboxId(pod_sandbox_id=listed.id)
             reply = await self._client.call("PodSandboxStatus", request, api.SandboxStatusReply, reason=ENGINE_FAILED)
             self._addresses[listed.id] = parsing.sandbox_addresses(reply.status.network)
-        return parsing.read_sandbox(listed, *self._addresses[listed.id])
+        return parsing.parse_sandbox(listed, *self._addresses[listed.id])
 
     async def _read_container_cached(self, listed: api.Container) -> RuntimeContainer | None:
         """The state of a listed container, from the cache if unchanged; None if it was removed since the listing."""
@@ -129,7 +129,7 @@ class RuntimeView:
         """Ask for the current state of a container. Raises ``NoSuchContainer``."""
         status = await self.fetch_status(container_id)
         message = await self._read_termination_message(status) if status.state == api.EXITED else ""
-        container = self._containers[container_id] = parsing.read_container(status, message)
+        container = self._containers[container_id] = parsing.parse_container(status, message)
         return container
 
     async def refresh(self, identifier: str) -> None:

@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING, Any
 
 from orchestrator.client.nodes.images import NodeImage
 from orchestrator.kubelet.runtime.docker.engine import translate_engine_errors
-from orchestrator.kubelet.runtime.docker.mirrors import Mirrors, full_name, mirror_names
+from orchestrator.kubelet.runtime.docker.mirrors import Mirrors, mirror_names, qualify_image_name
 from orchestrator.kubelet.runtime.docker.pause import PAUSE_IMAGE, build_pause_archive
 from orchestrator.kubelet.runtime.errors import ImageFailure, RuntimeFailure, never_pull_error
 from orchestrator.kubelet.runtime.runtime import FindLogins, Login, Logins
@@ -36,11 +36,11 @@ async def ensure_image(
         raise never_pull_error(image)
     errors: list[str] = []
     notes: tuple[str, ...] = ()
-    for name in (*mirror_names(image, mirrors), full_name(image)):
+    for name in (*mirror_names(image, mirrors), qualify_image_name(image)):
         # A mirror gets only credentials of its own.
         credentials = Logins() if logins is None else await logins(name)
-        notes = credentials.problems
-        for login in credentials.found or (None,):
+        notes = credentials.errors
+        for login in credentials.credentials or (None,):
             try:
                 await _pull_image(docker, name, login)
             except RuntimeFailure as failure:
@@ -68,7 +68,7 @@ async def _tag_with_original_name(docker: aiodocker.Docker, name: str, image: st
 
     An image requested by digest needs no tag, because its id identifies the same content.
     """
-    if name != full_name(image) and "@" not in image:
+    if name != qualify_image_name(image) and "@" not in image:
         path, colon, tag = image.rpartition(":")
         has_tag = colon and "/" not in tag
         with translate_engine_errors("ErrImagePull"):
@@ -126,7 +126,9 @@ async def remove_image(docker: aiodocker.Docker, name: str) -> None:
         await docker.images.delete(name)
 
 
-async def create_from_pause(docker: aiodocker.Docker, spec: dict[str, Any], name: str | None = None) -> DockerContainer:
+async def create_pause_container(
+    docker: aiodocker.Docker, spec: dict[str, Any], name: str | None = None
+) -> DockerContainer:
     """Create a container with the image of sandboxes. The image is made again if it was removed, as by a prune."""
     import aiodocker
 

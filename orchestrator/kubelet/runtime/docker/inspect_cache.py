@@ -22,7 +22,7 @@ class InspectCache:
         self._listening = False
 
     @contextlib.contextmanager
-    def listening(self) -> Iterator[None]:
+    def while_receiving_events(self) -> Iterator[None]:
         """A context manager to hold while the engine's events arrive. At other times nothing is remembered."""
         self._listening = True
         try:

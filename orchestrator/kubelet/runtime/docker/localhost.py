@@ -6,7 +6,7 @@ import os
 from typing import TYPE_CHECKING, Any
 
 from orchestrator.kubelet.runtime.docker.engine import translate_engine_errors
-from orchestrator.kubelet.runtime.docker.images import create_from_pause
+from orchestrator.kubelet.runtime.docker.images import create_pause_container
 from orchestrator.kubelet.runtime.docker.pause import PAUSE_IMAGE
 from orchestrator.kubelet.runtime.docker.session import DockerSession
 from orchestrator.kubelet.runtime.docker.tool import SYSTEM_DIRECTORIES, bind_mount
@@ -38,7 +38,7 @@ async def open_localhost(docker: aiodocker.Docker, sandbox_id: str, port: int) -
         "HostConfig": host,
     }
     with translate_engine_errors("PortForwardFailed"):
-        relay = await create_from_pause(docker, spec)
+        relay = await create_pause_container(docker, spec)
         try:
             stream = relay.attach(stdin=True, stdout=True)
             await stream._init()

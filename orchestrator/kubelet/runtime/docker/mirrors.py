@@ -11,7 +11,7 @@ Mirrors = Mapping[str, Sequence[str]]
 """The hosts of mirrors, each perhaps with a path, by the host of the registry. ``*`` stands for all others."""
 
 
-def full_name(image: str) -> str:
+def qualify_image_name(image: str) -> str:
     """The name with its registry: ``nginx`` is ``docker.io/library/nginx``."""
     first, slash, rest = image.partition("/")
     if slash and first in HUB_NAMES:
@@ -22,5 +22,5 @@ def full_name(image: str) -> str:
 
 
 def mirror_names(image: str, mirrors: Mirrors) -> list[str]:
-    registry, _, path = full_name(image).partition("/")
+    registry, _, path = qualify_image_name(image).partition("/")
     return [f"{mirror}/{path}" for mirror in mirrors.get(registry, mirrors.get("*", ()))]

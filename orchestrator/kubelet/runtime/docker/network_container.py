@@ -16,7 +16,7 @@ from typing import TYPE_CHECKING, Any
 
 from actors.log import Log
 from orchestrator.kubelet.runtime.docker.engine import DockerEngine, disconnect, translate_engine_errors
-from orchestrator.kubelet.runtime.docker.images import create_from_pause
+from orchestrator.kubelet.runtime.docker.images import create_pause_container
 from orchestrator.kubelet.runtime.docker.pause import PAUSE_IMAGE
 from orchestrator.kubelet.runtime.docker.pod_network import DockerNetwork, ensure_network
 from orchestrator.kubelet.runtime.docker.specification import OWNER_LABEL
@@ -114,7 +114,7 @@ class NetworkContainer:
         await self._remove_container(docker)
         await ensure_network(docker, self._network)
         spec = network_container_spec(self._owner, self._network, self._services, self._path)
-        container = await create_from_pause(docker, spec, self._name)
+        container = await create_pause_container(docker, spec, self._name)
         async with self._engine.joining_network():
             await container.start()
         return container

@@ -21,7 +21,7 @@ InspectResult = dict[str, Any]
 """The engine's reply to an inspect request."""
 
 
-def read_machine(info: Mapping[str, Any], storage_bytes: int) -> MachineInfo:
+def parse_machine_info(info: Mapping[str, Any], storage_bytes: int) -> MachineInfo:
     """Parse ``info``, the engine's reply to ``docker info``."""
     architecture = str(info["Architecture"])
     return MachineInfo(
@@ -50,7 +50,7 @@ def network_names(settings: InspectResult | None) -> list[str]:
     return list((settings or {}).get("Networks") or ())
 
 
-def read_sandbox(inspected: InspectResult) -> Sandbox:
+def parse_sandbox(inspected: InspectResult) -> Sandbox:
     """Parse a sandbox from the engine's inspect reply.
 
     A sandbox without a network is not ready: its removal was interrupted, or a user disconnected it.
@@ -76,7 +76,7 @@ def _read_address(settings: InspectResult, field: str = "IPAddress") -> str:
     return next((str(network[field]) for network in networks.values() if network.get(field)), "")
 
 
-def read_container(inspected: InspectResult, message: str) -> RuntimeContainer:
+def parse_container(inspected: InspectResult, message: str) -> RuntimeContainer:
     """Parse a container from the engine's inspect reply. ``message`` is the termination message, if there is one."""
     labels, state = inspected["Config"]["Labels"], inspected["State"]
     phase, code, reason = _read_state(state)
@@ -110,7 +110,7 @@ def _read_state(state: InspectResult) -> tuple[RunState, int, str]:
     return RunState.EXITED, code, "OOMKilled" if state.get("OOMKilled") else ""
 
 
-def read_stats(name: str, stats: InspectResult | None, started_at: float) -> ContainerMetrics | None:
+def parse_stats(name: str, stats: InspectResult | None, started_at: float) -> ContainerMetrics | None:
     """Parse a container's CPU and memory usage; None if the container is gone.
 
     The engine reports zeros for a container that has ended, and nothing for one that was removed.

@@ -16,7 +16,7 @@ from actors.log import Log
 from orchestrator.kubelet.runtime.docker.engine import DockerEngine, disconnect, translate_engine_errors
 from orchestrator.kubelet.runtime.errors import RuntimeFailure
 from orchestrator.kubelet.runtime.process.bridge import IFA_F_NODAD
-from orchestrator.kubelet.runtime.process.firewall import allow_clients, allow_egress, remove_egress
+from orchestrator.kubelet.runtime.process.firewall import allow_egress, allow_service_clients, remove_egress
 
 if TYPE_CHECKING:
     import aiodocker
@@ -99,7 +99,7 @@ async def open_network(
                 await _create_network(docker, network)
     finally:
         await disconnect(docker)
-    error = await asyncio.to_thread(allow_clients, network.bridge, str(network.range))
+    error = await asyncio.to_thread(allow_service_clients, network.bridge, str(network.range))
     if error:
         log.warning("other machines do not reach the Services", network=str(network.range), reason=error)
     if network.ipv6 is not None:  # Older engines do not add the egress rules for IPv6.

@@ -9,7 +9,7 @@ from pathlib import Path
 
 import msgspec
 
-from orchestrator.kubelet.runtime.process.bridge import resolver_text
+from orchestrator.kubelet.runtime.process.bridge import format_resolv_conf
 from orchestrator.kubelet.runtime.runtime import ContainerConfig, Mount, SandboxConfig
 
 FILE = "resolv.conf"
@@ -19,7 +19,7 @@ TARGET = "/etc/resolv.conf"
 def write_resolv_conf(folder: Path, config: SandboxConfig) -> None:
     """Write the file for the containers of a pod. ``folder`` is removed with the pod."""
     folder.mkdir(parents=True, exist_ok=True)
-    (folder / FILE).write_text(resolver_text(config))
+    (folder / FILE).write_text(format_resolv_conf(config))
 
 
 def add_resolv_conf_mount(config: ContainerConfig, folder: Path) -> ContainerConfig:

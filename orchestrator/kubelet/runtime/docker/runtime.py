@@ -123,7 +123,7 @@ class DockerRuntime:
         self._inspect_cache = InspectCache()
 
     @property
-    def _docker(self) -> aiodocker.Docker:
+    def _docker_client(self) -> aiodocker.Docker:
         if self.problem:
             raise RuntimeFailure("EngineFailed", self.problem)
         return self._ensure_connected()
@@ -135,7 +135,7 @@ class DockerRuntime:
 
     async def start(self, notify: Notify) -> None:
         self._notify = notify
-        await images.ensure_pause_image(self._docker)
+        await images.ensure_pause_image(self._docker_client)
         await self._remove_unstarted_containers()
         if not self._tasks:
             self._tasks.append(asyncio.create_task(self._follow_events(), name="docker events"))
@@ -186,9 +186,9 @@ class DockerRuntime:
         filters = json.dumps({"type": ["container"], "label": [f"{OWNER_LABEL}={self._owner}"]})
         with translate_engine_errors("EngineFailed"):
             # aiodocker does not close the response itself.
-            query = self._docker._query("events", params={"filters": filters}, timeout=None)
+            query = self._docker_client._query("events", params={"filters": filters}, timeout=None)
             async with query as response, contextlib.aclosing(ResponseCloser(response)):
-                with self._inspect_cache.listening():
+                with self._inspect_cache.while_receiving_events():
                     async for line in response.content:
                         self._handle_engine_event(json.loads(line))
 
@@ -223,12 +223,12 @@ class DockerRuntime:
 
     async def _fetch_machine_info(self) -> MachineInfo:
         with translate_engine_errors("EngineFailed"):
-            info = await self._docker.system.info()
+            info = await self._docker_client.system.info()
         self._is_podman = "BuildahVersion" in info
         has_local_cgroups = self._engine.address.socket is not None and info.get("CgroupDriver") == "cgroupfs"
         self._limits_pods = has_local_cgroups and await asyncio.to_thread(pod_cgroup.is_available)
         self.support = SUPPORT_WITH_POD_LIMITS if self._limits_pods else SUPPORT
-        return parsing.read_machine(info, (await asyncio.to_thread(shutil.disk_usage, "/")).total)
+        return parsing.parse_machine_info(info, (await asyncio.to_thread(shutil.disk_usage, "/")).total)
 
     async def pods(self) -> list[RuntimePod]:
         grouped: dict[str, list[parsing.InspectResult]] = {}
@@ -244,7 +244,7 @@ class DockerRuntime:
         """The engine's details of our containers, oldest first."""
         label_filters = [f"{OWNER_LABEL}={self._owner}", *([label] if label else [])]
         with translate_engine_errors("EngineFailed"):
-            listed = await self._docker.containers.list(all=True, filters=json.dumps({"label": label_filters}))
+            listed = await self._docker_client.containers.list(all=True, filters=json.dumps({"label": label_filters}))
         summaries = {container.id: (container["State"], container["NetworkSettings"]) for container in listed}
         results = await asyncio.gather(
             *(self._inspect_cache.get_or_inspect(*entry, self._inspect_if_present) for entry in summaries.items())
@@ -266,9 +266,9 @@ class DockerRuntime:
         containers: list[RuntimeContainer] = []
         for inspected in inspect_results:
             if parsing.is_sandbox(inspected["Config"]["Labels"]):
-                sandbox = parsing.read_sandbox(inspected)
+                sandbox = parsing.parse_sandbox(inspected)
             else:
-                containers.append(parsing.read_container(inspected, await self._termination_message(inspected)))
+                containers.append(parsing.parse_container(inspected, await self._termination_message(inspected)))
         return RuntimePod(labels[POD_UID], labels[POD_NAMESPACE], labels[POD_NAME], sandbox, tuple(containers))
 
     async def _termination_message(self, inspected: parsing.InspectResult) -> str:
@@ -293,9 +293,9 @@ class DockerRuntime:
         size = config.sharing.size if self._limits_pods else None
         if size is not None:
             await asyncio.to_thread(pod_cgroup.create_cgroup, config.pod_uid, size)
-        spec = specification.sandbox_spec(self._owner, config, self._network, grouped=size is not None)
+        spec = specification.build_sandbox_spec(self._owner, config, self._network, grouped=size is not None)
         with translate_engine_errors("SandboxFailed"):
-            created = await images.create_from_pause(self._docker, spec, name)
+            created = await images.create_pause_container(self._docker_client, spec, name)
             try:
                 async with self._engine.joining_network():
                     await created.start()
@@ -304,7 +304,7 @@ class DockerRuntime:
                     await created.delete(force=True)
                 raise
             self._configs[config.pod_uid] = config
-            sandbox = parsing.read_sandbox(await created.show())
+            sandbox = parsing.parse_sandbox(await created.show())
         if size is not None and not await asyncio.to_thread(pod_cgroup.contains_container, config.pod_uid, sandbox.id):
             # The daemon runs in a container of the engine, and sees other control groups.
             self._limits_pods, self.support = False, SUPPORT
@@ -322,7 +322,7 @@ class DockerRuntime:
     async def _remove_sandbox_or_container(self, inspected: parsing.InspectResult) -> None:
         if parsing.is_sandbox(inspected["Config"]["Labels"]):
             await self._engine.remove_sandbox(
-                self._docker, inspected["Id"], parsing.network_names(inspected["NetworkSettings"])
+                self._docker_client, inspected["Id"], parsing.network_names(inspected["NetworkSettings"])
             )
         else:
             await self._delete_container(inspected["Id"])
@@ -333,7 +333,7 @@ class DockerRuntime:
         return pid if is_local_container_process(inspected["Id"], pid) else None
 
     async def open_localhost(self, pod_uid: str, port: int) -> Session:
-        return await open_localhost(self._docker, (await self._inspect_sandbox(pod_uid))["Id"], port)
+        return await open_localhost(self._docker_client, (await self._inspect_sandbox(pod_uid))["Id"], port)
 
     async def _inspect_sandbox(self, pod_uid: str) -> parsing.InspectResult:
         for inspected in reversed(await self._inspect_containers(f"{POD_UID}={pod_uid}")):
@@ -352,7 +352,7 @@ class DockerRuntime:
 
     async def remove_tree(self, folder: Path) -> None:
         """Delete a directory with the files that containers created in it. Raises ``RuntimeFailure``."""
-        await remove_tree(self._docker, folder)
+        await remove_tree(self._docker_client, folder)
 
     async def regroup(self, folder: Path, group: int, read_only: bool) -> None:
         """Apply ``fsGroup`` through the engine if the daemon is not root.
@@ -361,17 +361,17 @@ class DockerRuntime:
         """
         if os.geteuid() != 0:
             try:
-                await apply_fs_group(self._docker, folder, group, read_only=read_only)
+                await apply_fs_group(self._docker_client, folder, group, read_only=read_only)
             except RuntimeFailure as failure:
                 log.warning("a volume did not get its fsGroup", folder=str(folder), reason=failure.message)
 
     async def _delete_container(self, container_id: str) -> None:
         self._messages.pop(container_id, None)
         with translate_engine_errors("RemoveFailed", ignore_missing=True):
-            await self._docker.containers.container(container_id).delete(force=True, v=True)
+            await self._docker_client.containers.container(container_id).delete(force=True, v=True)
 
     async def ensure_image(self, image: str, policy: str, logins: FindLogins | None = None) -> str:
-        return await images.ensure_image(self._docker, image, policy, logins, self._mirrors)
+        return await images.ensure_image(self._docker_client, image, policy, logins, self._mirrors)
 
     async def create_container(self, pod_uid: str, config: ContainerConfig) -> str:
         pod = await self.observe(pod_uid)
@@ -382,19 +382,19 @@ class DockerRuntime:
         config = await asyncio.to_thread(add_resolv_conf_mount, config, self._root / pod_uid)
         names = SandboxConfig(pod_uid, pod.namespace, pod.name, pod.sandbox.attempt)
         target = next((container.id for container in reversed(pod.containers) if container.name == config.target), "")
-        config, user = await self._image_users.resolve_groups(self._docker, config)
+        config, user = await self._image_users.resolve_groups(self._docker_client, config)
         await self._check_apparmor(config.confinement.apparmor)
         grouped = self._limits_pods and config.sharing.size is not None
         joined = specification.JoinedNamespaces(
             pod.sandbox.id, target, pod_cgroup.cgroup_path(pod_uid) if grouped else ""
         )
-        spec = specification.container_spec(self._owner, names, config, joined, str(file), image_user=user)
+        spec = specification.build_container_spec(self._owner, names, config, joined, str(file), image_user=user)
         if self._is_podman:  # Docker shares the host name together with the network.
             spec["HostConfig"]["UTSMode"] = f"container:{pod.sandbox.id}"
-        spec["HostConfig"] = await self._privileges.restrict_host_config(self._docker, spec["HostConfig"])
+        spec["HostConfig"] = await self._privileges.restrict_host_config(self._docker_client, spec["HostConfig"])
         name = specification.engine_container_name(config.name, names, config.attempt)
         with translate_engine_errors("CreateContainerError"):
-            created = await self._docker.containers.create(spec, name=name)
+            created = await self._docker_client.containers.create(spec, name=name)
         return str(created.id)
 
     async def _check_apparmor(self, profile: str) -> None:
@@ -402,7 +402,7 @@ class DockerRuntime:
         if profile in ("", UNCONFINED):
             return
         with translate_engine_errors("CreateContainerError"):
-            options = (await self._docker.system.info()).get("SecurityOptions") or ()
+            options = (await self._docker_client.system.info()).get("SecurityOptions") or ()
         if not any("apparmor" in option for option in options):
             text = f"cannot enforce the AppArmor profile {profile!r}: AppArmor is not enabled on the node"
             raise RuntimeFailure("CreateContainerError", text)
@@ -411,7 +411,7 @@ class DockerRuntime:
         """Start a container. If its program cannot be started, it counts as ended, and nothing is raised."""
         try:
             with translate_engine_errors("RunContainerError"):
-                await self._docker.containers.container(container_id).start()
+                await self._docker_client.containers.container(container_id).start()
         except RuntimeFailure:
             inspected = await self._inspect_container(container_id)
             if not inspected["State"].get("ExitCode"):
@@ -428,11 +428,11 @@ class DockerRuntime:
 
     async def _send_signal(self, container_id: str, name: str) -> None:
         with translate_engine_errors("KillFailed", ignore_missing=True):
-            await self._docker.containers.container(container_id).kill(signal=name)
+            await self._docker_client.containers.container(container_id).kill(signal=name)
 
     async def resize_container(self, container_id: str, size: ContainerSize) -> None:
         with translate_engine_errors("ResizeFailed"):
-            await self._docker._query_json(
+            await self._docker_client._query_json(
                 f"containers/{container_id}/update", "POST", data=cpu_and_memory_settings(size)
             )
 
@@ -448,7 +448,7 @@ class DockerRuntime:
 
         with translate_engine_errors("EngineFailed"):
             try:
-                inspected: parsing.InspectResult = await self._docker.containers.container(container_id).show()
+                inspected: parsing.InspectResult = await self._docker_client.containers.container(container_id).show()
             except aiodocker.DockerError as error:
                 if error.status == 404:
                     raise NoSuchContainer(container_id) from error
@@ -460,20 +460,22 @@ class DockerRuntime:
         return await collect_exec_result(session, command, timeout)
 
     async def open_exec(self, container_id: str, command: list[str], *, tty: bool, stdin: bool) -> Session:
-        return await open_exec(self._docker, container_id, command, tty=tty, stdin=stdin)
+        return await open_exec(self._docker_client, container_id, command, tty=tty, stdin=stdin)
 
     async def attach(self, container_id: str, *, stdin: bool) -> Session:
         async def fetch_exit_code() -> int:
             return int((await self._inspect_container(container_id))["State"].get("ExitCode") or 0)
 
-        return await open_attach(self._docker, container_id, fetch_exit_code, stdin=stdin)
+        return await open_attach(self._docker_client, container_id, fetch_exit_code, stdin=stdin)
 
     def logs(self, container_id: str, options: LogOptions) -> AsyncIterator[bytes]:
-        return read_log(self._docker, container_id, options)
+        return read_log(self._docker_client, container_id, options)
 
     async def disk_bytes(self, container_id: str) -> int:
         with translate_engine_errors("StatsFailed"):
-            inspected = await self._docker._query_json(f"containers/{container_id}/json", params={"size": "true"})
+            inspected = await self._docker_client._query_json(
+                f"containers/{container_id}/json", params={"size": "true"}
+            )
         return int(inspected.get("SizeRw") or 0)
 
     async def collect_stats(self) -> list[PodMetrics]:
@@ -487,20 +489,20 @@ class DockerRuntime:
         return [PodMetrics(uid, tuple(containers)) for uid, containers in by_pod.items()]
 
     async def unpack_image(self, image_id: str, folder: Path) -> None:
-        await unpack_image(self._docker, image_id, folder)
+        await unpack_image(self._docker_client, image_id, folder)
 
-    async def image_store(self) -> str:
+    async def image_store_id(self) -> str:
         with translate_engine_errors("EngineFailed"):
-            return f"docker {(await self._docker.system.info())['ID']}"
+            return f"docker {(await self._docker_client.system.info())['ID']}"
 
     async def images(self) -> list[NodeImage]:
-        return await images.list_images(self._docker)
+        return await images.list_images(self._docker_client)
 
     async def load_images(self, archive: AsyncIterator[bytes]) -> list[str]:
-        return await images.load_images(self._docker, archive)
+        return await images.load_images(self._docker_client, archive)
 
     async def remove_image(self, name: str) -> None:
-        await images.remove_image(self._docker, name)
+        await images.remove_image(self._docker_client, name)
 
     async def machine_usage(self) -> MachineUsage | None:
         """The usage of this machine; None if the engine is reached over the network and so runs on another machine."""
@@ -511,6 +513,6 @@ class DockerRuntime:
             with contextlib.suppress(RuntimeFailure), translate_engine_errors("StatsFailed"):
                 path = f"containers/{container.id}/stats"
                 params = {"stream": "false", "one-shot": "true"}
-                stats = await self._docker._query_json(path, params=params)
-                return parsing.read_stats(container.name, stats, container.started_at)
+                stats = await self._docker_client._query_json(path, params=params)
+                return parsing.parse_stats(container.name, stats, container.started_at)
         return None

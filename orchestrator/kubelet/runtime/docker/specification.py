@@ -42,7 +42,7 @@ def identity_labels(owner: str, pod: SandboxConfig, attempt: int) -> dict[str, s
     }
 
 
-def sandbox_spec(owner: str, pod: SandboxConfig, network: str = "", *, grouped: bool = False) -> EngineSpec:
+def build_sandbox_spec(owner: str, pod: SandboxConfig, network: str = "", *, grouped: bool = False) -> EngineSpec:
     """The request that creates a sandbox container.
 
     An empty ``network`` selects Docker's default network. ``grouped`` says that the pod has its own control group.
@@ -95,7 +95,7 @@ class JoinedNamespaces(NamedTuple):
     """The control group of the pod, if it has one."""
 
 
-def container_spec(
+def build_container_spec(
     owner: str,
     pod: SandboxConfig,
     config: ContainerConfig,

@@ -7,7 +7,7 @@ import msgspec
 from orchestrator.kubelet.support import RuntimeSupport
 
 SUPPORT = RuntimeSupport(
-    served=(
+    supported=(
         *("dnsConfig", "dnsPolicy", "hostAliases", "hostIPC", "hostNetwork", "hostPID", "hostname", "hostnameOverride"),
         *("imagePullSecrets", "runtimeClassName", "setHostnameAsFQDN", "shareProcessNamespace", "subdomain"),
         *("securityContext.appArmorProfile", "securityContext.runAsGroup", "securityContext.runAsUser"),

@@ -14,7 +14,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 from orchestrator.kubelet.runtime.docker.engine import translate_engine_errors
-from orchestrator.kubelet.runtime.docker.images import create_from_pause
+from orchestrator.kubelet.runtime.docker.images import create_pause_container
 from orchestrator.kubelet.runtime.docker.pause import PAUSE_IMAGE
 from orchestrator.kubelet.runtime.errors import RuntimeFailure
 from orchestrator.kubelet.runtime.runtime import ExecResult
@@ -59,7 +59,7 @@ async def run_tool(
     spec["NetworkDisabled"] = True
     with translate_engine_errors("ToolFailed"):
         async with asyncio.timeout(TOOL_SECONDS):
-            container = await create_from_pause(docker, spec)
+            container = await create_pause_container(docker, spec)
             try:
                 await container.start()
                 code = int((await container.wait())["StatusCode"])

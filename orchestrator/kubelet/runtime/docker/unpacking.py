@@ -8,7 +8,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 from orchestrator.kubelet.runtime.docker.engine import translate_engine_errors
-from orchestrator.kubelet.runtime.docker.images import create_from_pause
+from orchestrator.kubelet.runtime.docker.images import create_pause_container
 from orchestrator.kubelet.runtime.docker.pause import PAUSE_IMAGE
 
 if TYPE_CHECKING:
@@ -29,7 +29,7 @@ async def unpack_image(docker: aiodocker.Docker, image: str, folder: Path) -> No
         source = await docker.containers.create({"Image": image, "Cmd": NEVER_RUN})
         try:
             host: dict[str, Any] = {"Binds": [f"{folder}:{TARGET}"], "NetworkMode": "none"}
-            target = await create_from_pause(docker, {"Image": PAUSE_IMAGE, "Cmd": NEVER_RUN, "HostConfig": host})
+            target = await create_pause_container(docker, {"Image": PAUSE_IMAGE, "Cmd": NEVER_RUN, "HostConfig": host})
             try:
                 async with docker._query(f"containers/{source.id}/export", timeout=None) as exported:
                     chunks = exported.content.iter_chunked(CHUNK_BYTES)

@@ -95,7 +95,7 @@ class BridgeNetwork:
         self._thread.shutdown(wait=False)
 
     def wrap_command(self, config: SandboxConfig, folder: Path, command: list[str]) -> list[str]:
-        (folder / "resolv.conf").write_text(resolver_text(config))
+        (folder / "resolv.conf").write_text(format_resolv_conf(config))
         own_namespaces = [] if config.host_network else ["--net", "--uts"]
         unshare = ["unshare", *own_namespaces, "--mount", "--propagation", "slave", "--"]
         hostname = "" if config.host_network else config.kernel_hostname
@@ -219,7 +219,7 @@ def _routed_networks(netlink: IPRoute) -> list[ipaddress.IPv4Network]:
     return networks
 
 
-def resolver_text(config: SandboxConfig) -> str:
+def format_resolv_conf(config: SandboxConfig) -> str:
     """The contents of the pod's resolv.conf. Empty: it uses that of the machine."""
     if not config.dns_servers:
         return ""

@@ -39,7 +39,7 @@ def allow_egress(bridge: str, network: str) -> str:
     return ""
 
 
-def allow_clients(bridge: str, network: str) -> str:
+def allow_service_clients(bridge: str, network: str) -> str:
     """Let the clients of Services on other machines reach the pods. Returns the error, or "" on success."""
     program, _ = _program_and_family(network)
     try:
@@ -88,7 +88,7 @@ def _program_and_family(network: str) -> tuple[str, str]:
     return ("ip6tables", "ip6") if ":" in network else ("iptables", "ip")
 
 
-def trust_machines(bridge: str, network: str, others: Sequence[str], machines: Sequence[str]) -> str:
+def allow_cluster_machines(bridge: str, network: str, others: Sequence[str], machines: Sequence[str]) -> str:
     """Let other machines of the cluster, and the ranges ``others`` behind them, reach the pods. Traffic from pods to
     ``others`` is not masqueraded. Traffic to the machines still is, because they may have no route back.
 
@@ -100,7 +100,7 @@ def trust_machines(bridge: str, network: str, others: Sequence[str], machines: S
             _run_nft(f"flush chain {family} {bridge} out\n{nftables_ruleset(bridge, network, others)}")
             return ""
         if not others:
-            distrust_machines(bridge, network)
+            disallow_cluster_machines(bridge, network)
             return ""
         chain = bridge.upper()
         inward = "".join(f"-A {chain} -s {source} -j ACCEPT\n" for source in (*others, *machines))
@@ -120,7 +120,8 @@ def trust_machines(bridge: str, network: str, others: Sequence[str], machines: S
 
 
 def _jump_rules(bridge: str, network: str) -> list[tuple[str, list[str], list[str]]]:
-    """The rules that jump to the chains of ``trust_machines``, for packets to pods and for traffic to masquerade.
+    """The rules that jump to the chains of ``allow_cluster_machines``, for packets to pods and for traffic to
+    masquerade.
 
     Each rule goes into the first of its listed chains that exists. Docker evaluates ``DOCKER-USER`` before its own
     rules.
@@ -132,8 +133,8 @@ def _jump_rules(bridge: str, network: str) -> list[tuple[str, list[str], list[st
     ]
 
 
-def distrust_machines(bridge: str, network: str) -> None:
-    """Remove the chains of ``trust_machines``, if they exist."""
+def disallow_cluster_machines(bridge: str, network: str) -> None:
+    """Remove the chains of ``allow_cluster_machines``, if they exist."""
     program, _ = _program_and_family(network)
     for table, parents, rule in _jump_rules(bridge, network):
         if any(_run_iptables("-t", table, "-D", parent, *rule, program=program) for parent in parents):
@@ -148,7 +149,7 @@ def remove_egress(bridge: str, network: str) -> None:
         if shutil.which(program):
             for table, chain, rule in egress_rules(bridge, network):
                 _run_iptables("-t", table, "-D", chain, *rule, program=program)
-            distrust_machines(bridge, network)
+            disallow_cluster_machines(bridge, network)
         elif shutil.which("nft"):
             _run_nft(f"add table {family} {bridge}\ndelete table {family} {bridge}\n")
     except (OSError, subprocess.SubprocessError):

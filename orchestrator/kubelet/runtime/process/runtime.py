@@ -262,7 +262,7 @@ class ProcessRuntime:
         self._pods.pop(pod_uid, None)
         self._addresses.release(pod.sandbox.ip)
 
-    def explain_images(self) -> KnownImages:
+    def explain_image_handling(self) -> KnownImages:
         note = (
             "process nodes run programs of this machine in place of images; the setting images says which program an "
             "image name stands for"

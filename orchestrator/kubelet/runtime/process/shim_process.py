@@ -86,7 +86,7 @@ def session_pids(pid: int) -> list[int]:
     return pids
 
 
-def last_lines(log: LogWriter) -> bytes:
+def read_log_tail(log: LogWriter) -> bytes:
     """The end of a log without timestamps, for FallbackToLogsOnError: at most 80 lines and 2 KB."""
     with open(log.path, "rb") as file:
         file.seek(max(0, log.size - 8 * MAX_LINE))
@@ -321,7 +321,7 @@ class ShimProcess:
             except OSError:
                 pass
         if not text and self.code and self.spec.get("message_from_log") and self.log is not None:
-            text = last_lines(self.log)
+            text = read_log_tail(self.log)
         return text.decode(errors="replace")
 
     def report_exit(self) -> None:

@@ -11,7 +11,7 @@ SHARED_FILES = "containers are processes that see the files of the machine"
 NO_PROFILES = "security profiles are not applied to processes"
 
 SUPPORT = RuntimeSupport(
-    served=(
+    supported=(
         *("dnsConfig", "dnsPolicy", "hostAliases", "hostNetwork", "hostname", "hostnameOverride"),
         *("setHostnameAsFQDN", "subdomain"),
         # Processes always see the IPC objects and processes of the machine, and no image is pulled.
@@ -64,7 +64,7 @@ NO_NETWORK = "it needs a network namespace, for which Podium must run as root"
 
 SUPPORT_WITHOUT_NETWORK = msgspec.structs.replace(
     SUPPORT,
-    served=tuple(path for path in SUPPORT.served if path not in ("dnsConfig", "hostAliases")),
+    supported=tuple(path for path in SUPPORT.supported if path not in ("dnsConfig", "hostAliases")),
     refused={**SUPPORT.refused, "dnsConfig": NO_NETWORK, "hostAliases": NO_NETWORK},
 )
 """The fields that are supported for pods that share the network and the files of the machine."""

@@ -15,7 +15,7 @@ from orchestrator.client.kinds import NAMESPACES, NETWORKPOLICIES, PODS
 from orchestrator.client.messages import Enqueue
 from orchestrator.client.nodes.isolation import IsolatePod
 from orchestrator.client.recorder import WARNING, EventRecorder, build_involved_object
-from orchestrator.client.subscription import KeysUnlessIdle
+from orchestrator.client.subscription import IdleFilteredKeys
 from orchestrator.client.view import View
 from orchestrator.network.proxy.errors import RulesError
 
@@ -117,7 +117,7 @@ class NetworkPolicyEnforcer(Actor):
 
         if not self._watching:
             for kind, keys in ((PODS, _pod_change_keys), (NAMESPACES, _namespace_change_keys)):
-                await self._informers.subscribe(kind, self.context.ref, KeysUnlessIdle(self._has_no_policies, keys))
+                await self._informers.subscribe(kind, self.context.ref, IdleFilteredKeys(self._has_no_policies, keys))
             self._watching = True
         running = self._list_running_pods(await self._informers.synced(PODS))
         namespaces = {view.name: view.labels for view in (await self._informers.synced(NAMESPACES)).list()}

@@ -7,8 +7,8 @@ from typing import Any
 import pytest
 
 from orchestrator.apiserver.admission.pod_security.evaluation import (
-    checks_of,
     find_violations,
+    list_checks,
     warn_of_existing_violations,
 )
 from orchestrator.apiserver.admission.pod_security.policy import Level, Standard
@@ -26,7 +26,7 @@ def container(name: str = "a", **security: Any) -> dict[str, Any]:
     return {"name": name, "image": "i", "securityContext": security}
 
 
-def found(standard: Standard, spec: dict[str, Any], **annotations: str) -> list[str]:
+def violation_texts(standard: Standard, spec: dict[str, Any], **annotations: str) -> list[str]:
     metadata = {"annotations": {key.replace("__", "."): value for key, value in annotations.items()}}
     return [str(violation) for violation in find_violations(standard, metadata, {"containers": [container()], **spec})]
 
@@ -96,7 +96,7 @@ BASELINE_CASES: dict[str, tuple[dict[str, Any], str]] = {
 
 @pytest.mark.parametrize(("spec", "text"), BASELINE_CASES.values(), ids=BASELINE_CASES)
 def test_the_baseline_level_refuses(spec: dict[str, Any], text: str) -> None:
-    assert found(BASELINE, spec) == [text]
+    assert violation_texts(BASELINE, spec) == [text]
 
 
 RESTRICTED_CASES: dict[str, tuple[dict[str, Any], str]] = {
@@ -128,18 +128,18 @@ RESTRICTED_CASES: dict[str, tuple[dict[str, Any], str]] = {
 
 @pytest.mark.parametrize(("security", "text"), RESTRICTED_CASES.values(), ids=RESTRICTED_CASES)
 def test_the_restricted_level_refuses(security: dict[str, Any], text: str) -> None:
-    assert found(RESTRICTED, {"containers": [container(**SAFE | security)]}) == [text]
+    assert violation_texts(RESTRICTED, {"containers": [container(**SAFE | security)]}) == [text]
 
 
 def test_the_restricted_level_knows_the_allowed_volumes() -> None:
     volumes = [{"name": "a", "nfs": {}}, {"name": "b", "hostPath": {}}, {"name": "c", "image": {}}, {"name": "d"}]
-    assert found(RESTRICTED, {"containers": [container(**SAFE)], "volumes": volumes}) == [
+    assert violation_texts(RESTRICTED, {"containers": [container(**SAFE)], "volumes": volumes}) == [
         'restricted volume types (volumes "a", "b" use restricted volume types "hostPath", "nfs")'
     ]
 
 
 def test_a_safe_pod_meets_the_restricted_level() -> None:
-    assert not found(RESTRICTED, {"containers": [container(**SAFE)]})
+    assert not violation_texts(RESTRICTED, {"containers": [container(**SAFE)]})
 
 
 @pytest.mark.parametrize(
@@ -154,19 +154,19 @@ def test_a_safe_pod_meets_the_restricted_level() -> None:
     ],
 )
 def test_what_a_release_allowed_is_refused_by_the_one_before(last: int, level: Level, spec: dict[str, Any]) -> None:
-    assert found(Standard(level, last), spec)
-    assert not found(Standard(level, last + 1), spec)
-    assert not found(Standard(level), spec)
+    assert violation_texts(Standard(level, last), spec)
+    assert not violation_texts(Standard(level, last + 1), spec)
+    assert not violation_texts(Standard(level), spec)
 
 
 def test_a_version_of_the_future_is_the_newest_known_one() -> None:
-    assert checks_of(Standard(Level.RESTRICTED, 99)) == checks_of(RESTRICTED)
+    assert list_checks(Standard(Level.RESTRICTED, 99)) == list_checks(RESTRICTED)
 
 
 def test_old_releases_looked_at_annotations() -> None:
     metadata = {"annotations": {"seccomp.security.alpha.kubernetes.io/pod": "unconfined"}}
     spec = {"containers": [container()]}
-    assert [str(one) for one in find_violations(Standard(Level.BASELINE, 18), metadata, spec)] == [
+    assert [str(violation) for violation in find_violations(Standard(Level.BASELINE, 18), metadata, spec)] == [
         'seccompProfile (forbidden annotation seccomp.security.alpha.kubernetes.io/pod="unconfined")'
     ]
     assert not find_violations(BASELINE, metadata, spec)
@@ -175,7 +175,7 @@ def test_old_releases_looked_at_annotations() -> None:
 def test_an_annotation_of_app_armor_still_counts() -> None:
     key = "container.apparmor.security.beta.kubernetes.io/a"
     metadata = {"annotations": {key: "unconfined"}}
-    assert [str(one) for one in find_violations(BASELINE, metadata, {"containers": [container()]})] == [
+    assert [str(violation) for violation in find_violations(BASELINE, metadata, {"containers": [container()]})] == [
         f'forbidden AppArmor profile (annotation must not set AppArmor profile type to "{key}="unconfined"")'
     ]
 

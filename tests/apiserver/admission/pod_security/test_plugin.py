@@ -15,25 +15,25 @@ PRIVILEGED = [{"name": "c", "image": "nginx", "securityContext": {"privileged": 
 DETAIL = 'privileged (container "c" must not set securityContext.privileged=true)'
 
 
-async def label(api: ApiServerHarness, namespace: str = "default", **labels: str) -> Any:
+async def set_security_labels(api: ApiServerHarness, namespace: str = "default", **labels: str) -> Any:
     texts = {f"pod-security.kubernetes.io/{key.replace('_', '-')}": value for key, value in labels.items()}
     return await api.patch("namespaces", namespace, {"metadata": {"labels": texts}})
 
 
 async def test_a_namespace_refuses_pods_that_violate_what_it_enforces() -> None:
     async with start_api_server() as api:
-        await label(api, enforce="baseline")
-        answer = await api.create("pods", pod("strong", containers=PRIVILEGED))
+        await set_security_labels(api, enforce="baseline")
+        response = await api.create("pods", pod("strong", containers=PRIVILEGED))
         message = f'pods "strong" is forbidden: violates PodSecurity "baseline:latest": {DETAIL}'
-        assert (answer.code, body_of(answer)["message"]) == (403, message)
+        assert (response.code, body_of(response)["message"]) == (403, message)
         assert (await api.create("pods", pod("weak"))).code == 201
 
 
 async def test_a_namespace_warns_of_pods_that_it_takes() -> None:
     async with start_api_server() as api:
-        await label(api, enforce="privileged", warn="baseline", warn_version="v1.30")
-        answer = await api.create("pods", pod("strong", containers=PRIVILEGED))
-        assert (answer.code, answer.warnings) == (201, (f'would violate PodSecurity "baseline:v1.30": {DETAIL}',))
+        await set_security_labels(api, enforce="privileged", warn="baseline", warn_version="v1.30")
+        response = await api.create("pods", pod("strong", containers=PRIVILEGED))
+        assert (response.code, response.warnings) == (201, (f'would violate PodSecurity "baseline:v1.30": {DETAIL}',))
 
 
 @pytest.mark.parametrize("template", [{"spec": {"containers": PRIVILEGED}, "metadata": {"labels": {"a": "b"}}}])
@@ -41,16 +41,16 @@ async def test_a_workload_is_taken_with_a_warning(template: dict[str, Any]) -> N
     """An enforced standard also causes warnings for workloads, so that the author of a Deployment learns why it will
     have no pods."""
     async with start_api_server() as api:
-        await label(api, enforce="baseline")
+        await set_security_labels(api, enforce="baseline")
         spec = {"selector": {"matchLabels": {"a": "b"}}, "template": template}
-        answer = await api.create("deployments", {"metadata": {"name": "d"}, "spec": spec})
-        assert (answer.code, answer.warnings) == (201, (f'would violate PodSecurity "baseline:latest": {DETAIL}',))
+        response = await api.create("deployments", {"metadata": {"name": "d"}, "spec": spec})
+        assert (response.code, response.warnings) == (201, (f'would violate PodSecurity "baseline:latest": {DETAIL}',))
 
 
 async def test_an_update_is_checked_if_it_changes_an_image() -> None:
     async with start_api_server() as api:
         await api.create("pods", pod("strong", containers=PRIVILEGED))
-        await label(api, enforce="baseline")
+        await set_security_labels(api, enforce="baseline")
         assert (await api.patch("pods", "strong", {"metadata": {"labels": {"a": "b"}}})).code == 200
         image = {"spec": {"containers": [{"name": "c", "image": "other"}]}}
         assert (await api.patch("pods", "strong", image, PatchType.STRATEGIC)).code == 403
@@ -59,10 +59,12 @@ async def test_an_update_is_checked_if_it_changes_an_image() -> None:
 async def test_an_ephemeral_container_is_checked() -> None:
     async with start_api_server() as api:
         await api.create("pods", pod("p"))
-        await label(api, enforce="baseline")
-        more = {"spec": {"ephemeralContainers": [{"name": "e", "image": "i", "securityContext": {"privileged": True}}]}}
-        answer = await api.patch("pods", "p", more, PatchType.STRATEGIC, subresource="ephemeralcontainers")
-        assert 'container "e" must not set securityContext.privileged=true' in body_of(answer)["message"]
+        await set_security_labels(api, enforce="baseline")
+        patch = {
+            "spec": {"ephemeralContainers": [{"name": "e", "image": "i", "securityContext": {"privileged": True}}]}
+        }
+        response = await api.patch("pods", "p", patch, PatchType.STRATEGIC, subresource="ephemeralcontainers")
+        assert 'container "e" must not set securityContext.privileged=true' in body_of(response)["message"]
 
 
 @pytest.mark.parametrize(
@@ -74,21 +76,21 @@ async def test_an_ephemeral_container_is_checked() -> None:
 )
 async def test_a_label_with_an_unknown_value_is_refused(labels: dict[str, str], why: str) -> None:
     async with start_api_server() as api:
-        answer = await label(api, **labels)
+        response = await set_security_labels(api, **labels)
         head = 'Namespace "default" is invalid: metadata.labels[pod-security.kubernetes.io/'
-        assert (answer.code, body_of(answer)["message"]) == (422, head + why)
+        assert (response.code, body_of(response)["message"]) == (422, head + why)
 
 
 async def test_a_namespace_names_the_pods_that_its_new_label_would_refuse() -> None:
     async with start_api_server() as api:
         for name in ("a", "b"):
             await api.create("pods", pod(name, containers=PRIVILEGED))
-        answer = await label(api, enforce="baseline")
-        assert answer.warnings == (
+        response = await set_security_labels(api, enforce="baseline")
+        assert response.warnings == (
             'existing pods in namespace "default" violate the new PodSecurity enforce level "baseline:latest"',
             "a (and 1 other pod): privileged",
         )
-        assert not (await label(api, enforce="privileged")).warnings
+        assert not (await set_security_labels(api, enforce="privileged")).warnings
 
 
 async def test_exempt_users_classes_and_namespaces_are_not_checked() -> None:
@@ -102,8 +104,8 @@ async def test_exempt_users_classes_and_namespaces_are_not_checked() -> None:
         strong = pod("strong", containers=PRIVILEGED)
         assert (await api.create("pods", strong)).code == 201
         assert (await api.as_("jane").create("pods", pod("other", containers=PRIVILEGED))).code == 403
-        answer = await label(api, "kube-system", enforce="restricted", audit="baseline")
-        assert answer.warnings == (
+        response = await set_security_labels(api, "kube-system", enforce="restricted", audit="baseline")
+        assert response.warnings == (
             'namespace "kube-system" is exempt from Pod Security, and the policy '
             "(enforce=restricted:latest, audit=baseline:latest) will be ignored",
         )
@@ -111,6 +113,6 @@ async def test_exempt_users_classes_and_namespaces_are_not_checked() -> None:
 
 async def test_pods_that_are_made_of_one_template_all_get_the_warning() -> None:
     async with start_api_server() as api:
-        await label(api, warn="baseline")
+        await set_security_labels(api, warn="baseline")
         many = [request(Verb.CREATE, "pods", body=pod(containers=PRIVILEGED)) for _ in range(3)]
-        assert [len(answer.warnings) for answer in await api.batch(*many)] == [1, 1, 1]
+        assert [len(response.warnings) for response in await api.batch(*many)] == [1, 1, 1]

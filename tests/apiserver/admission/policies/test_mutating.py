@@ -7,14 +7,19 @@ from typing import Any
 
 import pytest
 
-from tests.apiserver.admission.policies.making import RULE, message, mutate, register
+from tests.apiserver.admission.policies.builders import (
+    RULE,
+    create_bound_policy,
+    create_mutating_policy,
+    status_message,
+)
 from tests.apiserver.harness import ApiServerHarness, body_of, config_map, pod, start_api_server
 
 
 @pytest.fixture
 async def api() -> AsyncIterator[ApiServerHarness]:
-    async with start_api_server() as made:
-        yield made
+    async with start_api_server() as harness:
+        yield harness
 
 
 @pytest.mark.parametrize(
@@ -28,9 +33,9 @@ async def api() -> AsyncIterator[ApiServerHarness]:
     ],
 )
 async def test_mutations(api: ApiServerHarness, expression: str, data: dict[str, str]) -> None:
-    await mutate(api, expression)
-    made = await api.create("configmaps", config_map("a", x="1"))
-    assert body_of(made).get("data") == data, message(made)
+    await create_mutating_policy(api, expression)
+    response = await api.create("configmaps", config_map("a", x="1"))
+    assert body_of(response).get("data") == data, status_message(response)
 
 
 async def test_a_deployment_gets_an_annotation(api: ApiServerHarness) -> None:
@@ -43,28 +48,28 @@ async def test_a_deployment_gets_an_annotation(api: ApiServerHarness) -> None:
                 }
             }
         }"""
-    await mutate(api, text, matchConstraints={"resourceRules": [rule]})
+    await create_mutating_policy(api, text, matchConstraints={"resourceRules": [rule]})
     template = {"metadata": {"labels": {"a": "b"}}, "spec": {"containers": [{"name": "c", "image": "nginx"}]}}
     spec = {"selector": {"matchLabels": {"a": "b"}}, "template": template}
-    made = body_of(await api.create("deployments", {"metadata": {"name": "d"}, "spec": spec}))
-    assert made["metadata"]["annotations"] == {"mutated-by": "admission-policy"}
+    created = body_of(await api.create("deployments", {"metadata": {"name": "d"}, "spec": spec}))
+    assert created["metadata"]["annotations"] == {"mutated-by": "admission-policy"}
 
 
 async def test_new_containers_get_defaults_and_pass_the_built_in_plugins(api: ApiServerHarness) -> None:
     container = 'Object.spec.initContainers{name: "proxy", image: "envoy", restartPolicy: "Always"}'
     text = f"Object{{spec: Object.spec{{initContainers: [{container}]}}}}"
-    await mutate(api, text, matchConstraints={"resourceRules": [RULE | {"resources": ["pods"]}]})
+    await create_mutating_policy(api, text, matchConstraints={"resourceRules": [RULE | {"resources": ["pods"]}]})
     (proxy,) = body_of(await api.create("pods", pod("p")))["spec"]["initContainers"]
     assert proxy["imagePullPolicy"] == "Always"
-    assert [each["mountPath"] for each in proxy["volumeMounts"]] == ["/var/run/secrets/kubernetes.io/serviceaccount"]
+    assert [mount["mountPath"] for mount in proxy["volumeMounts"]] == ["/var/run/secrets/kubernetes.io/serviceaccount"]
 
 
 async def test_policies_run_by_name_and_again_if_needed(api: ApiServerHarness) -> None:
     def append(name: str) -> str:
         return f"Object{{data: {{'x': object.data.x + '{name}'}}}}"
 
-    await mutate(api, append("a"), "a", reinvocationPolicy="IfNeeded")
-    await mutate(api, append("b"), "b")
+    await create_mutating_policy(api, append("a"), "a", reinvocationPolicy="IfNeeded")
+    await create_mutating_policy(api, append("b"), "b")
     assert body_of(await api.create("configmaps", config_map("c", x="-")))["data"] == {"x": "-aba"}
 
 
@@ -81,10 +86,10 @@ async def test_policies_run_by_name_and_again_if_needed(api: ApiServerHarness) -
     ],
 )
 async def test_a_mutation_that_does_not_fit(api: ApiServerHarness, expression: str, why: str) -> None:
-    await mutate(api, expression)
+    await create_mutating_policy(api, expression)
     refused = await api.create("configmaps", config_map("a", x="1"))
     assert refused.code == 403
-    assert message(refused).startswith(f"policy 'm' with binding 'm-binding' denied request: {why}")
+    assert status_message(refused).startswith(f"policy 'm' with binding 'm-binding' denied request: {why}")
     await api.patch("mutatingadmissionpolicies", "m", {"spec": {"failurePolicy": "Ignore"}})
     assert (await api.create("configmaps", config_map("a", x="1"))).code == 201
 
@@ -92,14 +97,14 @@ async def test_a_mutation_that_does_not_fit(api: ApiServerHarness, expression: s
 async def test_atomic_lists_are_not_replaced(api: ApiServerHarness) -> None:
     rules = [RULE | {"resources": ["pods"]}]
     text = "Object{spec: Object.spec{containers: [Object.spec.containers{name: 'c', command: ['sh']}]}}"
-    await mutate(api, text, matchConstraints={"resourceRules": rules})
-    assert message(await api.create("pods", pod("p"))).endswith(
+    await create_mutating_policy(api, text, matchConstraints={"resourceRules": rules})
+    assert status_message(await api.create("pods", pod("p"))).endswith(
         "invalid ApplyConfiguration: may not mutate atomic arrays, maps or structs: .spec.containers[0].command"
     )
 
 
 async def test_validating_policies_see_what_mutating_ones_made(api: ApiServerHarness) -> None:
-    await mutate(api, "Object{data: {'x': '2'}}")
+    await create_mutating_policy(api, "Object{data: {'x': '2'}}")
     checks: dict[str, Any] = {"validations": [{"expression": "object.data.x == '2'"}]}
-    await register(api, "Validating", "v", checks)
+    await create_bound_policy(api, "Validating", "v", checks)
     assert (await api.create("configmaps", config_map("a", x="1"))).code == 201

@@ -15,7 +15,12 @@ from orchestrator.apiserver.server import ApiServer
 from orchestrator.client.protocol import Options
 from orchestrator.store.log.memory_log import MemoryLog
 from orchestrator.store.store import Store
-from tests.apiserver.admission.policies.making import RULE, message, register, validate
+from tests.apiserver.admission.policies.builders import (
+    RULE,
+    create_bound_policy,
+    create_validating_policy,
+    status_message,
+)
 from tests.apiserver.harness import ApiServerHarness, body_of, config_map, pod, start_api_server
 
 DENIED = "ValidatingAdmissionPolicy 'p' with binding 'p-binding' denied request:"
@@ -23,32 +28,35 @@ DENIED = "ValidatingAdmissionPolicy 'p' with binding 'p-binding' denied request:
 
 @pytest.fixture
 async def api() -> AsyncIterator[ApiServerHarness]:
-    async with start_api_server() as made:
-        yield made
+    async with start_api_server() as harness:
+        yield harness
 
 
 async def test_a_refusal_is_in_the_words_of_kubernetes(api: ApiServerHarness) -> None:
-    await validate(api, "object.metadata.name != 'forbidden'")
+    await create_validating_policy(api, "object.metadata.name != 'forbidden'")
     refused = await api.create("configmaps", config_map("forbidden"), options=Options(dry_run=True))
-    why = f"{DENIED} failed expression: object.metadata.name != 'forbidden'"
+    detail = f"{DENIED} failed expression: object.metadata.name != 'forbidden'"
     assert body_of(refused) == {
         "kind": "Status",
         "apiVersion": "v1",
         "metadata": {},
         "status": "Failure",
-        "message": f'configmaps "forbidden" is forbidden: {why}',
+        "message": f'configmaps "forbidden" is forbidden: {detail}',
         "reason": "Invalid",
-        "details": {"name": "forbidden", "kind": "configmaps", "causes": [{"message": why}]},
+        "details": {"name": "forbidden", "kind": "configmaps", "causes": [{"message": detail}]},
         "code": 422,
     }
     assert (await api.create("configmaps", config_map("allowed"))).code == 201
 
 
 async def test_a_policy_refuses_a_create_before_its_resource_version_does(api: ApiServerHarness) -> None:
-    await validate(api, "object.metadata.name != 'forbidden'")
-    for name, code, said in (("forbidden", 422, DENIED), ("allowed", 400, "resourceVersion should not be set")):
+    await create_validating_policy(api, "object.metadata.name != 'forbidden'")
+    for name, code, expected_text in (
+        ("forbidden", 422, DENIED),
+        ("allowed", 400, "resourceVersion should not be set"),
+    ):
         refused = await api.create("configmaps", {"metadata": {"name": name, "resourceVersion": "7"}})
-        assert (refused.code, said in message(refused)) == (code, True)
+        assert (refused.code, expected_text in status_message(refused)) == (code, True)
 
 
 @pytest.mark.parametrize(
@@ -64,9 +72,9 @@ async def test_a_policy_refuses_a_create_before_its_resource_version_does(api: A
 async def test_the_message_and_the_reason(
     api: ApiServerHarness, validation: dict[str, Any], code: int, said: str
 ) -> None:
-    await register(api, "Validating", "p", {"validations": [{"expression": "false", **validation}]})
+    await create_bound_policy(api, "Validating", "p", {"validations": [{"expression": "false", **validation}]})
     refused = await api.create("configmaps", config_map("a"))
-    assert (refused.code, message(refused)) == (code, f'configmaps "a" is forbidden: {DENIED} {said}')
+    assert (refused.code, status_message(refused)) == (code, f'configmaps "a" is forbidden: {DENIED} {said}')
 
 
 @pytest.mark.parametrize(
@@ -89,14 +97,16 @@ async def test_expressions_see(api: ApiServerHarness, expression: str) -> None:
         {"name": "unused", "expression": "object.data.nothing"},
         {"name": "double", "expression": "variables.single + variables.single"},
     ]
-    await validate(api, expression, variables=variables)
-    made = await api.create("configmaps", config_map("a", x="1"))
-    assert made.code == 201, message(made)
+    await create_validating_policy(api, expression, variables=variables)
+    response = await api.create("configmaps", config_map("a", x="1"))
+    assert response.code == 201, status_message(response)
 
 
 async def test_updates_and_deletes_see_the_old_object(api: ApiServerHarness) -> None:
     rules = [RULE | {"operations": ["UPDATE", "DELETE"]}]
-    await validate(api, "object != null && oldObject.data.x == '1'", matchConstraints={"resourceRules": rules})
+    await create_validating_policy(
+        api, "object != null && oldObject.data.x == '1'", matchConstraints={"resourceRules": rules}
+    )
     await api.create("configmaps", config_map("a", x="1"))
     assert (await api.patch("configmaps", "a", {"data": {"x": "2"}})).code == 200
     assert (await api.patch("configmaps", "a", {"data": {"x": "3"}})).code == 422
@@ -124,7 +134,7 @@ async def test_constraints_of_the_policy_and_of_the_binding(
     api: ApiServerHarness, policy: dict[str, Any], binding: dict[str, Any], code: int
 ) -> None:
     constraints = {"resourceRules": [RULE], **policy}
-    await validate(api, "false", matchConstraints=constraints, binding={"matchResources": binding})
+    await create_validating_policy(api, "false", matchConstraints=constraints, binding={"matchResources": binding})
     assert (await api.create("configmaps", config_map("a"))).code == code
 
 
@@ -139,31 +149,31 @@ async def test_constraints_of_the_policy_and_of_the_binding(
 )
 async def test_match_conditions(api: ApiServerHarness, condition: str, failure: str, code: int) -> None:
     conditions = [{"name": "c", "expression": condition}]
-    await validate(api, "false", matchConditions=conditions, failurePolicy=failure)
+    await create_validating_policy(api, "false", matchConditions=conditions, failurePolicy=failure)
     assert (await api.create("configmaps", config_map("a"))).code == code
 
 
 async def test_an_expression_that_fails_denies_unless_failures_are_ignored(api: ApiServerHarness) -> None:
-    await validate(api, "object.data.nothing == 'x'")
+    await create_validating_policy(api, "object.data.nothing == 'x'")
     refused = await api.create("configmaps", config_map("a", x="1"))
-    why = "expression 'object.data.nothing == 'x'' resulted in error: no such key: nothing"
-    assert message(refused) == f'configmaps "a" is forbidden: {DENIED} {why}'
+    detail = "expression 'object.data.nothing == 'x'' resulted in error: no such key: nothing"
+    assert status_message(refused) == f'configmaps "a" is forbidden: {DENIED} {detail}'
     await api.patch("validatingadmissionpolicies", "p", {"spec": {"failurePolicy": "Ignore"}})
     assert (await api.create("configmaps", config_map("a", x="1"))).code == 201
 
 
 async def test_a_binding_may_warn(api: ApiServerHarness) -> None:
-    await validate(api, "false", binding={"validationActions": ["Warn", "Audit"]})
-    made = await api.create("configmaps", config_map("a"))
+    await create_validating_policy(api, "false", binding={"validationActions": ["Warn", "Audit"]})
+    response = await api.create("configmaps", config_map("a"))
     warning = "Validation failed for ValidatingAdmissionPolicy 'p' with binding 'p-binding': failed expression: false"
-    assert (made.code, made.warnings) == (201, (warning,))
+    assert (response.code, response.warnings) == (201, (warning,))
 
 
 async def test_parameters_by_name_and_by_selector(api: ApiServerHarness) -> None:
     rules = [RULE | {"resources": ["pods"]}]
     kind = {"apiVersion": "v1", "kind": "ConfigMap"}
     await api.create("configmaps", config_map("limits", image="nginx"))
-    await validate(
+    await create_validating_policy(
         api,
         "object.spec.containers.all(c, c.image == params.data.image)",
         matchConstraints={"resourceRules": rules},
@@ -176,7 +186,7 @@ async def test_parameters_by_name_and_by_selector(api: ApiServerHarness) -> None
     assert (await api.create("pods", pod("b"))).code == 422
     await api.delete("configmaps", "limits")
     refused = await api.create("pods", pod("b"))
-    assert message(refused).endswith(
+    assert status_message(refused).endswith(
         "failed to configure binding: no params found for policy binding with `Deny` parameterNotFoundAction"
     )
     selector = {"paramRef": {"name": None, "selector": {"matchLabels": {"a": "b"}}, "parameterNotFoundAction": "Allow"}}
@@ -190,9 +200,11 @@ async def test_parameters_by_name_and_by_selector(api: ApiServerHarness) -> None
 
 async def test_an_unknown_kind_of_parameters_denies(api: ApiServerHarness) -> None:
     kind = {"apiVersion": "example.com/v1", "kind": "Limit"}
-    await validate(api, "true", paramKind=kind, binding={"paramRef": {"name": "x", "parameterNotFoundAction": "Deny"}})
+    await create_validating_policy(
+        api, "true", paramKind=kind, binding={"paramRef": {"name": "x", "parameterNotFoundAction": "Deny"}}
+    )
     refused = await api.create("configmaps", config_map("a"))
-    assert message(refused).endswith(
+    assert status_message(refused).endswith(
         "ValidatingAdmissionPolicy 'p' denied request: failed to configure policy: "
         "failed to find resource referenced by paramKind: 'example.com/v1, Kind=Limit'"
     )
@@ -200,7 +212,7 @@ async def test_an_unknown_kind_of_parameters_denies(api: ApiServerHarness) -> No
 
 async def test_policies_do_not_cover_policies(api: ApiServerHarness) -> None:
     rule = {"apiGroups": ["*"], "apiVersions": ["*"], "resources": ["*"], "operations": ["*"]}
-    await validate(api, "false", matchConstraints={"resourceRules": [rule]})
+    await create_validating_policy(api, "false", matchConstraints={"resourceRules": [rule]})
     assert (await api.create("configmaps", config_map("a"))).code == 422
     assert (await api.delete("validatingadmissionpolicybindings", "p-binding")).code == 200
     assert (await api.create("configmaps", config_map("a"))).code == 201
@@ -208,16 +220,16 @@ async def test_policies_do_not_cover_policies(api: ApiServerHarness) -> None:
 
 async def test_equal_writes_of_others_are_evaluated_too(api: ApiServerHarness) -> None:
     constraints = {"resourceRules": [RULE | {"resources": ["pods"]}]}
-    await validate(api, "request.userInfo.username != 'bob'", matchConstraints=constraints)
+    await create_validating_policy(api, "request.userInfo.username != 'bob'", matchConstraints=constraints)
     assert [(await api.create("pods", pod())).code for _ in range(3)] == [201, 201, 201]
     assert (await api.as_("bob", "system:masters").create("pods", pod())).code == 422
 
 
 async def test_the_audit_record() -> None:
-    seen: list[dict[str, str] | None] = []
+    recorded: list[dict[str, str] | None] = []
     async with System(seed=1) as system:
         store = await system.spawn(Store, MemoryLog(), name="store")
-        auditors = [lambda write, response: seen.append(write.annotations)]
+        auditors = [lambda write, response: recorded.append(write.annotations)]
         server = await system.spawn(partial(ApiServer, store, ServerConfig(), auditors=auditors), name="api")
         api = ApiServerHarness(system, server)
         annotations = [
@@ -225,11 +237,13 @@ async def test_the_audit_record() -> None:
             {"key": "none", "valueExpression": "null"},
         ]
         actions = {"validationActions": ["Audit"]}
-        await validate(api, "true", "object.data.x == '2'", auditAnnotations=annotations, binding=actions)
+        await create_validating_policy(
+            api, "true", "object.data.x == '2'", auditAnnotations=annotations, binding=actions
+        )
         assert (await api.create("configmaps", config_map("a", x="1"))).code == 201
-        assert seen[-1] is not None
-        assert seen[-1].pop("p/size") == "1"
-        assert json.loads(seen[-1].pop("validation.policy.admission.k8s.io/validation_failure")) == [
+        assert recorded[-1] is not None
+        assert recorded[-1].pop("p/size") == "1"
+        assert json.loads(recorded[-1].pop("validation.policy.admission.k8s.io/validation_failure")) == [
             {
                 "message": "failed expression: object.data.x == '2'",
                 "policy": "p",
@@ -238,7 +252,7 @@ async def test_the_audit_record() -> None:
                 "validationActions": ["Audit"],
             }
         ]
-        assert seen[-1] == {}
+        assert recorded[-1] == {}
         await system.stop_actor(server)
 
 
@@ -250,14 +264,14 @@ async def test_parameters_of_a_custom_kind_survive_a_restart() -> None:
         kind = {"apiVersion": "example.com/v1", "kind": "Limit"}
         reference = {"name": "strict", "parameterNotFoundAction": "Deny"}
         text = "size(object.data) <= params.max"
-        await validate(api, text, paramKind=kind, binding={"paramRef": reference})
-        await define(api)
+        await create_validating_policy(api, text, paramKind=kind, binding={"paramRef": reference})
+        await install_limit_crd(api)
         for _ in range(100):
-            made = await api.create("limits", {"metadata": {"name": "strict"}, "max": 1})
-            if made.code == 201:
+            response = await api.create("limits", {"metadata": {"name": "strict"}, "max": 1})
+            if response.code == 201:
                 break
             await system.clock.sleep(0.01)
-        assert made.code == 201, message(made)
+        assert response.code == 201, status_message(response)
         assert (await api.create("configmaps", config_map("a", x="1", y="2"))).code == 422
         await system.stop_actor(server)
         server = await system.spawn(partial(ApiServer, store, ServerConfig()), name="api-2")
@@ -267,17 +281,17 @@ async def test_parameters_of_a_custom_kind_survive_a_restart() -> None:
         await system.stop_actor(server)
 
 
-async def define(api: ApiServerHarness) -> None:
+async def install_limit_crd(api: ApiServerHarness) -> None:
     """Let the server serve the kind ``Limit``."""
     schema = {"type": "object", "properties": {"max": {"type": "integer"}}}
     version = {"name": "v1", "served": True, "storage": True, "schema": {"openAPIV3Schema": schema}}
     names = {"plural": "limits", "singular": "limit", "kind": "Limit", "listKind": "LimitList"}
     spec = {"group": "example.com", "scope": "Cluster", "names": names, "versions": [version]}
-    made = await api.create("customresourcedefinitions", {"metadata": {"name": "limits.example.com"}, "spec": spec})
-    assert made.code == 201, message(made)
+    response = await api.create("customresourcedefinitions", {"metadata": {"name": "limits.example.com"}, "spec": spec})
+    assert response.code == 201, status_message(response)
     conditions = [{"type": "Established", "status": "True", "reason": "x", "message": ""}]
     status = {"conditions": conditions, "acceptedNames": names, "storedVersions": ["v1"]}
     changed = await api.patch(
         "customresourcedefinitions", "limits.example.com", {"status": status}, subresource="status"
     )
-    assert changed.code == 200, message(changed)
+    assert changed.code == 200, status_message(changed)

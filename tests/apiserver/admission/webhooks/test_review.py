@@ -1,4 +1,4 @@
-"""Valid and invalid answers of a webhook, and the words of its refusals."""
+"""Valid and invalid responses of a webhook, and the messages of its denials."""
 
 from __future__ import annotations
 
@@ -13,9 +13,11 @@ from orchestrator.apiserver.admission.webhooks.review import parse_review_respon
 PATCH = "W3sib3AiOiAicmVtb3ZlIiwgInBhdGgiOiAiL2EifV0="  # [{"op": "remove", "path": "/a"}]
 
 
-def review(version: str = "v1", **response: Any) -> bytes:
-    made = {"uid": "1", "allowed": True, **response}
-    return orjson.dumps({"apiVersion": f"admission.k8s.io/{version}", "kind": "AdmissionReview", "response": made})
+def encode_review(version: str = "v1", **response: Any) -> bytes:
+    admission_response = {"uid": "1", "allowed": True, **response}
+    return orjson.dumps(
+        {"apiVersion": f"admission.k8s.io/{version}", "kind": "AdmissionReview", "response": admission_response}
+    )
 
 
 @pytest.mark.parametrize(
@@ -23,18 +25,18 @@ def review(version: str = "v1", **response: Any) -> bytes:
     [
         (b"no", True, "couldn't get version/kind; json parse error"),
         (b"{}", True, "webhook response was absent"),
-        (review(uid="2"), True, 'expected response.uid="1", got "2"'),
+        (encode_review(uid="2"), True, 'expected response.uid="1", got "2"'),
         (
-            review("v1beta1"),
+            encode_review("v1beta1"),
             True,
             "expected webhook response of admission.k8s.io/v1, Kind=AdmissionReview, "
             "got admission.k8s.io/v1beta1, Kind=AdmissionReview",
         ),
-        (review(patch=PATCH), True, "webhook returned response.patch but not response.patchType"),
-        (review(patchType="JSONPatch"), True, "webhook returned response.patchType but not response.patch"),
-        (review(patch=PATCH, patchType=""), True, 'webhook returned invalid response.patchType of ""'),
-        (review(patch=PATCH, patchType="Merge"), True, 'unsupported patch type "Merge"'),
-        (review(patch=PATCH, patchType="JSONPatch"), False, "validating webhook may not return response.patch"),
+        (encode_review(patch=PATCH), True, "webhook returned response.patch but not response.patchType"),
+        (encode_review(patchType="JSONPatch"), True, "webhook returned response.patchType but not response.patch"),
+        (encode_review(patch=PATCH, patchType=""), True, 'webhook returned invalid response.patchType of ""'),
+        (encode_review(patch=PATCH, patchType="Merge"), True, 'unsupported patch type "Merge"'),
+        (encode_review(patch=PATCH, patchType="JSONPatch"), False, "validating webhook may not return response.patch"),
     ],
 )
 def test_an_invalid_answer_is_a_failed_call(body: bytes, mutating: bool, fault: str) -> None:
@@ -44,8 +46,8 @@ def test_an_invalid_answer_is_a_failed_call(body: bytes, mutating: bool, fault: 
 
 
 def test_a_patch_is_decoded() -> None:
-    given = parse_review_response(review(patch=PATCH, patchType="JSONPatch"), "v1", "1", mutating=True)
-    assert (given.allowed, given.patch) == (True, [{"op": "remove", "path": "/a"}])
+    response = parse_review_response(encode_review(patch=PATCH, patchType="JSONPatch"), "v1", "1", mutating=True)
+    assert (response.allowed, response.patch) == (True, [{"op": "remove", "path": "/a"}])
 
 
 def test_the_first_version_of_the_protocol_asks_for_less() -> None:
@@ -62,6 +64,6 @@ def test_the_first_version_of_the_protocol_asks_for_less() -> None:
     ],
 )
 def test_a_denial_has_the_webhooks_status(status: dict[str, Any] | None, code: int, message: str) -> None:
-    refusal = webhook_denied_error("a.b.c", status)
+    error = webhook_denied_error("a.b.c", status)
     gap = "" if message.startswith(":") else " "
-    assert (refusal.code, refusal.message) == (code, f'admission webhook "a.b.c" denied the request{gap}{message}')
+    assert (error.code, error.message) == (code, f'admission webhook "a.b.c" denied the request{gap}{message}')

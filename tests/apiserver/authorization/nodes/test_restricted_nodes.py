@@ -13,9 +13,9 @@ from tests.apiserver.harness import ApiServerHarness, body_of, config_map, pod, 
 MIRROR = "kubernetes.io/config.mirror"
 
 
-def kubelet(api: ApiServerHarness, name: str) -> ApiServerHarness:
-    who = Identity(f"system:node:{name}", ("system:nodes", "system:authenticated"), remote=True)
-    return ApiServerHarness(api.system, api.api, who)
+def as_kubelet(api: ApiServerHarness, name: str) -> ApiServerHarness:
+    identity = Identity(f"system:node:{name}", ("system:nodes", "system:authenticated"), remote=True)
+    return ApiServerHarness(api.system, api.api, identity)
 
 
 @pytest.fixture
@@ -40,12 +40,12 @@ async def api() -> AsyncIterator[ApiServerHarness]:
             },
         }
         assert (await api.create("persistentvolumes", {"metadata": {"name": "pv"}, "spec": volume})).code == 201
-        assert (await api.create("pods", pod("web", nodeName="n1", **needs()))).code == 201
+        assert (await api.create("pods", pod("web", nodeName="n1", **spec_with_references()))).code == 201
         assert (await api.create("pods", pod("idle", nodeName="n2"))).code == 201
         yield api
 
 
-def needs() -> dict[str, Any]:
+def spec_with_references() -> dict[str, Any]:
     container = {"name": "c", "image": "nginx", "envFrom": [{"configMapRef": {"name": "used"}}]}
     return {
         "containers": [container],
@@ -74,12 +74,12 @@ def needs() -> dict[str, Any]:
     ],
 )
 async def test_a_node_reads_only_what_its_pods_need(api: ApiServerHarness, resource: str, name: str, code: int) -> None:
-    answer = await kubelet(api, "n1").ask(request(Verb.GET, resource, name))
-    assert answer.code == code, body_of(answer)
+    response = await as_kubelet(api, "n1").ask(request(Verb.GET, resource, name))
+    assert response.code == code, body_of(response)
 
 
 async def test_a_refusal_says_why(api: ApiServerHarness) -> None:
-    refused = await kubelet(api, "n1").get("secrets", "other")
+    refused = await as_kubelet(api, "n1").get("secrets", "other")
     assert refused["message"] == (
         'secrets "other" is forbidden: User "system:node:n1" cannot get resource "secrets" in API group "" '
         "in the namespace \"default\": no relationship found between node 'n1' and this object"
@@ -87,14 +87,14 @@ async def test_a_refusal_says_why(api: ApiServerHarness) -> None:
 
 
 async def test_what_a_pod_needs_is_lost_with_the_pod(api: ApiServerHarness) -> None:
-    node = kubelet(api, "n1")
+    node = as_kubelet(api, "n1")
     assert (await node.get("secrets", "used"))["kind"] == "Secret"
     await api.delete("pods", "web", grace_period_seconds=0)
     assert (await node.ask(request(Verb.GET, "secrets", "used"))).code == 403
 
 
 async def test_what_a_new_pod_needs_is_readable_at_once(api: ApiServerHarness) -> None:
-    node = kubelet(api, "n1")
+    node = as_kubelet(api, "n1")
     assert (await node.ask(request(Verb.GET, "secrets", "other"))).code == 403
     volumes = [{"name": "s", "secret": {"secretName": "other"}}]
     await api.create("pods", pod("late", nodeName="n1", volumes=volumes))
@@ -102,7 +102,7 @@ async def test_what_a_new_pod_needs_is_readable_at_once(api: ApiServerHarness) -
 
 
 async def test_lists_need_a_selector(api: ApiServerHarness) -> None:
-    node = kubelet(api, "n1")
+    node = as_kubelet(api, "n1")
     assert (await node.list("pods", field_selector="spec.nodeName=n1")).code == 200
     assert (await node.list("pods", field_selector="spec.nodeName=n2")).code == 403
     assert (await node.list("pods")).code == 403
@@ -124,12 +124,12 @@ async def test_lists_need_a_selector(api: ApiServerHarness) -> None:
     ],
 )
 async def test_a_node_sets_few_labels_of_kubernetes(api: ApiServerHarness, labels: dict[str, str], code: int) -> None:
-    answer = await kubelet(api, "n1").patch("nodes", "n1", {"metadata": {"labels": labels}})
-    assert answer.code == code, body_of(answer)
+    response = await as_kubelet(api, "n1").patch("nodes", "n1", {"metadata": {"labels": labels}})
+    assert response.code == code, body_of(response)
 
 
 async def test_a_node_changes_neither_its_taints_nor_another_node(api: ApiServerHarness) -> None:
-    node = kubelet(api, "n1")
+    node = as_kubelet(api, "n1")
     taints = {"spec": {"taints": [{"key": "a", "effect": "NoSchedule"}]}}
     assert "is not allowed to modify taints" in body_of(await node.patch("nodes", "n1", taints))["message"]
     other = body_of(await node.patch("nodes", "n2", {"metadata": {"labels": {"a": "b"}}}))
@@ -137,7 +137,7 @@ async def test_a_node_changes_neither_its_taints_nor_another_node(api: ApiServer
 
 
 async def test_a_node_writes_the_status_of_its_own_pods_only(api: ApiServerHarness) -> None:
-    node = kubelet(api, "n1")
+    node = as_kubelet(api, "n1")
     running = {"status": {"phase": "Running"}}
     strategic = PatchType.STRATEGIC
     assert (await node.patch("pods", "web", running, strategic, subresource="status")).code == 200
@@ -150,14 +150,14 @@ async def test_a_node_writes_the_status_of_its_own_pods_only(api: ApiServerHarne
 
 
 async def test_a_node_evicts_its_own_pods_only(api: ApiServerHarness) -> None:
-    node = kubelet(api, "n1")
+    node = as_kubelet(api, "n1")
     for name, code in (("idle", 403), ("web", 201)):
         eviction = {"apiVersion": "policy/v1", "kind": "Eviction", "metadata": {"name": name}}
         assert (await node.ask(request(Verb.CREATE, "pods", name, body=eviction, subresource="eviction"))).code == code
 
 
 async def test_a_node_writes_its_own_lease_only(api: ApiServerHarness) -> None:
-    node = kubelet(api, "n1")
+    node = as_kubelet(api, "n1")
     for name, namespace, code in (
         ("n1", "kube-node-lease", 201),
         ("n2", "kube-node-lease", 403),
@@ -168,24 +168,29 @@ async def test_a_node_writes_its_own_lease_only(api: ApiServerHarness) -> None:
 
 
 async def test_a_node_creates_mirror_pods_that_need_nothing(api: ApiServerHarness) -> None:
-    node = kubelet(api, "n1")
+    node = as_kubelet(api, "n1")
     uid = (await api.get("nodes", "n1"))["metadata"]["uid"]
     owner = {"apiVersion": "v1", "kind": "Node", "name": "n1", "uid": uid, "controller": True}
 
-    async def created(message: str, *, owners: list[Any] | None = None, **spec: Any) -> None:
-        made = pod("static", **{"nodeName": "n1", **spec})
-        made["metadata"] |= {"annotations": {MIRROR: "x"}, "ownerReferences": [owner] if owners is None else owners}
-        answer = await node.create("pods", made)
-        assert message in body_of(answer).get("message", "created"), body_of(answer)
+    async def check_create(message: str, *, owners: list[Any] | None = None, **spec: Any) -> None:
+        mirror_pod = pod("static", **{"nodeName": "n1", **spec})
+        mirror_pod["metadata"] |= {
+            "annotations": {MIRROR: "x"},
+            "ownerReferences": [owner] if owners is None else owners,
+        }
+        response = await node.create("pods", mirror_pod)
+        assert message in body_of(response).get("message", "created"), body_of(response)
 
-    await created("with spec.nodeName set to itself", nodeName="n2")
-    await created("with an owner reference set to itself", owners=[])
-    await created("UID mismatch", owners=[owner | {"uid": "0"}])
-    await created("can not create pods that reference secrets", volumes=[{"name": "s", "secret": {"secretName": "a"}}])
+    await check_create("with spec.nodeName set to itself", nodeName="n2")
+    await check_create("with an owner reference set to itself", owners=[])
+    await check_create("UID mismatch", owners=[owner | {"uid": "0"}])
+    await check_create(
+        "can not create pods that reference secrets", volumes=[{"name": "s", "secret": {"secretName": "a"}}]
+    )
     token = {"serviceAccountToken": {"path": "token"}}
     projected = [{"name": "s", "projected": {"sources": [token]}}]
-    await created("reference serviceaccounts (via projected volumes)", volumes=projected)
-    await created("created")
+    await check_create("reference serviceaccounts (via projected volumes)", volumes=projected)
+    await check_create("created")
     assert "only create mirror pods" in body_of(await node.create("pods", pod("own", nodeName="n1")))["message"]
 
 
@@ -197,12 +202,12 @@ async def test_podiums_own_nodes_are_trusted(api: ApiServerHarness) -> None:
 
 async def test_a_review_says_what_a_node_may(api: ApiServerHarness) -> None:
     for name, allowed in (("used", True), ("other", False)):
-        asked = {"namespace": "default", "verb": "get", "resource": "secrets", "name": name}
-        spec = {"user": "system:node:n1", "groups": ["system:nodes"], "resourceAttributes": asked}
+        attributes = {"namespace": "default", "verb": "get", "resource": "secrets", "name": name}
+        spec = {"user": "system:node:n1", "groups": ["system:nodes"], "resourceAttributes": attributes}
         review = {"apiVersion": "authorization.k8s.io/v1", "kind": "SubjectAccessReview", "spec": spec}
-        made = request(Verb.CREATE, "subjectaccessreviews", body=review, namespace="")
-        answer = await api.ask(made)
-        assert body_of(answer)["status"]["allowed"] is allowed
+        review_request = request(Verb.CREATE, "subjectaccessreviews", body=review, namespace="")
+        response = await api.ask(review_request)
+        assert body_of(response)["status"]["allowed"] is allowed
 
 
 async def test_a_role_for_one_name_permits_to_watch_that_name(api: ApiServerHarness) -> None:
@@ -212,6 +217,6 @@ async def test_a_role_for_one_name_permits_to_watch_that_name(api: ApiServerHarn
     subjects = [{"apiGroup": "rbac.authorization.k8s.io", "kind": "User", "name": "jane"}]
     await api.create("rolebindings", {"metadata": {"name": "one"}, "roleRef": reference, "subjects": subjects})
     jane = api.as_("jane")
-    asked = Options(field_selector="metadata.name=used")
-    assert (await jane.ask(request(Verb.LIST, "secrets", options=asked))).code == 200
+    options = Options(field_selector="metadata.name=used")
+    assert (await jane.ask(request(Verb.LIST, "secrets", options=options))).code == 200
     assert (await jane.list("secrets")).code == 403

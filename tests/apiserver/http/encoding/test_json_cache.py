@@ -51,8 +51,8 @@ SETS = st.recursive(
 def test_managed_fields_are_in_the_order_of_kubernetes(fields: dict[str, Any]) -> None:
     entry = {"manager": "kubelet", "fieldsType": "FieldsV1", "fieldsV1": fields}
     obj = {"metadata": {"name": "a", "managedFields": [entry]}}
-    found = orjson.loads(to_json(encode(obj)))["metadata"]["managedFields"][0]["fieldsV1"]
-    assert orjson.dumps(found) == orjson.dumps(sort_field_set(fields))
+    encoded_fields = orjson.loads(to_json(encode(obj)))["metadata"]["managedFields"][0]["fieldsV1"]
+    assert orjson.dumps(encoded_fields) == orjson.dumps(sort_field_set(fields))
 
 
 def test_the_answer_of_a_dry_run_is_not_that_of_the_stored_object_of_its_revision() -> None:
@@ -66,8 +66,8 @@ def test_cached_text_takes_no_more_memory_than_its_length() -> None:
     statuses = [encode({"kind": "Pod", "status": {"message": f"{number:01000}"}}).status for number in range(99)]
     tracemalloc.start()
     try:
-        texts = [_encode_status(each) for each in statuses]
-        held, _ = tracemalloc.get_traced_memory()
+        texts = [_encode_status(status) for status in statuses]
+        allocated_bytes, _ = tracemalloc.get_traced_memory()
     finally:
         tracemalloc.stop()
-    assert held < 1.5 * sum(map(len, texts))
+    assert allocated_bytes < 1.5 * sum(map(len, texts))

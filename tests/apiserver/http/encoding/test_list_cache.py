@@ -1,4 +1,4 @@
-"""A list that is asked for again is what a fresh read gives."""
+"""A repeated list returns the same as a fresh read."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ from orchestrator.api.schema import load_schema
 from orchestrator.apiserver.http.encoding.json_cache import JsonCache
 from orchestrator.apiserver.http.encoding.list_cache import MIN_BYTES, ListCache
 from orchestrator.client.protocol import Request, Target, Verb
-from tests.apiserver.http.test_server import TABLE, door, fetch
+from tests.apiserver.http.test_server import TABLE, fetch, open_http_session
 
 pytestmark = pytest.mark.real_loop
 SECRETS = "/api/v1/namespaces/default/secrets"
@@ -26,7 +26,7 @@ def secret(name, tier="a", kind="a"):
 
 
 async def test_an_unchanged_list_is_not_encoded_again_and_has_the_current_revision(monkeypatch):
-    async with door() as session:
+    async with open_http_session() as session:
         await fetch(session, SECRETS, "POST", json=secret("one"))
         _, first = await fetch(session, SECRETS)
         _, other = await fetch(session, "/api/v1/namespaces", "POST", json={"metadata": {"name": "other"}})
@@ -39,7 +39,7 @@ async def test_an_unchanged_list_is_not_encoded_again_and_has_the_current_revisi
 @pytest.mark.slow
 async def test_lists_follow_random_changes():
     source = random.Random(1)
-    async with door() as session:
+    async with open_http_session() as session:
         for step in range(150):
             for _ in range(source.randrange(4)):
                 name, method = f"s{source.randrange(6)}", source.choice(("POST", "PUT", "DELETE"))
@@ -51,7 +51,7 @@ async def test_lists_follow_random_changes():
                 assert await fetch(session, f"{SECRETS}?{query}") == fresh, (step, query)
 
 
-def test_the_list_that_was_not_asked_for_the_longest_is_dropped():
+def test_the_least_recently_requested_list_is_dropped():
     cache, pods = ListCache(3 * MIN_BYTES), load_schema().resource("", "v1", "pods")
 
     def entry(namespace):

@@ -1,4 +1,4 @@
-"""Answers for clients that accept nothing but protobuf."""
+"""Responses for clients that accept only protobuf."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ from orchestrator.apiserver.http.encoding.negotiation import PROTOBUF, parse_med
 from orchestrator.apiserver.http.encoding.protobuf import has_protobuf
 from tests.api.custom.definitions import definition
 from tests.apiserver.harness import config_map
-from tests.apiserver.http.test_server import door
+from tests.apiserver.http.test_server import open_http_session
 
 pytestmark = pytest.mark.real_loop
 MAPS = "/api/v1/namespaces/default/configmaps"
@@ -24,7 +24,7 @@ BINARY = {"Accept": PROTOBUF}
 
 
 async def test_objects_lists_and_errors_are_messages() -> None:
-    async with door() as session:
+    async with open_http_session() as session:
         async with session.post(MAPS, json=config_map("a", x="1"), headers=BINARY) as response:
             assert (response.status, response.headers["Content-Type"]) == (201, PROTOBUF)
             assert protobuf.decode(await response.read())["data"] == {"x": "1"}
@@ -36,23 +36,23 @@ async def test_objects_lists_and_errors_are_messages() -> None:
 
 
 async def test_watch_events_are_frames() -> None:
-    async with door() as session:
+    async with open_http_session() as session:
         await session.post(MAPS, json=config_map("a", x="1"))
         initial = "sendInitialEvents=true&resourceVersionMatch=NotOlderThan&allowWatchBookmarks=true"
         async with session.get(f"{MAPS}?watch=1&timeoutSeconds=1&{initial}", headers=BINARY) as response:
             assert response.headers["Content-Type"] == f"{PROTOBUF};stream=watch"
-            events = [await next_event(response.content) for _ in range(2)]
+            events = [await read_next_event(response.content) for _ in range(2)]
     assert [(kind, obj["metadata"].get("name")) for kind, obj in events] == [("ADDED", "a"), ("BOOKMARK", None)]
 
 
-async def next_event(content: Any) -> tuple[str, Any]:
+async def read_next_event(content: Any) -> tuple[str, Any]:
     [size] = struct.unpack(">I", await content.readexactly(4))
     event = decode_message(await content.readexactly(size), load_schema().type("", "v1", "WatchEvent"))
     return event["type"], event["object"]
 
 
 async def test_json_is_preferred_and_tables_have_no_message() -> None:
-    async with door() as session:
+    async with open_http_session() as session:
         async with session.get(MAPS, headers={"Accept": f"{PROTOBUF},application/json"}) as response:
             assert json.loads(await response.read())["kind"] == "ConfigMapList"
         table = {"Accept": f"{PROTOBUF};as=Table;g=meta.k8s.io;v=v1"}

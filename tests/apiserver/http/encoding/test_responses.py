@@ -20,20 +20,20 @@ from orchestrator.apiserver.http.encoding.responses import (
     ResponseFormat,
     build_http_response,
 )
-from orchestrator.apiserver.http.encoding.tables import partial_of
+from orchestrator.apiserver.http.encoding.tables import build_partial_metadata
 from orchestrator.client.protocol import Response
 
 ITEMS = LIST_ITEMS * 10 + 1
 
 
-def listing() -> Response:
+def make_list_response() -> Response:
     data = {"x": "y" * 500}
     names = [f"c-{number}" for number in range(ITEMS)]
     maps = [{"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": name}, "data": data} for name in names]
     return Response(200, 7, items=[encode(obj, 7) for obj in maps])
 
 
-class Machine:
+class BlockingCallCounter:
     """Counts the functions that are run in a thread."""
 
     def __init__(self) -> None:
@@ -44,11 +44,11 @@ class Machine:
         return function(*args)
 
 
-async def written(view: ResponseFormat, machine: Machine) -> tuple[Any, int]:
+async def encode_list(view: ResponseFormat, counter: BlockingCallCounter) -> tuple[Any, int]:
     """The body of the response, and how often another task ran meanwhile."""
     turns = 0
 
-    async def other() -> None:
+    async def count_turns() -> None:
         nonlocal turns
         while True:
             turns += 1
@@ -56,30 +56,30 @@ async def written(view: ResponseFormat, machine: Machine) -> tuple[Any, int]:
 
     resource = load_schema().resource("", "v1", "configmaps")
     assert resource is not None
-    task = asyncio.create_task(other())
-    made = await build_http_response(listing(), view, resource, JsonCache(), 0.0, machine.blocking)
+    task = asyncio.create_task(count_turns())
+    response = await build_http_response(make_list_response(), view, resource, JsonCache(), 0.0, counter.blocking)
     task.cancel()
-    assert isinstance(made.body, bytes)
-    packed = made.headers.get("Content-Encoding") == "gzip"
-    return orjson.loads(gzip.decompress(made.body) if packed else made.body), turns
+    assert isinstance(response.body, bytes)
+    packed = response.headers.get("Content-Encoding") == "gzip"
+    return orjson.loads(gzip.decompress(response.body) if packed else response.body), turns
 
 
 @pytest.mark.parametrize("form", ["", "Table"])
-async def test_a_list_is_written_in_pieces_and_is_whole(form: str) -> None:
-    machine = Machine()
-    body, turns = await written(ResponseFormat(MediaType(JSON, {"as": form, "v": "v1"} if form else {})), machine)
-    found = [row["object"]["metadata"]["name"] for row in body["rows"]] if form else None
-    assert (found or [item["metadata"]["name"] for item in body["items"]]) == [f"c-{n}" for n in range(ITEMS)]
+async def test_a_list_is_written_in_chunks_and_is_complete(form: str) -> None:
+    counter = BlockingCallCounter()
+    body, turns = await encode_list(ResponseFormat(MediaType(JSON, {"as": form, "v": "v1"} if form else {})), counter)
+    row_names = [row["object"]["metadata"]["name"] for row in body["rows"]] if form else None
+    assert (row_names or [item["metadata"]["name"] for item in body["items"]]) == [f"c-{n}" for n in range(ITEMS)]
     assert turns >= ITEMS // LIST_ITEMS
-    assert machine.blocked == 0
+    assert counter.blocked == 0
 
 
 async def test_a_large_answer_is_compressed_beside_the_loop() -> None:
-    machine = Machine()
-    body, _ = await written(ResponseFormat(MediaType(JSON, {}), gzip=True), machine)
+    counter = BlockingCallCounter()
+    body, _ = await encode_list(ResponseFormat(MediaType(JSON, {}), gzip=True), counter)
     assert len(orjson.dumps(body)) > GZIP_FROM_BYTES
     assert len(body["items"]) == ITEMS
-    assert machine.blocked == 1
+    assert counter.blocked == 1
 
 
 def test_the_metadata_alone_has_the_same_bytes_as_in_the_object() -> None:
@@ -87,7 +87,7 @@ def test_the_metadata_alone_has_the_same_bytes_as_in_the_object() -> None:
     fields = {"f:spec": {"f:replicas": {}, "f:paused": {}}, "f:metadata": {}}
     metadata = {"name": "web", "managedFields": [{"manager": "me", "fieldsV1": fields}]}
     encoded = encode({"apiVersion": "apps/v1", "kind": "Deployment", "metadata": metadata, "spec": {}}, 7)
-    alone = orjson.dumps(partial_of(encoded))
+    alone = orjson.dumps(build_partial_metadata(encoded))
     shared = alone[alone.index(b'"metadata":') : -1]
     assert b'"resourceVersion":"7"' in shared
     assert shared in to_json(encoded)

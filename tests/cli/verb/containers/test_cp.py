@@ -19,16 +19,16 @@ from orchestrator.cli.verb.containers.cp import (
 )
 
 
-class Here:
+class LocalExecutor:
     def __init__(self, folder: Path) -> None:
         self.folder = folder
 
     def run(self, command: list[str], source: IO[bytes] | None = None, sink: IO[bytes] | None = None) -> str | None:
-        given = source.read() if source is not None else b""
-        done = subprocess.run(command, input=given, cwd=self.folder, capture_output=True, check=False)
+        stdin = source.read() if source is not None else b""
+        result = subprocess.run(command, input=stdin, cwd=self.folder, capture_output=True, check=False)
         if sink is not None:
-            sink.write(done.stdout)
-        return None if done.returncode == 0 else done.stderr.decode() or "failed"
+            sink.write(result.stdout)
+        return None if result.returncode == 0 else result.stderr.decode() or "failed"
 
 
 @pytest.fixture
@@ -37,9 +37,9 @@ def there(tmp_path: Path) -> Path:
     return tmp_path / "there"
 
 
-def copied(function: Any, there: Path, source: Path | str, target: Path | str, tmp_path: Path) -> None:
+def run_copy(function: Any, container_root: Path, source: Path | str, target: Path | str, tmp_path: Path) -> None:
     with (tmp_path / "archive").open("w+b") as archive:
-        function(cast("ContainerExecutor", Here(there)), source, target, archive)
+        function(cast("ContainerExecutor", LocalExecutor(container_root)), source, target, archive)
 
 
 def test_a_path_of_a_pod_has_its_name_before_a_colon() -> None:
@@ -53,9 +53,9 @@ def test_a_path_of_a_pod_has_its_name_before_a_colon() -> None:
 
 def test_a_file_gets_the_name_of_the_target(tmp_path: Path, there: Path) -> None:
     (tmp_path / "grüße 1.txt").write_text("hi")
-    copied(upload_to_container, there, tmp_path / "grüße 1.txt", "other name", tmp_path)
+    run_copy(upload_to_container, there, tmp_path / "grüße 1.txt", "other name", tmp_path)
     assert (there / "other name").read_text() == "hi"
-    copied(download_from_container, there, "other name", tmp_path / "back", tmp_path)
+    run_copy(download_from_container, there, "other name", tmp_path / "back", tmp_path)
     assert (tmp_path / "back").read_text() == "hi"
 
 
@@ -66,29 +66,29 @@ def test_a_directory_goes_into_one_that_exists(tmp_path: Path, there: Path) -> N
     (source / "link").symlink_to("deep/page")
     os.link(source / "deep" / "page", source / "second")
     (there / "www").mkdir()
-    copied(upload_to_container, there, source, "www", tmp_path)
-    copied(upload_to_container, there, source, "fresh", tmp_path)
+    run_copy(upload_to_container, there, source, "www", tmp_path)
+    run_copy(upload_to_container, there, source, "fresh", tmp_path)
     assert (there / "www" / "site" / "link").read_text() == (there / "fresh" / "deep" / "page").read_text() == "x"
     (tmp_path / "out").mkdir()
-    copied(download_from_container, there, "www/site/", tmp_path / "out", tmp_path)
-    copied(download_from_container, there, "www/site", tmp_path / "new", tmp_path)
-    copied(download_from_container, there, ".", tmp_path / "all", tmp_path)
+    run_copy(download_from_container, there, "www/site/", tmp_path / "out", tmp_path)
+    run_copy(download_from_container, there, "www/site", tmp_path / "new", tmp_path)
+    run_copy(download_from_container, there, ".", tmp_path / "all", tmp_path)
     assert (tmp_path / "all" / "fresh" / "deep" / "page").read_text() == "x"
     assert (tmp_path / "out" / "site" / "second").read_text() == (tmp_path / "new" / "second").read_text() == "x"
 
 
 def test_a_missing_path_is_named(tmp_path: Path, there: Path) -> None:
     with pytest.raises(CommandError, match=r"cannot read .*nope: No such file"):
-        copied(upload_to_container, there, tmp_path / "nope", "x", tmp_path)
+        run_copy(upload_to_container, there, tmp_path / "nope", "x", tmp_path)
     with pytest.raises(CommandError, match="cannot read nope: "):
-        copied(download_from_container, there, "nope", tmp_path / "x", tmp_path)
+        run_copy(download_from_container, there, "nope", tmp_path / "x", tmp_path)
     (tmp_path / "file").write_text("")
     with pytest.raises(CommandError, match="cannot write no/folder/x: "):
-        copied(upload_to_container, there, tmp_path / "file", "no/folder/x", tmp_path)
+        run_copy(upload_to_container, there, tmp_path / "file", "no/folder/x", tmp_path)
 
 
 def test_a_container_writes_nothing_outside_of_the_target(tmp_path: Path, there: Path) -> None:
     (there / "bad").mkdir()
     (there / "bad" / "up").symlink_to("/etc")
     with pytest.raises(CommandError, match="cannot write"):
-        copied(download_from_container, there, "bad", tmp_path / "in", tmp_path)
+        run_copy(download_from_container, there, "bad", tmp_path / "in", tmp_path)

@@ -31,7 +31,7 @@ async def test_input_is_read_from_files_pipes_and_devices(tmp_path: Path) -> Non
         assert await read(file) == b"a\n" * 40_000
     with os.fdopen(os.open("/dev/null", os.O_RDONLY), "rb") as null:
         assert await read(null) == b""
-    out, into = os.pipe()
-    os.write(into, b"piped")
-    os.close(into)
-    assert await read(os.fdopen(out, "rb")) == b"piped"
+    read_end, write_end = os.pipe()
+    os.write(write_end, b"piped")
+    os.close(write_end)
+    assert await read(os.fdopen(read_end, "rb")) == b"piped"

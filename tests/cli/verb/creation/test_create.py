@@ -11,15 +11,17 @@ from orchestrator.cli.main import parse_arguments
 from orchestrator.cli.verb.creation import create
 
 
-def made(*words: str) -> dict[str, Any]:
+def generate_object(*arguments: str) -> dict[str, Any]:
     parser = argparse.ArgumentParser()
     create.arguments(parser)
-    options = parse_arguments(parser, list(words))
+    options = parse_arguments(parser, list(arguments))
     return create.GENERATORS[create._KIND_BY_ALIAS.get(options.what, options.what)][1](options)
 
 
 def test_a_deployment_selects_its_pods_by_its_name() -> None:
-    obj = made("deploy", "web", "--image", "reg.io/team/my_web:1", "-r", "3", "--port", "80", "--", "sleep", "1")
+    obj = generate_object(
+        "deploy", "web", "--image", "reg.io/team/my_web:1", "-r", "3", "--port", "80", "--", "sleep", "1"
+    )
     assert obj["spec"]["replicas"] == 3
     assert obj["spec"]["selector"]["matchLabels"] == obj["spec"]["template"]["metadata"]["labels"] == {"app": "web"}
     assert obj["spec"]["template"]["spec"]["containers"] == [
@@ -32,30 +34,30 @@ def test_a_config_map_takes_literals_files_and_environment_files(tmp_path: Path)
     (tmp_path / "binary").write_bytes(b"\xff\x00")
     (tmp_path / "env").write_text("# comment\nA=1\n\nB=x=y\n")
     sources = [f"--from-file={tmp_path / 'text'}", f"--from-file=b={tmp_path / 'binary'}"]
-    obj = made("cm", "c", "--from-literal=k=v=w", *sources, f"--from-env-file={tmp_path / 'env'}")
+    obj = generate_object("cm", "c", "--from-literal=k=v=w", *sources, f"--from-env-file={tmp_path / 'env'}")
     assert obj["data"] == {"k": "v=w", "text": "hello", "A": "1", "B": "x=y"}
     assert obj["binaryData"] == {"b": "/wA="}
 
 
 def test_a_key_given_twice_is_refused() -> None:
     with pytest.raises(CommandError, match="'k' is given twice"):
-        made("cm", "c", "--from-literal=k=v", "--from-literal=k=w")
+        generate_object("cm", "c", "--from-literal=k=v", "--from-literal=k=w")
 
 
 def test_a_secret_is_encoded() -> None:
-    obj = made("secret", "generic", "s", "--from-literal=k=v")
+    obj = generate_object("secret", "generic", "s", "--from-literal=k=v")
     assert (obj["type"], obj["data"]) == ("Opaque", {"k": "dg=="})
 
 
 def test_a_service_needs_a_port_unless_it_is_headless() -> None:
-    assert made("svc", "clusterip", "s", "--tcp=80:web")["spec"]["ports"][0]["targetPort"] == "web"
-    assert made("svc", "clusterip", "s", "--clusterip=None")["spec"]["clusterIP"] == "None"
+    assert generate_object("svc", "clusterip", "s", "--tcp=80:web")["spec"]["ports"][0]["targetPort"] == "web"
+    assert generate_object("svc", "clusterip", "s", "--clusterip=None")["spec"]["clusterIP"] == "None"
     with pytest.raises(CommandError, match="needs --tcp"):
-        made("svc", "nodeport", "s")
+        generate_object("svc", "nodeport", "s")
 
 
 def test_a_role_has_a_rule_for_each_group() -> None:
-    obj = made("role", "r", "--verb=get,list", "--resource=pods,deployments.apps/scale")
+    obj = generate_object("role", "r", "--verb=get,list", "--resource=pods,deployments.apps/scale")
     assert obj["rules"] == [
         {"apiGroups": [""], "resources": ["pods"], "verbs": ["get", "list"]},
         {"apiGroups": ["apps"], "resources": ["deployments/scale"], "verbs": ["get", "list"]},
@@ -63,19 +65,19 @@ def test_a_role_has_a_rule_for_each_group() -> None:
 
 
 def test_a_binding_names_accounts_with_their_namespace() -> None:
-    obj = made("rolebinding", "b", "--clusterrole=view", "--serviceaccount=shop:web", "--user=jo")
+    obj = generate_object("rolebinding", "b", "--clusterrole=view", "--serviceaccount=shop:web", "--user=jo")
     assert obj["roleRef"]["kind"] == "ClusterRole"
     assert {"kind": "ServiceAccount", "name": "web", "namespace": "shop"} in obj["subjects"]
 
 
 def test_a_cron_job_holds_a_job() -> None:
-    obj = made("cronjob", "c", "--image=b", "--schedule=* * * * *", "--", "date")
+    obj = generate_object("cronjob", "c", "--image=b", "--schedule=* * * * *", "--", "date")
     pod = obj["spec"]["jobTemplate"]["spec"]["template"]["spec"]
     assert (pod["restartPolicy"], pod["containers"][0]["command"]) == ("OnFailure", ["date"])
 
 
 def test_an_ingress_rule_names_host_path_and_backend() -> None:
-    rule = made("ingress", "i", "--rule=a.io/api*=web:80")["spec"]["rules"][0]
+    rule = generate_object("ingress", "i", "--rule=a.io/api*=web:80")["spec"]["rules"][0]
     path = rule["http"]["paths"][0]
     assert (rule["host"], path["path"], path["pathType"]) == ("a.io", "/api", "Prefix")
     assert path["backend"]["service"] == {"name": "web", "port": {"number": 80}}
@@ -85,33 +87,33 @@ def test_an_environment_file_is_read_as_people_save_it(tmp_path: Path, monkeypat
     monkeypatch.setenv("FROM_HERE", "yes")
     lines = ("\ufeffA=1", "", "  # comment", "  B= two words ", 'C="q"', "EMPTY=", "FROM_HERE", "")
     (tmp_path / "env").write_bytes("\r\n".join(lines).encode())
-    data = made("cm", "c", f"--from-env-file={tmp_path / 'env'}")["data"]
+    data = generate_object("cm", "c", f"--from-env-file={tmp_path / 'env'}")["data"]
     assert data == {"A": "1", "B": " two words ", "C": '"q"', "EMPTY": "", "FROM_HERE": "yes"}
     (tmp_path / "env").write_bytes("A=ü".encode("latin-1"))
     with pytest.raises(CommandError, match="env is not UTF-8 text: byte 3 is 0xfc"):
-        made("cm", "c", f"--from-env-file={tmp_path / 'env'}")
+        generate_object("cm", "c", f"--from-env-file={tmp_path / 'env'}")
 
 
 def test_an_ingress_may_have_tls_and_a_default_backend() -> None:
-    obj = made("ing", "i", "--rule=a.io/=web:80,tls=cert", "--rule=b.io/=web:80,tls", "--annotation=k=v")
+    obj = generate_object("ing", "i", "--rule=a.io/=web:80,tls=cert", "--rule=b.io/=web:80,tls", "--annotation=k=v")
     assert obj["spec"]["tls"] == [{"hosts": ["a.io"], "secretName": "cert"}, {"hosts": ["b.io"]}]
     assert obj["spec"]["rules"][0]["http"]["paths"][0]["backend"]["service"]["port"] == {"number": 80}
     assert obj["metadata"]["annotations"] == {"k": "v"}
-    spec = made("ing", "i", "--default-backend=web:http")["spec"]
+    spec = generate_object("ing", "i", "--default-backend=web:http")["spec"]
     assert spec == {"defaultBackend": {"service": {"name": "web", "port": {"name": "http"}}}}
-    for words, said in (
+    for arguments, message in (
         (["--rule=/=web:80,x"], "expected tls or tls=SECRET"),
         ([], "give --rule or --default-backend"),
     ):
-        with pytest.raises(CommandError, match=said):
-            made("ing", "i", *words)
+        with pytest.raises(CommandError, match=message):
+            generate_object("ing", "i", *arguments)
 
 
 def test_a_cluster_role_may_be_about_paths_or_other_roles() -> None:
-    rules = made("clusterrole", "c", "--verb=get", "--non-resource-url=/metrics,/healthz")["rules"]
+    rules = generate_object("clusterrole", "c", "--verb=get", "--non-resource-url=/metrics,/healthz")["rules"]
     assert rules == [{"nonResourceURLs": ["/metrics", "/healthz"], "verbs": ["get"]}]
-    obj = made("clusterrole", "c", "--aggregation-rule=a=b")
+    obj = generate_object("clusterrole", "c", "--aggregation-rule=a=b")
     assert obj["aggregationRule"] == {"clusterRoleSelectors": [{"matchLabels": {"a": "b"}}]}
     for kind in ("role", "clusterrole"):
         with pytest.raises(CommandError, match="give --verb and --resource"):
-            made(kind, "r", "--verb=get")
+            generate_object(kind, "r", "--verb=get")

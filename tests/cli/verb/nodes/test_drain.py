@@ -9,8 +9,8 @@ from orchestrator.cli.errors import CommandError
 from orchestrator.cli.verb.nodes.drain import select_pods_to_evict
 
 
-def options(**given: bool) -> Namespace:
-    return Namespace(**{"force": False, "ignore_daemonsets": False, "delete_emptydir_data": False, **given})
+def make_options(**overrides: bool) -> Namespace:
+    return Namespace(**{"force": False, "ignore_daemonsets": False, "delete_emptydir_data": False, **overrides})
 
 
 def pod(name: str, owner: str = "", phase: str = "Running", **spec: Any) -> dict[str, Any]:
@@ -20,32 +20,32 @@ def pod(name: str, owner: str = "", phase: str = "Running", **spec: Any) -> dict
 
 def test_pods_with_a_controller_are_evicted() -> None:
     pods = [pod("a", "ReplicaSet"), pod("b", "StatefulSet")]
-    assert select_pods_to_evict("n", pods, options()) == pods
+    assert select_pods_to_evict("n", pods, make_options()) == pods
 
 
 def test_pods_that_need_a_flag_are_listed_with_the_flag() -> None:
     pods = [pod("a"), pod("b", "DaemonSet"), pod("c", "Job", volumes=[{"name": "v", "emptyDir": {}}])]
     with pytest.raises(CommandError) as raised:
-        select_pods_to_evict("n", pods, options())
-    for words in (
+        select_pods_to_evict("n", pods, make_options())
+    for message in (
         "a (no controller: --force",
         "b (managed by a DaemonSet: --ignore-daemonsets",
         "c (has emptyDir data: --delete",
     ):
-        assert words in str(raised.value)
+        assert message in str(raised.value)
 
 
 def test_with_the_flags_daemon_set_pods_stay_and_others_are_evicted() -> None:
     pods = [pod("a"), pod("b", "DaemonSet")]
-    assert select_pods_to_evict("n", pods, options(force=True, ignore_daemonsets=True)) == pods[:1]
+    assert select_pods_to_evict("n", pods, make_options(force=True, ignore_daemonsets=True)) == pods[:1]
 
 
 def test_finished_pods_need_no_flag() -> None:
     pods = [pod("a", phase="Succeeded", volumes=[{"name": "v", "emptyDir": {}}])]
-    assert select_pods_to_evict("n", pods, options()) == pods
+    assert select_pods_to_evict("n", pods, make_options()) == pods
 
 
 def test_mirror_pods_are_skipped() -> None:
     mirror = pod("a")
     mirror["metadata"]["annotations"] = {"kubernetes.io/config.mirror": "x"}
-    assert select_pods_to_evict("n", [mirror], options()) == []
+    assert select_pods_to_evict("n", [mirror], make_options()) == []

@@ -11,7 +11,12 @@ from orchestrator import Cluster
 from orchestrator.cli.errors import CommandError
 from orchestrator.cli.main import main
 from orchestrator.cli.remote.connection import ApiError
-from orchestrator.cli.verb.nodes.node import check_server, clone_node, generate_free_names, read_node_manifest
+from orchestrator.cli.verb.nodes.node import (
+    check_server_simulates_nodes,
+    clone_node,
+    generate_free_names,
+    read_node_manifest,
+)
 
 BIG = """
 apiVersion: v1
@@ -28,10 +33,10 @@ def test_names_continue_where_they_are_free() -> None:
 
 def test_a_copy_has_the_machine_but_not_the_identity(tmp_path: Path) -> None:
     (tmp_path / "big.yaml").write_text(BIG)
-    made = clone_node(read_node_manifest(str(tmp_path / "big.yaml")), "big-1")
-    assert made["metadata"] == {"name": "big-1", "labels": {"size": "big", "kubernetes.io/hostname": "big-1"}}
-    assert made["spec"] == {"taints": [{"key": "a", "effect": "NoSchedule"}]}
-    assert made["status"] == {"capacity": {"cpu": "64"}}
+    clone = clone_node(read_node_manifest(str(tmp_path / "big.yaml")), "big-1")
+    assert clone["metadata"] == {"name": "big-1", "labels": {"size": "big", "kubernetes.io/hostname": "big-1"}}
+    assert clone["spec"] == {"taints": [{"key": "a", "effect": "NoSchedule"}]}
+    assert clone["status"] == {"capacity": {"cpu": "64"}}
 
 
 def test_only_one_node_can_be_copied(tmp_path: Path) -> None:
@@ -42,11 +47,11 @@ def test_only_one_node_can_be_copied(tmp_path: Path) -> None:
 
 @pytest.mark.parametrize(("code", "warned"), [(404, True), (403, False)])
 def test_a_server_without_a_status_is_not_refused(code: int, warned: bool, capsys: pytest.CaptureFixture[str]) -> None:
-    class Other:
+    class OtherServer:
         def get(self, path: str) -> Any:
             raise ApiError({"code": code})
 
-    check_server(Other())  # type: ignore[arg-type]
+    check_server_simulates_nodes(OtherServer())  # type: ignore[arg-type]
     assert ("KWOK" in capsys.readouterr().err) is warned
 
 
@@ -70,13 +75,13 @@ def test_added_nodes_become_ready(tmp_path: Path) -> None:
     (tmp_path / "big.yaml").write_text(BIG)
     with Cluster.start(nodes=1, serve=True) as cluster:
         (tmp_path / "kubeconfig").write_text(cluster.kubeconfig())
-        words = ["node", "add", "--count", "20", "--like", "big.yaml", "--kubeconfig", "kubeconfig"]
-        program = [sys.executable, "-m", "orchestrator.cli.main", *words]
+        arguments = ["node", "add", "--count", "20", "--like", "big.yaml", "--kubeconfig", "kubeconfig"]
+        program = [sys.executable, "-m", "orchestrator.cli.main", *arguments]
         root = str(Path(__file__).parents[4])
-        done = subprocess.run(
+        result = subprocess.run(
             program, cwd=tmp_path, env={"PYTHONPATH": root, "HOME": str(tmp_path)}, capture_output=True, text=True
         )
-        assert done.stdout.splitlines()[-1] == "node/big-20 created", done.stderr
+        assert result.stdout.splitlines()[-1] == "node/big-20 created", result.stderr
         for number in range(1, 21):
             cluster.wait(f"node/big-{number}", "Ready")
         assert cluster.get("node/big-7").status.capacity["cpu"] == "64"

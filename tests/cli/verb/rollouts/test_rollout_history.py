@@ -29,8 +29,8 @@ def test_the_hash_label_of_a_replica_set_is_not_part_of_the_template() -> None:
         "metadata": {"annotations": {past.REVISION_ANNOTATION: "7", past.CHANGE_CAUSE_ANNOTATION: "me"}},
         "spec": {"template": template},
     }
-    found = past.parse_replica_set(entry)
-    assert found == RolloutRevision(7, "me", {"metadata": {"labels": {"app": "web"}}, "spec": {"containers": []}})
+    revision = past.parse_replica_set(entry)
+    assert revision == RolloutRevision(7, "me", {"metadata": {"labels": {"app": "web"}}, "spec": {"containers": []}})
 
 
 def test_empty_fields_do_not_change_a_template() -> None:

@@ -27,14 +27,14 @@ def deployment(**status: Any) -> dict[str, Any]:
     ],
 )
 def test_an_unfinished_rollout_says_what_it_waits_for(status: dict[str, Any], said: str) -> None:
-    found = get_rollout_state(deployment(**status))
-    assert found.text.endswith(said)
-    assert not found.done
+    state = get_rollout_state(deployment(**status))
+    assert state.text.endswith(said)
+    assert not state.done
 
 
 def test_a_deployment_is_done_when_all_are_new_and_available() -> None:
-    found = get_rollout_state(deployment(updatedReplicas=3, replicas=3, availableReplicas=3))
-    assert (found.text, found.done) == ('deployment "web" successfully rolled out', True)
+    state = get_rollout_state(deployment(updatedReplicas=3, replicas=3, availableReplicas=3))
+    assert (state.text, state.done) == ('deployment "web" successfully rolled out', True)
 
 
 def test_a_deadline_that_passed_is_a_failure() -> None:

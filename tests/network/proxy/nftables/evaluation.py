@@ -30,57 +30,57 @@ class Packet:
 def accepts(rules: Ruleset, packet: Packet) -> bool:
     """Whether the base chains, in the order of their priorities, let the packet pass."""
     ordered = sorted(rules.hooks, key=lambda name: rules.hooks[name].priority)
-    return all(_chain(rules, name, packet) != "drop" for name in ordered)
+    return all(_evaluate_chain(rules, name, packet) != "drop" for name in ordered)
 
 
-def _chain(rules: Ruleset, name: str, packet: Packet) -> str:
+def _evaluate_chain(rules: Ruleset, name: str, packet: Packet) -> str:
     for rule in rules.chains[name]:
-        verdict = _rule(rules, rule, packet)
+        verdict = _evaluate_rule(rules, rule, packet)
         if verdict.startswith("jump "):
-            verdict = _chain(rules, verdict.removeprefix("jump "), packet)
+            verdict = _evaluate_chain(rules, verdict.removeprefix("jump "), packet)
         if verdict:
             return verdict
     return ""
 
 
-def _rule(rules: Ruleset, text: str, packet: Packet) -> str:
+def _evaluate_rule(rules: Ruleset, text: str, packet: Packet) -> str:
     """The verdict, or "" if the rule does not match."""
-    left = text
+    remaining = text
     while True:
-        if left in ("accept", "drop") or left.startswith("jump "):
-            return left
-        field, _, left = _condition(left)
+        if remaining in ("accept", "drop") or remaining.startswith("jump "):
+            return remaining
+        field, _, remaining = _split_condition(remaining)
         if field == "ct state":
             return ""  # The first packet of a connection is in no established one.
         values = [packet.value(part) for part in field.split(" . ")]
-        if left.startswith("vmap @"):
-            return rules.lookups[left.removeprefix("vmap @")].elements.get(values[0], "") if values[0] else ""
-        if left.startswith("@"):
-            name, _, left = left[1:].partition(" ")
+        if remaining.startswith("vmap @"):
+            return rules.lookups[remaining.removeprefix("vmap @")].elements.get(values[0], "") if values[0] else ""
+        if remaining.startswith("@"):
+            name, _, remaining = remaining[1:].partition(" ")
             elements: Iterable[str] = rules.lookups[name].elements
         else:
-            inside, _, left = left.removeprefix("{ ").partition(" } ")
+            inside, _, remaining = remaining.removeprefix("{ ").partition(" } ")
             elements = inside.split(", ")
-        if not any(_contains(element, values) for element in elements):
+        if not any(_element_matches(element, values) for element in elements):
             return ""
 
 
-def _condition(text: str) -> tuple[str, str, str]:
+def _split_condition(text: str) -> tuple[str, str, str]:
     """Split before the first of ``@``, ``{``, ``vmap`` and a connection's state."""
     if text.startswith("ct state "):
         return "ct state", " ", text.removeprefix("ct state ")
-    at = min(text.index(mark) for mark in (" vmap", " @", " {") if mark in text)
-    return text[:at], " ", text[at + 1 :]
+    position = min(text.index(separator) for separator in (" vmap", " @", " {") if separator in text)
+    return text[:position], " ", text[position + 1 :]
 
 
-def _contains(element: str, values: list[str]) -> bool:
+def _element_matches(element: str, values: list[str]) -> bool:
     parts = element.split(" . ")
     assert len(parts) == len(values), element
-    return all(map(_equals, parts, values))
+    return all(map(_part_matches, parts, values))
 
 
 @lru_cache(65536)
-def _equals(part: str, value: str) -> bool:
+def _part_matches(part: str, value: str) -> bool:
     if not value:
         return False
     if "/" in part:

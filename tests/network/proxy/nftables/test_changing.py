@@ -20,6 +20,6 @@ pytestmark = [
 
 def test_a_thousand_changes_of_endpoints_leave_the_rules_that_are_built_from_scratch() -> None:
     command = ["unshare", "--net", sys.executable, "-m", "tests.network.proxy.nftables.changing", "1000"]
-    done = subprocess.run(command, capture_output=True, text=True, timeout=120)
-    assert done.returncode == 0, done.stderr
-    assert done.stdout == "equal after 1000 changes\n"
+    result = subprocess.run(command, capture_output=True, text=True, timeout=120)
+    assert result.returncode == 0, result.stderr
+    assert result.stdout == "equal after 1000 changes\n"

@@ -11,10 +11,10 @@ from orchestrator.network.proxy.errors import RulesError
 from orchestrator.network.proxy.nftables.kernel import NftablesTable
 from orchestrator.network.proxy.nftables.ruleset import Ruleset
 
-ONE, TWO = Ruleset(chains={"a": ("drop",)}), Ruleset(chains={"a": ("accept",)})
+DROP_RULES, ACCEPT_RULES = Ruleset(chains={"a": ("drop",)}), Ruleset(chains={"a": ("accept",)})
 
 
-class Loads:
+class RecordingLoader:
     """Records commands, and refuses as many as ``refuse`` says."""
 
     def __init__(self) -> None:
@@ -29,43 +29,43 @@ class Loads:
 
 
 async def test_a_cluster_without_rules_never_calls_the_program(tmp_path: Path) -> None:
-    loads = Loads()
-    await NftablesTable("t", tmp_path, loads).set_rules(Ruleset())
-    assert loads.commands == []
+    loader = RecordingLoader()
+    await NftablesTable("t", tmp_path, loader).set_rules(Ruleset())
+    assert loader.commands == []
     assert os.listdir(tmp_path) == []
 
 
 async def test_a_table_is_replaced_once_and_then_changed(tmp_path: Path) -> None:
-    loads = Loads()
-    table = NftablesTable("t", tmp_path, loads)
-    for rules in (ONE, ONE, TWO):
+    loader = RecordingLoader()
+    table = NftablesTable("t", tmp_path, loader)
+    for rules in (DROP_RULES, DROP_RULES, ACCEPT_RULES):
         await table.set_rules(rules)
-    assert [text.startswith("add table inet t\ndelete table inet t\n") for text in loads.commands] == [True, False]
+    assert [text.startswith("add table inet t\ndelete table inet t\n") for text in loader.commands] == [True, False]
 
 
 async def test_a_table_that_somebody_else_changed_is_replaced(tmp_path: Path) -> None:
-    loads = Loads()
-    table = NftablesTable("t", tmp_path, loads)
-    await table.set_rules(ONE)
-    loads.refuse = 1
-    await table.set_rules(TWO)
-    assert "delete table" in loads.commands[-1]
+    loader = RecordingLoader()
+    table = NftablesTable("t", tmp_path, loader)
+    await table.set_rules(DROP_RULES)
+    loader.refuse = 1
+    await table.set_rules(ACCEPT_RULES)
+    assert "delete table" in loader.commands[-1]
 
 
 async def test_refused_rules_are_tried_again(tmp_path: Path) -> None:
-    loads = Loads()
-    table = NftablesTable("t", tmp_path, loads)
-    loads.refuse = 1
+    loader = RecordingLoader()
+    table = NftablesTable("t", tmp_path, loader)
+    loader.refuse = 1
     with pytest.raises(RulesError, match="refused"):
-        await table.set_rules(ONE)
-    await table.set_rules(ONE)
-    assert len(loads.commands) == 2
+        await table.set_rules(DROP_RULES)
+    await table.set_rules(DROP_RULES)
+    assert len(loader.commands) == 2
 
 
 async def test_the_table_of_a_killed_daemon_is_removed_when_nothing_needs_it(tmp_path: Path) -> None:
-    await NftablesTable("t", tmp_path, Loads()).set_rules(ONE)
-    loads = Loads()
-    later = NftablesTable("t", tmp_path, loads)
+    await NftablesTable("t", tmp_path, RecordingLoader()).set_rules(DROP_RULES)
+    loader = RecordingLoader()
+    later = NftablesTable("t", tmp_path, loader)
     await later.set_rules(Ruleset())
     await later.set_rules(Ruleset())
-    assert loads.commands == ["add table inet t\ndelete table inet t\n"]
+    assert loader.commands == ["add table inet t\ndelete table inet t\n"]

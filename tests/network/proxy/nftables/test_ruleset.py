@@ -11,39 +11,39 @@ from orchestrator.network.proxy.nftables.ruleset import (
     build_diff_commands,
     build_replace_commands,
 )
-from tests.network.proxy.nftables.loading import Kernel
+from tests.network.proxy.nftables.loading import FakeKernel
 
 BASE = {"base": ChainHook("filter", "forward", -1)}
 TABLE = "inet t"
 
 
-def drawn(choose: random.Random) -> Ruleset:
+def random_ruleset(rng: random.Random) -> Ruleset:
     """A random table of chains ``c0`` to ``c4`` and sets ``s0`` to ``s2``."""
-    sets = [f"s{at}" for at in range(3) if choose.random() < 0.7]
-    chains = [f"c{at}" for at in range(5) if choose.random() < 0.7]
-    addresses = [f"10.0.0.{at}" for at in range(6)]
-    lookups = {name: NftLookup("ipv4_addr", dict.fromkeys(choose.sample(addresses, 3), "")) for name in sets}
-    targets = {one: f"jump {choose.choice(chains)}" for one in addresses if chains and choose.random() < 0.5}
+    sets = [f"s{index}" for index in range(3) if rng.random() < 0.7]
+    chains = [f"c{index}" for index in range(5) if rng.random() < 0.7]
+    addresses = [f"10.0.0.{index}" for index in range(6)]
+    lookups = {name: NftLookup("ipv4_addr", dict.fromkeys(rng.sample(addresses, 3), "")) for name in sets}
+    targets = {address: f"jump {rng.choice(chains)}" for address in addresses if chains and rng.random() < 0.5}
     lookups["targets"] = NftLookup("ipv4_addr : verdict", targets)
     rules = [f"ip saddr @{name} accept" for name in sets] + ["drop"]
-    made = {name: tuple(choose.sample(rules, choose.randint(0, len(rules)))) for name in chains}
-    return Ruleset(BASE, {"base": ("ip daddr vmap @targets",), **made}, lookups)
+    chain_rules = {name: tuple(rng.sample(rules, rng.randint(0, len(rules)))) for name in chains}
+    return Ruleset(BASE, {"base": ("ip daddr vmap @targets",), **chain_rules}, lookups)
 
 
 def test_a_thousand_changes_equal_a_table_built_from_scratch() -> None:
-    choose, kernel, held = random.Random(7), Kernel(), Ruleset()
+    rng, kernel, installed = random.Random(7), FakeKernel(), Ruleset()
     for _ in range(1000):
-        wanted = drawn(choose)
-        kernel.load(build_diff_commands(TABLE, held, wanted))
-        fresh = Kernel()
+        wanted = random_ruleset(rng)
+        kernel.load(build_diff_commands(TABLE, installed, wanted))
+        fresh = FakeKernel()
         fresh.load(build_replace_commands(TABLE, wanted))
         assert (kernel.chains, kernel.lookups) == (fresh.chains, fresh.lookups)
-        held = wanted
+        installed = wanted
 
 
 def test_equal_rules_need_no_command() -> None:
-    one = drawn(random.Random(1))
-    assert build_diff_commands(TABLE, one, one) == ""
+    rules = random_ruleset(random.Random(1))
+    assert build_diff_commands(TABLE, rules, rules) == ""
 
 
 def test_a_base_chain_gets_its_hook() -> None:

@@ -10,10 +10,12 @@ Object = dict[str, Any]
 
 def selects(selector: Object, labels: Object) -> bool:
     exact = all(labels.get(key) == value for key, value in (selector.get("matchLabels") or {}).items())
-    return exact and all(holds(one, labels) for one in selector.get("matchExpressions") or [])
+    return exact and all(
+        matches_expression(expression, labels) for expression in selector.get("matchExpressions") or []
+    )
 
 
-def holds(expression: Object, labels: Object) -> bool:
+def matches_expression(expression: Object, labels: Object) -> bool:
     key = expression["key"]
     match expression["operator"]:
         case "In":
@@ -25,11 +27,11 @@ def holds(expression: Object, labels: Object) -> bool:
     return key not in labels
 
 
-def is_peer(peer: Object, policy: Object, pod: Object, namespaces: Object) -> bool:
-    """``pod`` without labels is an address outside of the cluster."""
+def matches_peer(peer: Object, policy: Object, pod: Object, namespaces: Object) -> bool:
+    """Whether ``peer`` selects ``pod``. A ``pod`` without labels is an address outside of the cluster."""
     if "ipBlock" in peer:
         address, block = ipaddress.ip_address(pod["ip"]), peer["ipBlock"]
-        excluded = any(address in ipaddress.ip_network(one) for one in block.get("except", []))
+        excluded = any(address in ipaddress.ip_network(cidr) for cidr in block.get("except", []))
         return address in ipaddress.ip_network(block["cidr"]) and not excluded
     if "labels" not in pod:
         return False
@@ -41,7 +43,7 @@ def is_peer(peer: Object, policy: Object, pod: Object, namespaces: Object) -> bo
     return selects(peer.get("podSelector", {}), pod["labels"])
 
 
-def is_port(port: Object, target: Object, protocol: str, number: int) -> bool:
+def matches_port(port: Object, target: Object, protocol: str, number: int) -> bool:
     if port.get("protocol", "TCP") != protocol:
         return False
     wanted = port.get("port")
@@ -50,7 +52,9 @@ def is_port(port: Object, target: Object, protocol: str, number: int) -> bool:
     return wanted is None or wanted <= number <= port.get("endPort", wanted)
 
 
-def allowed(policies: list[Object], namespaces: Object, source: Object, target: Object, protocol: str, to: int) -> bool:
+def is_allowed(
+    policies: list[Object], namespaces: Object, source: Object, target: Object, protocol: str, target_port: int
+) -> bool:
     """Whether ``source`` may open a connection. At both ends either no policy isolates the pod, or one of those that do
     allows the connection."""
     for direction, key, own, other in (("Egress", "to", source, target), ("Ingress", "from", target, source)):
@@ -63,8 +67,11 @@ def allowed(policies: list[Object], namespaces: Object, source: Object, target: 
             and selects(policy["spec"]["podSelector"], own["labels"])
         ]
         if isolating and not any(
-            (not rule.get(key) or any(is_peer(peer, policy, other, namespaces) for peer in rule[key]))
-            and (not rule.get("ports") or any(is_port(port, target, protocol, to) for port in rule["ports"]))
+            (not rule.get(key) or any(matches_peer(peer, policy, other, namespaces) for peer in rule[key]))
+            and (
+                not rule.get("ports")
+                or any(matches_port(port, target, protocol, target_port) for port in rule["ports"])
+            )
             for policy in isolating
             for rule in policy["spec"].get(direction.lower()) or []
         ):

@@ -16,24 +16,24 @@ from orchestrator.network.proxy.policy.enforcer import NetworkPolicyEnforcer
 from tests.harness import FakeApiHarness
 
 
-class Recorded:
+class RecordingFilter:
     def __init__(self) -> None:
-        self.every: list[Ruleset] = []
+        self.rulesets: list[Ruleset] = []
         self.problem = ""
 
     async def install_rules(self, rules: Ruleset | None, pods: Iterable[str]) -> None:
-        self.every.append(rules or Ruleset())
+        self.rulesets.append(rules or Ruleset())
         if self.problem:
             raise RulesError(self.problem)
 
     @property
     def isolated(self) -> set[str]:
-        return set(self.every[-1].lookups["ingress4"].elements) if self.every[-1] else set()
+        return set(self.rulesets[-1].lookups["ingress4"].elements) if self.rulesets[-1] else set()
 
 
 class EnforcerHarness(FakeApiHarness):
     informers: Informers
-    filter: Recorded
+    filter: RecordingFilter
 
     async def pod(self, name: str, address: str, **spec: Any) -> None:
         status = {"phase": "Running", "podIP": address, "podIPs": [{"ip": address}]}
@@ -48,7 +48,7 @@ class EnforcerHarness(FakeApiHarness):
 async def start_enforcer() -> AsyncIterator[EnforcerHarness]:
     async with EnforcerHarness.start() as harness:
         recorder = await harness.start_recorder("kube-proxy")
-        harness.informers, harness.filter = harness.create_informers(), Recorded()
+        harness.informers, harness.filter = harness.create_informers(), RecordingFilter()
         await harness.system.spawn(
             child(NetworkPolicyEnforcer, harness.informers, recorder, harness.filter), name="enforcer"
         )
@@ -56,65 +56,65 @@ async def start_enforcer() -> AsyncIterator[EnforcerHarness]:
 
 
 async def test_pods_are_watched_from_the_first_policy_on() -> None:
-    async with start_enforcer() as on:
-        await on.client.create(NAMESPACES, {"metadata": {"name": "default"}})
-        await on.pod("web", "10.0.0.1")
-        await on.settle()
-        assert on.informers.kinds() == [NETWORKPOLICIES]
-        await on.policy()
-        await on.settle()
-        assert on.filter.isolated == {"10.0.0.1"}
+    async with start_enforcer() as harness:
+        await harness.client.create(NAMESPACES, {"metadata": {"name": "default"}})
+        await harness.pod("web", "10.0.0.1")
+        await harness.settle()
+        assert harness.informers.kinds() == [NETWORKPOLICIES]
+        await harness.policy()
+        await harness.settle()
+        assert harness.filter.isolated == {"10.0.0.1"}
 
 
 async def test_the_rules_follow_pods_and_end_with_the_last_policy() -> None:
-    async with start_enforcer() as on:
-        await on.policy()
-        await on.pod("web", "10.0.0.1")
-        await on.pod("agent", "10.0.0.9", hostNetwork=True)
-        await on.settle()
-        assert on.filter.isolated == {"10.0.0.1"}
-        await on.client.patch(PODS, "web", "default", {"status": {"phase": "Succeeded"}}, subresource="status")
-        await on.settle()
-        assert on.filter.isolated == set()
-        await on.client.delete(NETWORKPOLICIES, "deny", "default")
-        await on.settle()
-        assert not on.filter.every[-1]
+    async with start_enforcer() as harness:
+        await harness.policy()
+        await harness.pod("web", "10.0.0.1")
+        await harness.pod("agent", "10.0.0.9", hostNetwork=True)
+        await harness.settle()
+        assert harness.filter.isolated == {"10.0.0.1"}
+        await harness.client.patch(PODS, "web", "default", {"status": {"phase": "Succeeded"}}, subresource="status")
+        await harness.settle()
+        assert harness.filter.isolated == set()
+        await harness.client.delete(NETWORKPOLICIES, "deny", "default")
+        await harness.settle()
+        assert not harness.filter.rulesets[-1]
 
 
 async def test_a_refusal_causes_one_event_and_is_retried() -> None:
-    async with start_enforcer() as on:
-        on.filter.problem = "no permission"
-        await on.policy()
-        await on.settle(12.0)
-        (event,) = (await on.client.list(EVENTS)).objects()
+    async with start_enforcer() as harness:
+        harness.filter.problem = "no permission"
+        await harness.policy()
+        await harness.settle(12.0)
+        (event,) = (await harness.client.list(EVENTS)).objects()
         assert (event["reason"], event["count"]) == ("NotEnforced", 1)
         assert event["message"] == "the policy is stored, but not enforced: no permission"
-        on.filter.problem = ""
-        tries = len(on.filter.every)
-        await on.settle(12.0)
-        assert len(on.filter.every) == tries + 1
+        harness.filter.problem = ""
+        tries = len(harness.filter.rulesets)
+        await harness.settle(12.0)
+        assert len(harness.filter.rulesets) == tries + 1
 
 
 async def test_a_pod_is_isolated_before_its_status_has_the_address() -> None:
-    async with start_enforcer() as on:
-        await on.client.create(PODS, {"metadata": {"name": "web"}, "status": {"phase": "Pending"}}, "default")
-        await on.policy()
-        await on.settle()
-        enforcer = on.system.ref("enforcer")
+    async with start_enforcer() as harness:
+        await harness.client.create(PODS, {"metadata": {"name": "web"}, "status": {"phase": "Pending"}}, "default")
+        await harness.policy()
+        await harness.settle()
+        enforcer = harness.system.ref("enforcer")
         await enforcer.ask(IsolatePod("default", "web", {}, ("10.0.0.1",)), 1.0)
-        assert on.filter.isolated == {"10.0.0.1"}
-        await on.pod("other", "10.0.0.2")
-        await on.settle()
-        assert on.filter.isolated == {"10.0.0.1", "10.0.0.2"}
-        await on.client.delete(PODS, "web", "default")
-        await on.settle(10.0)
-        await on.pod("third", "10.0.0.3")
-        await on.settle()
-        assert on.filter.isolated == {"10.0.0.2", "10.0.0.3"}
+        assert harness.filter.isolated == {"10.0.0.1"}
+        await harness.pod("other", "10.0.0.2")
+        await harness.settle()
+        assert harness.filter.isolated == {"10.0.0.1", "10.0.0.2"}
+        await harness.client.delete(PODS, "web", "default")
+        await harness.settle(10.0)
+        await harness.pod("third", "10.0.0.3")
+        await harness.settle()
+        assert harness.filter.isolated == {"10.0.0.2", "10.0.0.3"}
 
 
 async def test_without_policies_a_pod_starts_at_once() -> None:
-    async with start_enforcer() as on:
-        await on.system.ref("enforcer").ask(IsolatePod("default", "web", {}, ("10.0.0.1",)), 1.0)
-        assert on.filter.every == []
-        assert on.informers.kinds() == [NETWORKPOLICIES]
+    async with start_enforcer() as harness:
+        await harness.system.ref("enforcer").ask(IsolatePod("default", "web", {}, ("10.0.0.1",)), 1.0)
+        assert harness.filter.rulesets == []
+        assert harness.informers.kinds() == [NETWORKPOLICIES]

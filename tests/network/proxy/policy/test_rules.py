@@ -13,7 +13,7 @@ from orchestrator.network.proxy.nftables.ruleset import Ruleset
 from orchestrator.network.proxy.policy.pod import NamedPort, PolicyPod, sort_labels
 from orchestrator.network.proxy.policy.rules import NetworkPolicy, compile_rules
 from tests.network.proxy.nftables.evaluation import Packet, accepts
-from tests.network.proxy.policy.reference import Object, allowed
+from tests.network.proxy.policy.reference import Object, is_allowed
 
 NAMESPACES = {"x": {"team": "red"}, "y": {"team": "blue"}, "z": {}}
 OUTSIDE = [{"ip": "198.51.100.7"}, {"ip": "2001:db8::7"}]
@@ -58,7 +58,7 @@ numbers = st.sampled_from(
 ports = st.builds(lambda protocol, number: {**protocol, **number}, protocols, numbers)
 
 
-def rules(key: str) -> Any:
+def rule_lists(key: str) -> Any:
     return st.lists(
         st.fixed_dictionaries({}, optional={key: st.lists(peers, max_size=2), "ports": st.lists(ports, max_size=3)}),
         max_size=2,
@@ -69,8 +69,8 @@ specs = st.fixed_dictionaries(
     {
         "podSelector": selectors,
         "policyTypes": st.sampled_from([["Ingress"], ["Egress"], ["Ingress", "Egress"]]),
-        "ingress": rules("from"),
-        "egress": rules("to"),
+        "ingress": rule_lists("from"),
+        "egress": rule_lists("to"),
     }
 )
 policies = st.lists(st.fixed_dictionaries({"namespace": st.sampled_from([*NAMESPACES]), "spec": specs}), max_size=4)
@@ -91,15 +91,17 @@ pods = st.lists(
 )
 
 
-def compiled(policies: list[Object], pods: list[Object]) -> Ruleset:
+def compile_policies(policies: list[Object], pods: list[Object]) -> Ruleset:
     return compile_rules(
-        [NetworkPolicy(one["namespace"], f"p{at}", one["spec"]) for at, one in enumerate(policies)],
+        [NetworkPolicy(policy["namespace"], f"p{index}", policy["spec"]) for index, policy in enumerate(policies)],
         [
             PolicyPod(
                 pod["namespace"],
                 sort_labels(pod["labels"]),
                 (pod["ip"],),
-                tuple(NamedPort(one["name"], one["protocol"], one["containerPort"]) for one in pod.get("ports", [])),
+                tuple(
+                    NamedPort(port["name"], port["protocol"], port["containerPort"]) for port in pod.get("ports", [])
+                ),
             )
             for pod in pods
         ],
@@ -110,7 +112,7 @@ def compiled(policies: list[Object], pods: list[Object]) -> Ruleset:
 @settings(max_examples=25)
 @given(policies, pods, st.booleans())
 def test_the_verdict_equals_the_reference(policies: list[Object], found: list[Object], sixes: bool) -> None:
-    compare(policies, found, sixes)
+    compare_verdicts(policies, found, sixes)
 
 
 @pytest.mark.slow
@@ -119,19 +121,21 @@ def test_the_verdict_equals_the_reference(policies: list[Object], found: list[Ob
 def test_the_verdict_equals_the_reference_in_many_clusters(
     policies: list[Object], found: list[Object], sixes: bool
 ) -> None:
-    compare(policies, found, sixes)
+    compare_verdicts(policies, found, sixes)
 
 
-def compare(policies: list[Object], found: list[Object], sixes: bool) -> None:
+def compare_verdicts(policies: list[Object], cluster_pods: list[Object], ipv6: bool) -> None:
     """Compare the verdicts for every pair of pods, an address outside of the cluster, and every port."""
-    members = [{**pod, "ip": f"fd00::{at + 1}" if sixes else f"10.0.0.{at + 1}"} for at, pod in enumerate(found)]
-    made = compiled(policies, members)
-    everyone = [*members, OUTSIDE[sixes]]
+    members = [
+        {**pod, "ip": f"fd00::{index + 1}" if ipv6 else f"10.0.0.{index + 1}"} for index, pod in enumerate(cluster_pods)
+    ]
+    ruleset = compile_policies(policies, members)
+    everyone = [*members, OUTSIDE[ipv6]]
     for source, target, protocol, port in product(everyone, everyone, PROTOCOLS, PORTS):
         if source is target:
             continue
-        verdict = accepts(made, Packet(source["ip"], target["ip"], protocol.lower(), port))
-        assert verdict == allowed(policies, NAMESPACES, source, target, protocol, port), (
+        verdict = accepts(ruleset, Packet(source["ip"], target["ip"], protocol.lower(), port))
+        assert verdict == is_allowed(policies, NAMESPACES, source, target, protocol, port), (
             source,
             target,
             protocol,
@@ -142,34 +146,38 @@ def compare(policies: list[Object], found: list[Object], sixes: bool) -> None:
 def test_a_named_port_is_that_of_the_target_with_the_protocol_of_the_rule() -> None:
     spec = {"podSelector": {}, "policyTypes": ["Ingress"], "ingress": [{"ports": [{"port": "web", "protocol": "UDP"}]}]}
     target = {"namespace": "x", "labels": {}, "ip": "10.0.0.1"}
-    named = [
+    named_ports = [
         {"name": "web", "protocol": "TCP", "containerPort": 80},
         {"name": "web", "protocol": "UDP", "containerPort": 81},
         {"name": "dns", "protocol": "UDP", "containerPort": 53},
     ]
-    made = compiled([{"namespace": "x", "spec": spec}], [{**target, "ports": named}])
+    ruleset = compile_policies([{"namespace": "x", "spec": spec}], [{**target, "ports": named_ports}])
     tried = [(protocol, port) for protocol in ("tcp", "udp") for port in (53, 80, 81)]
-    assert [one for one in tried if accepts(made, Packet("10.0.0.9", "10.0.0.1", *one))] == [("udp", 81)]
+    assert [attempt for attempt in tried if accepts(ruleset, Packet("10.0.0.9", "10.0.0.1", *attempt))] == [("udp", 81)]
 
 
 def test_without_policies_there_are_no_rules() -> None:
-    assert not compiled([], [{"namespace": "x", "labels": {}, "ip": "10.0.0.1"}])
+    assert not compile_policies([], [{"namespace": "x", "labels": {}, "ip": "10.0.0.1"}])
 
 
 def test_with_ipv6_pods_find_each_other_but_not_by_addresses_that_no_policy_names() -> None:
     spec = {"podSelector": {}, "policyTypes": ["Ingress", "Egress"]}
-    made = compiled([{"namespace": "x", "spec": spec}], [{"namespace": "x", "labels": {}, "ip": "fd00::1"}])
+    ruleset = compile_policies([{"namespace": "x", "spec": spec}], [{"namespace": "x", "labels": {}, "ip": "fd00::1"}])
     for chain in ("egress", "ingress"):
-        assert made.chains[chain][1] == "icmpv6 type { nd-neighbor-solicit, nd-neighbor-advert } accept"
-    assert not accepts(made, Packet("fe80::1", "fe80::2", "tcp", 80))
-    assert accepts(made, Packet("fd00::8", "fd00::9", "tcp", 80))
-    alone = compiled([{"namespace": "x", "spec": spec}], [{"namespace": "x", "labels": {}, "ip": "10.0.0.1"}])
-    assert not any("icmpv6" in rule for rules in alone.chains.values() for rule in rules)
+        assert ruleset.chains[chain][1] == "icmpv6 type { nd-neighbor-solicit, nd-neighbor-advert } accept"
+    assert not accepts(ruleset, Packet("fe80::1", "fe80::2", "tcp", 80))
+    assert accepts(ruleset, Packet("fd00::8", "fd00::9", "tcp", 80))
+    ipv4_only = compile_policies(
+        [{"namespace": "x", "spec": spec}], [{"namespace": "x", "labels": {}, "ip": "10.0.0.1"}]
+    )
+    assert not any("icmpv6" in rule for rules in ipv4_only.chains.values() for rule in rules)
 
 
 def test_pods_of_one_policy_share_a_chain() -> None:
     spec = {"podSelector": {}, "policyTypes": ["Ingress"]}
-    found = [{"namespace": "x", "labels": {"app": str(at)}, "ip": f"10.0.0.{at}"} for at in range(1, 50)]
-    made = compiled([{"namespace": "x", "spec": spec}], found)
-    assert len(made.chains) == 4
-    assert len(made.lookups["ingress4"].elements) == 49
+    cluster_pods = [
+        {"namespace": "x", "labels": {"app": str(index)}, "ip": f"10.0.0.{index}"} for index in range(1, 50)
+    ]
+    ruleset = compile_policies([{"namespace": "x", "spec": spec}], cluster_pods)
+    assert len(ruleset.chains) == 4
+    assert len(ruleset.lookups["ingress4"].elements) == 49

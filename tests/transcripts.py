@@ -10,24 +10,24 @@ Run = Callable[[str], Iterable[str]]
 """Runs one command and returns the lines of its output. It keeps the state between commands."""
 
 
-def retell(text: str, run: Run) -> str:
+def rerun_transcript(text: str, run: Run) -> str:
     """Run all commands, and return the transcript with the new outputs. Comments (``#``) and blank lines stay."""
-    told: list[str] = []
+    lines: list[str] = []
     for line in text.splitlines():
         if line.startswith("> "):
-            told.append(line)
-            told += [f"  {output}" for output in run(line[2:])]
+            lines.append(line)
+            lines += [f"  {output}" for output in run(line[2:])]
         elif line.startswith("#") or not line.strip():
-            told.append(line)
-    return "\n".join(told) + "\n"
+            lines.append(line)
+    return "\n".join(lines) + "\n"
 
 
-def review(folder: Path, tell: Callable[[str], str]) -> None:
-    """Compare each transcript with the result of ``tell``: print the files that differ, or with ``--write`` update
-    them."""
+def review_transcripts(folder: Path, rerun: Callable[[str], str]) -> None:
+    """Compare each transcript with the result of ``rerun``. Print the files that differ, or update them with
+    ``--write``."""
     for path in sorted(folder.glob("*.txt")):
-        new = tell(path.read_text())
+        new_text = rerun(path.read_text())
         if "--write" in sys.argv:
-            path.write_text(new)
-        elif new != path.read_text():
+            path.write_text(new_text)
+        elif new_text != path.read_text():
             print(f"{path} differs: run with --write and review")

@@ -87,8 +87,8 @@ CONTAINERS: dict[str, dict[str, Any]] = {
 }
 
 
-class Row(NamedTuple):
-    """``script`` prints ``expected`` in this container."""
+class FieldCheck(NamedTuple):
+    """The check of one field: ``script`` prints ``expected`` in this container."""
 
     field: str
     container: str
@@ -96,11 +96,11 @@ class Row(NamedTuple):
     expected: str
 
 
-def status(field: str) -> str:
+def process_status_script(field: str) -> str:
     return f"busybox awk '/^{field}:/ {{print $2}}' /proc/self/status"
 
 
-def limit(first: str, second: str) -> str:
+def cgroup_limit_script(first: str, second: str) -> str:
     """A value of the container's control group, by its file in version 1 and in version 2."""
     return f"cat /sys/fs/cgroup/{first} 2>/dev/null || busybox cut -d' ' -f1 /sys/fs/cgroup/{second}"
 
@@ -108,88 +108,112 @@ def limit(first: str, second: str) -> str:
 GROUPS = "busybox id -G | busybox tr ' ' '\\n' | busybox sort -n | busybox xargs"
 MODE = "busybox stat -L -c '%a %u %g'"
 
-ROWS = (
-    Row("hostname", "plain", "busybox hostname", "own"),
-    Row("subdomain", "plain", "busybox grep -c 'own.sub.*.svc.cluster.local\town$' /etc/hosts", "1"),
-    Row("hostAliases", "plain", "busybox tail -n 1 /etc/hosts", "192.0.2.7\tone.example\ttwo"),
-    Row("dnsConfig.nameservers", "plain", "busybox grep nameserver /etc/resolv.conf", "nameserver 192.0.2.53"),
-    Row("dnsConfig.searches", "plain", "busybox grep search /etc/resolv.conf", "search a.example"),
-    Row("dnsConfig.options", "plain", "busybox grep options /etc/resolv.conf", "options ndots:3 rotate"),
-    Row("automountServiceAccountToken", "plain", "test -e /var/run/secrets/kubernetes.io; echo $?", "1"),
-    Row("enableServiceLinks", "plain", "env | busybox grep -c SEEN_SERVICE_HOST", "0"),
-    Row("securityContext.runAsUser", "plain", "busybox id -u", "1000"),
-    Row("securityContext.runAsGroup", "plain", "busybox id -g", "3000"),
-    Row("securityContext.supplementalGroups", "plain", GROUPS, "3000 4000 5000 50000"),
-    Row("securityContext.sysctls", "plain", "busybox xargs < /proc/sys/net/ipv4/ip_local_port_range", "2000 3000"),
-    Row("securityContext.fsGroup", "plain", f"{MODE} /empty", "2777 0 5000"),
-    Row("resources.limits.memory", "plain", limit("memory/memory.limit_in_bytes", "memory.max"), "67108864"),
-    Row("resources.limits.cpu", "plain", limit("cpu/cpu.cfs_quota_us", "cpu.max"), "50000"),
-    Row("containers.workingDir", "plain", "pwd", "/tmp"),
-    Row("containers.env.value", "plain", 'echo "$TWO"', "1+1 $(ONE)"),
-    Row("containers.env.valueFrom.fieldRef", "plain", "echo $POD", "seen"),
-    Row("containers.env.valueFrom.resourceFieldRef", "plain", "echo $LIMIT", "67108864"),
-    Row("containers.env.valueFrom.configMapKeyRef", "plain", "echo $WORD", "open"),
-    Row("containers.env.valueFrom.secretKeyRef", "plain", "echo $HIDDEN", "closed"),
-    Row("containers.envFrom", "plain", "echo $ALL_word", "open"),
-    Row("containers.volumeMounts.subPath", "plain", "echo 1 > /below/file; cat /empty/x/y/file", "1"),
-    Row("containers.volumeMounts.subPathExpr", "plain", "echo 2 > /named/file; cat /empty/seen/file", "2"),
-    Row(
+FIELD_CHECKS = (
+    FieldCheck("hostname", "plain", "busybox hostname", "own"),
+    FieldCheck("subdomain", "plain", "busybox grep -c 'own.sub.*.svc.cluster.local\town$' /etc/hosts", "1"),
+    FieldCheck("hostAliases", "plain", "busybox tail -n 1 /etc/hosts", "192.0.2.7\tone.example\ttwo"),
+    FieldCheck("dnsConfig.nameservers", "plain", "busybox grep nameserver /etc/resolv.conf", "nameserver 192.0.2.53"),
+    FieldCheck("dnsConfig.searches", "plain", "busybox grep search /etc/resolv.conf", "search a.example"),
+    FieldCheck("dnsConfig.options", "plain", "busybox grep options /etc/resolv.conf", "options ndots:3 rotate"),
+    FieldCheck("automountServiceAccountToken", "plain", "test -e /var/run/secrets/kubernetes.io; echo $?", "1"),
+    FieldCheck("enableServiceLinks", "plain", "env | busybox grep -c SEEN_SERVICE_HOST", "0"),
+    FieldCheck("securityContext.runAsUser", "plain", "busybox id -u", "1000"),
+    FieldCheck("securityContext.runAsGroup", "plain", "busybox id -g", "3000"),
+    FieldCheck("securityContext.supplementalGroups", "plain", GROUPS, "3000 4000 5000 50000"),
+    FieldCheck(
+        "securityContext.sysctls", "plain", "busybox xargs < /proc/sys/net/ipv4/ip_local_port_range", "2000 3000"
+    ),
+    FieldCheck("securityContext.fsGroup", "plain", f"{MODE} /empty", "2777 0 5000"),
+    FieldCheck(
+        "resources.limits.memory",
+        "plain",
+        cgroup_limit_script("memory/memory.limit_in_bytes", "memory.max"),
+        "67108864",
+    ),
+    FieldCheck("resources.limits.cpu", "plain", cgroup_limit_script("cpu/cpu.cfs_quota_us", "cpu.max"), "50000"),
+    FieldCheck("containers.workingDir", "plain", "pwd", "/tmp"),
+    FieldCheck("containers.env.value", "plain", 'echo "$TWO"', "1+1 $(ONE)"),
+    FieldCheck("containers.env.valueFrom.fieldRef", "plain", "echo $POD", "seen"),
+    FieldCheck("containers.env.valueFrom.resourceFieldRef", "plain", "echo $LIMIT", "67108864"),
+    FieldCheck("containers.env.valueFrom.configMapKeyRef", "plain", "echo $WORD", "open"),
+    FieldCheck("containers.env.valueFrom.secretKeyRef", "plain", "echo $HIDDEN", "closed"),
+    FieldCheck("containers.envFrom", "plain", "echo $ALL_word", "open"),
+    FieldCheck("containers.volumeMounts.subPath", "plain", "echo 1 > /below/file; cat /empty/x/y/file", "1"),
+    FieldCheck("containers.volumeMounts.subPathExpr", "plain", "echo 2 > /named/file; cat /empty/seen/file", "2"),
+    FieldCheck(
         "containers.volumeMounts.readOnly",
         "plain",
         "echo 3 2>/dev/null > /fixed/file; test -e /fixed/file; echo $?",
         "1",
     ),
-    Row("volumes.emptyDir.medium", "plain", "busybox stat -f -c %T /memory", "tmpfs"),
-    Row("volumes.emptyDir.sizeLimit", "plain", "busybox df -k /memory | busybox awk 'END {print $2}'", "1024"),
-    Row("volumes.configMap.items", "plain", f"{MODE} /config/a/b; cat /config/a/b", "440 0 5000\nopen"),
-    Row("volumes.secret.defaultMode", "plain", f"{MODE} /secret/hidden; cat /secret/hidden", "440 0 5000\nclosed"),
-    Row("volumes.downwardAPI", "plain", "cat /pod/name", "seen"),
-    Row("volumes.projected", "plain", f"{MODE} /projected/hidden", "444 0 5000"),
-    Row("volumes.image", "plain", f"busybox head -n 1 /image/etc/group; {MODE} /image/tmp", "root:x:0:\n1777 0 0"),
-    Row("volumes.hostPath", "plain", "busybox head -c 5 /node/version", "Linux"),
-    Row("securityContext.seccompProfile", "plain", status("Seccomp"), "2"),
-    Row("containers.securityContext.runAsUser", "confined", "busybox id -u; busybox id -g", "0\n0"),
-    Row("containers.securityContext.capabilities", "confined", status("CapEff"), "0000000000000400"),
-    Row("containers.securityContext.allowPrivilegeEscalation", "confined", status("NoNewPrivs"), "1"),
-    Row("containers.securityContext.readOnlyRootFilesystem", "confined", "touch /file 2>/dev/null; echo $?", "1"),
-    Row("containers.securityContext.seccompProfile", "confined", status("Seccomp"), "2"),
-    Row(
+    FieldCheck("volumes.emptyDir.medium", "plain", "busybox stat -f -c %T /memory", "tmpfs"),
+    FieldCheck("volumes.emptyDir.sizeLimit", "plain", "busybox df -k /memory | busybox awk 'END {print $2}'", "1024"),
+    FieldCheck("volumes.configMap.items", "plain", f"{MODE} /config/a/b; cat /config/a/b", "440 0 5000\nopen"),
+    FieldCheck(
+        "volumes.secret.defaultMode", "plain", f"{MODE} /secret/hidden; cat /secret/hidden", "440 0 5000\nclosed"
+    ),
+    FieldCheck("volumes.downwardAPI", "plain", "cat /pod/name", "seen"),
+    FieldCheck("volumes.projected", "plain", f"{MODE} /projected/hidden", "444 0 5000"),
+    FieldCheck(
+        "volumes.image", "plain", f"busybox head -n 1 /image/etc/group; {MODE} /image/tmp", "root:x:0:\n1777 0 0"
+    ),
+    FieldCheck("volumes.hostPath", "plain", "busybox head -c 5 /node/version", "Linux"),
+    FieldCheck("securityContext.seccompProfile", "plain", process_status_script("Seccomp"), "2"),
+    FieldCheck("containers.securityContext.runAsUser", "confined", "busybox id -u; busybox id -g", "0\n0"),
+    FieldCheck(
+        "containers.securityContext.capabilities", "confined", process_status_script("CapEff"), "0000000000000400"
+    ),
+    FieldCheck(
+        "containers.securityContext.allowPrivilegeEscalation", "confined", process_status_script("NoNewPrivs"), "1"
+    ),
+    FieldCheck(
+        "containers.securityContext.readOnlyRootFilesystem", "confined", "touch /file 2>/dev/null; echo $?", "1"
+    ),
+    FieldCheck("containers.securityContext.seccompProfile", "confined", process_status_script("Seccomp"), "2"),
+    FieldCheck(
         "containers.resources.limits.memory",
         "confined",
-        limit("memory/memory.limit_in_bytes", "memory.max"),
+        cgroup_limit_script("memory/memory.limit_in_bytes", "memory.max"),
         "33554432",
     ),
-    Row("containers.resources.limits.cpu", "confined", limit("cpu/cpu.cfs_quota_us", "cpu.max"), "20000"),
-    Row(
+    FieldCheck(
+        "containers.resources.limits.cpu", "confined", cgroup_limit_script("cpu/cpu.cfs_quota_us", "cpu.max"), "20000"
+    ),
+    FieldCheck(
         "containers.resources.requests.cpu",
         "confined",
         "cat /sys/fs/cgroup/cpu/cpu.shares 2>/dev/null || echo 102",
         "102",
     ),
-    Row("containers.securityContext.privileged", "free", f"{status('CapEff')} | busybox tail -c 7", "ffffff"),
-    Row("containers.securityContext.privileged: devices", "free", "test -c /dev/loop-control; echo $?", "0"),
-    Row("containers.securityContext.seccompProfile: none", "free", status("Seccomp"), "0"),
-    Row("containers.tty", "free", "test -t 1; echo $?", "0"),
+    FieldCheck(
+        "containers.securityContext.privileged",
+        "free",
+        f"{process_status_script('CapEff')} | busybox tail -c 7",
+        "ffffff",
+    ),
+    FieldCheck("containers.securityContext.privileged: devices", "free", "test -c /dev/loop-control; echo $?", "0"),
+    FieldCheck("containers.securityContext.seccompProfile: none", "free", process_status_script("Seccomp"), "0"),
+    FieldCheck("containers.tty", "free", "test -t 1; echo $?", "0"),
 )
 
 
-def manifests() -> list[dict[str, Any]]:
+def build_manifests() -> list[dict[str, Any]]:
     """The pod, whose containers print what they see, and the objects that it refers to."""
-    made = []
+    containers = []
     for name, container in CONTAINERS.items():
-        rows = [row for row in ROWS if row.container == name]
-        script = "; ".join(f"echo '@{row.field}'; {row.script}" for row in rows)
+        checks = [check for check in FIELD_CHECKS if check.container == name]
+        script = "; ".join(f"echo '@{check.field}'; {check.script}" for check in checks)
         last = "; echo bye > /tmp/last" if "terminationMessagePath" in container else ""
-        made.append({"name": name, "image": USERS, "command": ["sh", "-c", script + last], **container})
+        containers.append({"name": name, "image": USERS, "command": ["sh", "-c", script + last], **container})
     return [
         {"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "seen"}, "data": {"word": "open"}},
         {"apiVersion": "v1", "kind": "Secret", "metadata": {"name": "seen"}, "stringData": {"hidden": "closed"}},
         {"apiVersion": "v1", "kind": "Service", "metadata": {"name": "seen"}, "spec": {"ports": [{"port": 80}]}},
-        {"apiVersion": "v1", "kind": "Pod", "metadata": {"name": "seen"}, "spec": {**POD, "containers": made}},
+        {"apiVersion": "v1", "kind": "Pod", "metadata": {"name": "seen"}, "spec": {**POD, "containers": containers}},
     ]
 
 
-def told(log: str) -> dict[str, str]:
+def parse_field_output(log: str) -> dict[str, str]:
     """What a container has printed for each field."""
     parts = [part.partition("\n") for part in log.replace("\r", "").split("@")[1:]]
     return {field: text.strip("\n") for field, _, text in parts}

@@ -17,41 +17,42 @@ PORT = 2379
 """The port of each gateway."""
 FIRST_REVISION = 1
 """The first revision of etcd. The store's revisions begin at 0."""
-NOT_DONE = (BUSY, NO_LEADER, NO_SPACE)
+NOT_SERVED_MESSAGES = (BUSY, NO_LEADER, NO_SPACE)
 CHUNK_END = b"\r\n"
 
 
-class Unknown(Exception):
+class OutcomeUnknown(Exception):
     """It is unknown whether the request was served."""
 
 
-class NotDone(Exception):
+class NotServed(Exception):
     """The request was not served and will not be, according to the member."""
 
 
-class Door:
+class GatewayClient:
     def __init__(self, host: str) -> None:
         self._host = host
         self._streams: tuple[asyncio.StreamReader, asyncio.StreamWriter] | None = None
 
     async def call(self, path: str, body: Json, seconds: float) -> Json:
-        """Raises ``Unknown`` and ``NotDone``."""
+        """Send a request and return the body of its response. Raises ``OutcomeUnknown`` or ``NotServed`` if it
+        fails."""
         try:
             async with asyncio.timeout(seconds):
-                status, answer = await self._exchange(path, body)
+                status, response = await self._exchange_request(path, body)
         except ConnectionRefusedError as error:
             self.close()
-            raise NotDone(str(error)) from error
+            raise NotServed(str(error)) from error
         except (OSError, EOFError, TimeoutError, ValueError) as error:
             self.close()
-            raise Unknown(repr(error)) from error
+            raise OutcomeUnknown(repr(error)) from error
         if status == 200:
-            return answer
-        message = answer.get("message", "")
-        raise (NotDone if message in NOT_DONE else Unknown)(message)
+            return response
+        message = response.get("message", "")
+        raise (NotServed if message in NOT_SERVED_MESSAGES else OutcomeUnknown)(message)
 
-    async def _exchange(self, path: str, body: Json) -> tuple[int, Json]:
-        reader, _ = await self._open(path, body)
+    async def _exchange_request(self, path: str, body: Json) -> tuple[int, Json]:
+        reader, _ = await self._send_request(path, body)
         head = await reader.readuntil(b"\r\n\r\n")
         length = int(head.lower().split(b"content-length:")[1].split(b"\r\n")[0])
         return int(head.split(b" ", 2)[1]), orjson.loads(await reader.readexactly(length))
@@ -59,8 +60,8 @@ class Door:
     async def watch(self, prefix: str, start: int) -> AsyncIterator[Json]:
         """The messages of a watch of ``prefix`` from the store's revision ``start`` on. Ends with the watch, or raises
         ``OSError``."""
-        create = {**span(prefix), "start_revision": start + FIRST_REVISION, "progress_notify": True}
-        reader, _ = await self._open("watch", {"create_request": create})
+        create = {**prefix_range(prefix), "start_revision": start + FIRST_REVISION, "progress_notify": True}
+        reader, _ = await self._send_request("watch", {"create_request": create})
         await reader.readuntil(b"\r\n\r\n")
         rest = b""
         while size := int(await reader.readuntil(CHUNK_END), 16):
@@ -69,7 +70,7 @@ class Door:
             for line in lines:
                 yield orjson.loads(line)
 
-    async def _open(self, path: str, body: Json) -> tuple[asyncio.StreamReader, asyncio.StreamWriter]:
+    async def _send_request(self, path: str, body: Json) -> tuple[asyncio.StreamReader, asyncio.StreamWriter]:
         if self._streams is None:
             self._streams = await asyncio.open_connection(self._host, PORT, limit=1 << 24)
         data = orjson.dumps(body)
@@ -83,20 +84,20 @@ class Door:
             self._streams = None
 
 
-def span(prefix: str) -> Json:
+def prefix_range(prefix: str) -> Json:
     """Every key with ``prefix``."""
     end = prefix[:-1] + chr(ord(prefix[-1]) + 1)
-    return {"key": encoded(prefix.encode()), "range_end": encoded(end.encode())}
+    return {"key": to_base64(prefix.encode()), "range_end": to_base64(end.encode())}
 
 
-def encoded(data: bytes) -> str:
+def to_base64(data: bytes) -> str:
     return b64encode(data).decode()
 
 
-def decoded(text: str) -> bytes:
+def from_base64(text: str) -> bytes:
     return b64decode(text)
 
 
-def revision_of(answer: Json) -> int:
-    """The store's revision, from the header of an answer."""
-    return int(answer["header"]["revision"]) - FIRST_REVISION
+def revision_of(response: Json) -> int:
+    """The store's revision, from the header of a response."""
+    return int(response["header"]["revision"]) - FIRST_REVISION

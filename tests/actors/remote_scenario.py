@@ -16,7 +16,7 @@ ADDRESS = "tcp://far:1"
 REMARKS = 8
 SETTLE_SECONDS = 15.0
 """Longer than it takes to redial a connection and to resend a packet."""
-TROUBLES = ("none", "kill", "reset", "partition")
+FAULTS = ("none", "kill", "reset", "partition")
 PARTITION_SECONDS = 1.0
 """Shorter than the silence that ends a connection, unless further packets are lost repeatedly."""
 
@@ -56,10 +56,10 @@ class Guard(Recorded):
                 self.ledger.far_downs += 1
 
 
-async def play_far(near: System, network: MemoryNetwork, ledger: Ledger, chance: random.Random) -> None:
+async def run_remote_scenario(near: System, network: MemoryNetwork, ledger: Ledger, rng: random.Random) -> None:
     """Messages between nodes arrive in order and at most once, and all of them if the connection lasts."""
-    trouble = chance.choice(TROUBLES)
-    async with System("far", seed=chance.getrandbits(32), network=network.host("far")) as far:
+    fault = rng.choice(FAULTS)
+    async with System("far", seed=rng.getrandbits(32), network=network.host("far")) as far:
         await far.listen(ADDRESS, SECRET)
         dialer = await near.connect(ADDRESS, SECRET)
         peer = dialer.peer
@@ -69,27 +69,27 @@ async def play_far(near: System, network: MemoryNetwork, ledger: Ledger, chance:
         await guard.tell(Attend(clerk))
         await asyncio.sleep(1.0)
         await asyncio.gather(
-            _remark(clerk, chance.choice((0.0, 0.01))),
-            _ask(clerk, ledger),
-            _trouble(trouble, far, network, chance.uniform(0.0, 0.03)),
+            _send_remarks(clerk, rng.choice((0.0, 0.01))),
+            _ask_questions(clerk, ledger),
+            _inject_fault(fault, far, network, rng.uniform(0.0, 0.03)),
         )
         await asyncio.sleep(SETTLE_SECONDS)
         unbroken = dialer.peer is peer
         await dialer.close()
     await asyncio.sleep(1.0)
-    said, heard = list(range(REMARKS)), ledger.remarks
-    ledger.objects(heard == sorted(set(heard)), f"between nodes {said} was heard as {heard}")
-    ledger.objects(not unbroken or heard == said, f"with trouble {trouble!r} the far node only heard {heard}")
-    ledger.objects(ledger.far_downs == 1, f"the end of the far clerk was told {ledger.far_downs} times")
+    sent, received = list(range(REMARKS)), ledger.remarks
+    ledger.objects(received == sorted(set(received)), f"between nodes {sent} was received as {received}")
+    ledger.objects(not unbroken or received == sent, f"with trouble {fault!r} the far node only received {received}")
+    ledger.objects(ledger.far_downs == 1, f"the end of the far clerk was reported {ledger.far_downs} times")
 
 
-async def _remark(clerk: Ref[Any], pause: float) -> None:
+async def _send_remarks(clerk: Ref[Any], pause: float) -> None:
     for number in range(REMARKS):
         await clerk.tell(Remark(number))
         await asyncio.sleep(pause)
 
 
-async def _ask(clerk: Ref[Any], ledger: Ledger) -> None:
+async def _ask_questions(clerk: Ref[Any], ledger: Ledger) -> None:
     for number in range(4):
         try:
             reply = await clerk.ask(Question(number, 0.01 * (number % 2)), 0.008 if number % 2 else 0.2)
@@ -98,9 +98,9 @@ async def _ask(clerk: Ref[Any], ledger: Ledger) -> None:
         ledger.objects(reply == number, f"question {number} between nodes was answered with {reply}")
 
 
-async def _trouble(trouble: str, far: System, network: MemoryNetwork, after: float) -> None:
-    await asyncio.sleep(after)
-    match trouble:
+async def _inject_fault(fault: str, far: System, network: MemoryNetwork, delay: float) -> None:
+    await asyncio.sleep(delay)
+    match fault:
         case "kill":
             far.kill("clerk")
         case "reset":

@@ -8,7 +8,7 @@ from orchestrator.apimachinery.managed_fields import apply as server_side
 from orchestrator.apimachinery.managed_fields.apply import RESET_MAIN, RESET_STATUS
 from orchestrator.apimachinery.managed_fields.field_sets import MEMBER, FieldSet
 from orchestrator.apiserver.call import Call
-from orchestrator.apiserver.objects import type_of
+from orchestrator.apiserver.objects import get_schema_type
 
 RESET_POD_STATUS: FieldSet = {**RESET_STATUS, "f:metadata": {"f:ownerReferences": MEMBER}}
 """A write to the status of a pod cannot change its owners, so they stay with their managers."""
@@ -21,7 +21,7 @@ def track_update_ownership(kinds: ResourceCatalog, call: Call, live: Object | No
     entries = server_side.update_managed_fields(
         live,
         new,
-        type_of(kinds, call.resource),
+        get_schema_type(kinds, call.resource),
         call.manager,
         version=call.resource.api_version,
         now=call.now,
@@ -44,7 +44,7 @@ def server_side_apply(kinds: ResourceCatalog, call: Call, live: Object | None, a
     return server_side.apply(
         live,
         applied,
-        type_of(kinds, resource),
+        get_schema_type(kinds, resource),
         call.manager,
         force=call.options.force,
         version=resource.api_version,

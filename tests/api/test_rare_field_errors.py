@@ -1,4 +1,4 @@
-"""Mistakes in specifications of rarer fields are refused in Kubernetes' words."""
+"""Invalid values of rarely used fields are rejected with the messages of Kubernetes."""
 
 from __future__ import annotations
 
@@ -40,12 +40,12 @@ EXTERNAL = {"type": "ExternalName", "externalName": "example.com"}
     ],
 )  # fmt: skip
 def test_a_mistake_is_named(group: str, kind: str, spec: dict[str, Any], wanted: str) -> None:
-    its = find_rules(group, kind)
-    meta = {"name": "a", **({"namespace": "b"} if its.namespaced else {})}
+    rules = find_rules(group, kind)
+    meta = {"name": "a", **({"namespace": "b"} if rules.namespaced else {})}
     obj = {"apiVersion": f"{group}/v2" if group == "autoscaling" else f"{group}/v1".strip("/"), "kind": kind}
     obj |= {"metadata": meta, "spec": spec}
-    its.default(obj)
-    assert [str(each) for each in its.validate(obj)] == [wanted]
+    rules.default(obj)
+    assert [str(error) for error in rules.validate(obj)] == [wanted]
 
 
 @pytest.mark.parametrize(
@@ -63,5 +63,5 @@ def test_a_mistake_is_named(group: str, kind: str, spec: dict[str, Any], wanted:
 )  # fmt: skip
 def test_a_mistake_in_a_status_is_named(group: str, kind: str, status: dict[str, Any], wanted: str) -> None:
     meta = {"name": "a", "resourceVersion": "1"}
-    found = find_rules(group, kind).validate_status({"metadata": meta, "status": status}, {"metadata": meta})
-    assert [str(each) for each in found] == [wanted]
+    errors = find_rules(group, kind).validate_status({"metadata": meta, "status": status}, {"metadata": meta})
+    assert [str(error) for error in errors] == [wanted]

@@ -216,10 +216,10 @@ async def test_a_restart_is_logged_and_counted(capsys: Any) -> None:
 class Nursery(Counter):
     async def start(self) -> None:
         await self.context.spawn(Counter, name="child")
-        self.context.task(self._forever(), "forever")
+        self.context.task(self._sleep_forever(), "forever")
         self.context.send_every(1.0, Add(1))
 
-    async def _forever(self) -> None:
+    async def _sleep_forever(self) -> None:
         await self.context.clock.sleep(1e9)
 
 
@@ -241,14 +241,14 @@ async def test_dynamic_children_share_a_budget_and_restart_alone() -> None:
     """SEMANTICS 6.6"""
     async with System() as system:
         pool = await system.spawn(DynamicSupervisor(), name="pool")
-        one = await system.spawn(child(Counter, name="one", backoff=QUICK), parent=pool)
-        two = await system.spawn(Counter, parent=pool, name="two")
-        await two.tell(Add(2))
-        await one.tell(Crash())
-        assert await one.ask(Total()) == 0
-        assert await two.ask(Total()) == 2
-        await system.stop_actor(one)
-        assert [ref.path for ref in (one, two) if system.whereis(ref.path)] == ["pool/two"]
+        first = await system.spawn(child(Counter, name="one", backoff=QUICK), parent=pool)
+        second = await system.spawn(Counter, parent=pool, name="two")
+        await second.tell(Add(2))
+        await first.tell(Crash())
+        assert await first.ask(Total()) == 0
+        assert await second.ask(Total()) == 2
+        await system.stop_actor(first)
+        assert [ref.path for ref in (first, second) if system.whereis(ref.path)] == ["pool/two"]
 
 
 async def test_a_supervisor_whose_child_does_not_start_stops_the_others() -> None:
@@ -273,21 +273,21 @@ async def test_a_system_is_not_idle_while_an_instance_is_ended_or_started() -> N
             await self.context.clock.sleep(1.0)
 
     async with System() as system:
-        gone = await system.spawn(Slow, restart=temporary)
-        began = system.clock.monotonic()
-        await gone.tell(Crash())
+        temporary_ref = await system.spawn(Slow, restart=temporary)
+        started_at = system.clock.monotonic()
+        await temporary_ref.tell(Crash())
         await system.idle()
-        assert system.whereis(gone.path) is None
-        assert system.clock.monotonic() - began == 1.0, "its stop took that long"
-        back = await system.spawn(Slow, backoff=Backoff(100.0, 100.0, jitter=0.0))
-        began = system.clock.monotonic()
-        await back.tell(Crash())
+        assert system.whereis(temporary_ref.path) is None
+        assert system.clock.monotonic() - started_at == 1.0, "its stop took that long"
+        restarting_ref = await system.spawn(Slow, backoff=Backoff(100.0, 100.0, jitter=0.0))
+        started_at = system.clock.monotonic()
+        await restarting_ref.tell(Crash())
         await system.idle()
-        assert system.clock.monotonic() - began == 1.0, "a back-off is no work"
+        assert system.clock.monotonic() - started_at == 1.0, "a back-off is no work"
         await asyncio.sleep(100.5)
-        assert system.cells[back.path].state.value == "starting"
+        assert system.cells[restarting_ref.path].state.value == "starting"
         await system.idle()
-        assert system.clock.monotonic() - began == 102.0
+        assert system.clock.monotonic() - started_at == 102.0
 
 
 class Slow(Counter):

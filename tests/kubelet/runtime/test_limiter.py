@@ -7,12 +7,12 @@ import pytest
 from orchestrator.kubelet.runtime.docker.limiter import ConcurrencyLimiter
 
 
-async def waits(pace: ConcurrencyLimiter, *durations: float) -> list[float]:
+async def measure_waits(limiter: ConcurrencyLimiter, *durations: float) -> list[float]:
     loop = asyncio.get_running_loop()
     began = loop.time()
 
     async def operate(seconds: float) -> float:
-        async with pace.hold_slot():
+        async with limiter.hold_slot():
             waited = loop.time() - began
             await asyncio.sleep(seconds)
         return waited
@@ -21,10 +21,10 @@ async def waits(pace: ConcurrencyLimiter, *durations: float) -> list[float]:
 
 
 async def test_operations_take_turns() -> None:
-    assert await waits(ConcurrencyLimiter(2, 5), 1, 1, 1) == pytest.approx([0, 0, 1])
+    assert await measure_waits(ConcurrencyLimiter(2, 5), 1, 1, 1) == pytest.approx([0, 0, 1])
 
 
 async def test_hanging_operations_delay_others_only_briefly_and_free_their_place_once() -> None:
-    pace = ConcurrencyLimiter(2, 5)
+    limiter = ConcurrencyLimiter(2, 5)
     for _ in range(2):
-        assert await waits(pace, 100, 100, 100) == pytest.approx([0, 0, 5])
+        assert await measure_waits(limiter, 100, 100, 100) == pytest.approx([0, 0, 5])

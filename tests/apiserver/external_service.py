@@ -16,38 +16,39 @@ from aiohttp import web
 
 from orchestrator.pki.certificates import make_ca, make_serving_cert
 
-Answer = Callable[[Any], Any]
+ResponseHandler = Callable[[Any], Any]
 """Takes the JSON body of a request (None without one) and returns that of the response, or a status code."""
 
 
-class Outside:
-    """``answers`` by path. ``asked`` has the path and the body of each request."""
+class ExternalService:
+    """A fake HTTPS service. ``answers`` has the handler of each path, and ``asked`` the path and body of each
+    request."""
 
     def __init__(self, authority: str) -> None:
         self.url = ""
         self.authority = authority
-        self.answers: dict[str, Answer] = {}
+        self.answers: dict[str, ResponseHandler] = {}
         self.asked: list[tuple[str, Any]] = []
 
     def expect(self, path: str, *codes: int) -> asyncio.Event:
         """Answer the next requests with ``codes`` (default: 200). The returned event is set with the last one."""
-        last, left = asyncio.Event(), [*(codes or (200,))]
+        last, remaining = asyncio.Event(), [*(codes or (200,))]
 
-        def answer(body: Any) -> int:
-            code = left.pop(0) if len(left) > 1 else left[0]
-            if len(left) == 1 and code == left[0]:
+        def next_status(body: Any) -> int:
+            code = remaining.pop(0) if len(remaining) > 1 else remaining[0]
+            if len(remaining) == 1 and code == remaining[0]:
                 last.set()
             return code
 
-        self.answers[path] = answer
+        self.answers[path] = next_status
         return last
 
     async def serve(self, request: web.BaseRequest) -> web.Response:
         content = await request.read()
         body = orjson.loads(content) if content else None
         self.asked.append((request.path, body))
-        found = self.answers[request.path](body) if request.path in self.answers else 404
-        return web.Response(status=found) if isinstance(found, int) else web.json_response(found)
+        result = self.answers[request.path](body) if request.path in self.answers else 404
+        return web.Response(status=result) if isinstance(result, int) else web.json_response(result)
 
     def kubeconfig(self, folder: Path, path: str) -> Path:
         """A file that names the service at ``path``, as webhooks of kube-apiserver are configured."""
@@ -64,18 +65,18 @@ class Outside:
 
 
 @asynccontextmanager
-async def outside(folder: Path) -> AsyncIterator[Outside]:
+async def run_external_service(folder: Path) -> AsyncIterator[ExternalService]:
     now = datetime.datetime.now(datetime.UTC)
     authority = make_ca(now)
     make_serving_cert(authority, now, ("127.0.0.1",)).save(folder, "outside")
     tls = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
     tls.load_cert_chain(folder / "outside.crt", folder / "outside.key")
-    made = Outside(authority.certificate.decode())
-    handlers = web.Server(made.serve)
+    service = ExternalService(authority.certificate.decode())
+    handlers = web.Server(service.serve)
     server = await asyncio.get_running_loop().create_server(handlers, "127.0.0.1", 0, ssl=tls)
-    made.url = f"https://127.0.0.1:{server.sockets[0].getsockname()[1]}"
+    service.url = f"https://127.0.0.1:{server.sockets[0].getsockname()[1]}"
     try:
-        yield made
+        yield service
     finally:
         server.close()
         await handlers.shutdown(0.01)

@@ -22,7 +22,15 @@ from orchestrator.client.protocol import Options, PatchType, Request, Response, 
 from orchestrator.pki.certificates import CertKeyPair, make_ca
 from orchestrator.store.log.memory_log import MemoryLog
 from orchestrator.store.store import Store
-from tests.apiserver.admission.webhooks.programs import Program, configure, patch, program, rule, self_issued, webhook
+from tests.apiserver.admission.webhooks.webhook_server import (
+    WebhookServer,
+    create_webhook_configuration,
+    make_self_issued,
+    patch_response,
+    rule,
+    run_webhook_server,
+    webhook,
+)
 from tests.apiserver.harness import ADMIN, ApiServerHarness, body_of, config_map, encode, pod, request, start_api_server
 
 pytestmark = pytest.mark.real_loop
@@ -31,17 +39,17 @@ TEXT = {"type": "string"}
 
 @pytest.fixture
 async def api() -> AsyncIterator[ApiServerHarness]:
-    async with start_api_server() as made:
-        yield made
+    async with start_api_server() as harness:
+        yield harness
 
 
 @pytest.fixture
-async def served(tmp_path: Path) -> AsyncIterator[Program]:
-    async with program(tmp_path) as made:
-        yield made
+async def served(tmp_path: Path) -> AsyncIterator[WebhookServer]:
+    async with run_webhook_server(tmp_path) as server:
+        yield server
 
 
-def message(response: Response) -> str:
+def status_message(response: Response) -> str:
     return str(body_of(response)["message"])
 
 
@@ -52,10 +60,12 @@ def unused_port() -> int:
 
 async def test_a_webhook_that_nobody_serves_makes_the_request_fail(api: ApiServerHarness) -> None:
     port = unused_port()
-    await configure(api, "Validating", "guard", webhook("guard", {"url": f"https://127.0.0.1:{port}/check"}))
+    await create_webhook_configuration(
+        api, "Validating", "guard", webhook("guard", {"url": f"https://127.0.0.1:{port}/check"})
+    )
     refused = await api.create("configmaps", config_map("a"), options=Options(dry_run=True))
     assert refused.code == 500
-    assert message(refused) == (
+    assert status_message(refused) == (
         'Internal error occurred: failed calling webhook "guard.example.com": failed to call webhook: '
         f'Post "https://127.0.0.1:{port}/check?timeout=10s": dial tcp 127.0.0.1:{port}: connect: connection refused'
     )
@@ -66,24 +76,24 @@ async def test_a_webhook_that_nobody_serves_makes_the_request_fail(api: ApiServe
 async def test_a_failure_can_be_ignored(api: ApiServerHarness) -> None:
     config = {"url": f"https://127.0.0.1:{unused_port()}"}
     for kind in ("Mutating", "Validating"):
-        await configure(api, kind, "guard", webhook("guard", config, failurePolicy="Ignore"))
+        await create_webhook_configuration(api, kind, "guard", webhook("guard", config, failurePolicy="Ignore"))
     assert (await api.create("configmaps", config_map("a"))).code == 201
 
 
 @pytest.mark.parametrize("kind", ["Mutating", "Validating"])
-async def test_every_verb_can_be_denied(api: ApiServerHarness, served: Program, kind: str) -> None:
+async def test_every_verb_can_be_denied(api: ApiServerHarness, served: WebhookServer, kind: str) -> None:
     await api.create("configmaps", config_map("a"))
     await api.create("pods", pod("p"))
-    served.answers["no"] = lambda asked: {
+    served.answers["no"] = lambda admission_request: {
         "allowed": False,
-        "status": {"message": f"no {asked['operation']}"},
+        "status": {"message": f"no {admission_request['operation']}"},
         "warnings": ["think again"],
     }
     hook = webhook("no", served.config("no"), rules=[rule("*/*", "*", group="*", version="*")])
-    await configure(api, kind, "no", hook)
+    await create_webhook_configuration(api, kind, "no", hook)
     merge = {"data": {"x": "1"}}
     status = {"status": {"phase": "Running"}}
-    answers = {
+    responses = {
         "CREATE": await api.create("configmaps", config_map("b")),
         "UPDATE": await api.patch("configmaps", "a", merge),
         "DELETE": await api.delete("configmaps", "a"),
@@ -105,15 +115,17 @@ async def test_every_verb_can_be_denied(api: ApiServerHarness, served: Program, 
             options=Options(field_manager="me"),
         ),
     }
-    for operation, answer in answers.items():
-        word = operation.partition(" ")[0]
-        assert message(answer) == f'admission webhook "no.example.com" denied the request: no {word}', operation
-        assert (answer.code, answer.warnings) == (400, ("think again",))
+    for operation, response in responses.items():
+        verb = operation.partition(" ")[0]
+        assert status_message(response) == f'admission webhook "no.example.com" denied the request: no {verb}', (
+            operation
+        )
+        assert (response.code, response.warnings) == (400, ("think again",))
     assert (await api.delete(f"{kind.lower()}webhookconfigurations", "no")).code == 200, "these are exempt"
 
 
-async def test_the_review_describes_the_request(api: ApiServerHarness, served: Program) -> None:
-    await configure(api, "Validating", "see", webhook("see", served.config("see")))
+async def test_the_review_describes_the_request(api: ApiServerHarness, served: WebhookServer) -> None:
+    await create_webhook_configuration(api, "Validating", "see", webhook("see", served.config("see")))
     await api.create("configmaps", config_map("a", x="1"), options=Options(field_manager="me"))
     await api.patch("configmaps", "a", {"data": {"x": "2"}})
     await api.delete("configmaps", "a", grace_period_seconds=0)
@@ -138,49 +150,51 @@ async def test_the_review_describes_the_request(api: ApiServerHarness, served: P
     assert delete["options"]["gracePeriodSeconds"] == 0
 
 
-async def test_mutating_webhooks_run_one_after_the_other_by_name(api: ApiServerHarness, served: Program) -> None:
+async def test_mutating_webhooks_run_one_after_the_other_by_name(api: ApiServerHarness, served: WebhookServer) -> None:
     def append(name: str) -> Any:
-        def answer(asked: dict[str, Any]) -> dict[str, Any]:
-            before = asked["object"]["data"]["x"]
-            return patch({"op": "replace", "path": "/data/x", "value": before + name})
+        def respond(admission_request: dict[str, Any]) -> dict[str, Any]:
+            before = admission_request["object"]["data"]["x"]
+            return patch_response({"op": "replace", "path": "/data/x", "value": before + name})
 
-        return answer
+        return respond
 
     for name in "cab":
         served.answers[name] = append(name)
-        await configure(api, "Mutating", name, webhook(name, served.config(name)))
-    made = body_of(await api.create("configmaps", config_map("m", x="-")))
-    assert made["data"] == {"x": "-abc"}
+        await create_webhook_configuration(api, "Mutating", name, webhook(name, served.config(name)))
+    created = body_of(await api.create("configmaps", config_map("m", x="-")))
+    assert created["data"] == {"x": "-abc"}
 
 
-async def test_defaults_are_applied_to_what_a_webhook_added(api: ApiServerHarness, served: Program) -> None:
+async def test_defaults_are_applied_to_what_a_webhook_added(api: ApiServerHarness, served: WebhookServer) -> None:
     sidecar = {"name": "sidecar", "image": "i", "unknown": 1}
-    served.answers["add"] = lambda _: patch(
+    served.answers["add"] = lambda _: patch_response(
         {"op": "add", "path": "/spec/initContainers", "value": [sidecar]},
         {"op": "add", "path": "/metadata/creationTimestamp", "value": None},
     )
-    await configure(api, "Mutating", "add", webhook("add", served.config("add"), rules=[rule("pods", "CREATE")]))
-    made = body_of(await api.create("pods", pod("p")))
-    added = made["spec"]["initContainers"][0]
+    await create_webhook_configuration(
+        api, "Mutating", "add", webhook("add", served.config("add"), rules=[rule("pods", "CREATE")])
+    )
+    created = body_of(await api.create("pods", pod("p")))
+    added = created["spec"]["initContainers"][0]
     assert (added["terminationMessagePath"], added["imagePullPolicy"]) == ("/dev/termination-log", "Always")
     assert "unknown" not in added
-    assert added["volumeMounts"] == made["spec"]["containers"][0]["volumeMounts"], "built-in plugins ran again"
-    assert made["metadata"]["creationTimestamp"]
+    assert added["volumeMounts"] == created["spec"]["containers"][0]["volumeMounts"], "built-in plugins ran again"
+    assert created["metadata"]["creationTimestamp"]
 
 
 @pytest.mark.parametrize(("policy", "calls"), [("Never", 1), ("IfNeeded", 2)])
 async def test_a_webhook_is_called_again_if_a_later_one_changed_the_object(
-    api: ApiServerHarness, served: Program, policy: str, calls: int
+    api: ApiServerHarness, served: WebhookServer, policy: str, calls: int
 ) -> None:
-    served.answers["later"] = lambda _: patch({"op": "add", "path": "/data/later", "value": "1"})
+    served.answers["later"] = lambda _: patch_response({"op": "add", "path": "/data/later", "value": "1"})
     first = webhook("first", served.config("first"), reinvocationPolicy=policy)
-    await configure(api, "Mutating", "both", first, webhook("later", served.config("later")))
+    await create_webhook_configuration(api, "Mutating", "both", first, webhook("later", served.config("later")))
     await api.create("configmaps", config_map("a", x="1"))
     assert (len(served.asked["first"]), len(served.asked["later"])) == (calls, 1)
     assert served.asked["first"][-1]["object"]["data"].get("later") == (None if calls == 1 else "1")
 
 
-async def test_selectors_and_conditions_decide_who_is_called(api: ApiServerHarness, served: Program) -> None:
+async def test_selectors_and_conditions_decide_who_is_called(api: ApiServerHarness, served: WebhookServer) -> None:
     await api.ask(request(Verb.CREATE, "namespaces", body={"metadata": {"name": "other", "labels": {"a": "b"}}}))
     hooks = {
         "namespace": {"namespaceSelector": {"matchLabels": {"a": "b"}}},
@@ -193,8 +207,8 @@ async def test_selectors_and_conditions_decide_who_is_called(api: ApiServerHarne
             ]
         },
     }
-    for name, more in hooks.items():
-        await configure(api, "Validating", name, webhook(name, served.config(name), **more))
+    for name, fields in hooks.items():
+        await create_webhook_configuration(api, "Validating", name, webhook(name, served.config(name), **fields))
     await api.create("configmaps", config_map("a", x="1"))
     assert set(served.asked) == {"condition", "caller"}
     served.asked.clear()
@@ -203,35 +217,37 @@ async def test_selectors_and_conditions_decide_who_is_called(api: ApiServerHarne
 
 
 async def test_a_condition_that_fails_refuses_the_request_unless_failures_are_ignored(
-    api: ApiServerHarness, served: Program
+    api: ApiServerHarness, served: WebhookServer
 ) -> None:
     conditions = [{"name": "x", "expression": "object.data.x == '1'"}]
     hook = webhook("if", served.config("if"), matchConditions=conditions)
-    await configure(api, "Validating", "if", hook)
+    await create_webhook_configuration(api, "Validating", "if", hook)
     refused = await api.create("configmaps", config_map("a", y="1"))
     assert refused.code == 403
     why = "configmaps \"a\" is forbidden: expression 'object.data.x == '1'' resulted in error: "
-    assert message(refused).startswith(why)
+    assert status_message(refused).startswith(why)
     await api.delete("validatingwebhookconfigurations", "if")
-    await configure(api, "Validating", "if", hook | {"failurePolicy": "Ignore"})
+    await create_webhook_configuration(api, "Validating", "if", hook | {"failurePolicy": "Ignore"})
     assert (await api.create("configmaps", config_map("a", y="1"))).code == 201
     assert not served.asked
 
 
 async def test_a_write_that_no_webhook_selects_keeps_its_place_in_the_queue(
-    api: ApiServerHarness, served: Program
+    api: ApiServerHarness, served: WebhookServer
 ) -> None:
     """While the first write waits for its webhook, a second write of the same object is completed."""
     arrived, release = asyncio.Event(), asyncio.Event()
 
-    async def wait(asked: dict[str, Any]) -> dict[str, Any]:
+    async def wait(admission_request: dict[str, Any]) -> dict[str, Any]:
         arrived.set()
         await release.wait()
         return {"allowed": True}
 
     served.answers["slow"] = wait
     selector = {"matchLabels": {"slow": "yes"}}
-    await configure(api, "Validating", "slow", webhook("slow", served.config("slow"), objectSelector=selector))
+    await create_webhook_configuration(
+        api, "Validating", "slow", webhook("slow", served.config("slow"), objectSelector=selector)
+    )
     await api.create("configmaps", config_map("a"))
     slow = asyncio.create_task(api.patch("configmaps", "a", {"metadata": {"labels": {"slow": "yes"}}}))
     await arrived.wait()
@@ -242,56 +258,62 @@ async def test_a_write_that_no_webhook_selects_keeps_its_place_in_the_queue(
     assert (await api.get("configmaps", "a"))["data"] == {"x": "1"}
 
 
-async def test_all_validating_webhooks_are_asked_at_the_same_time(api: ApiServerHarness, served: Program) -> None:
+async def test_all_validating_webhooks_are_called_at_the_same_time(
+    api: ApiServerHarness, served: WebhookServer
+) -> None:
     both = asyncio.Barrier(2)
 
-    async def meet(asked: dict[str, Any]) -> dict[str, Any]:
+    async def meet(admission_request: dict[str, Any]) -> dict[str, Any]:
         await both.wait()
         return {"allowed": True}
 
     for name in ("one", "two"):
         served.answers[name] = meet
-        await configure(api, "Validating", name, webhook(name, served.config(name), timeoutSeconds=5))
+        await create_webhook_configuration(
+            api, "Validating", name, webhook(name, served.config(name), timeoutSeconds=5)
+        )
     assert (await api.create("configmaps", config_map("a"))).code == 201
 
 
 @pytest.mark.slow
-async def test_a_webhook_that_takes_too_long_has_failed(api: ApiServerHarness, served: Program) -> None:
+async def test_a_webhook_that_takes_too_long_has_failed(api: ApiServerHarness, served: WebhookServer) -> None:
     release = asyncio.Event()
 
-    async def wait(asked: dict[str, Any]) -> dict[str, Any]:
+    async def wait(admission_request: dict[str, Any]) -> dict[str, Any]:
         await release.wait()
         return {"allowed": True}
 
     served.answers["slow"] = wait
-    await configure(api, "Validating", "slow", webhook("slow", served.config("slow"), timeoutSeconds=1))
-    refused = message(await api.create("configmaps", config_map("a")))
+    await create_webhook_configuration(
+        api, "Validating", "slow", webhook("slow", served.config("slow"), timeoutSeconds=1)
+    )
+    refused = status_message(await api.create("configmaps", config_map("a")))
     assert refused.endswith('?timeout=1s": context deadline exceeded')
     release.set()
     await asyncio.sleep(0.01)
 
 
-async def test_connections_are_kept_open(api: ApiServerHarness, served: Program) -> None:
-    await configure(api, "Mutating", "see", webhook("see", served.config("see")))
-    await configure(api, "Validating", "see", webhook("see", served.config("see")))
+async def test_connections_are_kept_open(api: ApiServerHarness, served: WebhookServer) -> None:
+    await create_webhook_configuration(api, "Mutating", "see", webhook("see", served.config("see")))
+    await create_webhook_configuration(api, "Validating", "see", webhook("see", served.config("see")))
     for name in "abc":
         await api.create("configmaps", config_map(name))
     assert (len(served.asked["see"]), len(served.connections)) == (6, 1)
 
 
 async def test_a_certificate_of_another_authority_is_refused(
-    api: ApiServerHarness, served: Program, tmp_path: Path
+    api: ApiServerHarness, served: WebhookServer, tmp_path: Path
 ) -> None:
-    async with program(tmp_path / "other") as other:
+    async with run_webhook_server(tmp_path / "other") as other:
         config = served.config("see") | {"caBundle": other.config("")["caBundle"]}
-    await configure(api, "Validating", "see", webhook("see", config))
-    refused = message(await api.create("configmaps", config_map("a")))
+    await create_webhook_configuration(api, "Validating", "see", webhook("see", config))
+    refused = status_message(await api.create("configmaps", config_map("a")))
     assert refused.endswith("tls: failed to verify certificate: x509: certificate signed by unknown authority")
 
 
 async def test_a_certificate_may_bear_the_name_of_its_authority(api: ApiServerHarness, tmp_path: Path) -> None:
-    async with program(tmp_path, change=self_issued) as served:
-        await configure(api, "Validating", "see", webhook("see", served.config("see")))
+    async with run_webhook_server(tmp_path, change=make_self_issued) as served:
+        await create_webhook_configuration(api, "Validating", "see", webhook("see", served.config("see")))
         assert (await api.create("configmaps", config_map("a"))).code == 201
         assert len(served.asked["see"]) == 1
 
@@ -302,24 +324,26 @@ async def test_the_name_of_an_authority_is_no_proof(api: ApiServerHarness, tmp_p
     stranger = make_ca(datetime.datetime.now(datetime.UTC))
 
     def change(authority: CertKeyPair, serving: CertKeyPair) -> CertKeyPair:
-        return self_issued(authority if hosts == ("localhost",) else stranger, serving)
+        return make_self_issued(authority if hosts == ("localhost",) else stranger, serving)
 
-    async with program(tmp_path, *hosts, change=change) as served:
-        await configure(api, "Validating", "see", webhook("see", served.config("see")))
-        refused = message(await api.create("configmaps", config_map("a")))
+    async with run_webhook_server(tmp_path, *hosts, change=change) as served:
+        await create_webhook_configuration(api, "Validating", "see", webhook("see", served.config("see")))
+        refused = status_message(await api.create("configmaps", config_map("a")))
         assert "tls: failed to verify certificate: x509: " in refused
         assert not served.asked
 
 
 async def test_a_service_is_reached_through_a_ready_endpoint(api: ApiServerHarness, tmp_path: Path) -> None:
-    async with program(tmp_path, "hook.default.svc") as served:
+    async with run_webhook_server(tmp_path, "hook.default.svc") as served:
         config = served.config("") | {"service": {"name": "hook", "namespace": "default", "path": "/see"}}
         del config["url"]
-        await configure(api, "Validating", "see", webhook("see", config))
-        assert 'service "hook" not found' in message(await api.create("configmaps", config_map("a")))
+        await create_webhook_configuration(api, "Validating", "see", webhook("see", config))
+        assert 'service "hook" not found' in status_message(await api.create("configmaps", config_map("a")))
         ports = [{"name": "https", "port": 443, "targetPort": served.port}]
         await api.create("services", {"metadata": {"name": "hook"}, "spec": {"ports": ports}})
-        assert 'no endpoints available for service "hook"' in message(await api.create("configmaps", config_map("a")))
+        assert 'no endpoints available for service "hook"' in status_message(
+            await api.create("configmaps", config_map("a"))
+        )
         endpoints = [
             {"addresses": ["127.0.0.9"], "conditions": {"ready": False}},
             {"addresses": ["127.0.0.1"], "conditions": {"ready": True}},
@@ -335,28 +359,31 @@ async def test_a_service_is_reached_through_a_ready_endpoint(api: ApiServerHarne
         assert len(served.asked["see"]) == 1
 
 
-async def test_a_scale_is_what_webhooks_of_scale_see(api: ApiServerHarness, served: Program) -> None:
+async def test_a_scale_is_what_webhooks_of_scale_see(api: ApiServerHarness, served: WebhookServer) -> None:
     template = {"metadata": {"labels": {"a": "b"}}, "spec": pod()["spec"]}
     spec = {"replicas": 1, "selector": {"matchLabels": {"a": "b"}}, "template": template}
     await api.create("deployments", {"metadata": {"name": "d"}, "spec": spec})
     rules = [rule("deployments/scale", group="apps")]
-    served.answers["more"] = lambda _: patch({"op": "replace", "path": "/spec/replicas", "value": 5})
-    await configure(api, "Mutating", "more", webhook("more", served.config("more"), rules=rules))
-    await configure(api, "Validating", "see", webhook("see", served.config("see"), rules=rules))
+    served.answers["more"] = lambda _: patch_response({"op": "replace", "path": "/spec/replicas", "value": 5})
+    await create_webhook_configuration(api, "Mutating", "more", webhook("more", served.config("more"), rules=rules))
+    await create_webhook_configuration(api, "Validating", "see", webhook("see", served.config("see"), rules=rules))
     body = {"spec": {"replicas": 3}}
     assert (await api.patch("deployments", "d", body, subresource="scale")).code == 200
     assert (await api.get("deployments", "d"))["spec"]["replicas"] == 5
     for path, replicas in (("more", 3), ("see", 5)):
-        asked = served.asked[path][0]
-        assert asked["kind"] == {"group": "autoscaling", "version": "v1", "kind": "Scale"}
-        assert (asked["oldObject"]["spec"], asked["object"]["spec"]) == ({"replicas": 1}, {"replicas": replicas})
+        admission_request = served.asked[path][0]
+        assert admission_request["kind"] == {"group": "autoscaling", "version": "v1", "kind": "Scale"}
+        assert (admission_request["oldObject"]["spec"], admission_request["object"]["spec"]) == (
+            {"replicas": 1},
+            {"replicas": replicas},
+        )
 
 
-async def test_webhooks_see_the_version_that_their_rules_name(api: ApiServerHarness, served: Program) -> None:
+async def test_webhooks_see_the_version_that_their_rules_name(api: ApiServerHarness, served: WebhookServer) -> None:
     """An event of ``events.k8s.io`` is the same object as one of the core group."""
     for policy in ("Equivalent", "Exact"):
         hook = webhook(policy.lower(), served.config(policy), matchPolicy=policy, rules=[rule("events")])
-        await configure(api, "Validating", policy.lower(), hook)
+        await create_webhook_configuration(api, "Validating", policy.lower(), hook)
     target = Target("events.k8s.io", "v1", "events", "default")
     event = {
         "metadata": {"name": "e"},
@@ -369,15 +396,18 @@ async def test_webhooks_see_the_version_that_their_rules_name(api: ApiServerHarn
         "note": "hello",
         "regarding": {"kind": "Pod", "name": "p", "namespace": "default"},
     }
-    made = await api.ask(Request(Verb.CREATE, target, request(Verb.CREATE, "", body=event).body))
-    assert made.code == 201, body_of(made)
+    response = await api.ask(Request(Verb.CREATE, target, request(Verb.CREATE, "", body=event).body))
+    assert response.code == 201, body_of(response)
     assert set(served.asked) == {"Equivalent"}
-    asked = served.asked["Equivalent"][0]
-    assert (asked["resource"]["group"], asked["requestResource"]["group"]) == ("", "events.k8s.io")
-    assert (asked["object"]["apiVersion"], asked["object"]["message"]) == ("v1", "hello")
+    admission_request = served.asked["Equivalent"][0]
+    assert (admission_request["resource"]["group"], admission_request["requestResource"]["group"]) == (
+        "",
+        "events.k8s.io",
+    )
+    assert (admission_request["object"]["apiVersion"], admission_request["object"]["message"]) == ("v1", "hello")
 
 
-async def test_attaching_to_a_pod_can_be_denied(served: Program) -> None:
+async def test_attaching_to_a_pod_can_be_denied(served: WebhookServer) -> None:
     async with System(seed=1) as system:
         store = await system.spawn(Store, MemoryLog(), name="store")
         api = ApiServerHarness(
@@ -387,7 +417,7 @@ async def test_attaching_to_a_pod_can_be_denied(served: Program) -> None:
         await api.create("pods", pod("p", nodeName="n"))
         served.answers["no"] = lambda _: {"allowed": False}
         hook = webhook("no", served.config("no"), rules=[rule("pods/attach", "CONNECT")])
-        await configure(api, "Validating", "no", hook)
+        await create_webhook_configuration(api, "Validating", "no", hook)
         located = await api.api.ask(LocatePod(ADMIN, "create", "default", "p", "attach"))
         assert located.status["message"].endswith("denied the request without explanation")
         assert served.asked["no"][0]["object"]["kind"] == "PodAttachOptions"
@@ -396,7 +426,7 @@ async def test_attaching_to_a_pod_can_be_denied(served: Program) -> None:
 
 
 async def test_what_a_webhook_adds_to_a_custom_object_is_pruned_and_gets_defaults(
-    api: ApiServerHarness, served: Program
+    api: ApiServerHarness, served: WebhookServer
 ) -> None:
     properties = {"data": {"type": "object", "properties": {"a": {"type": "string"}, "b": {"default": "2"} | TEXT}}}
     names = {"plural": "things", "singular": "thing", "kind": "Thing", "listKind": "ThingList"}
@@ -419,53 +449,59 @@ async def test_what_a_webhook_adds_to_a_custom_object_is_pruned_and_gets_default
     established = Target("apiextensions.k8s.io", "v1", "customresourcedefinitions", "", "things.example.com", "status")
     merge = encode({"status": definition["status"]})
     assert (await api.ask(Request(Verb.PATCH, established, merge, PatchType.MERGE))).code == 200
-    served.answers["add"] = lambda _: patch({"op": "add", "path": "/data", "value": {"a": "1", "unknown": "x"}})
+    served.answers["add"] = lambda _: patch_response(
+        {"op": "add", "path": "/data", "value": {"a": "1", "unknown": "x"}}
+    )
     rules = [rule("things", group="example.com")]
-    await configure(api, "Mutating", "add", webhook("add", served.config("add"), rules=rules))
+    await create_webhook_configuration(api, "Mutating", "add", webhook("add", served.config("add"), rules=rules))
     thing = encode({"apiVersion": "example.com/v2", "kind": "Thing", "metadata": {"name": "t"}})
-    made = body_of(await api.ask(Request(Verb.CREATE, Target("example.com", "v2", "things", "default"), thing)))
-    assert (made["apiVersion"], made["data"]) == ("example.com/v2", {"a": "1", "b": "2"})
+    created = body_of(await api.ask(Request(Verb.CREATE, Target("example.com", "v2", "things", "default"), thing)))
+    assert (created["apiVersion"], created["data"]) == ("example.com/v2", {"a": "1", "b": "2"})
     assert served.asked["add"][0]["object"]["apiVersion"] == "example.com/v1"
     assert served.asked["add"][0]["requestKind"]["version"] == "v2"
 
 
-async def test_a_large_object_is_sent_whole(api: ApiServerHarness, served: Program) -> None:
-    await configure(api, "Validating", "see", webhook("see", served.config("see")))
+async def test_a_large_object_is_sent_whole(api: ApiServerHarness, served: WebhookServer) -> None:
+    await create_webhook_configuration(api, "Validating", "see", webhook("see", served.config("see")))
     text = "x" * 900_000
     assert (await api.create("configmaps", config_map("a", x=text))).code == 201
     assert served.asked["see"][0]["object"]["data"]["x"] == text
 
 
 async def test_equal_pods_are_worked_out_once_unless_a_webhook_sees_them(
-    api: ApiServerHarness, served: Program, monkeypatch: pytest.MonkeyPatch
+    api: ApiServerHarness, served: WebhookServer, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    found: list[bool] = []
-    finish = WriteTemplateCache.apply_template
+    cache_hits: list[bool] = []
+    apply_template = WriteTemplateCache.apply_template
     monkeypatch.setattr(
-        WriteTemplateCache, "apply_template", lambda self, write: found.append(finish(self, write)) or found[-1]
+        WriteTemplateCache,
+        "apply_template",
+        lambda self, write: cache_hits.append(apply_template(self, write)) or cache_hits[-1],
     )
     selector = {"matchLabels": {"pick": "me"}}
-    served.answers["add"] = lambda asked: patch({"op": "add", "path": "/metadata/labels/uid", "value": asked["uid"]})
+    served.answers["add"] = lambda admission_request: patch_response(
+        {"op": "add", "path": "/metadata/labels/uid", "value": admission_request["uid"]}
+    )
     hook = webhook("add", served.config("add"), rules=[rule("pods", "CREATE")], objectSelector=selector)
-    await configure(api, "Mutating", "add", hook)
-    found.clear()
+    await create_webhook_configuration(api, "Mutating", "add", hook)
+    cache_hits.clear()
     picked = pod() | {"metadata": {"generateName": "web-", "labels": {"pick": "me"}}}
     for _ in range(2):  # a template holds for one second, and the second may just have begun
         await asyncio.gather(*(api.create("pods", pod()) for _ in range(2)))
         await api.create("pods", pod())
-    assert any(found)
-    found.clear()
-    made = [body_of(await api.create("pods", picked)) for _ in range(4)]
-    assert not any(found)
-    assert len({each["metadata"]["labels"]["uid"] for each in made}) == 4
+    assert any(cache_hits)
+    cache_hits.clear()
+    created_pods = [body_of(await api.create("pods", picked)) for _ in range(4)]
+    assert not any(cache_hits)
+    assert len({created_pod["metadata"]["labels"]["uid"] for created_pod in created_pods}) == 4
 
 
 EVERYTHING = [rule("*/*", "*", group="*", version="*")]
 
 
 @pytest.mark.parametrize("kind", ["Mutating", "Validating"])
-async def test_no_webhook_sees_reviews(api: ApiServerHarness, served: Program, kind: str) -> None:
-    await configure(api, kind, "all", webhook("all", served.config("all"), rules=EVERYTHING))
+async def test_no_webhook_sees_reviews(api: ApiServerHarness, served: WebhookServer, kind: str) -> None:
+    await create_webhook_configuration(api, kind, "all", webhook("all", served.config("all"), rules=EVERYTHING))
     access = {"resourceAttributes": {"verb": "get", "resource": "pods", "namespace": "default"}}
     for group, resource, namespace, spec in (
         ("authentication", "tokenreviews", "", {"token": "secret"}),
@@ -476,19 +512,23 @@ async def test_no_webhook_sees_reviews(api: ApiServerHarness, served: Program, k
         ("authorization", "selfsubjectrulesreviews", "", {"namespace": "default"}),
     ):
         target = Target(f"{group}.k8s.io", "v1", resource, namespace, "", "")
-        asked = replace(request(Verb.CREATE, resource, body={"spec": spec} if spec else {}), target=target)
-        assert (await api.ask(asked)).code == 201, resource
+        review_request = replace(request(Verb.CREATE, resource, body={"spec": spec} if spec else {}), target=target)
+        assert (await api.ask(review_request)).code == 201, resource
     assert served.asked == {}
 
 
 async def test_objects_reach_a_webhook_with_their_kind_if_the_client_has_left_it_out(
-    api: ApiServerHarness, served: Program
+    api: ApiServerHarness, served: WebhookServer
 ) -> None:
-    await configure(api, "Mutating", "all", webhook("all", served.config("all"), rules=EVERYTHING))
+    await create_webhook_configuration(api, "Mutating", "all", webhook("all", served.config("all"), rules=EVERYTHING))
     name = {"metadata": {"name": "p"}}
     await api.create("pods", name | {"spec": pod("p")["spec"]})
     await api.update("pods", name | {"spec": pod("p")["spec"], "status": {"phase": "Pending"}}, "status")
     for subresource, body in (("binding", name | {"target": {"name": "n"}}), ("eviction", name)):
         assert (await api.ask(request(Verb.CREATE, "pods", "p", subresource=subresource, body=body))).code == 201
-    seen = [(one["object"]["apiVersion"], one["object"]["kind"]) for one in served.asked["all"] if one["object"]]
+    seen = [
+        (admission_request["object"]["apiVersion"], admission_request["object"]["kind"])
+        for admission_request in served.asked["all"]
+        if admission_request["object"]
+    ]
     assert seen == [("v1", "Pod"), ("v1", "Pod"), ("v1", "Binding"), ("policy/v1", "Eviction")]

@@ -9,15 +9,15 @@ from typing import Any
 
 from actors import ActorError, Exit, Keyed, Ref, Secret, System, child
 from actors.testing import MemoryNetwork, SharedMemoryStore
-from tests.actors.lives import CHANGES, KEYS, Answered, Count, Read, Story, Tally, check_answers
+from tests.actors.power_cut_scenarios import CHANGES, KEYS, Answered, Count, Read, Story, Tally, check_answers
 from tests.actors.scene import FAST, Scene
 
 SYSTEMS = ("x", "y", "z")
 SECRET = Secret(b"the systems of an exploration")
 LEASE_SECONDS = 2.0
-HARMS = 4
+FAULT_COUNT = 4
 REST_SECONDS = 10.0
-"""After the last harm: enough for new leases and connections."""
+"""After the last fault: enough for new leases and connections."""
 
 
 class Held(Tally):
@@ -41,8 +41,8 @@ class HeldStory(Story, Held):
     """The same with events."""
 
 
-class Database(SharedMemoryStore):
-    """Its calls may overtake each other."""
+class ReorderingStore(SharedMemoryStore):
+    """A shared store whose calls may overtake each other."""
 
     def __init__(self, chance: random.Random) -> None:
         super().__init__(LEASE_SECONDS)
@@ -52,13 +52,13 @@ class Database(SharedMemoryStore):
         return self.chance.choice((0.0, 0.001, 0.02))
 
 
-class Machines:
-    """The systems, what they share, and what breaks."""
+class SharedStoreCluster:
+    """The systems, their shared store and network, and the injection of faults."""
 
     def __init__(self, scene: Scene) -> None:
         self.scene = scene
         self.chance = scene.chance("moves")
-        self.store = Database(self.chance)
+        self.store = ReorderingStore(self.chance)
         self.network = MemoryNetwork(scene.seed, loss=self.chance.choice((0.0, 0.05)))
         self.idle_seconds = self.chance.choice((0.01, 10.0))
         self.holders: dict[str, list[str]] = {}
@@ -77,7 +77,7 @@ class Machines:
         ]
 
     async def harm(self) -> None:
-        for _ in range(HARMS):
+        for _ in range(FAULT_COUNT):
             await asyncio.sleep(self.chance.uniform(0.0, 0.1))
             victim = self.chance.choice(SYSTEMS)
             match self.chance.randrange(4):
@@ -96,22 +96,22 @@ class Machines:
                     for path in [path for path in system.cells if path.endswith(KEYS)]:
                         system.kill(path)
 
-    async def count(self, first: int, chance: random.Random, answered: Answered) -> None:
+    async def count(self, first: int, rng: random.Random, answered: Answered) -> None:
         for number in range(first, first + CHANGES):
-            tally, key = chance.choice(self.tallies[chance.choice(SYSTEMS)]), chance.choice(KEYS)
+            tally, key = rng.choice(self.tallies[rng.choice(SYSTEMS)]), rng.choice(KEYS)
             try:
-                count = await tally.of(key).ask(Count(number, chance.random() < 0.1))
+                count = await tally.of(key).ask(Count(number, rng.random() < 0.1))
             except ActorError:
                 continue
             answered.setdefault((tally.path, key), []).append((number, count))
-            await asyncio.sleep(chance.choice((0.0, 0.05, 1.0)))
+            await asyncio.sleep(rng.choice((0.0, 0.05, 1.0)))
 
 
-async def moves(scene: Scene) -> None:
+async def check_key_ownership(scene: Scene) -> None:
     """One system holds a key at a time, and no answered change is lost. Runs for every sixth seed."""
     if scene.seed % 6 != 0:
         return
-    machines, answered = Machines(scene), {}  # type: tuple[Machines, Answered]
+    machines, answered = SharedStoreCluster(scene), {}
     async with AsyncExitStack() as stack:
         for name in SYSTEMS:
             await machines.start(stack, name)
@@ -120,5 +120,5 @@ async def moves(scene: Scene) -> None:
         await asyncio.sleep(REST_SECONDS)
         for tally in machines.tallies[machines.chance.choice(SYSTEMS)]:
             for key in KEYS:
-                found = await tally.of(key).ask(Read())
-                check_answers(scene.ledger, key, found, answered.get((tally.path, key), []))
+                stored = await tally.of(key).ask(Read())
+                check_answers(scene.ledger, key, stored, answered.get((tally.path, key), []))

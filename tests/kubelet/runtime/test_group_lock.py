@@ -9,7 +9,7 @@ import pytest
 from orchestrator.kubelet.runtime.docker.group_lock import GroupLock
 
 
-class Log:
+class OperationRecorder:
     """Runs operations of one second and records which ran together."""
 
     def __init__(self, size: int) -> None:
@@ -28,25 +28,25 @@ class Log:
 
 
 async def test_two_kinds_never_run_together_and_take_turns() -> None:
-    log = Log(2)
-    await asyncio.gather(*(log.run(kind) for kind in "aaaabbab"))
-    assert log.seen == ["a", "aa", "b", "bb", "a", "aa", "b", "a"]
+    recorder = OperationRecorder(2)
+    await asyncio.gather(*(recorder.run(kind) for kind in "aaaabbab"))
+    assert recorder.seen == ["a", "aa", "b", "bb", "a", "aa", "b", "a"]
 
 
 async def test_one_kind_alone_uses_every_place() -> None:
-    log = Log(3)
+    recorder = OperationRecorder(3)
     began = asyncio.get_running_loop().time()
-    await asyncio.gather(*(log.run("a") for _ in range(6)))
+    await asyncio.gather(*(recorder.run("a") for _ in range(6)))
     assert asyncio.get_running_loop().time() - began == pytest.approx(2)
 
 
 async def test_a_cancelled_operation_frees_its_place() -> None:
-    log = Log(1)
-    first, second, third = (asyncio.create_task(log.run(kind)) for kind in "aba")
+    recorder = OperationRecorder(1)
+    first, second, third = (asyncio.create_task(recorder.run(kind)) for kind in "aba")
     await asyncio.sleep(0.5)
     second.cancel()
     first.cancel()
     await asyncio.gather(first, second, return_exceptions=True)
     await third
-    assert log.seen == ["a", "a"]
-    await log.run("b")
+    assert recorder.seen == ["a", "a"]
+    await recorder.run("b")

@@ -5,7 +5,7 @@ import asyncio
 from orchestrator.kubelet.runtime.docker.inspect_cache import InspectCache
 
 
-class Engine:
+class FakeInspectEngine:
     """Numbers its replies, each of which takes a second."""
 
     def __init__(self) -> None:
@@ -23,8 +23,8 @@ class Engine:
 
 
 async def test_a_container_is_inspected_again_after_an_event_or_a_change_in_the_list() -> None:
-    engine = Engine()
-    with engine.inspections.listening():
+    engine = FakeInspectEngine()
+    with engine.inspections.while_receiving_events():
         assert [await engine.number(), await engine.number()] == [1, 1]
         engine.inspections.invalidate("web")
         assert [await engine.number(), await engine.number()] == [2, 2]
@@ -32,19 +32,19 @@ async def test_a_container_is_inspected_again_after_an_event_or_a_change_in_the_
 
 
 async def test_a_reply_that_an_event_overtook_is_not_remembered() -> None:
-    engine = Engine()
-    with engine.inspections.listening():
+    engine = FakeInspectEngine()
+    with engine.inspections.while_receiving_events():
         asyncio.get_running_loop().call_later(0.5, engine.inspections.invalidate, "web")
         assert [await engine.number(), await engine.number()] == [1, 2]
 
 
 async def test_nothing_is_remembered_from_a_time_without_events() -> None:
-    engine = Engine()
+    engine = FakeInspectEngine()
     assert [await engine.number(), await engine.number()] == [1, 2]
-    with engine.inspections.listening():
+    with engine.inspections.while_receiving_events():
         assert await engine.number() == 3
         interrupted = asyncio.create_task(engine.number("exited"))
         await asyncio.sleep(0.5)
-    with engine.inspections.listening():
+    with engine.inspections.while_receiving_events():
         assert await interrupted == 4
         assert engine.inspections.get_cached("web") is None

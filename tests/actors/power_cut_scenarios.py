@@ -76,8 +76,8 @@ class Make(Ask[int]):
 class Maker(Actor):
     """Does the jobs, and crashes over some."""
 
-    def __init__(self, made: list[int]) -> None:
-        self.made = made
+    def __init__(self, completed_numbers: list[int]) -> None:
+        self.made = completed_numbers
 
     async def receive(self, message: Make) -> int:
         await self.context.clock.sleep(self.context.random.choice((0.0, 0.002, 0.01)))
@@ -87,7 +87,7 @@ class Maker(Actor):
         return message.number
 
 
-class Disk(MemoryStore):
+class UnreliableStore(MemoryStore):
     """Its commits take some time. One that a power cut interrupts may be stored or not."""
 
     def __init__(self, chance: random.Random) -> None:
@@ -101,85 +101,89 @@ class Disk(MemoryStore):
         await super().commit(changes)
 
 
-async def lives(scene: Scene) -> None:
+async def check_state_survives_power_cuts(scene: Scene) -> None:
     """No change that was answered is lost or made twice, whenever the power is cut.
 
     Runs for every third seed, as it takes longer than most scenarios together.
     """
     if scene.seed % 3 != 1:
         return
-    chance = scene.chance("lives")
-    disk = Disk(chance)
+    rng = scene.chance("lives")
+    disk = UnreliableStore(rng)
     answered: Answered = {}
     for life in range(LIVES):
         disk.broken = ""
         async with System(seed=scene.seed + life, store=disk) as system:
-            tallies = [await _keyed(system, kind) for kind in (Tally, Story)]
+            tallies = [await _spawn_keyed(system, kind) for kind in (Tally, Story)]
             clients = [
-                _count(tallies, (life * CLIENTS + client) * CHANGES, chance, answered) for client in range(CLIENTS)
+                _send_counts(tallies, (life * CLIENTS + client) * CHANGES, rng, answered) for client in range(CLIENTS)
             ]
             counting = asyncio.gather(*clients)
-            await asyncio.sleep(chance.uniform(0.0, 0.1))
+            await asyncio.sleep(rng.uniform(0.0, 0.1))
             disk.broken = "a power cut"
             await counting
     disk.broken = ""
     async with System(store=disk) as system:
         for kind in (Tally, Story):
-            tally = await _keyed(system, kind)
+            tally = await _spawn_keyed(system, kind)
             for key in KEYS:
                 check_answers(scene.ledger, key, await tally.of(key).ask(Read()), answered.get((tally.path, key), []))
 
 
-async def jobs(scene: Scene) -> None:
+async def check_jobs_survive_power_cuts(scene: Scene) -> None:
     """Each job whose submission was answered is done, whenever the power is cut. Runs for every third seed."""
     if scene.seed % 3 != 2:
         return
-    chance = scene.chance("jobs")
-    disk, made, given = Disk(chance), [], []  # type: tuple[Disk, list[int], list[int]]
+    rng = scene.chance("jobs")
+    disk, completed, submitted = UnreliableStore(rng), [], []
     rules = JobRules(attempts=100, backoff=FAST)
     for life in range(LIVES + 1):
         disk.broken = ""
         async with System(seed=scene.seed + life, store=disk, given_up=lambda ref, exit: None) as system:
-            makers = await system.spawn(Jobs, child(Maker, made), PoolSize(0, 2), rules, name="makers", backoff=FAST)
+            makers = await system.spawn(
+                Jobs, child(Maker, completed), PoolSize(0, 2), rules, name="makers", backoff=FAST
+            )
             if life == LIVES:
-                results = await asyncio.gather(*(Job(makers, str(number), Make).result() for number in given))
-                scene.ledger.objects(results == given, f"the jobs {given} have the results {results}")
-                scene.ledger.objects(set(given) <= set(made), f"of the jobs {given} only {made} were done")
+                results = await asyncio.gather(*(Job(makers, str(number), Make).result() for number in submitted))
+                scene.ledger.objects(results == submitted, f"the jobs {submitted} have the results {results}")
+                scene.ledger.objects(
+                    set(submitted) <= set(completed), f"of the jobs {submitted} only {completed} were done"
+                )
                 return
-            submitting = asyncio.create_task(_submit(makers, life * CHANGES, chance, given))
-            await asyncio.sleep(chance.uniform(0.0, 0.1))
+            submitting = asyncio.create_task(_submit_jobs(makers, life * CHANGES, rng, submitted))
+            await asyncio.sleep(rng.uniform(0.0, 0.1))
             disk.broken = "a power cut"
             await submitting
 
 
-async def _submit(makers: Ref[Any], first: int, chance: random.Random, given: list[int]) -> None:
+async def _submit_jobs(makers: Ref[Any], first: int, rng: random.Random, submitted: list[int]) -> None:
     for number in range(first, first + CHANGES):
         try:
-            await submit(makers, Make(number), id=str(number), priority=chance.randrange(3))
+            await submit(makers, Make(number), id=str(number), priority=rng.randrange(3))
         except ActorError:
             continue
-        given.append(number)
-        await asyncio.sleep(chance.choice((0.0, 0.005, 0.01)))
+        submitted.append(number)
+        await asyncio.sleep(rng.choice((0.0, 0.005, 0.01)))
 
 
-async def _keyed(system: System, kind: type[Tally]) -> Ref[Any]:
+async def _spawn_keyed(system: System, kind: type[Tally]) -> Ref[Any]:
     return await system.spawn(Keyed(child(kind, backoff=FAST), idle_seconds=0.005), name=kind.__name__)
 
 
-async def _count(tallies: list[Ref[Any]], first: int, chance: random.Random, answered: Answered) -> None:
+async def _send_counts(tallies: list[Ref[Any]], first: int, rng: random.Random, answered: Answered) -> None:
     for number in range(first, first + CHANGES):
-        tally, key = chance.choice(tallies), chance.choice(KEYS)
+        tally, key = rng.choice(tallies), rng.choice(KEYS)
         try:
-            count = await tally.of(key).ask(Count(number, chance.random() < 0.1))
+            count = await tally.of(key).ask(Count(number, rng.random() < 0.1))
         except ActorError:
             continue
         answered.setdefault((tally.path, key), []).append((number, count))
-        await asyncio.sleep(chance.choice((0.0, 0.005, 0.01)))
+        await asyncio.sleep(rng.choice((0.0, 0.005, 0.01)))
 
 
-def check_answers(ledger: Ledger, key: str, found: list[int], answered: list[tuple[int, int]]) -> None:
+def check_answers(ledger: Ledger, key: str, stored: list[int], answered: list[tuple[int, int]]) -> None:
     """Each answered number must be in its place, and none be there twice."""
     for number, count in answered:
-        place = found[count - 1 : count]
-        ledger.objects(place == [number], f"{key} answered that {number} was its {count}th number, and has {found}")
-    ledger.objects(len(set(found)) == len(found), f"{key} made a change twice: {found}")
+        place = stored[count - 1 : count]
+        ledger.objects(place == [number], f"{key} answered that {number} was its {count}th number, and has {stored}")
+    ledger.objects(len(set(stored)) == len(stored), f"{key} made a change twice: {stored}")

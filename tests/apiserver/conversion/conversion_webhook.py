@@ -29,21 +29,21 @@ FIELDS = {"v1": {"hostPort": TEXT, "count": NUMBER}, "v2": {"host": TEXT, "port"
 REPLICAS = {"v1": "count", "v2": "replicas"}
 
 
-def convert(obj: Object, wanted: str) -> Object:
-    """Convert an object to the version ``wanted``, as the webhook should do."""
+def convert(obj: Object, api_version: str) -> Object:
+    """Convert an object to ``api_version``, as the webhook should do."""
     spec = obj.get("spec") or {}
-    if wanted.endswith("/v2"):
+    if api_version.endswith("/v2"):
         host, _, port = spec.get("hostPort", "").partition(":")
-        made = {"host": host, "port": port}
+        new_spec = {"host": host, "port": port}
     else:
-        made = {"hostPort": f"{spec.get('host', '')}:{spec.get('port', '')}"}
-    old, new = (REPLICAS[version.rpartition("/")[2]] for version in (obj["apiVersion"], wanted))
+        new_spec = {"hostPort": f"{spec.get('host', '')}:{spec.get('port', '')}"}
+    old, new = (REPLICAS[version.rpartition("/")[2]] for version in (obj["apiVersion"], api_version))
     if old in spec:
-        made[new] = spec[old]
-    return {**obj, "apiVersion": wanted, "spec": made}
+        new_spec[new] = spec[old]
+    return {**obj, "apiVersion": api_version, "spec": new_spec}
 
 
-class ConversionProgram:
+class ConversionWebhook:
     """A conversion webhook. ``asked`` has the received requests; ``answer`` returns the response, without its uid."""
 
     def __init__(self, authority: CertKeyPair) -> None:
@@ -53,15 +53,15 @@ class ConversionProgram:
         self.answer: Callable[[Object], Object] = self.converted
 
     @staticmethod
-    def converted(asked: Object) -> Object:
-        objects = [convert(obj, asked["desiredAPIVersion"]) for obj in asked["objects"]]
+    def converted(conversion_request: Object) -> Object:
+        objects = [convert(obj, conversion_request["desiredAPIVersion"]) for obj in conversion_request["objects"]]
         return {"convertedObjects": objects, "result": {"status": "Success"}}
 
     async def serve(self, request: web.BaseRequest) -> web.Response:
         review = orjson.loads(await request.read())
-        asked = review["request"]
-        self.asked.append(asked | {"apiVersion": review["apiVersion"]})
-        response = {"uid": asked["uid"], **self.answer(asked)}
+        conversion_request = review["request"]
+        self.asked.append(conversion_request | {"apiVersion": review["apiVersion"]})
+        response = {"uid": conversion_request["uid"], **self.answer(conversion_request)}
         return web.json_response({"apiVersion": review["apiVersion"], "kind": "ConversionReview", "response": response})
 
     @property
@@ -71,25 +71,25 @@ class ConversionProgram:
 
 
 @asynccontextmanager
-async def conversion_program(folder: Path) -> AsyncIterator[ConversionProgram]:
+async def run_conversion_webhook(folder: Path) -> AsyncIterator[ConversionWebhook]:
     now = datetime.datetime.now(datetime.UTC)
     authority = make_ca(now)
     make_serving_cert(authority, now, ("127.0.0.1",)).save(folder, "webhook")
     tls = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
     tls.load_cert_chain(folder / "webhook.crt", folder / "webhook.key")
-    made = ConversionProgram(authority)
-    runner = web.ServerRunner(web.Server(made.serve), shutdown_timeout=0.01)
+    webhook = ConversionWebhook(authority)
+    runner = web.ServerRunner(web.Server(webhook.serve), shutdown_timeout=0.01)
     await runner.setup()
     site = web.TCPSite(runner, "127.0.0.1", 0, ssl_context=tls)
     await site.start()
-    made.port = runner.addresses[0][1]
+    webhook.port = runner.addresses[0][1]
     try:
-        yield made
+        yield webhook
     finally:
         await runner.cleanup()
 
 
-def widgets(config: Object, stored: str = "v1", **conversion: Any) -> Object:
+def widget_definition(config: Object, stored: str = "v1", **conversion: Any) -> Object:
     """The definition of the kind."""
     versions = [
         {
@@ -130,19 +130,19 @@ def widget(name: str, version: str = "v1", **spec: Any) -> Object:
     return {"apiVersion": f"example.com/{version}", "kind": "Widget", "metadata": {"name": name}, "spec": spec}
 
 
-class Versioned:
-    """Asks for widgets in one version."""
+class WidgetClient:
+    """Sends requests for widgets in one version."""
 
     def __init__(self, api: ApiServerHarness, version: str) -> None:
         self.api = api
         self.version = version
 
-    def request(self, verb: Verb, name: str = "", **more: Any) -> Request:
-        asked = request(verb, "widgets", name, **more)
-        return msgspec.structs.replace(asked, target=msgspec.structs.replace(asked.target, version=self.version))
+    def request(self, verb: Verb, name: str = "", **request_fields: Any) -> Request:
+        base = request(verb, "widgets", name, **request_fields)
+        return msgspec.structs.replace(base, target=msgspec.structs.replace(base.target, version=self.version))
 
-    async def ask(self, verb: Verb, name: str = "", **more: Any) -> Response:
-        return await self.api.ask(self.request(verb, name, **more))
+    async def ask(self, verb: Verb, name: str = "", **request_fields: Any) -> Response:
+        return await self.api.ask(self.request(verb, name, **request_fields))
 
     async def create(self, name: str, **spec: Any) -> Response:
         return await self.ask(Verb.CREATE, body=widget(name, self.version, **spec))
@@ -150,8 +150,10 @@ class Versioned:
     async def get(self, name: str) -> Response:
         return await self.ask(Verb.GET, name)
 
-    async def patch(self, name: str, body: Object, kind: PatchType = PatchType.MERGE, **more: Any) -> Response:
-        return await self.ask(Verb.PATCH, name, body=body, patch_type=kind, **more)
+    async def patch(
+        self, name: str, body: Object, kind: PatchType = PatchType.MERGE, **request_fields: Any
+    ) -> Response:
+        return await self.ask(Verb.PATCH, name, body=body, patch_type=kind, **request_fields)
 
     async def list(self, **options: Any) -> Response:
         return await self.ask(Verb.LIST, options=Options(**options))

@@ -15,26 +15,26 @@ from tests.oracle.cases import NAMESPACE
 NOW = 1_800_000_000.0
 
 
-def make(body: dict[str, Any], api_version: str, kind: str) -> tuple[dict[str, Any], list[FieldError]]:
+def simulate_create(body: dict[str, Any], api_version: str, kind: str) -> tuple[dict[str, Any], list[FieldError]]:
     """The object as it would be stored, and its validation errors."""
     group, _, version = api_version.rpartition("/")
-    type, its = load_schema().type(group, version, kind), find_rules(group, kind)
+    type, rules = load_schema().type(group, version, kind), find_rules(group, kind)
     obj: dict[str, Any] = deep_copy(
         check_and_prune({"apiVersion": api_version, "kind": kind, **deep_copy(body)}, type).obj
     )
     meta = obj.setdefault("metadata", {})
-    if its.namespaced:
+    if rules.namespaced:
         meta["namespace"] = NAMESPACE
-    its.default(obj)
+    rules.default(obj)
     managed = update_managed_fields(
-        None, obj, type, "Python-urllib", version=api_version, now=NOW, reset=its.reset_fields()
+        None, obj, type, "Python-urllib", version=api_version, now=NOW, reset=rules.reset_fields()
     )
     meta["uid"] = "00000000-0000-0000-0000-000000000001"
     meta["creationTimestamp"], meta["resourceVersion"] = "2027-01-15T07:59:57Z", "1"
-    its.prepare_create(obj)
+    rules.prepare_create(obj)
     if kind == "Pod":
         obj["spec"].setdefault("serviceAccountName", "default")  # as admission does
-    errors = its.validate(obj)
+    errors = rules.validate(obj)
     if managed:
         meta["managedFields"] = managed
     return obj, errors

@@ -33,7 +33,7 @@ def ignore_disconnects(handle: RequestHandler) -> RequestHandler:
     return handle_request
 
 
-def make_session(connect_seconds: float, **pool: Any) -> aiohttp.ClientSession:
+def make_proxy_session(connect_seconds: float, **pool: Any) -> aiohttp.ClientSession:
     """An HTTP client for proxying: it keeps no cookies and does not decompress. ``pool`` has connector options."""
     return aiohttp.ClientSession(
         connector=aiohttp.TCPConnector(**pool),

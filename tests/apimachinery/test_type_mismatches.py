@@ -16,5 +16,5 @@ def test_a_text_in_place_of_an_object_is_owned_as_a_whole(spec: Any) -> None:
     entry |= {"fieldsV1": {"f:spec": {"f:replicas": {}}}}
     live = {"metadata": {"managedFields": [entry]}, "spec": {"replicas": 1}}
     type = load_schema().type("apps", "v1", "Deployment")
-    found = update_managed_fields(live, {"metadata": {}, "spec": spec}, type, "b", version="apps/v1", now=1.0)
-    assert found[-1]["fieldsV1"] == {"f:spec": {}}
+    entries = update_managed_fields(live, {"metadata": {}, "spec": spec}, type, "b", version="apps/v1", now=1.0)
+    assert entries[-1]["fieldsV1"] == {"f:spec": {}}

@@ -11,33 +11,35 @@ RULE = {"apiGroups": [""], "apiVersions": ["v1"], "resources": ["configmaps"], "
 CONSTRAINTS = {"resourceRules": [RULE]}
 
 
-async def register(api: ApiServerHarness, kind: str, name: str, spec: Any, **binding: Any) -> None:
+async def create_bound_policy(api: ApiServerHarness, kind: str, name: str, spec: Any, **binding: Any) -> None:
     """Create a policy of the kind ``Validating`` or ``Mutating``, and bind it. ``binding``: fields of the binding."""
     policy = {"metadata": {"name": name}, "spec": {"matchConstraints": CONSTRAINTS, **spec}}
     bound = {"metadata": {"name": f"{name}-binding"}, "spec": {"policyName": name, **binding}}
     if kind == "Validating":
         bound["spec"].setdefault("validationActions", ["Deny"])
     for resource, obj in (("policies", policy), ("policybindings", bound)):
-        made = await api.create(f"{kind.lower()}admission{resource}", obj)
-        assert made.code == 201, body_of(made)
+        response = await api.create(f"{kind.lower()}admission{resource}", obj)
+        assert response.code == 201, body_of(response)
 
 
-async def validate(api: ApiServerHarness, *expressions: str, **more: Any) -> None:
-    """Create and bind a policy ``p`` that validates ConfigMaps. ``more``: other fields of its spec."""
-    binding = more.pop("binding", {})
-    spec = {"validations": [{"expression": each} for each in expressions], **more}
-    await register(api, "Validating", "p", spec, **binding)
+async def create_validating_policy(api: ApiServerHarness, *expressions: str, **spec_fields: Any) -> None:
+    """Create and bind a policy ``p`` that validates ConfigMaps. ``spec_fields`` are other fields of its spec."""
+    binding = spec_fields.pop("binding", {})
+    spec = {"validations": [{"expression": expression} for expression in expressions], **spec_fields}
+    await create_bound_policy(api, "Validating", "p", spec, **binding)
 
 
-async def mutate(api: ApiServerHarness, expression: str, name: str = "m", **more: Any) -> None:
+async def create_mutating_policy(api: ApiServerHarness, expression: str, name: str = "m", **spec_fields: Any) -> None:
     """Create and bind a policy that mutates ConfigMaps: by a JSON patch if the expression is a list."""
     field = "jsonPatch" if expression.startswith("[") else "applyConfiguration"
-    binding = more.pop("binding", {})
+    binding = spec_fields.pop("binding", {})
     mutation = {"patchType": field[0].upper() + field[1:], field: {"expression": expression}}
     if field == "jsonPatch":
         mutation["patchType"] = "JSONPatch"
-    await register(api, "Mutating", name, {"mutations": [mutation], "reinvocationPolicy": "Never", **more}, **binding)
+    await create_bound_policy(
+        api, "Mutating", name, {"mutations": [mutation], "reinvocationPolicy": "Never", **spec_fields}, **binding
+    )
 
 
-def message(response: Response) -> str:
+def status_message(response: Response) -> str:
     return str(body_of(response).get("message"))

@@ -8,7 +8,7 @@ MAX_CACHED_REPLIES = 4096
 """The most replies that are kept for retries; the oldest is forgotten first. Clients retry within seconds."""
 
 
-def may_be_forgotten(since: int, index: int) -> bool:
+def is_retry_too_old(since: int, index: int) -> bool:
     """Whether a retried proposal might be applied a second time if it is appended at ``index``.
 
     No log entry up to ``since`` contains the proposal. If more than ``MAX_CACHED_REPLIES`` entries follow, the reply to

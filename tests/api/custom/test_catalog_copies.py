@@ -10,24 +10,24 @@ from tests.api.custom.definitions import definition
 GROUP = "stable.example.com"
 
 
-def plurals(catalog: ResourceCatalog) -> list[str]:
-    return [each.plural for each in catalog.custom if each.version == "v1"]
+def custom_plurals(catalog: ResourceCatalog) -> list[str]:
+    return [resource.plural for resource in catalog.custom if resource.version == "v1"]
 
 
 def test_a_copy_gets_only_what_changed() -> None:
     source, copy = ResourceCatalog(load_schema(), 100), ResourceCatalog(load_schema())
     for name in ("a", "b", "c"):
         source.put(definition(plural=name, kind=name.upper()))
-    found = source.changes_since(copy.generation)
-    assert (found.complete, len(found.changed)) == (True, 3)
-    copy.apply_changes(found)
+    changes = source.changes_since(copy.generation)
+    assert (changes.complete, len(changes.changed)) == (True, 3)
+    copy.apply_changes(changes)
     source.drop(f"b.{GROUP}")
     source.put(definition(plural="d", kind="D"))
-    found = source.changes_since(copy.generation)
-    assert [each["metadata"]["name"] for each in found.changed] == [f"d.{GROUP}"]
-    assert (found.removed, found.complete) == ([f"b.{GROUP}"], False)
-    copy.apply_changes(found)
-    assert plurals(copy) == plurals(source) == ["a", "c", "d"]
+    changes = source.changes_since(copy.generation)
+    assert [crd["metadata"]["name"] for crd in changes.changed] == [f"d.{GROUP}"]
+    assert (changes.removed, changes.complete) == ([f"b.{GROUP}"], False)
+    copy.apply_changes(changes)
+    assert custom_plurals(copy) == custom_plurals(source) == ["a", "c", "d"]
     assert source.changes_since(copy.generation).changed == []
 
 
@@ -38,18 +38,18 @@ def test_a_copy_of_another_server_is_replaced() -> None:
     second.put(definition(plural="b", kind="B"))
     copy.apply_changes(first.changes_since(copy.generation))
     copy.apply_changes(second.changes_since(copy.generation))
-    assert plurals(copy) == ["b"]
+    assert custom_plurals(copy) == ["b"]
 
 
 def test_a_change_of_conditions_changes_no_kind() -> None:
-    made = ResourceCatalog(load_schema())
-    made.put(definition())
-    generation, resource = made.generation, made.resource(GROUP, "v1", "crontabs")
-    again = definition()
-    again["status"]["conditions"].append({"type": "KubernetesAPIApprovalPolicyConformant", "status": "True"})
-    made.put(again)
-    assert made.generation == generation
-    assert made.resource(GROUP, "v1", "crontabs") is resource
+    catalog = ResourceCatalog(load_schema())
+    catalog.put(definition())
+    generation, resource = catalog.generation, catalog.resource(GROUP, "v1", "crontabs")
+    updated = definition()
+    updated["status"]["conditions"].append({"type": "KubernetesAPIApprovalPolicyConformant", "status": "True"})
+    catalog.put(updated)
+    assert catalog.generation == generation
+    assert catalog.resource(GROUP, "v1", "crontabs") is resource
 
 
 def test_a_packed_definition_serves_the_same_schema() -> None:

@@ -14,7 +14,7 @@ SECOND = "2026-01-01T00:00:00Z"
 IMAGES = ("nginx", "redis")
 
 
-def status(uid: str, address: str, **more: Any) -> dict[str, Any]:
+def running_pod_status(uid: str, address: str, **fields: Any) -> dict[str, Any]:
     """The status that a kubelet reports of a running pod."""
     container = {
         "name": "c",
@@ -34,20 +34,20 @@ def status(uid: str, address: str, **more: Any) -> dict[str, Any]:
         "podIP": address,
         "podIPs": [{"ip": address}],
         "containerStatuses": [container],
-        **more,
+        **fields,
     }
 
 
-def ended(uid: str, address: str) -> dict[str, Any]:
+def succeeded_pod_status(uid: str, address: str) -> dict[str, Any]:
     """The status that a kubelet reports of such a pod after its container has ended."""
-    new = status(uid, address, phase="Succeeded")
+    new = running_pod_status(uid, address, phase="Succeeded")
     [container] = new["containerStatuses"]
     end = {"exitCode": 0, "reason": "Completed", "finishedAt": SECOND, "containerID": container["containerID"]}
     container.update(ready=False, state={"terminated": end})
     return new
 
 
-def event(name: str, about: str, **more: Any) -> dict[str, Any]:
+def scheduled_event(name: str, about: str, **fields: Any) -> dict[str, Any]:
     reference = {"apiVersion": "v1", "kind": "Pod", "namespace": "default", "name": about, "uid": f"uid-{about}"}
     return {
         "apiVersion": "v1",
@@ -63,11 +63,11 @@ def event(name: str, about: str, **more: Any) -> dict[str, Any]:
         "count": 1,
         "reportingComponent": "default-scheduler",
         "reportingInstance": "",
-        **more,
+        **fields,
     }
 
 
-class Writers:
+class RandomWriter:
     """Sends ``harness`` batches of random requests about the existing objects."""
 
     def __init__(self, harness: ApiServerHarness, seed: int) -> None:
@@ -75,22 +75,22 @@ class Writers:
         self.random = random.Random(seed)
         self.number = 0
         self.codes: dict[int, int] = {}
-        self._draws: tuple[Callable[[], list[Request]], ...] = (
-            *[self._replicas] * 3,
-            *[self._bindings] * 3,
-            *[self._statuses] * 4,
-            *[self._events] * 2,
-            self._maps,
-            self._deletes,
-            self._others,
+        self._generators: tuple[Callable[[], list[Request]], ...] = (
+            *[self._generate_pod_creates] * 3,
+            *[self._generate_bindings] * 3,
+            *[self._generate_status_writes] * 4,
+            *[self._generate_event_creates] * 2,
+            self._generate_config_map_writes,
+            self._generate_pod_deletes,
+            self._generate_other_writes,
         )
         self.pods: list[dict[str, Any]] = []
 
     async def write(self, count: int) -> None:
         """At least ``count`` writes."""
         while count > 0:
-            await self._look()
-            requests = self.random.choice(self._draws)()
+            await self._refresh_pods()
+            requests = self.random.choice(self._generators)()
             count -= len(requests)
             if not requests:
                 continue
@@ -99,63 +99,65 @@ class Writers:
             if self.random.random() < 0.3:
                 await self.harness.system.clock.sleep(self.random.choice((0.1, 1.0)))
 
-    async def _look(self) -> None:
+    async def _refresh_pods(self) -> None:
         self.pods = [item.decode() for item in (await self.harness.list("pods")).items or ()]
         self.random.shuffle(self.pods)
 
-    def _name(self, base: str) -> str:
+    def _next_name(self, base: str) -> str:
         self.number += 1
         return f"{base}-{self.number}"
 
-    def _some(self) -> int:
+    def _draw_count(self) -> int:
         return self.random.randint(1, 8)
 
-    def _replicas(self) -> list[Request]:
+    def _generate_pod_creates(self) -> list[Request]:
         body = pod(containers=[{"name": "c", "image": self.random.choice(IMAGES)}])
         if self.random.random() < 0.2:
-            body["metadata"] = {"name": self._name("own"), "labels": {"a": "b"}}
+            body["metadata"] = {"name": self._next_name("own"), "labels": {"a": "b"}}
             return [request(Verb.CREATE, "pods", body=body)]
-        return [request(Verb.CREATE, "pods", body=body) for _ in range(self._some())]
+        return [request(Verb.CREATE, "pods", body=body) for _ in range(self._draw_count())]
 
-    def _bindings(self) -> list[Request]:
+    def _generate_bindings(self) -> list[Request]:
         node = self.random.choice(("node-1", "node-2"))
-        found = []
-        for each in self.pods[: self._some()]:
-            metadata = {"name": each["metadata"]["name"]}
+        requests = []
+        for stored_pod in self.pods[: self._draw_count()]:
+            metadata = {"name": stored_pod["metadata"]["name"]}
             if self.random.random() < 0.8:
-                metadata["uid"] = each["metadata"]["uid"] if self.random.random() < 0.9 else "another"
+                metadata["uid"] = stored_pod["metadata"]["uid"] if self.random.random() < 0.9 else "another"
             body = {"metadata": metadata, "target": {"kind": "Node", "name": node}}
-            found.append(request(Verb.CREATE, "pods", metadata["name"], body=body, subresource="binding"))
-        return found
+            requests.append(request(Verb.CREATE, "pods", metadata["name"], body=body, subresource="binding"))
+        return requests
 
-    def _statuses(self) -> list[Request]:
-        more = self.random.choice(({}, {"phase": "Failed"}, {"unknown": 1}, {"podIP": 7}, {"message": "x"}))
-        more = more if self.random.random() < 0.4 else {}
-        return [self._status(each, more) for each in self.pods[: self._some()]]
+    def _generate_status_writes(self) -> list[Request]:
+        fields = self.random.choice(({}, {"phase": "Failed"}, {"unknown": 1}, {"podIP": 7}, {"message": "x"}))
+        fields = fields if self.random.random() < 0.4 else {}
+        return [self._build_status_write(stored_pod, fields) for stored_pod in self.pods[: self._draw_count()]]
 
-    def _status(self, each: dict[str, Any], more: dict[str, Any]) -> Request:
-        metadata = each["metadata"]
+    def _build_status_write(self, stored_pod: dict[str, Any], fields: dict[str, Any]) -> Request:
+        metadata = stored_pod["metadata"]
         address = f"10.{self.random.randrange(256)}.0.{self.random.randrange(256)}"
-        held = (each.get("status") or {}).get("podIP")
-        if held and self.random.random() < 0.6:
-            new = ended(metadata["uid"], held)
+        current_address = (stored_pod.get("status") or {}).get("podIP")
+        if current_address and self.random.random() < 0.6:
+            new = succeeded_pod_status(metadata["uid"], current_address)
         else:
-            new = status(metadata["uid"], address, **more)
+            new = running_pod_status(metadata["uid"], address, **fields)
         if self.random.random() < 0.2:
-            return request(Verb.UPDATE, "pods", metadata["name"], body=each | {"status": new}, subresource="status")
-        asked: dict[str, Any] = {"uid": metadata["uid"], "resourceVersion": metadata["resourceVersion"]}
+            return request(
+                Verb.UPDATE, "pods", metadata["name"], body=stored_pod | {"status": new}, subresource="status"
+            )
+        preconditions: dict[str, Any] = {"uid": metadata["uid"], "resourceVersion": metadata["resourceVersion"]}
         if self.random.random() < 0.2:
-            asked = {"resourceVersion": "1"} if self.random.random() < 0.5 else {}
-        body = {"metadata": asked, "status": new}
+            preconditions = {"resourceVersion": "1"} if self.random.random() < 0.5 else {}
+        body = {"metadata": preconditions, "status": new}
         merge = PatchType.MERGE
         return request(Verb.PATCH, "pods", metadata["name"], body=body, subresource="status", patch_type=merge)
 
-    def _events(self) -> list[Request]:
-        more = self.random.choice(({}, {}, {"reason": "Other"}, {"count": "1"}, {"action": "Binding"}))
-        names = [self._name("Event" if self.random.random() < 0.1 else "event") for _ in range(self._some())]
-        return [request(Verb.CREATE, "events", body=event(name, name, **more)) for name in names]
+    def _generate_event_creates(self) -> list[Request]:
+        fields = self.random.choice(({}, {}, {"reason": "Other"}, {"count": "1"}, {"action": "Binding"}))
+        names = [self._next_name("Event" if self.random.random() < 0.1 else "event") for _ in range(self._draw_count())]
+        return [request(Verb.CREATE, "events", body=scheduled_event(name, name, **fields)) for name in names]
 
-    def _maps(self) -> list[Request]:
+    def _generate_config_map_writes(self) -> list[Request]:
         name = f"map-{self.random.randrange(5)}"
         value = str(self.random.randrange(3))
         return [
@@ -165,17 +167,17 @@ class Writers:
             request(Verb.PATCH, "configmaps", name, body={"data": {"d": value}}, patch_type=PatchType.STRATEGIC),
         ]
 
-    def _deletes(self) -> list[Request]:
+    def _generate_pod_deletes(self) -> list[Request]:
         grace = self.random.choice((None, 0))
-        found = [each["metadata"]["name"] for each in self.pods[: self._some()]]
-        return [request(Verb.DELETE, "pods", name, options=Options(grace_period_seconds=grace)) for name in found]
+        names = [stored_pod["metadata"]["name"] for stored_pod in self.pods[: self._draw_count()]]
+        return [request(Verb.DELETE, "pods", name, options=Options(grace_period_seconds=grace)) for name in names]
 
-    def _others(self) -> list[Request]:
+    def _generate_other_writes(self) -> list[Request]:
         dry = Options(dry_run=True)
         lease = {"metadata": {"name": "lease"}, "spec": {"holderIdentity": "a"}}
         renewed = {"spec": {"renewTime": "2026-01-01T00:00:00.000001Z"}}
         now = f"{rfc3339(self.harness.system.clock.time())[:-1]}.{self.random.randrange(10**6):06}Z"
-        holders = [f"node-{self.random.randrange(9)}" for _ in range(self._some())]
+        holders = [f"node-{self.random.randrange(9)}" for _ in range(self._draw_count())]
         return [
             request(Verb.CREATE, "pods", body=pod(), options=dry),
             request(Verb.CREATE, "leases", body=lease),
@@ -192,6 +194,6 @@ class Writers:
         ]
 
 
-async def codes_and_objects(harness: ApiServerHarness) -> list[Any]:
+async def list_pods(harness: ApiServerHarness) -> list[Any]:
     """Every pod as a client sees it."""
     return [body_of(item) for item in (await harness.list("pods")).items or ()]
