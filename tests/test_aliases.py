@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import importlib
+
 import pytest
 
 from orchestrator import Cluster, Plan
@@ -67,3 +69,19 @@ def test_a_subclass_may_override_the_http_server_under_the_released_names() -> N
 def test_the_http_server_is_placed_under_either_name() -> None:
     assert parse_placement("http-server=edge") == parse_placement("door=edge") == {"door": "edge"}
     assert parse_placement("http-server=edge,all=rest")["door"] == "edge"
+
+
+def test_controllers_of_earlier_releases_find_their_imports():
+    from orchestrator import controllers
+    from orchestrator.client.protocol import ResponseDetail, Want
+    from orchestrator.controllers.machinery.keys import Watched, own_keys
+    from orchestrator.controllers.machinery.outcome import DONE, Outcome
+
+    assert (Watched, own_keys) == (controllers.WatchedKind, controllers.own_keys)
+    assert (DONE, Outcome) == (controllers.DONE, controllers.Outcome)
+    assert Want is ResponseDetail
+
+
+@pytest.mark.parametrize("module", ["groups", "machine", "many", "pool", "stream", "topic"])
+def test_the_patterns_of_actors_keep_their_import_paths(module):
+    assert importlib.import_module(f"actors.{module}") is importlib.import_module(f"actors.patterns.{module}")

@@ -27,8 +27,7 @@ async def test_failed_pulls_are_retried(cluster):
 async def test_the_site_survives_random_faults(cluster, seed):
     await cluster.apply("web.yaml")
     await cluster.wait("deployment/web", "Available")
-    for line in await cluster.faults.run_plan(
-        Plan(seed, kinds=("kill", "power_off", "partition", "drop"), seconds=120)
-    ):
+    plan = Plan(seed, kinds=("kill", "power_off", "partition", "drop"), seconds=120)
+    for line in await cluster.faults.run_plan(plan):
         print(line)  # 17.302 s  power off node-2
     await cluster.wait("deployment/web", "Available", timeout=900)

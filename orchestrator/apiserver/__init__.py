@@ -11,7 +11,7 @@ Keeps no state that it cannot rebuild from the store. Imports ``api`` (the schem
 | ``flowcontrol/`` | how many requests run at once |
 | ``resource_lookup``, ``call`` | the resource that a request names; the request together with its resource |
 | ``writes/`` | the path from a request that changes an object to the store |
-| ``objects``, ``managed_fields``, ``uids``, ``cause`` | decoding of bodies, managed fields, UIDs, the cause of a change |
+| ``objects``, ``managed_fields``, ``uids``, ``cause`` | request bodies, managed fields, UIDs, the cause of a change |
 | ``admission/`` | the plugins that change or reject a write |
 | ``handler_table``, ``reads/`` | the handlers of all other requests; get, list, watch and resource metrics |
 | ``registry/`` | subresources, and kinds that need more than their rules |

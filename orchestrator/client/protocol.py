@@ -47,6 +47,10 @@ class ResponseDetail(StrEnum):
     REVISION = "revision"
 
 
+Want = ResponseDetail
+"""The name of ``ResponseDetail`` in earlier releases."""
+
+
 class Target(msgspec.Struct, frozen=True, array_like=True, gc=False):
     """What a request is about: ``resource`` is the lower-case plural, ``group`` "" for core."""
 

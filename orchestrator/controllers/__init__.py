@@ -18,6 +18,7 @@ In reading order:
 | ``api`` | garbage collection, CustomResourceDefinitions, APIServices, storage migration |
 | ``devices`` | ResourceClaims, eviction of pods whose devices are tainted |
 | ``stages`` | KWOK's Stages, for simulated nodes only |
+| ``machinery`` | import paths of earlier releases |
 
 A controller's module has the name of its kind. Its docstring states the invariant that the controller maintains; a
 ``*_plan`` module next to it holds the decisions as pure functions. Next on the path of a request: ``scheduler``.
@@ -25,5 +26,22 @@ A controller's module has the name of its kind. Its docstring states the invaria
 
 from orchestrator.controllers.framework.actions import Apply, Delete, Emit, RequeueAfter, RequeueAt, SetStatus
 from orchestrator.controllers.framework.controller import Controller
+from orchestrator.controllers.framework.keys import WatchedKind, own_keys, owner_keys
+from orchestrator.controllers.framework.outcome import DONE, Outcome, requeue_after, retry
 
-__all__ = ["Apply", "Controller", "Delete", "Emit", "RequeueAfter", "RequeueAt", "SetStatus"]
+__all__ = [
+    "DONE",
+    "Apply",
+    "Controller",
+    "Delete",
+    "Emit",
+    "Outcome",
+    "RequeueAfter",
+    "RequeueAt",
+    "SetStatus",
+    "WatchedKind",
+    "own_keys",
+    "owner_keys",
+    "requeue_after",
+    "retry",
+]

@@ -8,7 +8,7 @@ In reading order:
 - ``configuration``, ``errors``: KubeSchedulerConfiguration, and the errors that callers catch
 - ``requests``, ``constraints/``: the resource requests, selectors, taints and affinity terms of pods and nodes
 - ``shape``, ``shapes``: everything that placement reads of a pod; identical pods share one shape
-- ``node_info``, ``build_pod_info_context``: the fields of nodes and pods that matter here; updates of other fields are
+- ``node_info``, ``pod_info``: the fields of nodes and pods that matter here; updates of other fields are
   ignored
 - ``snapshot``: nodes and placed pods as numpy arrays, updated with each change
 - ``volumes/``: claims, volumes and storage classes, with decisions that are not written yet

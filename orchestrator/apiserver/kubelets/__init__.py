@@ -1,7 +1,7 @@
 """The HTTPS API of kubelets, which clients reach at the port of a node or by ``nodes/proxy``.
 
 - ``paths`` serves the requests that arrive by either way; ``images`` serves those of ``podium image``.
-- ``summary``, ``pod_metrics`` and ``build_cadvisor_metrics`` (pure) build the documents for monitoring from the
+- ``summary``, ``pod_metrics`` and ``container_metrics`` (pure) build the documents for monitoring from the
   kubelet's measurements.
 - ``port`` is the actor that listens for one node; ``access`` authenticates and authorizes its clients.
 - ``sessions`` serves logs, exec and the other sessions to an API server on another machine.

@@ -5,5 +5,5 @@
   select.
 - ``past``, ``history`` and ``timeline`` read the recorded history: objects at an earlier time, the versions of one
   object, and the changes of all objects.
-- ``build_resource_metrics`` and ``components`` build objects that are never stored.
+- ``resource_metrics`` and ``components`` build objects that are never stored.
 """

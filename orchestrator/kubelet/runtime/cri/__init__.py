@@ -5,7 +5,7 @@ It needs the extra ``cri`` of the package (grpclib, protobuf), which is imported
 In reading order: ``runtime`` (the interface), ``view`` (what exists in the runtime), ``watcher`` (reports changes),
 ``support`` (the fields of a pod that it serves), ``specification`` (builds requests), ``parsing`` (parses replies),
 ``files`` (of a pod on the node), ``streaming`` (exec, attach, port-forward), ``exec_processes`` (ends the processes of
-exec), ``images``, ``image_store_id`` (loads images), ``oci`` (builds images), ``unpacking`` (image volumes),
+exec), ``images``, ``image_store`` (loads images), ``oci`` (builds images), ``unpacking`` (image volumes),
 ``network`` (CNI), ``containerd`` (events, imports), ``client`` (the connection), ``address``, ``api_pb2`` (messages,
 generated from ``api.proto``), ``cleanup``.
 """

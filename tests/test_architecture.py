@@ -1,0 +1,49 @@
+"""The pages that guide through the source name only files and identifiers that exist, and folders stay small."""
+
+import re
+from collections import Counter
+from functools import cache
+from pathlib import Path
+
+import pytest
+
+ROOT = Path(__file__).parents[1]
+PAGES = ["ARCHITECTURE.md", "docs/GLOSSARY.md", "docs/designs/0001-interfaces.md"]
+MAX_MODULES_PER_FOLDER = 25
+
+
+def list_modules(*packages):
+    return [path for package in packages for path in (ROOT / package).rglob("*.py")]
+
+
+@cache
+def read_source_words():
+    return {word for path in list_modules("actors", "orchestrator") for word in re.findall(r"\w+", path.read_text())}
+
+
+def read_code_spans(page):
+    return re.findall(r"`([^`]+)`", (ROOT / page).read_text())
+
+
+@pytest.mark.parametrize("page", PAGES)
+def test_each_path_exists(page):
+    known = "\n".join(f"{path}/" for path in list_modules("actors", "orchestrator", "tests"))
+    paths = [span for span in read_code_spans(page) if re.fullmatch(r"[a-z_][a-z0-9_/]*(\.py|/)", span)]
+    assert paths
+    missing = [path for path in paths if not any((base / path).exists() for base in (ROOT, ROOT / "orchestrator"))]
+    assert [path for path in missing if f"/{path}/" not in known] == []
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("page", PAGES)
+def test_each_identifier_occurs_in_the_source(page):
+    names = [span.partition("(")[0] for span in read_code_spans(page) if re.fullmatch(r"[\w.]+(\(.*\))?", span)]
+    words = {word for name in names if not name.endswith(".py") and name[0] != "." for word in name.split(".")}
+    stems = {part for path in list_modules("actors", "orchestrator") for part in path.with_suffix("").parts}
+    assert words
+    assert words - read_source_words() - stems == set()
+
+
+def test_no_folder_of_the_source_has_too_many_modules():
+    counts = Counter(path.parent for path in list_modules("actors", "orchestrator") if path.name != "__init__.py")
+    assert {folder: count for folder, count in counts.items() if count > MAX_MODULES_PER_FOLDER} == {}
