@@ -91,7 +91,7 @@ class Codec:
         self._accepted: dict[type, tuple[type, ...]] = {}
         register_type_table(self)
 
-    def forget_merged_pages(self) -> None:
+    def clear_caches(self) -> None:
         self._decoders.clear()
         self.reply_decoders.clear()
         self._routes_by_type.clear()

@@ -18,7 +18,7 @@ _tables: weakref.WeakSet[TypeTable] = weakref.WeakSet()
 class TypeTable(Protocol):
     """A cache of objects compiled for message types, cleared when a type is redefined."""
 
-    def forget_merged_pages(self) -> None: ...
+    def clear_caches(self) -> None: ...
 
 
 def type_name(cls: type) -> str:
@@ -77,7 +77,7 @@ class Message(msgspec.Struct, metaclass=MessageMeta):
         _types[name] = cls
         if previous is not None:  # A module was reloaded or a notebook cell ran again: use the newest definition.
             for table in list(_tables):
-                table.forget_merged_pages()
+                table.clear_caches()
 
 
 class Tell(Message, wire_name="actors.message.Tell"):

@@ -35,7 +35,7 @@ def intern_part(part: bytes) -> bytes:
 def clear_intern_caches() -> None:
     """Clear the caches, after a cluster in this process has ended or while the process is idle. They refill on use."""
     lookup_cached_part.cache_clear()
-    _recent.forget_merged_pages()
+    _recent.clear()
 
 
 class _RecentRevisions:
@@ -60,7 +60,7 @@ class _RecentRevisions:
             self._old, self._young = self._young, {}
         self._young[revision] = parts
 
-    def forget_merged_pages(self) -> None:
+    def clear(self) -> None:
         self._old, self._young = {}, {}
 
 

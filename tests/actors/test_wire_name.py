@@ -23,6 +23,12 @@ class Doubler(Actor):
         return 2 * message.width
 
 
+@pytest.fixture(autouse=True)
+def own_registry(monkeypatch):
+    """Undo the definitions of each test, so that the test can run again in the same process."""
+    monkeypatch.setattr("actors.message._types", dict(sys.modules["actors.message"]._types))
+
+
 def run_module(monkeypatch, name, source):
     module = types.ModuleType(name)
     monkeypatch.setitem(sys.modules, name, module)

@@ -45,20 +45,22 @@ def status_report(name: str, *addresses: str) -> dict[str, Any]:
 
 
 @pytest.mark.parametrize(
-    ("alike", "one", "other"),
+    ("template_spec", "one", "other"),
     [
         (BINDING, binding("a", "x"), binding("b", "y")),
         (STATUS, status_report("a", "::1", "::2"), status_report("b", "::3", "::4")),
     ],
     ids=["binding", "status"],
 )
-def test_the_fast_path_finds_the_same_placeholders(alike: Any, one: dict[str, Any], other: dict[str, Any]) -> None:
-    rest, placeholders = alike.read(encode_part(one))
+def test_the_fast_path_finds_the_same_placeholders(
+    template_spec: Any, one: dict[str, Any], other: dict[str, Any]
+) -> None:
+    rest, placeholders = template_spec.split_body(encode_part(one))
     expected: list[str] = []
-    assert extract_placeholders(one, compile_paths([path.split(".") for path in alike.request_paths]), expected)
+    assert extract_placeholders(one, compile_paths([path.split(".") for path in template_spec.request_paths]), expected)
     assert placeholders == expected
     assert decode_part(rest) == one
-    assert alike.read(encode_part(other))[0] == rest
+    assert template_spec.split_body(encode_part(other))[0] == rest
 
 
 def test_what_a_report_repeats_is_taken_out_of_the_status_before() -> None:

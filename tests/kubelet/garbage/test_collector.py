@@ -54,7 +54,7 @@ class FakeImageRuntime(SimulatedRuntime):
         self.names[image_id] = sorted({*names, image})
         return image_id
 
-    async def image_store(self) -> str:
+    async def image_store_id(self) -> str:
         return "engine"
 
     async def images(self) -> list[NodeImage]:

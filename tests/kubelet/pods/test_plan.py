@@ -59,7 +59,9 @@ def test_init_containers_run_one_after_the_other_and_before_the_main_ones() -> N
 
 def test_a_failed_init_container_is_restarted_after_its_back_off() -> None:
     desired = pod(initContainers=[INIT])
-    state = observed(exited("init", 1, at=NOW - 4), memory={"init": ContainerState(backoff=Backoff(10.0, NOW - 5))})
+    state = observed(
+        exited("init", 1, at=NOW - 4), container_states={"init": ContainerState(backoff=Backoff(10.0, NOW - 5))}
+    )
     plan = plan_pod(desired, state, NOW)
     assert (plan.actions, plan.wake_at) == ((), NOW + 6)
     assert plan_pod(desired, state, NOW + 6).actions == (RunContainer("init", 1),)
@@ -83,7 +85,7 @@ def test_a_sidecar_is_restarted_while_the_main_containers_run() -> None:
 
 def test_a_first_crash_restarts_at_once_and_a_second_waits_ten_seconds() -> None:
     assert plan_pod(pod(), observed(exited()), NOW).actions == (RunContainer("app", 1),)
-    state = observed(exited(attempt=1), memory={"app": ContainerState(backoff=Backoff(10.0, NOW - 1))})
+    state = observed(exited(attempt=1), container_states={"app": ContainerState(backoff=Backoff(10.0, NOW - 1))})
     assert plan_pod(pod(), state, NOW).wake_at == NOW + 10
 
 
@@ -109,7 +111,7 @@ def test_sidecars_stop_after_the_main_containers_have_ended() -> None:
 
 
 def test_an_unhealthy_container_is_stopped_with_the_grace_period_of_the_pod() -> None:
-    state = observed(running(), memory={"app": ContainerState(restart_reason="it failed")})
+    state = observed(running(), container_states={"app": ContainerState(restart_reason="it failed")})
     assert plan_pod(pod(), state, NOW).actions == (StopContainer("app", NOW + 30, "it failed"),)
 
 
@@ -127,7 +129,7 @@ def test_a_deleted_pod_stops_its_main_containers_first() -> None:
 def test_a_stopping_container_is_killed_at_its_deadline() -> None:
     desired = view(deleted(manifest()))
     memory = {"app": ContainerState(stopping=StopProgress(NOW, NOW + 30, asked=True))}
-    state = observed(running(), memory=memory, terminating_since=NOW)
+    state = observed(running(), container_states=memory, terminating_since=NOW)
     assert plan_pod(desired, state, NOW + 1) == PodPlan(wake_at=NOW + 30)
     assert plan_pod(desired, state, NOW + 30).actions == (KillContainer("app"),)
 
@@ -135,14 +137,14 @@ def test_a_stopping_container_is_killed_at_its_deadline() -> None:
 def test_a_shorter_grace_period_brings_the_deadline_forward() -> None:
     desired = view(deleted(manifest(), grace=5))
     memory = {"app": ContainerState(stopping=StopProgress(NOW, NOW + 30, asked=True))}
-    state = observed(running(), memory=memory, terminating_since=NOW)
+    state = observed(running(), container_states=memory, terminating_since=NOW)
     assert plan_pod(desired, state, NOW + 5).actions == (KillContainer("app"),)
 
 
 def test_the_stop_signal_waits_for_the_pre_stop_hook() -> None:
     desired = view(deleted(manifest()))
     memory = {"app": ContainerState(stopping=StopProgress(NOW, NOW + 30, hook_running=True))}
-    state = observed(running(), memory=memory, terminating_since=NOW)
+    state = observed(running(), container_states=memory, terminating_since=NOW)
     assert plan_pod(desired, state, NOW + 1).actions == ()
     memory["app"].stopping = StopProgress(NOW, NOW + 30)
     assert plan_pod(desired, state, NOW + 1).actions == (SignalContainer("app"),)
@@ -151,7 +153,7 @@ def test_the_stop_signal_waits_for_the_pre_stop_hook() -> None:
 def test_a_container_whose_hook_took_all_the_time_still_gets_its_stop_signal() -> None:
     desired = view(deleted(manifest()))
     memory = {"app": ContainerState(stopping=StopProgress(NOW, NOW + 30))}
-    state = observed(running(), memory=memory, terminating_since=NOW)
+    state = observed(running(), container_states=memory, terminating_since=NOW)
     assert plan_pod(desired, state, NOW + 30).actions == (SignalContainer("app"),)
     memory["app"].stopping = StopProgress(NOW, NOW + 30, asked=True, spared_until=NOW + 32)
     assert plan_pod(desired, state, NOW + 31) == PodPlan(wake_at=NOW + 32)
@@ -177,9 +179,11 @@ def test_a_deleted_pod_without_running_containers_is_removed_and_then_deleted() 
 
 
 def test_a_pod_without_an_api_object_is_killed_without_grace_period() -> None:
-    plan = plan_pod(pod(), observed(running(), gone=True, terminating_since=NOW), NOW)
+    plan = plan_pod(pod(), observed(running(), object_deleted=True, terminating_since=NOW), NOW)
     assert plan.actions == (StopContainer("app", NOW, "Stopping container app"),)
-    assert plan_pod(pod(), observed(exited(), gone=True, terminating_since=NOW), NOW).actions == (RemovePod(),)
+    assert plan_pod(pod(), observed(exited(), object_deleted=True, terminating_since=NOW), NOW).actions == (
+        RemovePod(),
+    )
 
 
 def test_an_active_deadline_ends_the_pod() -> None:
@@ -192,7 +196,7 @@ def test_an_active_deadline_ends_the_pod() -> None:
 
 def test_a_failed_pull_is_repeated_only_after_its_back_off() -> None:
     failure = StartFailure("ErrImagePull", "no", NOW, "ImagePullBackOff", NOW + 10)
-    state = observed(memory={"app": ContainerState(failure=failure)})
+    state = observed(container_states={"app": ContainerState(failure=failure)})
     assert plan_pod(pod(), state, NOW) == PodPlan(wake_at=NOW + 10)
     assert containers_to_run(pod(), state, NOW + 10) == ["app"]
 

@@ -57,12 +57,12 @@ def test_a_rule_may_restart_all_containers_with_the_init_containers() -> None:
     assert (stop.name, stop.deadline) == ("b", NOW)
     state = observed(exited("init", 0), exited("app", 9), exited("b", 137))
     assert plan_pod(desired, state, NOW).actions == (ResetContainers(("init-0", "app-0", "b-0")),)
-    reset = observed(memory={"init": ContainerState(next_attempt=1)})
+    reset = observed(container_states={"init": ContainerState(next_attempt=1)})
     assert plan_pod(desired, reset, NOW).actions == (RunContainer("init", 1),)
 
 
 def test_all_containers_wait_for_the_back_off_of_the_one_that_ended() -> None:
-    state = observed(exited("app", 9, attempt=1), memory={"app": ContainerState(backoff=Backoff(10.0, NOW))})
+    state = observed(exited("app", 9, attempt=1), container_states={"app": ContainerState(backoff=Backoff(10.0, NOW))})
     plan = plan_pod(pod(RESETTING), state, NOW + 1)
     assert (plan.actions, plan.wake_at) == ((), NOW + 10)
 

@@ -78,7 +78,7 @@ def test_a_transition_time_changes_only_with_the_status_of_its_condition() -> No
 
 
 def test_a_container_in_its_back_off_is_waiting_and_its_exit_is_the_last_state() -> None:
-    observed_pod = observed(exited(attempt=1), memory={"app": ContainerState(backoff=Backoff(10.0, NOW - 1))})
+    observed_pod = observed(exited(attempt=1), container_states={"app": ContainerState(backoff=Backoff(10.0, NOW - 1))})
     container_status = compute_status(pod(), observed_pod)["containerStatuses"][0]
     assert container_status["state"]["waiting"]["reason"] == "CrashLoopBackOff"
     assert container_status["state"]["waiting"]["message"].startswith(
@@ -90,7 +90,7 @@ def test_a_container_in_its_back_off_is_waiting_and_its_exit_is_the_last_state()
 
 def test_a_failed_pull_shows_its_error_and_then_its_back_off() -> None:
     failure = StartFailure("ErrImagePull", "no such image", NOW, "ImagePullBackOff", NOW + 10)
-    observed_pod = observed(memory={"app": ContainerState(failure=failure)})
+    observed_pod = observed(container_states={"app": ContainerState(failure=failure)})
     reasons = [
         compute_status(pod(), observed_pod, now)["containerStatuses"][0]["state"]["waiting"]["reason"]
         for now in (NOW, NOW + 2)
@@ -116,7 +116,7 @@ def test_a_pod_that_the_kubelet_ended_is_failed_with_its_reason() -> None:
 def test_a_readiness_probe_that_has_not_passed_keeps_the_pod_unready() -> None:
     desired_pod = pod(container(readinessProbe={"tcpSocket": {"port": 80}}))
     probing = initial_probing_state(desired_pod.spec.containers[0], NOW)
-    status = compute_status(desired_pod, observed(running(), memory={"app": ContainerState(probing=probing)}))
+    status = compute_status(desired_pod, observed(running(), container_states={"app": ContainerState(probing=probing)}))
     assert (status["phase"], find_condition(status, "Ready")["status"]) == ("Running", "False")
     assert status["containerStatuses"][0]["started"] is True
 
