@@ -54,9 +54,11 @@ async def test_requests_leave_nothing_for_the_garbage_collector() -> None:
     async with Cluster(nodes=2, clock="virtual") as cluster:
         await create_and_delete_deployment(cluster)
         gc.collect()
+        # Message classes whose definition was refused in another test are counted by every collection.
+        uncollectable = gc.collect()
         gc.disable()
         try:
             await create_and_delete_deployment(cluster)
-            assert gc.collect() == 0
+            assert gc.collect() == uncollectable
         finally:
             gc.enable()
