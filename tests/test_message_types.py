@@ -18,7 +18,7 @@ UNTYPED_REF = re.compile(r"\bRef\[(?:Any|object)\]")
 USER_CONTROLLER_REF = re.compile(r"controller: type\[Controller\].*-> Ref\[Any\]")
 """The one exception: a user's controller may accept messages that Podium does not know."""
 RECEIVE = re.compile(r"async def receive\(\s*self,\s+message\b")
-ACCEPT_ANY_MESSAGE = {"DelayedWatcher", "EventSink", "PoweredOffKubelet"}
+ACCEPT_ANY_MESSAGE = {"DelayedWatcher", "NotifyingWatcher", "PoweredOffKubelet"}
 """The fault injector's actors, which wrap or replace other actors."""
 
 

@@ -231,6 +231,8 @@ class View:
         self._memoized = (derive, value, self._memoized)
         return value
 
+    facts = memoize  # The name in earlier releases.
+
     def __repr__(self) -> str:
         return f"View({self.key!r}, revision={self.revision})"
 

@@ -81,7 +81,7 @@ class HttpWatch:
         _abort_connection(self._request)
 
 
-class EventSink(DelayedWatcher):
+class NotifyingWatcher(DelayedWatcher):
     """Receives the events of a watch. ``on_events`` is called for each frame that reaches the client."""
 
     def __init__(self, inner: Actor, lag: Callable[[], float], on_events: Callable[[], None]) -> None:
@@ -242,7 +242,7 @@ class EmbeddedServer(HttpServer):
     def get_sink_factory(self, resource: Resource) -> Callable[[asyncio.Queue[Any]], Actor]:
         links, kind = self._links, resource.plural
         on_events = (lambda: None) if IS_GUEST_REQUEST.get() else (lambda: self.rest(REACTION_SECONDS))
-        return lambda frames: EventSink(WatchSink(frames), lambda: links.draw_watch_lag(kind), on_events)
+        return lambda frames: NotifyingWatcher(WatchSink(frames), lambda: links.draw_watch_lag(kind), on_events)
 
     async def _serve_cuttable_watch(
         self, call: ClientCall, call_next: Handler, exchange: Exchange

@@ -72,7 +72,7 @@ def _forbid_token_projections(spec: Object, errors: list[FieldError]) -> None:
                 errors.append(forbidden(place.child("serviceAccountToken"), text))
 
 
-def validate_new_pod(pod: Object) -> list[FieldError]:
+def validate_create_only_rules(pod: Object) -> list[FieldError]:
     """Validates the rules that apply only when a pod is created."""
     spec = pod.get("spec") or {}
     errors: list[FieldError] = []

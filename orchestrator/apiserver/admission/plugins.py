@@ -83,24 +83,24 @@ def build_builtin_plugins(
     security = PodSecurity(mirror, config.pod_security)
     rows: tuple[tuple[str, Callable[[Write], None], RequestFilter, bool], ...] = (
         ("NamespaceLifecycle", partial(check_namespace, mirror), _needs_namespace, True),
-        ("LimitRanger", partial(apply_limit_range_defaults, mirror), _make_kind_filter("Pod"), True),
-        ("ServiceAccount", partial(set_service_account, mirror), _make_kind_filter("Pod"), True),
-        ("TaintNodesByCondition", add_not_ready_taint, _make_kind_filter("Node"), True),
-        ("Priority", partial(set_priority, mirror), _make_kind_filter("Pod"), True),
-        ("DefaultTolerationSeconds", add_default_tolerations, _make_kind_filter("Pod"), True),
-        ("DefaultStorageClass", partial(set_storage_class, mirror), _make_kind_filter("PersistentVolumeClaim"), True),
-        ("StorageObjectInUseProtection", add_protection_finalizer, _make_kind_filter(*FINALIZERS), True),
-        ("RuntimeClass", partial(set_runtime_class, mirror), _make_kind_filter("Pod"), True),
-        ("DefaultIngressClass", partial(set_ingress_class, mirror), _make_kind_filter("Ingress"), True),
+        ("LimitRanger", partial(apply_limit_range_defaults, mirror), _make_write_filter("Pod"), True),
+        ("ServiceAccount", partial(set_service_account, mirror), _make_write_filter("Pod"), True),
+        ("TaintNodesByCondition", add_not_ready_taint, _make_write_filter("Node"), True),
+        ("Priority", partial(set_priority, mirror), _make_write_filter("Pod"), True),
+        ("DefaultTolerationSeconds", add_default_tolerations, _make_write_filter("Pod"), True),
+        ("DefaultStorageClass", partial(set_storage_class, mirror), _make_write_filter("PersistentVolumeClaim"), True),
+        ("StorageObjectInUseProtection", add_protection_finalizer, _make_write_filter(*FINALIZERS), True),
+        ("RuntimeClass", partial(set_runtime_class, mirror), _make_write_filter("Pod"), True),
+        ("DefaultIngressClass", partial(set_ingress_class, mirror), _make_write_filter("Ingress"), True),
         (
             "PersistentVolumeClaimResize",
             partial(check_claim_resize, mirror),
-            _make_kind_filter("PersistentVolumeClaim"),
+            _make_write_filter("PersistentVolumeClaim"),
             False,
         ),
-        ("LimitRanger", partial(check_limits, mirror), _make_kind_filter("Pod", "PersistentVolumeClaim"), False),
+        ("LimitRanger", partial(check_limits, mirror), _make_write_filter("Pod", "PersistentVolumeClaim"), False),
         ("PodSecurity", security.check, pod_security.handles_request, False),
-        ("RuntimeClass", partial(check_overhead, mirror), _make_kind_filter("Pod"), False),
+        ("RuntimeClass", partial(check_overhead, mirror), _make_write_filter("Pod"), False),
     )
     existing_pods = partial(security.warn_of_existing_pods, storage)
     restriction = NodeRestriction(storage, authorizer)
@@ -134,7 +134,7 @@ def _restrict_to_creates(run: Callable[[Write], None]) -> Callable[[Write], None
     return run_on_create
 
 
-def _make_kind_filter(*kinds: str) -> RequestFilter:
+def _make_write_filter(*kinds: str) -> RequestFilter:
     """Returns a filter for the requests that may create an object of one of Kubernetes' own ``kinds``."""
 
     def handles(operation: Operation, resource: Resource, subresource: str) -> bool:

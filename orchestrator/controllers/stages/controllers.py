@@ -54,7 +54,7 @@ class StageController(Controller):
         """The object for which templates are rendered."""
 
     def watches(self) -> list[WatchedKind]:
-        return [WatchedKind(STAGES, _keys_for_stage), WatchedKind(self.kind, own_keys)]
+        return [WatchedKind(STAGES, _shared_key_for_stage_change), WatchedKind(self.kind, own_keys)]
 
     def reads(self) -> Mapping[Kind, Mapping[str, Index]]:
         return {kind: {} for kind in (PODS, NODES) if kind != self.kind}
@@ -183,5 +183,5 @@ class NodeStageController(StageController, kind=NODES):
         self._claims.nodes.add(view.name)
 
 
-def _keys_for_stage(old: View | None, new: View | None) -> Iterable[str]:
+def _shared_key_for_stage_change(old: View | None, new: View | None) -> Iterable[str]:
     return (ANY_STAGE_KEY,)

@@ -111,7 +111,7 @@ class AttachDetachController(Controller, kind=PERSISTENTVOLUMES):
             WatchedKind(
                 PODS, IdleFilteredKeys(self._has_no_drivers, self._keys_for_pod), {BY_CLAIM: list_pod_claim_keys}
             ),
-            WatchedKind(NODES, IdleFilteredKeys(self._has_no_drivers, self._keys_for_node)),
+            WatchedKind(NODES, IdleFilteredKeys(self._has_no_drivers, self._volume_keys_for_node)),
         ]
 
     def _has_no_drivers(self) -> bool:
@@ -140,7 +140,7 @@ class AttachDetachController(Controller, kind=PERSISTENTVOLUMES):
         claim_views = (self.cache(PERSISTENTVOLUMECLAIMS).get_key(key) for key in claims)
         return [name for claim in claim_views if claim is not None for name in _keys_for_claim(None, claim)]
 
-    def _keys_for_node(self, old: View | None, new: View | None) -> Iterable[str]:
+    def _volume_keys_for_node(self, old: View | None, new: View | None) -> Iterable[str]:
         """The volumes that are attached to a node that is gone, or that has unmounted some."""
         if old is None or (
             new is not None

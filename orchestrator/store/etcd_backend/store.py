@@ -127,7 +127,7 @@ class EtcdStore(Actor):
         self._prefix = prefix
         self._retention = retention
         self._mirror = EtcdMirror(prefix)
-        self._watches = WatchRegistry(send_to_mailbox, self._schedule_resend)
+        self._watches = WatchRegistry(send_to_mailbox, self._schedule_stalled_watch_retry)
         self._barriers: list[asyncio.Future[int]] = []
         self._barrier_due = asyncio.Event()
         # Whether the mirror may have been read. From then on it must not skip a revision.
@@ -217,7 +217,7 @@ class EtcdStore(Actor):
     def _reply_later(self, work: Awaitable[Any]) -> Any:
         return self.context.later(_translate_errors(work))
 
-    def _schedule_resend(self, seconds: float) -> None:
+    def _schedule_stalled_watch_retry(self, seconds: float) -> None:
         self.context.signal_after(seconds, _ResendFrames())
 
     # The mirror

@@ -17,7 +17,7 @@ from orchestrator.api.pod.qos import qos_class
 from orchestrator.api.pod.resources import default_pod_resources
 from orchestrator.api.pod.status_validation import validate_pod_status
 from orchestrator.api.pod.update_validation import validate_pod_update
-from orchestrator.api.pod.validation import validate_new_pod, validate_pod, validate_template
+from orchestrator.api.pod.validation import validate_create_only_rules, validate_pod, validate_template
 from orchestrator.api.strategy import spec_changed
 from orchestrator.api.table_cells import build_container_cells, format_labels, name_of, parse_columns
 from orchestrator.apimachinery.encoded import Object
@@ -153,7 +153,7 @@ RULES = (
         on_update=POD_DISABLED_FIELDS.drop_on_update,
         on_status_update=_prepare_for_status_update,
         check=validate_pod,
-        check_new=validate_new_pod,
+        check_new=validate_create_only_rules,
         check_status=validate_pod_status,
         warn=pod_warnings,
         fill_status=_fill_status_defaults,
