@@ -221,8 +221,10 @@ class ActionExecutor:
     ) -> None:
         """Record a warning Event for each feature that the pod asks for and does not get."""
         support, name = self._runtime.support, self._runtime.name
-        if obj and (found := unenforced_fields(obj["spec"], support)):
-            self._reporter.warning(pod_state, "NotEnforced", f"The {name} runtime does not enforce {'; '.join(found)}")
+        if obj and (unenforced := unenforced_fields(obj["spec"], support)):
+            self._reporter.warning(
+                pod_state, "NotEnforced", f"The {name} runtime does not enforce {'; '.join(unenforced)}"
+            )
         ports = config.ports if support.kernel_forwards_ports else ()
         if self._host.ipv6 and not sandbox.ipv6 and not pod_state.pod().spec.host_network:
             text = f"The network of the {name} runtime has no IPv6, so the pod has one address"
@@ -388,7 +390,7 @@ class ActionExecutor:
 
     async def _send_stop_signal(self, local_state: ContainerState, container_id: str) -> None:
         assert local_state.stopping is not None
-        stopping = local_state.stopping = replace(local_state.stopping, asked=True)
+        stopping = local_state.stopping = replace(local_state.stopping, signalled=True)
         start_time = self._clock.monotonic()
         await self._runtime.stop_container(container_id)
         if self._runtime.does_io:
@@ -396,7 +398,7 @@ class ActionExecutor:
 
     async def _send_kill_signal(self, local_state: ContainerState, container_id: str) -> None:
         assert local_state.stopping is not None
-        local_state.stopping = replace(local_state.stopping, asked=True, killed=True)
+        local_state.stopping = replace(local_state.stopping, signalled=True, killed=True)
         await self._runtime.kill_container(container_id)
 
     async def _remove_container(self, pod_state: PodState, action: RemoveContainer) -> None:

@@ -29,13 +29,13 @@ class StartFailure(msgspec.Struct, frozen=True, gc=False):
 
 
 class StopProgress(msgspec.Struct, frozen=True, gc=False):
-    """How far a container is stopped: ``hook_running`` while preStop runs, ``asked`` after the stop signal, then
+    """How far a container is stopped: ``hook_running`` while preStop runs, ``signalled`` after the stop signal, then
     ``killed``."""
 
     since: float
     deadline: float
     hook_running: bool = False
-    asked: bool = False
+    signalled: bool = False
     killed: bool = False
     spared_until: float = 0.0
     """The container is not killed before this time: if its hook took the whole grace period, it can still end by the

@@ -79,9 +79,9 @@ def plan_container_stop(
     if stopping.killed:
         return
     if now >= deadline:
-        force = stopping.asked or deadline <= stopping.since
+        force = stopping.signalled or deadline <= stopping.since
         builder.actions.append(action.KillContainer(name) if force else action.SignalContainer(name))
         return
-    if not stopping.hook_running and not stopping.asked:
+    if not stopping.hook_running and not stopping.signalled:
         builder.actions.append(action.SignalContainer(name))
     builder.wake_up_at(deadline)

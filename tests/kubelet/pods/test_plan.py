@@ -128,7 +128,7 @@ def test_a_deleted_pod_stops_its_main_containers_first() -> None:
 
 def test_a_stopping_container_is_killed_at_its_deadline() -> None:
     desired = view(deleted(manifest()))
-    memory = {"app": ContainerState(stopping=StopProgress(NOW, NOW + 30, asked=True))}
+    memory = {"app": ContainerState(stopping=StopProgress(NOW, NOW + 30, signalled=True))}
     state = observed(running(), container_states=memory, terminating_since=NOW)
     assert plan_pod(desired, state, NOW + 1) == PodPlan(wake_at=NOW + 30)
     assert plan_pod(desired, state, NOW + 30).actions == (KillContainer("app"),)
@@ -136,7 +136,7 @@ def test_a_stopping_container_is_killed_at_its_deadline() -> None:
 
 def test_a_shorter_grace_period_brings_the_deadline_forward() -> None:
     desired = view(deleted(manifest(), grace=5))
-    memory = {"app": ContainerState(stopping=StopProgress(NOW, NOW + 30, asked=True))}
+    memory = {"app": ContainerState(stopping=StopProgress(NOW, NOW + 30, signalled=True))}
     state = observed(running(), container_states=memory, terminating_since=NOW)
     assert plan_pod(desired, state, NOW + 5).actions == (KillContainer("app"),)
 
@@ -155,7 +155,7 @@ def test_a_container_whose_hook_took_all_the_time_still_gets_its_stop_signal() -
     memory = {"app": ContainerState(stopping=StopProgress(NOW, NOW + 30))}
     state = observed(running(), container_states=memory, terminating_since=NOW)
     assert plan_pod(desired, state, NOW + 30).actions == (SignalContainer("app"),)
-    memory["app"].stopping = StopProgress(NOW, NOW + 30, asked=True, spared_until=NOW + 32)
+    memory["app"].stopping = StopProgress(NOW, NOW + 30, signalled=True, spared_until=NOW + 32)
     assert plan_pod(desired, state, NOW + 31) == PodPlan(wake_at=NOW + 32)
     assert plan_pod(desired, state, NOW + 32).actions == (KillContainer("app"),)
 
@@ -166,7 +166,7 @@ def test_hooks_of_sidecars_run_while_the_main_containers_stop() -> None:
     state = observed(running("plain"), running("side"), running("app"), terminating_since=NOW)
     plan = plan_pod(desired, state, NOW)
     assert [getattr(action, "name", "") for action in plan.actions] == ["app", "side"]
-    state.container_states["app"] = ContainerState(stopping=StopProgress(NOW, NOW + 30, asked=True))
+    state.container_states["app"] = ContainerState(stopping=StopProgress(NOW, NOW + 30, signalled=True))
     state.container_states["side"] = ContainerState(stopping=StopProgress(NOW, NOW + 30))
     assert plan_pod(desired, state, NOW + 1).actions == ()
     state.containers["app"] = exited("app", 0)
