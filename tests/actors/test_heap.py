@@ -11,9 +11,9 @@ import pytest
 ROUNDS = 50
 PROGRAM = f"""
 import resource
-from actors._core.heap import keep_heap
+from actors._core.heap import retain_free_heap
 
-keep_heap()
+retain_free_heap()
 frames = [bytes(1400) for _ in range(4096)]
 del frames
 before = resource.getrusage(resource.RUSAGE_SELF).ru_minflt
@@ -29,6 +29,6 @@ print(resource.getrusage(resource.RUSAGE_SELF).ru_minflt - before)
 def test_a_mailbox_that_is_filled_again_takes_no_new_pages() -> None:
     faults = int(subprocess.run([sys.executable, "-c", PROGRAM], capture_output=True, text=True, check=True).stdout)
     assert faults < ROUNDS, f"{faults} page faults in {ROUNDS} rounds"
-    forgetful = PROGRAM.replace("keep_heap()\n", "\n", 1)
+    forgetful = PROGRAM.replace("retain_free_heap()\n", "\n", 1)
     without = int(subprocess.run([sys.executable, "-c", forgetful], capture_output=True, text=True, check=True).stdout)
-    assert without > 100 * ROUNDS, f"the test itself proves nothing: {without} page faults without keep_heap"
+    assert without > 100 * ROUNDS, f"the test itself proves nothing: {without} page faults without retain_free_heap"

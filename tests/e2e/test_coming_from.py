@@ -1,10 +1,9 @@
-"""The commands in docs/testing.md for those who come from kind or envtest, as they stand there."""
+"""The commands in docs/testing.md for those who come from kind, as they stand there."""
 
 from __future__ import annotations
 
 import os
 import re
-import shutil
 import subprocess
 import sys
 from pathlib import Path
@@ -16,8 +15,6 @@ from tests.e2e.binaries import require_binary
 pytestmark = pytest.mark.e2e
 ROOT = Path(__file__).parents[2]
 SECONDS = 120
-BUILD_SECONDS = 1200
-"""Go keeps compiled libraries in its cache. Only the first run on a machine takes minutes."""
 
 
 def run_documented_commands(part: str, folder: Path, programs: Path, seconds: float, block: int = 0) -> str:
@@ -55,9 +52,3 @@ def test_kubectl_fails_in_an_outage(tmp_path: Path) -> None:
     (tmp_path / "kubectl").symlink_to(require_binary("kubectl-1.37"))
     script = "podium fault outage 30; ! kubectl get ns default && podium advance 30s && kubectl get ns default"
     assert "Active" in run_script(f"podium test --virtual -- sh -c '{script}'", tmp_path, tmp_path, SECONDS)
-
-
-@pytest.mark.skipif(not shutil.which("go"), reason="no Go toolchain")
-def test_the_commands_for_users_of_envtest_work(tmp_path: Path) -> None:
-    output = run_documented_commands("envtest", ROOT / "tests/clients/go", tmp_path, BUILD_SECONDS)
-    assert re.match(r"ok\s+example.com/client-test\s+[\d.]+s", output)

@@ -41,7 +41,7 @@ class _Row(NamedTuple):
 
 
 class SimulatedLog:
-    """Implements ``orchestrator.store.log.interface.Log``."""
+    """Implements ``orchestrator.store.log.interface.StoreLog``."""
 
     def __init__(self, rng: random.Random, tally: EventTally, software: int) -> None:
         """Create an empty log. ``software`` is the log format of the version that will open it."""
