@@ -97,7 +97,8 @@ class NotifyingWatcher(DelayedWatcher):
 class EmbeddedServer(HttpServer):
     """The HTTPS server of an embedded cluster. Requests wait until ``usable`` is set, as on a slow server.
 
-    ``listener`` accepts connections before the start and during restarts.
+    ``listener`` accepts connections before the start and during restarts. ``asked`` records the requests, with times
+    relative to ``began``. The parameter names are released API, through ``Cluster.http_server_type``.
     """
 
     def __init__(
@@ -105,8 +106,8 @@ class EmbeddedServer(HttpServer):
         links: SimulatedLinks,
         usable: asyncio.Event,
         listener: socket.socket | None,
-        request_log: RequestLog,
-        start_time: float,
+        asked: RequestLog,
+        began: float,
         *args: Any,
         **options: Any,
     ) -> None:
@@ -122,8 +123,8 @@ class EmbeddedServer(HttpServer):
         self.pace: TimePacer | None = None
         """Records each request, if clients set the pace of virtual time."""
         self._in_flight = 0
-        self._request_log = request_log
-        self._start_time = start_time
+        self._request_log = asked
+        self._start_time = began
 
     @property
     def clients(self) -> int:

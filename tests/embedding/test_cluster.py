@@ -157,8 +157,18 @@ WARM_UP_STARTS = 80
 """Starts until all caches of the process are full and its last arena of 1 MB is in use."""
 
 
+@pytest.fixture
+def frozen_heap():
+    """Hide the objects of earlier tests from the garbage collector, so that a collection takes little time."""
+    gc.collect()
+    gc.freeze()
+    yield
+    gc.unfreeze()
+
+
 @pytest.mark.slow
 @pytest.mark.real_loop
+@pytest.mark.usefixtures("frozen_heap")
 async def test_a_hundred_starts_and_stops_leave_nothing_behind(capsys: pytest.CaptureFixture[str]) -> None:
     """After a warm-up, which fills caches, memory grows by less than a megabyte.
 
@@ -167,9 +177,11 @@ async def test_a_hundred_starts_and_stops_leave_nothing_behind(capsys: pytest.Ca
     starts, stops, cpu = [], [], []
     tasks, threads, files = asyncio.all_tasks(), threading.active_count(), 0
     memory: list[int] = []
+    blocks: list[int] = []
     for number in range(WARM_UP_STARTS + 201):
+        gc.collect()  # Otherwise resident memory shows the peak of uncollected clusters, which varies by megabytes.
         if number >= WARM_UP_STARTS and (number - WARM_UP_STARTS) % 100 == 0:
-            gc.collect()
+            blocks.append(sys.getallocatedblocks())
             memory.append(read_resident_bytes())
             files = files or count_open_descriptors()
         began, spent = time.perf_counter(), time.process_time()
@@ -193,6 +205,7 @@ async def test_a_hundred_starts_and_stops_leave_nothing_behind(capsys: pytest.Ca
     assert threading.active_count() == threads
     assert count_open_descriptors() == files
     assert min(grown) < 1024 * 1024
+    assert min(after - before for before, after in pairwise(blocks)) < 1000  # The timings above take 300.
 
 
 @pytest.mark.slow
