@@ -7,6 +7,8 @@ from pathlib import Path
 
 import pytest
 
+from orchestrator.apiserver.writes.write import Write
+
 ROOT = Path(__file__).parents[1]
 PAGES = ["ARCHITECTURE.md", "docs/GLOSSARY.md", "docs/designs/0001-interfaces.md"]
 MAX_MODULES_PER_FOLDER = 25
@@ -42,6 +44,13 @@ def test_each_identifier_occurs_in_the_source(page):
     stems = {part for path in list_modules("actors", "orchestrator") for part in path.with_suffix("").parts}
     assert words
     assert words - read_source_words() - stems == set()
+
+
+def test_the_documented_members_of_write_exist():
+    members = [re.match(r"write\.(\w+)", span) for span in read_code_spans("ARCHITECTURE.md")]
+    names = {match[1] for match in members if match} - {"py"}
+    assert "forbidden" in names
+    assert [name for name in names if not hasattr(Write, name)] == []
 
 
 def test_no_folder_of_the_source_has_too_many_modules():

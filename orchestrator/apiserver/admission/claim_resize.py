@@ -15,11 +15,11 @@ def check_claim_resize(mirror: ObjectMirror, write: Write) -> None:
     if new is None or old is None or compare_quantities(_get_requested_storage(new), _get_requested_storage(old)) <= 0:
         return
     if (old.get("status") or {}).get("phase") != "Bound":
-        raise write.build_forbidden_error("Only bound persistent volume claims can be expanded")
+        raise write.forbidden("Only bound persistent volume claims can be expanded")
     name = _get_storage_class(new)
     storage_class = mirror.get(object_key("storage.k8s.io", "storageclasses", "", name)) if name else None
     if storage_class is None or name != _get_storage_class(old) or not storage_class.get("allowVolumeExpansion"):
-        raise write.build_forbidden_error(
+        raise write.forbidden(
             "only dynamically provisioned pvc can be resized and the storageclass that provisions the pvc must "
             "support resize"
         )

@@ -60,7 +60,7 @@ def check_limits(mirror: ObjectMirror, write: Write) -> None:
         violations = list(_find_violations(limit_range, write.new, write.resource.kind == "Pod"))
         if violations:
             text = violations[0] if len(violations) == 1 else f"[{', '.join(violations)}]"
-            raise write.build_forbidden_error(text)
+            raise write.forbidden(text)
 
 
 def _find_violations(limit_range: Object, obj: Object, is_pod: bool) -> Iterator[str]:

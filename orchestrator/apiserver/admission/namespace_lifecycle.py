@@ -26,7 +26,7 @@ def check_namespace(mirror: ObjectMirror, write: Write) -> None:
     if not namespace["metadata"].get("deletionTimestamp"):
         return
     text = f"namespace {call.namespace} is being terminated"
-    error = write.build_forbidden_error(
+    error = write.forbidden(
         f"unable to create new content in namespace {call.namespace} because it is being terminated"
     )
     cause = {"reason": "NamespaceTerminating", "message": text, "field": "metadata.namespace"}

@@ -39,7 +39,7 @@ def _restore_priority_fields(spec: Object, old: Object) -> None:
 def _get_priority_class(mirror: ObjectMirror, write: Write, name: str) -> Object:
     priority_class = mirror.get(object_key(GROUP, "priorityclasses", "", name))
     if priority_class is None:
-        raise write.build_forbidden_error(f"no PriorityClass with name {name} was found")
+        raise write.forbidden(f"no PriorityClass with name {name} was found")
     return priority_class
 
 
@@ -58,7 +58,7 @@ def _require_computed_value(write: Write, field: str, specified: object, compute
     if specified is None or specified == computed:
         return
     description = "integer value of priority" if field == "priority" else "string value of PreemptionPolicy"
-    raise write.build_forbidden_error(
+    raise write.forbidden(
         f"the {description} ({specified}) must not be provided in pod spec; "
         f"priority admission controller computed {computed} from the given PriorityClass name"
     )

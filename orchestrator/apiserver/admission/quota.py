@@ -143,7 +143,7 @@ def _check_quota_exceeded(write: Write, quota: Object, used: Usage, added: Usage
     usage = compute_quota_usage(write.resource, write.new)
     missing = sorted(item for item in hard if item not in usage and _is_required_resource(write, item))
     if missing:
-        return write.build_forbidden_error(
+        return write.forbidden(
             f"failed quota: {quota['metadata']['name']}: must specify {_format_missing_resources(missing, write.new)}"
         )
     exceeded = sorted(
@@ -157,7 +157,7 @@ def _check_quota_exceeded(write: Write, quota: Object, used: Usage, added: Usage
     used_text = ",".join(f"{item}={used[item]}" for item in exceeded)
     limit = ",".join(f"{item}={Quantity.parse(hard[item])}" for item in exceeded)
     reason = f"exceeded quota: {quota['metadata']['name']}, requested: {requested}, used: {used_text}, limited: {limit}"
-    return write.build_forbidden_error(reason)
+    return write.forbidden(reason)
 
 
 def _is_required_resource(write: Write, item: str) -> bool:

@@ -46,21 +46,19 @@ def check_overhead(mirror: ObjectMirror, write: Write) -> None:
     if overhead is not None:
         _require_equal_overhead(write, pod_overhead or {}, overhead.get("podFixed") or {})
     elif pod_overhead is not None:
-        raise write.build_forbidden_error(
-            "pod rejected: Pod Overhead set without corresponding RuntimeClass defined Overhead"
-        )
+        raise write.forbidden("pod rejected: Pod Overhead set without corresponding RuntimeClass defined Overhead")
 
 
 def _get_runtime_class(mirror: ObjectMirror, write: Write, name: str) -> Object:
     runtime_class = mirror.get(object_key(GROUP, "runtimeclasses", "", name))
     if runtime_class is None:
-        raise write.build_forbidden_error(f'pod rejected: RuntimeClass "{name}" not found')
+        raise write.forbidden(f'pod rejected: RuntimeClass "{name}" not found')
     return runtime_class
 
 
 def _require_equal_overhead(write: Write, pod_overhead: Object, class_overhead: Object) -> None:
     if _parse_amounts(pod_overhead) != _parse_amounts(class_overhead):
-        raise write.build_forbidden_error("pod rejected: Pod's Overhead doesn't match RuntimeClass's defined Overhead")
+        raise write.forbidden("pod rejected: Pod's Overhead doesn't match RuntimeClass's defined Overhead")
 
 
 def _parse_amounts(resources: Object) -> dict[str, Quantity]:
@@ -71,7 +69,7 @@ def _set_node_selector(write: Write, spec: Object, selector: Object) -> None:
     pod_selector = spec.get("nodeSelector") or {}
     for key, value in selector.items():
         if pod_selector.get(key, value) != value:
-            raise write.build_forbidden_error(
+            raise write.forbidden(
                 f"conflict: runtimeClass.scheduling.nodeSelector[{key}] = {value}; "
                 f"pod.spec.nodeSelector[{key}] = {pod_selector[key]}"
             )

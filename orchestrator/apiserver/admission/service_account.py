@@ -22,7 +22,7 @@ def set_service_account(mirror: ObjectMirror, write: Write) -> None:
     assert obj is not None
     if MIRROR in (obj["metadata"].get("annotations") or {}):
         if obj["spec"].get("serviceAccountName"):
-            raise write.build_forbidden_error("a mirror pod may not reference service accounts")
+            raise write.forbidden("a mirror pod may not reference service accounts")
         return
     namespace = write.call.namespace
     spec = obj["spec"]
@@ -31,7 +31,7 @@ def set_service_account(mirror: ObjectMirror, write: Write) -> None:
     account = mirror.get(object_key("", "serviceaccounts", namespace, name))
     if account is None:
         reason = f'error looking up service account {namespace}/{name}: serviceaccount "{name}" not found'
-        raise write.build_forbidden_error(reason)
+        raise write.forbidden(reason)
     if _should_mount_token(spec, account):
         _mount_token(spec, namespace, name)
     if not spec.get("imagePullSecrets") and account.get("imagePullSecrets"):

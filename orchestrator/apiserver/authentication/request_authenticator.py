@@ -65,9 +65,7 @@ class RequestAuthenticator:
         identity = msgspec.structs.replace(identity, remote=True)
         for attributes in _list_impersonation_attributes(message):
             if await self._authorizer.prefetch_and_decide(identity, attributes) is None:
-                return Authenticated(
-                    None, self._authorizer.build_forbidden_error(identity, attributes).status, identity
-                )
+                return Authenticated(None, self._authorizer.forbidden(identity, attributes).status, identity)
         groups = impersonated_groups(message.as_user, message.as_groups)
         return Authenticated(Identity(message.as_user, groups, message.as_uid, message.as_extra), None, identity)
 
@@ -95,7 +93,7 @@ class RequestAuthenticator:
         attributes = RequestAttributes(message.verb, path=message.path)
         if await self._authorizer.prefetch_and_decide(message.identity, attributes) is not None:
             return Authorized(None)
-        return Authorized(self._authorizer.build_forbidden_error(message.identity, attributes).status)
+        return Authorized(self._authorizer.forbidden(message.identity, attributes).status)
 
 
 def _list_impersonation_attributes(message: Authenticate) -> list[RequestAttributes]:

@@ -102,15 +102,15 @@ class Authorizer:
     async def require_allowed(self, identity: Identity, attributes: RequestAttributes) -> None:
         """Authorizes a request, after fetching the data that the decision needs. Raises Forbidden if it is denied."""
         if await self.prefetch_and_decide(identity, attributes) is None:
-            raise self.build_forbidden_error(identity, attributes)
+            raise self.forbidden(identity, attributes)
 
     def authorize_call(self, call: Call) -> None:
         """Authorizes the request of a call without fetching any data. Raises Forbidden if it is denied."""
         attributes = attributes_of(call.request)
         if self.allows(call.identity, attributes) is None:
-            raise self.build_forbidden_error(call.identity, attributes)
+            raise self.forbidden(call.identity, attributes)
 
-    def build_forbidden_error(self, identity: Identity, attributes: RequestAttributes) -> errors.StatusError:
+    def forbidden(self, identity: Identity, attributes: RequestAttributes) -> errors.StatusError:
         """The Forbidden error for a request that ``allows`` refused."""
         return errors.forbidden(
             attributes.group, attributes.resource, attributes.name, self.format_denial(identity, attributes)

@@ -71,7 +71,7 @@ class ClaimStatusAuthorizer:
         return [
             forbidden(
                 Path("status").child(field),
-                f"{text}: {authorizer.build_forbidden_error(identity, choices[0]).status['message']}",
+                f"{text}: {authorizer.forbidden(identity, choices[0]).status['message']}",
             )
             for field, text, choices in _iter_required_permissions(write)
             if all(authorizer.allows(identity, attributes) is None for attributes in choices)

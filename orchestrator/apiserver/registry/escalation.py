@@ -73,7 +73,7 @@ def _require_permissions(authorizer: Authorizer, write: Write, wanted: Iterable[
     groups = " ".join(quote(group) for group in identity.groups)
     lines = "\n".join(_format_rule(rule) for rule in missing)
     attempt = "is attempting to grant RBAC permissions not currently held"
-    raise write.build_forbidden_error(f"user {quote(identity.user)} (groups=[{groups}]) {attempt}:\n{lines}")
+    raise write.forbidden(f"user {quote(identity.user)} (groups=[{groups}]) {attempt}:\n{lines}")
 
 
 def _format_rule(rule: PolicyRule) -> str:

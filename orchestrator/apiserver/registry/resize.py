@@ -116,7 +116,7 @@ async def check_resize_fits_node(storage: StoreClient, write: Write) -> None:
         return
     value = (await storage.get([object_key("", "nodes", "", name)])).values[0]
     if value is None:
-        raise write.build_forbidden_error(f'node "{name}" not found')
+        raise write.forbidden(f'node "{name}" not found')
     allocatable = (to_encoded_object(value).decode_status().get("allocatable")) or {}
     requests = sum_pod_resources(new["spec"])["requests"]
     lacking = [
@@ -125,7 +125,7 @@ async def check_resize_fits_node(storage: StoreClient, write: Write) -> None:
         if _exceeds_allocatable(requests, allocatable, item)
     ]
     if lacking:
-        error = write.build_forbidden_error(f"node didn't have enough allocatable resources: {'; '.join(lacking)}")
+        error = write.forbidden(f"node didn't have enough allocatable resources: {'; '.join(lacking)}")
         error.status["details"]["causes"] = [{"reason": "NodeCapacity"}]
         raise error
 

@@ -61,14 +61,14 @@ def _prepare_new_request(write: Write, obj: Object) -> None:
         field_error = invalid(Path("spec").child("request"), text, str(error))
         raise errors.invalid(GROUP, write.resource.kind, write.name, [field_error]) from error
     if spec.get("signerName") == CLIENT and SUPERUSERS in groups:
-        raise write.build_forbidden_error(f"use of {CLIENT} signer with {SUPERUSERS} group is not allowed")
+        raise write.forbidden(f"use of {CLIENT} signer with {SUPERUSERS} group is not allowed")
 
 
 def _require_signer_permission(authorizer: Authorizer, write: Write, verb: str, old: Object) -> None:
     """Check that the caller may use ``verb`` for the request's signer. Raises Forbidden."""
     signer = (old.get("spec") or {}).get("signerName") or ""
     if not may_use_signer(authorizer, write.call.identity, verb, signer):
-        raise write.build_forbidden_error(f"user not permitted to {verb} requests with signerName {quote(signer)}")
+        raise write.forbidden(f"user not permitted to {verb} requests with signerName {quote(signer)}")
 
 
 def may_use_signer(authorizer: Authorizer, identity: Identity, verb: str, signer: str) -> bool:
@@ -88,7 +88,7 @@ def check_trust_bundle(authorizer: Authorizer, write: Write) -> None:
     if not signer or (old is not None and _changes_only_gc_fields(obj, old)):
         return
     if not may_use_signer(authorizer, write.call.identity, "attest", signer):
-        raise write.build_forbidden_error(f"user not permitted to attest for signerName {quote(signer)}")
+        raise write.forbidden(f"user not permitted to attest for signerName {quote(signer)}")
 
 
 def _changes_only_gc_fields(obj: Object, old: Object) -> bool:

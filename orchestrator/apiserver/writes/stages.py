@@ -154,7 +154,7 @@ class WritePipeline:
             WriteStage(self._decode_old_object),
             WriteStage(self._convert_old_by_webhook, is_converted, needs_old_object_converted),
             WriteStage(self._build_requested_object, action.verb is not None),
-            WriteStage(partial(_run_plugins, mutators), bool(mutators)),
+            WriteStage(partial(_run_admission_plugins, mutators), bool(mutators)),
             WriteStage(
                 partial(self._run_external_mutators, external_mutators),
                 bool(external_mutators),
@@ -178,7 +178,7 @@ class WritePipeline:
                 is_converted,
                 partial(needs_policy_versions_converted, plugins),
             ),
-            WriteStage(partial(_run_plugins, validators), bool(validators)),
+            WriteStage(partial(_run_admission_plugins, validators), bool(validators)),
             WriteStage(
                 partial(_run_external_plugins, external_validators),
                 bool(external_validators),
@@ -268,7 +268,7 @@ class WritePipeline:
         if write.reinvokes:
             if write.new is not None and not write.call.subresource:
                 rules_of(write.resource).default(write.new)
-            _run_plugins(plugins, write)
+            _run_admission_plugins(plugins, write)
 
     async def _rerun_external_mutators(self, plugins: Sequence[Plugin], write: Write) -> None:
         for plugin in plugins:
@@ -383,7 +383,7 @@ def _is_converted_by_webhook(write: Write) -> bool:
     return isinstance(write.resource, CustomResource) and write.resource.webhook is not None
 
 
-def _run_plugins(plugins: Sequence[Plugin], write: Write) -> None:
+def _run_admission_plugins(plugins: Sequence[Plugin], write: Write) -> None:
     for plugin in plugins:
         plugin.run(write)
 

@@ -178,7 +178,8 @@ class Write(msgspec.Struct, gc=False, eq=False):
             return name
         return self.new["metadata"].get("generateName") or ""
 
-    def build_forbidden_error(self, reason: str) -> errors.StatusError:
+    def forbidden(self, reason: str) -> errors.StatusError:
+        """Build the error that an admission plugin raises to refuse this write."""
         return self.call.forbidden(reason, self.name)
 
     def annotate(self, key: str, value: str) -> None:

@@ -118,7 +118,7 @@ class ActionExecutor:
         self._spawn = spawn
         self._request_sync = request_sync
 
-    async def run(self, pod_state: PodState, actions: tuple[Action, ...]) -> None:
+    async def execute_actions(self, pod_state: PodState, actions: tuple[Action, ...]) -> None:
         """Execute the actions in order. The first failure is recorded and ends the run, as does a deletion of the pod
         before its start."""
         does_io = self._runtime.does_io

@@ -94,7 +94,7 @@ class PodWorker:
             observed.verdict = plan.verdict
             return True
         if plan.actions:
-            await self._executor.run(pod_state, plan.actions)
+            await self._executor.execute_actions(pod_state, plan.actions)
             if self._runtime.does_io:
                 self._writer.mark_dirty(pod_state)
                 self._writer.flush_soon()

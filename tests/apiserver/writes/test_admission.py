@@ -106,7 +106,7 @@ REQUESTS: dict[str, tuple[Operation, Request]] = {
 
 
 def refuse(write: Write) -> None:
-    raise write.build_forbidden_error("not today")
+    raise write.forbidden("not today")
 
 
 async def refuse_outside(write: Write) -> None:

@@ -99,9 +99,7 @@ class PodSecurity:
         if enforce:
             pod_violations = find_violations(policy.enforce, metadata, spec)
             if pod_violations:
-                raise write.build_forbidden_error(
-                    f'violates PodSecurity "{policy.enforce}": {", ".join(map(str, pod_violations))}'
-                )
+                raise write.forbidden(f'violates PodSecurity "{policy.enforce}": {", ".join(map(str, pod_violations))}')
         pod_violations = find_violations(policy.warn, metadata, spec)
         if pod_violations:
             write.call.warnings.append(

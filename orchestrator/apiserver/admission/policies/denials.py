@@ -30,9 +30,7 @@ def validation_denied_error(write: Write, denial: Denial) -> errors.StatusError:
     name = denial.invocation.policy.name
     message = f"ValidatingAdmissionPolicy '{name}'{place} denied request: {denial.message}"
     reason = denial.reason or "Invalid"
-    return _build_denial_error(
-        write, f"{write.build_forbidden_error(message).message}", reason, CODES.get(reason, 422), [message]
-    )
+    return _build_denial_error(write, f"{write.forbidden(message).message}", reason, CODES.get(reason, 422), [message])
 
 
 def mutation_failed_error(write: Write, denials: Sequence[Denial]) -> errors.StatusError:

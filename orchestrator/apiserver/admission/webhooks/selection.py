@@ -74,7 +74,7 @@ class WebhookSelector:
         decide = make_access_checker(self._authorizer, write)
         holds, error = evaluate_match_conditions(invocation.webhook.conditions, values, decide)
         if error and not invocation.webhook.ignores_failure:
-            raise write.build_forbidden_error(error)
+            raise write.forbidden(error)
         return holds
 
     def view_for_webhook(self, write: Write, obj: Object | None, invocation: WebhookInvocation) -> Object | None:

@@ -70,7 +70,7 @@ class NodeRestriction:
         """Check that a node's write concerns only that node. Raises ``StatusError``."""
         node = node_name_of(write.call.identity)
         if not node:
-            raise write.build_forbidden_error(f"could not determine node from user {quote(write.call.identity.user)}")
+            raise write.forbidden(f"could not determine node from user {quote(write.call.identity.user)}")
         await self._checks[write.resource.group, write.resource.plural](node, write)
 
     # Pods
@@ -89,110 +89,98 @@ class NodeRestriction:
                 self._require_pod_on_node(node, write, pod, "can only evict pods")
             case "", operation:
                 reason = f"node {quote(node)} can only create and delete mirror pods"
-                raise write.build_forbidden_error(f"unexpected operation {quote(operation)}, {reason}")
+                raise write.forbidden(f"unexpected operation {quote(operation)}, {reason}")
             case subresource, _:
                 reason = f"unexpected pod subresource {quote(subresource)}, only 'status' and 'eviction' are allowed"
-                raise write.build_forbidden_error(reason)
+                raise write.forbidden(reason)
 
     def _require_pod_on_node(self, node: str, write: Write, pod: Object | None, restriction: str) -> None:
         if pod is None:
             raise write.call.not_found()
         if pod["spec"].get("nodeName") != node:
-            raise write.build_forbidden_error(f"node {quote(node)} {restriction} with spec.nodeName set to itself")
+            raise write.forbidden(f"node {quote(node)} {restriction} with spec.nodeName set to itself")
 
     async def _check_mirror_pod(self, node: str, write: Write) -> None:
         pod = write.new
         assert pod is not None
         metadata, node_label = pod["metadata"], f"node {quote(node)}"
         if MIRROR not in (metadata.get("annotations") or {}):
-            raise write.build_forbidden_error(
-                f'pod does not have "{MIRROR}" annotation, {node_label} can only create mirror pods'
-            )
+            raise write.forbidden(f'pod does not have "{MIRROR}" annotation, {node_label} can only create mirror pods')
         if (pod.get("spec") or {}).get("nodeName") != node:
-            raise write.build_forbidden_error(f"{node_label} can only create pods with spec.nodeName set to itself")
+            raise write.forbidden(f"{node_label} can only create pods with spec.nodeName set to itself")
         owners = metadata.get("ownerReferences") or []
         if len(owners) != 1:
             number = "a single" if owners else "an"
-            raise write.build_forbidden_error(
-                f"{node_label} can only create pods with {number} owner reference set to itself"
-            )
+            raise write.forbidden(f"{node_label} can only create pods with {number} owner reference set to itself")
         owner = owners[0]
         if (owner.get("apiVersion"), owner.get("kind"), owner.get("name")) != ("v1", "Node", node):
-            raise write.build_forbidden_error(
-                f"{node_label} can only create pods with an owner reference set to itself"
-            )
+            raise write.forbidden(f"{node_label} can only create pods with an owner reference set to itself")
         if not owner.get("controller"):
-            raise write.build_forbidden_error(
-                f"{node_label} can only create pods with a controller owner reference set to itself"
-            )
+            raise write.forbidden(f"{node_label} can only create pods with a controller owner reference set to itself")
         if owner.get("blockOwnerDeletion"):
-            raise write.build_forbidden_error(f"{node_label} must not set blockOwnerDeletion on an owner reference")
+            raise write.forbidden(f"{node_label} must not set blockOwnerDeletion on an owner reference")
         uid = (await self._get_required_object("nodes", "", node))["metadata"]["uid"]
         if owner.get("uid") != uid:
-            raise write.build_forbidden_error(f"node {node} UID mismatch: expected {owner.get('uid', '')} got {uid}")
+            raise write.forbidden(f"node {node} UID mismatch: expected {owner.get('uid', '')} got {uid}")
         if reference := find_api_reference(pod):
-            raise write.build_forbidden_error(f"{node_label} can not create pods that reference {reference}")
+            raise write.forbidden(f"{node_label} can not create pods that reference {reference}")
 
     # The node itself
 
     async def _check_node_write(self, node: str, write: Write) -> None:
         new, old = write.new, write.old
         if write.name != node:
-            raise write.build_forbidden_error(f"node {quote(node)} is not allowed to modify node {quote(write.name)}")
+            raise write.forbidden(f"node {quote(node)} is not allowed to modify node {quote(write.name)}")
         if new is None or write.action.operation is Operation.DELETE:
             return
         if old is None:
             if (new.get("spec") or {}).get("configSource"):
-                raise write.build_forbidden_error(
-                    f"node {quote(node)} is not allowed to create pods with a non-nil configSource"
-                )
+                raise write.forbidden(f"node {quote(node)} is not allowed to create pods with a non-nil configSource")
             if labels := forbidden_labels(new["metadata"].get("labels") or {}, {}):
                 reason = f"node {quote(node)} is not allowed to set the following labels: {', '.join(labels)}"
-                raise write.build_forbidden_error(reason)
+                raise write.forbidden(reason)
             return
         spec, before = new.get("spec") or {}, old.get("spec") or {}
         if spec.get("configSource") and spec["configSource"] != before.get("configSource"):
             reason = f"node {quote(node)} is not allowed to update configSource to a new non-nil configSource"
-            raise write.build_forbidden_error(reason)
+            raise write.forbidden(reason)
         if (spec.get("taints") or []) != (before.get("taints") or []):
-            raise write.build_forbidden_error(f"node {quote(node)} is not allowed to modify taints")
+            raise write.forbidden(f"node {quote(node)} is not allowed to modify taints")
         metadata, old_metadata = new["metadata"], old["metadata"]
         if (metadata.get("ownerReferences") or []) != (old_metadata.get("ownerReferences") or []):
-            raise write.build_forbidden_error(f"node {quote(node)} is not allowed to modify ownerReferences")
+            raise write.forbidden(f"node {quote(node)} is not allowed to modify ownerReferences")
         if labels := forbidden_labels(metadata.get("labels") or {}, old_metadata.get("labels") or {}):
-            raise write.build_forbidden_error(f"is not allowed to modify labels: {', '.join(labels)}")
+            raise write.forbidden(f"is not allowed to modify labels: {', '.join(labels)}")
 
     async def _check_lease_write(self, node: str, write: Write) -> None:
         if write.call.namespace != LEASES:
-            raise write.build_forbidden_error(f"can only access leases in the {quote(LEASES)} system namespace")
+            raise write.forbidden(f"can only access leases in the {quote(LEASES)} system namespace")
         if write.name != node:
-            raise write.build_forbidden_error("can only access node lease with the same name as the requesting node")
+            raise write.forbidden("can only access node lease with the same name as the requesting node")
 
     async def _check_csi_node_write(self, node: str, write: Write) -> None:
         if write.name != node:
-            raise write.build_forbidden_error("can only access CSINode with the same name as the requesting node")
+            raise write.forbidden("can only access CSINode with the same name as the requesting node")
 
     async def _check_resource_slice_write(self, node: str, write: Write) -> None:
         operation = write.action.operation
         resource_slice = {Operation.CREATE: write.new, Operation.DELETE: write.old}.get(operation)
         if resource_slice is not None and (resource_slice.get("spec") or {}).get("nodeName") != node:
             verb = operation.lower()
-            raise write.build_forbidden_error(
-                f"can only {verb} ResourceSlice with the same NodeName as the requesting node"
-            )
+            raise write.forbidden(f"can only {verb} ResourceSlice with the same NodeName as the requesting node")
 
     # What pods need
 
     async def _check_claim_status_write(self, node: str, write: Write) -> None:
         if write.call.subresource != "status":
-            raise write.build_forbidden_error("may only update PVC status")
+            raise write.forbidden("may only update PVC status")
         assert write.new is not None
         assert write.old is not None
         if _strip_kubelet_fields(write.new) != _strip_kubelet_fields(write.old):
             reason = (
                 f"node {quote(node)} is not allowed to update fields other than status.quantity and status.conditions"
             )
-            raise write.build_forbidden_error(reason)
+            raise write.forbidden(reason)
 
     async def _check_token_request(self, node: str, write: Write) -> None:
         if write.call.subresource != "token":
@@ -200,25 +188,25 @@ class NodeRestriction:
         spec = (write.new or {}).get("spec") or {}
         bound = spec.get("boundObjectRef") or {}
         if (bound.get("apiVersion"), bound.get("kind")) != ("v1", "Pod") or not bound.get("name"):
-            raise write.build_forbidden_error("node requested token not bound to a pod")
+            raise write.forbidden("node requested token not bound to a pod")
         if not bound.get("uid"):
-            raise write.build_forbidden_error("node requested token with a pod binding without a uid")
+            raise write.forbidden("node requested token with a pod binding without a uid")
         pod = await self._get_required_object("pods", write.call.namespace, bound["name"])
         if bound["uid"] != pod["metadata"]["uid"]:
             reason = (
                 f"the UID in the bound object reference ({bound['uid']}) does not match the UID in record. "
                 "The object might have been deleted and then recreated"
             )
-            raise write.build_forbidden_error(reason)
+            raise write.forbidden(reason)
         if pod["spec"].get("nodeName") != node:
-            raise write.build_forbidden_error("node requested token bound to a pod scheduled on a different node")
+            raise write.forbidden("node requested token bound to a pod scheduled on a different node")
         await self._check_token_audience(write, pod, spec.get("audiences") or [""])
 
     async def _check_token_audience(self, write: Write, pod: Object, audiences: list[str]) -> None:
         """Check that a token is for an audience that a volume of the pod names, or that the node is permitted to
         use."""
         if len(audiences) > 1:
-            raise write.build_forbidden_error("node may only request 0 or 1 audiences")
+            raise write.forbidden("node may only request 0 or 1 audiences")
         audience = audiences[0]
         if any(
             source.get("audience", "") == audience for source in _iter_projected_sources(pod, "serviceAccountToken")
@@ -231,9 +219,7 @@ class NodeRestriction:
                 return
         if not await self._has_permission(write, "request-serviceaccounts-token-audience", audience, write.call.name):
             user = write.call.identity.user
-            raise write.build_forbidden_error(
-                f"{user} is not authorized to request tokens for audience {quote(audience)}"
-            )
+            raise write.forbidden(f"{user} is not authorized to request tokens for audience {quote(audience)}")
 
     async def _list_csi_drivers(self, pod: Object) -> list[str]:
         """The CSI drivers of the pod's volumes."""
@@ -257,39 +243,37 @@ class NodeRestriction:
         try:
             name = common_name(parse_signing_request(base64.b64decode(spec.get("request") or "")))
         except (ValueError, binascii.Error) as error:
-            raise write.build_forbidden_error(f"unable to parse csr: {error}") from error
+            raise write.forbidden(f"unable to parse csr: {error}") from error
         if name != f"system:node:{node}":
-            raise write.build_forbidden_error(f"can only create a node CSR with CN=system:node:{node}")
+            raise write.forbidden(f"can only create a node CSR with CN=system:node:{node}")
 
     async def _check_pod_certificate_request(self, node: str, write: Write) -> None:
         """Check a PodCertificateRequest: the objects that it names must exist with the given uids, and belong
         together."""
         if write.old is not None or write.call.subresource:
-            raise write.build_forbidden_error(f"unexpected operation {write.action.operation}")
+            raise write.forbidden(f"unexpected operation {write.action.operation}")
         spec, namespace = (write.new or {}).get("spec") or {}, write.call.namespace
         pod_name, account, signer = (spec.get(key, "") for key in ("podName", "serviceAccountName", "signerName"))
         if spec.get("nodeName") != node:
             reason = (
                 f"PodCertificateRequest.Spec.NodeName={quote(spec.get('nodeName', ''))}, which is not the requesting"
             )
-            raise write.build_forbidden_error(f"{reason} node {quote(node)}")
+            raise write.forbidden(f"{reason} node {quote(node)}")
         _require_uid(write, await self._get_required_object("nodes", "", node), spec.get("nodeUID"))
         pod = await self._get_required_object("pods", namespace, pod_name)
         _require_uid(write, pod, spec.get("podUID"))
         pod_label = quote(f"{namespace}/{pod_name}")
         if pod["spec"].get("nodeName") != node:
-            raise write.build_forbidden_error(
+            raise write.forbidden(
                 f"pod {pod_label} is not running on node {quote(node)} named in the PodCertificateRequest"
             )
         if MIRROR in (pod["metadata"].get("annotations") or {}):
-            raise write.build_forbidden_error(f"pod {pod_label} is a mirror pod")
+            raise write.forbidden(f"pod {pod_label} is a mirror pod")
         if pod["spec"].get("serviceAccountName") != account:
             reason = (
                 f"PodCertificateRequest for pod {pod_label} contains serviceAccountName ({quote(account)}) that differs"
             )
-            raise write.build_forbidden_error(
-                f"{reason} from running pod ({quote(pod['spec'].get('serviceAccountName', ''))})"
-            )
+            raise write.forbidden(f"{reason} from running pod ({quote(pod['spec'].get('serviceAccountName', ''))})")
         _require_uid(
             write, await self._get_required_object("serviceaccounts", namespace, account), spec.get("serviceAccountUID")
         )
@@ -298,7 +282,7 @@ class NodeRestriction:
         verb = "request-serviceaccounts-podcertificate-signer"
         if not await self._has_permission(write, verb, signer.replace("/", ":"), account):
             reason = f"pod {pod_label} does not mount a podCertificate projected volume for signer {quote(signer)}"
-            raise write.build_forbidden_error(reason)
+            raise write.forbidden(reason)
 
     # Questions
 
@@ -326,7 +310,7 @@ def _check_pod_status(node: str, write: Write) -> None:
     assert new is not None
     assert old is not None
     if (new["metadata"].get("labels") or {}) != (old["metadata"].get("labels") or {}):
-        raise write.build_forbidden_error(f"node {quote(node)} cannot update labels through pod status")
+        raise write.forbidden(f"node {quote(node)} cannot update labels through pod status")
     status, before = new.get("status") or {}, old.get("status") or {}
     for key, description in (
         ("resourceClaimStatuses", "resource claim statues"),  # upstream's spelling
@@ -334,7 +318,7 @@ def _check_pod_status(node: str, write: Write) -> None:
         ("nodeAllocatableResourceClaimStatuses", "node allocatable resource claim statuses"),
     ):
         if (status.get(key) or None) != (before.get(key) or None):
-            raise write.build_forbidden_error(f"node {quote(node)} cannot update {description}")
+            raise write.forbidden(f"node {quote(node)} cannot update {description}")
 
 
 def _strip_kubelet_fields(claim: Object) -> Object:
