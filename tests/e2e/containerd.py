@@ -67,6 +67,19 @@ class Containerd:
         self._server.wait(30)
 
 
+def list_running_pods() -> list[str]:
+    """The pod's name for each running container of the tests' containerd, read from /proc. Sandboxes are left out."""
+    address = os.environ["CONTAINER_RUNTIME_ENDPOINT"].removeprefix("unix://").encode()
+    names = []
+    for process in Path("/proc").glob("[0-9]*"):
+        with contextlib.suppress(OSError):
+            parent = (process / "stat").read_text().rpartition(")")[2].split()[1]
+            if address in Path("/proc", parent, "cmdline").read_bytes().split(b"\0"):  # The parent is a shim.
+                variables = (process / "environ").read_text(errors="replace").split("\0")
+                names += [entry.partition("=")[2] for entry in variables if entry.startswith("HOSTNAME=")]
+    return names
+
+
 @contextlib.contextmanager
 def run_containerd(folder: Path) -> Iterator[Path]:
     """Yield the socket of a containerd that has no CNI configuration and only the images ``IMAGE`` and ``USERS``."""

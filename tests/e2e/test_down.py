@@ -14,6 +14,7 @@ from pathlib import Path
 import pytest
 
 from tests.e2e import workloads
+from tests.e2e.containerd import list_running_pods
 from tests.e2e.daemon import CommandFailed, Daemon
 
 pytestmark = pytest.mark.e2e
@@ -122,6 +123,8 @@ def test_a_start_without_options_has_the_same_nodes_and_down_ends_those_of_earli
 
 def list_containers(daemon: Daemon) -> list[str]:
     """The engine's containers of this data directory, and processes that run in it."""
+    if daemon.runtime == "cri":
+        return list_running_pods()
     owner = hashlib.sha256(str(daemon.data_dir).encode()).hexdigest()[:12]
     command = ["docker", "ps", "--all", "--format", "{{.Names}} {{.Labels}}"]
     lines = subprocess.run(command, capture_output=True, text=True).stdout.splitlines()

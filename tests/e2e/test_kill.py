@@ -17,6 +17,7 @@ from pathlib import Path
 import pytest
 
 from tests.e2e import workloads
+from tests.e2e.containerd import list_running_pods
 from tests.e2e.daemon import CommandFailed, Daemon
 
 pytestmark = pytest.mark.e2e
@@ -39,6 +40,8 @@ def own(runtime: str, newest_kubectl: Path, tmp_path: Path) -> Iterator[Daemon]:
 
 def count_running_programs(daemon: Daemon) -> Counter[str]:
     """The number of running programs for each pod and container, read from /proc or from the engine."""
+    if daemon.runtime == "cri":
+        return Counter(list_running_pods())
     return count_docker_containers(daemon) if daemon.runtime == "docker" else count_pod_processes(daemon)
 
 

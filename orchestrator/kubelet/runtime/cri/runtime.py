@@ -71,6 +71,9 @@ from orchestrator.kubelet.runtime.runtime import (
     Session,
 )
 
+UNSTARTED_REMOVAL_ATTEMPTS = 40
+UNSTARTED_REMOVAL_RETRY_SECONDS = 0.25
+"""Together, the time for the runtime to finish a start that a killed daemon had requested: 10 s."""
 MAX_STARTS = 8
 """The most sandboxes and containers that are started concurrently."""
 NETWORK_SECONDS = 10.0
@@ -134,11 +137,26 @@ class CriRuntime:
         self._limits_pods = containerd.manages_cgroups(status.info) and await asyncio.to_thread(pod_cgroup.is_available)
         policy = status.features.supplemental_groups_policy
         self.support = support_for_features(groups_policy=policy, pod_limits=self._limits_pods)
-        for listed in await self._runtime_view.list_containers():
-            if listed.state == api.CREATED:  # The daemon died between creating this container and starting it.
-                await self.remove_container(listed.id)
+        await self._remove_unstarted_containers()
         if self._watcher is None:
             self._watcher = RuntimeWatcher(self._connected_client, self._runtime_view, notify, self._check_health)
+
+    async def _remove_unstarted_containers(self) -> None:
+        """Remove the containers that a killed daemon had created but not started.
+
+        The runtime refuses to remove a container whose start is still in progress, so the removal is retried until
+        that start has ended.
+        """
+        for attempts_left in reversed(range(UNSTARTED_REMOVAL_ATTEMPTS)):
+            try:
+                for listed in await self._runtime_view.list_containers():
+                    if listed.state == api.CREATED:
+                        await self.remove_container(listed.id)
+                return
+            except RuntimeFailure:
+                if not attempts_left:
+                    raise
+                await asyncio.sleep(UNSTARTED_REMOVAL_RETRY_SECONDS)
 
     async def _fetch_runtime_status(self) -> api.Status:
         return await self._connected_client.call(
