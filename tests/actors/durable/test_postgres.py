@@ -11,12 +11,14 @@ from pathlib import Path
 import pytest
 
 from actors import Keyed, Secret, StoreFailed, System, child
-from actors.durable.postgres import PostgresSession, PostgresStore
 from actors.durable.store import Change, Holder, Stored
 from actors.errors import LeaseLost
 from tests.actors.durable import postgres
 from tests.actors.durable.conformance import CONFORMANCE_CHECKS
 from tests.actors.durable.test_claims import Add, Purse, Where
+
+pytest.importorskip("asyncpg")
+from actors.durable.postgres import PostgresSession, PostgresStore
 
 pytestmark = [
     pytest.mark.real_loop,
