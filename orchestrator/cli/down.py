@@ -9,7 +9,6 @@ import time
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
-from orchestrator.cli import members
 from orchestrator.cli.errors import CommandError
 from orchestrator.cli.hints import format_podium_command
 from orchestrator.cluster.host import shutdown_request
@@ -59,11 +58,11 @@ def parse_grace_period(text: str) -> int:
 
 
 def run(options: argparse.Namespace) -> int:
-    member_directories = members.list_member_directories(options.data_dir)
-    if not member_directories:
-        return stop_daemon(options, options.data_dir)
-    with ThreadPoolExecutor(len(member_directories)) as pool:
-        return max(pool.map(lambda directory: stop_daemon(options, directory), member_directories))
+    daemon_dirs = datadir.inspect_data_dir(options.data_dir).daemon_dirs or (options.data_dir,)
+    if len(daemon_dirs) == 1:
+        return stop_daemon(options, daemon_dirs[0])
+    with ThreadPoolExecutor(len(daemon_dirs)) as pool:
+        return max(pool.map(lambda directory: stop_daemon(options, directory), daemon_dirs))
 
 
 def stop_daemon(options: argparse.Namespace, data_dir: Path) -> int:

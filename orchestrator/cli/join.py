@@ -110,7 +110,7 @@ def run(options: argparse.Namespace) -> int:
     if running is not None:
         stop_command = format_podium_command("down", data_dir)
         raise CommandError(f"podium join: Podium runs in {data_dir} · {running.url}; `{stop_command}` stops it")
-    if (data_dir / "store").exists():
+    if datadir.inspect_data_dir(data_dir).kind not in (datadir.DataDirKind.EMPTY, datadir.DataDirKind.NODE):
         raise CommandError(f"podium join: {data_dir} has a cluster of its own; choose another with --data-dir")
     stored_membership = membership_file.read_membership(data_dir)
     try:

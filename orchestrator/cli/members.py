@@ -18,16 +18,10 @@ from orchestrator.client.kubeconfig import SERVERS_EXTENSION
 from orchestrator.cluster.config import ClusterConfig
 from orchestrator.cluster.host.ports import find_free_ports
 from orchestrator.daemon import datadir
+from orchestrator.daemon.datadir import FOUNDERS_FILE, JOIN_FILE, list_member_directories
 
-FOUNDERS_FILE = "members.json"
-JOIN_FILE = "join.json"
 MAX_MEMBERS = 7
 """The maximum number of members. More voters make every write slower; seven survive the loss of three."""
-
-
-def list_member_directories(data_dir: Path) -> list[Path]:
-    """The directories of the members, in order; none for a cluster of one member."""
-    return sorted(data_dir.glob("member-*"), key=lambda path: int(path.name.removeprefix("member-")))
 
 
 def build_member_configs(config: ClusterConfig, count: int) -> list[ClusterConfig]:
@@ -36,8 +30,6 @@ def build_member_configs(config: ClusterConfig, count: int) -> list[ClusterConfi
     assert config.listen is not None
     if not 2 <= count <= MAX_MEMBERS:
         raise CommandError(f"podium up: expected 2 to {MAX_MEMBERS} members (3 or 5 are best), found {count}", code=2)
-    if (config.data_dir / "store").exists():
-        raise CommandError(f"podium up: {config.data_dir} holds a cluster of one member: choose another --data-dir")
     members = _load_or_create_founders(config.data_dir, count)
     host, port = config.listen
     added = [directory for directory in list_member_directories(config.data_dir) if (directory / JOIN_FILE).exists()]
@@ -58,6 +50,15 @@ def build_member_configs(config: ClusterConfig, count: int) -> list[ClusterConfi
         load_joining_config(replace(config, listen=(host, next(ports)), nodes=0), member_directory)
         for member_directory in added
     ]
+
+
+def count_founders(data_dir: Path) -> int:
+    """The number of members that founded the group in ``data_dir``. Raises ``CommandError``."""
+    path = data_dir / FOUNDERS_FILE
+    try:
+        return len(json.loads(path.read_text()))
+    except (OSError, ValueError, TypeError) as error:
+        raise CommandError(f"podium up: {data_dir} holds a group of members, but {path} is unreadable") from error
 
 
 def _count_member_nodes(nodes: int, number: int, count: int) -> int:

@@ -6,7 +6,7 @@ import argparse
 import asyncio
 from pathlib import Path
 
-from orchestrator.cli import last_start, members
+from orchestrator.cli import last_start
 from orchestrator.cli.errors import CommandError
 from orchestrator.cli.hints import format_podium_command
 from orchestrator.daemon import datadir
@@ -14,7 +14,7 @@ from orchestrator.daemon import datadir
 CLUSTER_FILES = (
     *("nftables", "joined"),
     *("store", "pki", "pods", "volumes", "claims", "nodes", "kubeconfig", "daemon.json", "daemon.log", "identity"),
-    *("service-range", "history", members.FOUNDERS_FILE, members.JOIN_FILE, last_start.FILE),
+    *("service-range", "history", datadir.FOUNDERS_FILE, datadir.JOIN_FILE, last_start.FILE),
     "network",  # Deleted last: after a failed reset, this entry tells the next one that Docker can delete the rest.
 )
 """The files and folders that a cluster creates in its data directory."""
@@ -32,7 +32,7 @@ def arguments(parser: argparse.ArgumentParser) -> None:
 
 def run(options: argparse.Namespace) -> int:
     directory: Path = options.data_dir.expanduser().absolute()
-    directories = [*members.list_member_directories(directory), directory]
+    directories = [*datadir.list_member_directories(directory), directory]
     for data_dir in directories:
         if datadir.read_record(data_dir) is not None:
             raise CommandError(

@@ -26,12 +26,11 @@ def arguments(parser: argparse.ArgumentParser) -> None:
 
 
 def run(options: argparse.Namespace) -> int:
+    daemon_dir = options.data_dir
     if not options.kubeconfig:
-        running = datadir.read_record(options.data_dir)
-        if running is None:
-            start = format_podium_command("up", options.data_dir)
-            raise CommandError(f"Podium is not running in {options.data_dir}; `{start}` starts it")
-        if (options.data_dir / "joined").exists():
+        contents = datadir.inspect_data_dir(options.data_dir)
+        daemon_dir, running = find_running_daemon(contents)
+        if contents.kind is datadir.DataDirKind.NODE:
             from orchestrator.cli.joined_status import print_node_status
             from orchestrator.daemon.joining.membership_file import read_membership
 
@@ -41,7 +40,7 @@ def run(options: argparse.Namespace) -> int:
     from orchestrator.cli.remote import access
     from orchestrator.cli.remote.connection import ApiConnection, ApiError
 
-    file = options.kubeconfig or str(options.data_dir / "kubeconfig")
+    file = options.kubeconfig or str(daemon_dir / "kubeconfig")
     connection = ApiConnection(access.load_access(file, None, {}, Path.home()))
     try:
         status = connection.get(STATUS_PATH)
@@ -58,3 +57,11 @@ def run(options: argparse.Namespace) -> int:
     else:
         print("\n".join(render_status(status, shutil.get_terminal_size((120, 24)).columns)))
     return 0
+
+
+def find_running_daemon(contents: datadir.DataDirContents) -> tuple[Path, datadir.DaemonRecord]:
+    """The data directory and the record of the first daemon that runs. Raises ``CommandError`` if none runs."""
+    for daemon in contents.find_running_daemons().items():
+        return daemon
+    start = format_podium_command("join" if contents.kind is datadir.DataDirKind.NODE else "up", contents.path)
+    raise CommandError(f"Podium is not running in {contents.path}; `{start}` starts it")

@@ -28,6 +28,7 @@ from orchestrator.cluster.config import (
 from orchestrator.cluster.errors import ConfigError
 from orchestrator.cluster.host.privileges import may_change_network
 from orchestrator.daemon import datadir
+from orchestrator.daemon.datadir import DataDirKind
 from orchestrator.daemon.progress import format_duration
 from orchestrator.store.archive.retention import ArchiveRetention
 
@@ -80,14 +81,15 @@ def run(options: argparse.Namespace) -> int:
 
         config = members.load_joining_config(config, options.join)
     assert config.data_dir is not None
-    if options.members != 1:
+    contents = datadir.inspect_data_dir(config.data_dir)
+    check_data_dir(contents, config, options.members)
+    if options.members != 1 or contents.kind is DataDirKind.GROUP:
         return start_members(options, config)
-    if (config.data_dir / "joined" / "node.json").exists():
-        raise CommandError(
-            f"podium up: {config.data_dir} belongs to a node of another machine's cluster: "
-            f"`{format_podium_command('join', config.data_dir)}` starts it, "
-            f"`{format_podium_command('reset', config.data_dir)}` makes it forget that"
-        )
+    if contents.kind is DataDirKind.MEMBER:
+        from orchestrator.cli import members
+
+        config = members.load_joining_config(config, contents.path)
+        assert config.data_dir is not None
     if config.kubelet.get("nodes") and (foreign_nodes := find_foreign_nodes(config)):
         print(
             f"podium up: kubelet.nodes names {', '.join(foreign_nodes)}, which this machine does not run",
@@ -125,6 +127,25 @@ def run(options: argparse.Namespace) -> int:
     return 0
 
 
+def check_data_dir(contents: datadir.DataDirContents, config: ClusterConfig, member_count: int) -> None:
+    """Raise ``CommandError`` if this start would found an empty cluster on top of the existing one."""
+    path, kind = contents.path, contents.kind
+    reset = format_podium_command("reset", path)
+    if kind is DataDirKind.EMPTY or (member_count == 1 and contents.find_running_daemons()):
+        return
+    if kind is DataDirKind.NODE:
+        remedy = f"`{format_podium_command('join', path)}` starts it, `{reset}` makes it forget that"
+    elif member_count != 1 and kind is not DataDirKind.GROUP:
+        remedy = "start it without --members; `podium token create --control-plane` then adds members"
+    elif config.store and contents.list_logs():
+        remedy = f"its state is not in {config.store}, so start it without that store, or choose another --data-dir"
+    elif kind is DataDirKind.EXTERNAL and not config.store:
+        remedy = f"name its etcd with --store, restore its log, or delete it with `{reset}`"
+    else:
+        return
+    raise CommandError(f"podium up: {path} holds {kind.value}: {remedy}")
+
+
 def resolve_start_options(options: argparse.Namespace) -> tuple[argparse.Namespace, ClusterConfig]:
     """The options to start with, and their configuration. Raises ``ConfigError``.
 
@@ -132,7 +153,7 @@ def resolve_start_options(options: argparse.Namespace) -> tuple[argparse.Namespa
     """
     config = build_cluster_config(options)
     assert config.data_dir is not None
-    if options.join or options.members != 1 or datadir.read_record(config.data_dir) is not None:
+    if options.join or datadir.read_record(config.data_dir) is not None:
         return options, config
     last, current = last_start.load_start_options(config.data_dir), last_start.extract_start_options(options)
     if last and not current:
@@ -151,7 +172,9 @@ def start_members(options: argparse.Namespace, config: ClusterConfig) -> int:
     if not options.detach:
         raise CommandError("podium up: several members run in the background: give --detach", code=2)
     began = time.monotonic()
-    records = members.start_all_members(members.build_member_configs(config, options.members), config.data_dir)
+    count = members.count_founders(config.data_dir) if options.members == 1 else options.members
+    records = members.start_all_members(members.build_member_configs(config, count), config.data_dir)
+    last_start.save_start_options(config.data_dir, last_start.extract_start_options(options))
     urls = " ".join(record.url for record in records)
     print(
         f"Podium {records[0].version} is up in {format_duration(time.monotonic() - began)} "

@@ -20,6 +20,6 @@ def arguments(parser: argparse.ArgumentParser) -> None:
 
 def run(options: argparse.Namespace) -> int:
     print(f"podium {__version__}")
-    record = datadir.read_record(options.data_dir)
+    record = next(iter(datadir.inspect_data_dir(options.data_dir).find_running_daemons().values()), None)
     print(f"server {record.version} · {record.url} · pid {record.pid}" if record else "server: not running")
     return 0

@@ -1,14 +1,22 @@
-"""The data directory of a cluster, and the record that a running daemon keeps in it."""
+"""The data directory of a cluster: what it holds, and the record that a running daemon keeps in it."""
 
 from __future__ import annotations
 
 import json
 import os
 from dataclasses import asdict, dataclass, field
+from enum import Enum
 from pathlib import Path
 from typing import Any
 
 from orchestrator.daemon.progress import format_duration
+
+LOG_FILE = "store/log.sqlite"
+NODE_FILE = "joined/node.json"
+FOUNDERS_FILE = "members.json"
+"""The file that lists the members which ``podium up --members`` founded."""
+JOIN_FILE = "join.json"
+"""The file with the number of a member and the addresses of its peers."""
 
 
 def default_data_dir() -> Path:
@@ -81,3 +89,63 @@ def process_start_ticks(pid: int) -> int | None:
         return None
     fields = stat[stat.rindex(b")") + 2 :].split()
     return None if fields[0] == b"Z" else int(fields[19])
+
+
+class DataDirKind(Enum):
+    """What a data directory holds. Each value completes the sentence "The directory holds ..."."""
+
+    EMPTY = "no cluster"
+    SINGLE = "a cluster of one member"
+    EXTERNAL = "a cluster without its log"
+    """A cluster has run here, but its state is in an etcd, or its log was moved away."""
+    MEMBER = "one member of a control plane"
+    GROUP = "a group of members"
+    """Several members of one control plane, each in a subdirectory ``member-N``."""
+    NODE = "a node of another machine's cluster"
+
+
+@dataclass(frozen=True, slots=True)
+class DataDirContents:
+    """The result of ``inspect_data_dir``."""
+
+    path: Path
+    kind: DataDirKind
+    daemon_dirs: tuple[Path, ...]
+    """The data directory of each daemon: ``path`` itself, unless it holds a group, and every ``member-N``."""
+
+    def find_running_daemons(self) -> dict[Path, DaemonRecord]:
+        """The record of each daemon that runs, by its data directory."""
+        return {folder: record for folder in self.daemon_dirs if (record := read_record(folder)) is not None}
+
+    def list_logs(self) -> list[Path]:
+        """The logs of the store that exist here, one for each member."""
+        return [folder / LOG_FILE for folder in self.daemon_dirs if (folder / LOG_FILE).exists()]
+
+
+def inspect_data_dir(data_dir: Path) -> DataDirContents:
+    """Tell what ``data_dir`` holds, whether its daemons run, have stopped or have crashed. Changes nothing."""
+    member_dirs = list_member_directories(data_dir)
+    kind = _classify_data_dir(data_dir, has_member_dirs=bool(member_dirs))
+    own_dir = () if kind is DataDirKind.GROUP else (data_dir,)
+    return DataDirContents(data_dir, kind, (*own_dir, *member_dirs))
+
+
+def _classify_data_dir(data_dir: Path, *, has_member_dirs: bool) -> DataDirKind:
+    # os.path.exists, unlike Path.exists, does not raise for a directory that this user may not enter.
+    if os.path.exists(data_dir / NODE_FILE):
+        return DataDirKind.NODE
+    if os.path.exists(data_dir / JOIN_FILE):
+        return DataDirKind.MEMBER
+    if os.path.exists(data_dir / FOUNDERS_FILE):
+        return DataDirKind.GROUP
+    if os.path.exists(data_dir / LOG_FILE):
+        return DataDirKind.SINGLE
+    if has_member_dirs:
+        return DataDirKind.GROUP
+    return DataDirKind.EXTERNAL if os.path.exists(data_dir / "kubeconfig") else DataDirKind.EMPTY
+
+
+def list_member_directories(data_dir: Path) -> list[Path]:
+    """The subdirectories ``member-N`` of ``data_dir``, ordered by number."""
+    numbers = (path.name.removeprefix("member-") for path in data_dir.glob("member-*") if path.is_dir())
+    return [data_dir / f"member-{number}" for number in sorted(filter(str.isdecimal, numbers), key=int)]

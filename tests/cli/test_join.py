@@ -66,6 +66,7 @@ def test_labels_and_taints_are_read() -> None:
 
 def test_a_directory_of_another_cluster_is_left_alone(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
     (tmp_path / "store").mkdir()
+    (tmp_path / "store" / "log.sqlite").touch()
     assert main(["join", "https://10.0.0.1", "--data-dir", str(tmp_path)]) == 1
     assert "has a cluster of its own" in capsys.readouterr().err
 

@@ -76,8 +76,22 @@ def run(options: argparse.Namespace) -> int:
 
 
 def find_log_path(options: argparse.Namespace) -> Path:
-    """The path of the log. Raises ``CommandError`` if it does not exist."""
-    path: Path = options.data_dir / "store" / "log.sqlite"
-    if not path.exists():
-        raise CommandError(f"podium store: there is no log at {path}; --data-dir selects another directory")
-    return path
+    """The path of the log. Raises ``CommandError`` unless the data directory has exactly one store."""
+    contents = datadir.inspect_data_dir(options.data_dir)
+    if contents.kind is datadir.DataDirKind.GROUP and contents.daemon_dirs:
+        raise CommandError(
+            f"podium store: {contents.path} holds {contents.kind.value}, each with its own log; "
+            f"select a member, as in --data-dir {contents.daemon_dirs[0]}"
+        )
+    return list_log_paths(options)[0]
+
+
+def list_log_paths(options: argparse.Namespace) -> list[Path]:
+    """The log of each member in the data directory. Raises ``CommandError`` if there is none."""
+    contents = datadir.inspect_data_dir(options.data_dir)
+    if logs := contents.list_logs():
+        return logs
+    raise CommandError(
+        f"podium store: there is no log at {contents.path / datadir.LOG_FILE}, because the directory holds "
+        f"{contents.kind.value}; --data-dir selects another directory"
+    )

@@ -4,9 +4,10 @@ from __future__ import annotations
 
 import argparse
 import asyncio
+from pathlib import Path
 
 from orchestrator.cli.errors import CommandError
-from orchestrator.cli.store import add_keys_argument, find_log_path, load_keyring
+from orchestrator.cli.store import add_keys_argument, list_log_paths, load_keyring
 from orchestrator.store.errors import LogError
 
 
@@ -15,10 +16,14 @@ def arguments(parser: argparse.ArgumentParser) -> None:
 
 
 def run(options: argparse.Namespace) -> int:
+    return max(print_log_report(path, options) for path in list_log_paths(options))
+
+
+def print_log_report(path: Path, options: argparse.Namespace) -> int:
+    """Check one log and print the result. Returns 1 if the log is damaged, else 0."""
     from orchestrator.store.log.repair import check_log
     from orchestrator.store.log.schema import FORMAT
 
-    path = find_log_path(options)
     try:
         report = asyncio.run(check_log(str(path), load_keyring(options)))
     except LogError as error:

@@ -12,6 +12,7 @@ from typing import Any
 from urllib.parse import urlsplit
 
 from orchestrator.cli.errors import CommandError
+from orchestrator.daemon import datadir
 
 TIMEOUT_SECONDS = 60.0
 
@@ -23,7 +24,9 @@ def add_endpoint_argument(parser: argparse.ArgumentParser) -> None:
 
 
 def get_socket_path(data_dir: Path) -> Path:
-    return data_dir / "store" / "gateway.sock"
+    """The socket of the store in ``data_dir``. For a group, this is the socket of the first member that runs."""
+    daemon_dir = next(iter(datadir.inspect_data_dir(data_dir).find_running_daemons()), data_dir)
+    return daemon_dir / "store" / "gateway.sock"
 
 
 def send_request(options: argparse.Namespace, path: str, body: dict[str, Any] | None = None) -> dict[str, Any]:

@@ -12,6 +12,7 @@ from orchestrator.cli import members
 from orchestrator.cli.errors import CommandError
 from orchestrator.cli.hints import format_podium_command
 from orchestrator.cli.store import add_data_dir_argument, gateway
+from orchestrator.daemon import datadir
 
 MEMBER_ACTIONS = {
     "promote": ("cluster/member/promote", "ID", "turn a learner that has caught up into a voter"),
@@ -56,7 +57,7 @@ def print_members(response: dict[str, Any]) -> None:
 
 
 def add_member(options: argparse.Namespace) -> None:
-    if not members.list_member_directories(options.data_dir):
+    if not datadir.list_member_directories(options.data_dir):
         raise CommandError(
             f"podium store: {options.data_dir} holds no group of members; "
             f"{format_podium_command('up --detach --members 3', options.data_dir)} creates one"
@@ -77,7 +78,7 @@ def request_from_any_member(
 
     Raises ``CommandError`` when none answers.
     """
-    member_directories = members.list_member_directories(options.data_dir)
+    member_directories = datadir.list_member_directories(options.data_dir)
     if options.endpoint or not member_directories:
         return gateway.send_request(options, path, body)
     last_error = CommandError("podium store: no member runs here")

@@ -10,6 +10,7 @@ from pathlib import Path
 
 from orchestrator.cli.errors import CommandError
 from orchestrator.cli.store import add_data_dir_argument, add_keys_argument, gateway, load_keyring
+from orchestrator.daemon import datadir
 from orchestrator.store.errors import LogError
 from orchestrator.store.mvcc.snapshot import UnreadableSnapshot
 from orchestrator.store.snapshot_file import SnapshotDamaged
@@ -73,6 +74,11 @@ def restore_snapshot(options: argparse.Namespace) -> int:
     path = options.data_dir / "store" / "log.sqlite"
     if path.exists():
         raise CommandError(f"podium store snapshot restore: {path} is there already; move it away first")
+    kind = datadir.inspect_data_dir(options.data_dir).kind
+    if kind not in (datadir.DataDirKind.EMPTY, datadir.DataDirKind.EXTERNAL):
+        raise CommandError(
+            f"podium store snapshot restore: {options.data_dir} holds {kind.value}; choose another with --data-dir"
+        )
     state = asyncio.run(make(str(path), options.file, options.bump_revision))
     print(f"{path}: revision {state.revision}, {state.keys:,} keys")
     return 0
