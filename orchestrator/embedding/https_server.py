@@ -9,7 +9,6 @@ from collections.abc import Callable
 from contextvars import ContextVar
 from functools import partial
 from typing import Any, Protocol
-from urllib.parse import unquote
 
 from aiohttp import web
 
@@ -268,12 +267,11 @@ class EmbeddedServer(HttpServer):
 
 def describe_call(request: web.BaseRequest, identity: Identity, clock: Clock | None) -> ClientCall:
     """The call that ``request`` makes. ``clock`` is the one that its client uses; None: the cluster's."""
-    text = unquote(request.path)
-    path = parse_resource_path(text)
+    path = parse_resource_path(request.path)
     verbs = METHODS.get(request.method, (Verb.GET, Verb.GET))
     agent = request.headers.get("User-Agent", "")
     if path is None:
-        return ClientCall(identity.user, (Request(verbs[1], Target("", "", "")),), agent, text, clock)
+        return ClientCall(identity.user, (Request(verbs[1], Target("", "", "")),), agent, request.path, clock)
     verb = verbs[bool(path.target.name)]
     if request.method == "GET" and (path.watch or parse_boolean(request.query.get("watch", "false"))):
         verb = Verb.WATCH

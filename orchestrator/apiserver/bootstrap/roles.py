@@ -33,6 +33,7 @@ VIEW_CORE = (
 
 AGGREGATE_VIEW: tuple[RuleRow, ...] = (
     (READ, "", VIEW_CORE),
+    (READ, "metrics.k8s.io", "pods nodes"),
     (READ, "discovery.k8s.io", "endpointslices"),
     (
         READ,

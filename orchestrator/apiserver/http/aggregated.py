@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-from urllib.parse import unquote
-
 from aiohttp import web
 
 from orchestrator.apimachinery import errors
@@ -25,7 +23,7 @@ async def forward_if_aggregated(exchange: Exchange) -> web.StreamResponse | None
         verb_of,
     )
 
-    target = parse_aggregated_target(unquote(request.path))
+    target = parse_aggregated_target(request.path)
     if target is None or (target.group, target.version) not in server.definitions.apis:
         return None
     verb = verb_of(request.method, target, watch=parse_boolean(request.query.get("watch", "false")))

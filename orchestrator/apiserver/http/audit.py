@@ -5,7 +5,6 @@ from __future__ import annotations
 import ipaddress
 from collections.abc import Awaitable, Mapping
 from contextvars import ContextVar
-from urllib.parse import unquote
 
 import msgspec
 import orjson
@@ -38,7 +37,7 @@ class RequestAuditState:
         self.origin = RequestOrigin(audit_id, uri, source_addresses(request), agent, None, now)
         self.identity: Identity | None = None
         self.path = request.path
-        parsed_path = parse_resource_path(unquote(request.path))
+        parsed_path = parse_resource_path(request.path)
         self.target: Target | None = None if parsed_path is None else parsed_path.target
         self.verb = "get" if request.method == "HEAD" else request.method.lower()
         if parsed_path is not None:

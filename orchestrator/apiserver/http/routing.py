@@ -8,7 +8,6 @@ from dataclasses import dataclass
 from enum import IntEnum
 from functools import partial
 from typing import Any, NamedTuple
-from urllib.parse import unquote
 
 from aiohttp import web
 
@@ -118,8 +117,8 @@ class Router:
         self._match_path = re.compile("|".join(expressions), re.DOTALL).fullmatch
 
     def resolve_path(self, path: str) -> tuple[Handler, ResourcePath | None]:
-        """The handler for a request's path, and the parsed path if the request is for a resource."""
-        parsed_path = parse_resource_path(unquote(path))
+        """The handler for a percent-decoded path, and the parsed path if the request is for a resource."""
+        parsed_path = parse_resource_path(path)
         if parsed_path is None:
             match = self._match_path(path)
             assert match is not None, "the last route matches every path"

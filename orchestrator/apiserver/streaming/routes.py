@@ -10,7 +10,6 @@ from orchestrator.apimachinery import errors
 from orchestrator.apiserver.frontend_messages import FindBackend, LocatePod, PodLocation
 from orchestrator.apiserver.http.audit import audit_request_received, audit_response_started
 from orchestrator.apiserver.http.deadline import REQUEST_SECONDS
-from orchestrator.apiserver.http.paths import parse_resource_path
 from orchestrator.apiserver.http.routing import ANY_METHOD, Access, Exchange, Route
 from orchestrator.apiserver.http.verbs import PROXIED
 from orchestrator.apiserver.kubelets.paths import serve_kubelet
@@ -71,9 +70,7 @@ async def _locate_container(exchange: Exchange) -> PodLocation:
 async def _forward_to_backend(exchange: Exchange) -> web.StreamResponse:
     assert exchange.resource_path is not None
     request, server, target = exchange.request, exchange.server, exchange.resource_path.target
-    path = parse_resource_path(request.path)  # the backend's path must be percent-decoded only once
-    if path is None:
-        raise errors.method_not_served()
+    path = exchange.resource_path
     audit_request_received(server.api)
     message = FindBackend(
         exchange.user, PROXIED[request.method], target.resource, target.namespace, target.name, path.rest

@@ -9,8 +9,10 @@ from typing import Any
 
 import aiohttp
 import pytest
+from yarl import URL
 
 from orchestrator.apiserver.config import ServerConfig
+from orchestrator.apiserver.http.encoding.bodies import MAX_BODY_BYTES
 from orchestrator.apiserver.http.server import STOP_SECONDS
 from orchestrator.ui.routes import list_ui_routes
 from tests.api.custom.definitions import definition
@@ -59,11 +61,18 @@ async def test_a_list_may_be_a_table() -> None:
 
 
 async def test_a_body_that_is_too_large_is_refused() -> None:
+    path, body = "/api/v1/namespaces/default/configmaps", json.dumps(config_map("a")).encode().ljust(MAX_BODY_BYTES)
+    headers = {"Content-Type": "application/json"}
     async with open_http_session() as session:
-        code, status = await fetch(
-            session, "/api/v1/namespaces/default/configmaps", "POST", data=io.BytesIO(b"x" * 3_200_000)
-        )
+        assert (await fetch(session, path, "POST", data=io.BytesIO(body), headers=headers))[0] == 201
+        code, status = await fetch(session, path, "POST", data=io.BytesIO(body + b" "), headers=headers)
         assert (code, status["reason"]) == (413, "RequestEntityTooLarge")
+
+
+@pytest.mark.parametrize(("name", "code"), [("%64efault", 200), ("%2564efault", 404)])
+async def test_a_path_is_decoded_once(name: str, code: int) -> None:
+    async with open_http_session() as session, session.get(URL(f"/api/v1/namespaces/{name}", encoded=True)) as response:
+        assert response.status == code
 
 
 async def test_an_unknown_content_type_is_refused() -> None:
