@@ -10,6 +10,8 @@ HANDSHAKE_FRAME_BYTES: Final = 4096
 """Largest frame before authentication; a hello takes about 150 bytes."""
 MAX_HANDSHAKES: Final = 64
 """Concurrent handshakes with unauthenticated clients. Further connections are closed immediately."""
+MAX_TLS_HANDSHAKES: Final = 128
+"""Concurrent TLS handshakes of one listener. A further one ends the oldest handshake of the busiest source address."""
 MAX_PEERS: Final = 1024
 """Nodes connected to one system at a time."""
 MAX_NAME_CHARACTERS: Final = 128

@@ -9,6 +9,8 @@ from collections.abc import Callable
 from typing import Protocol
 from urllib.parse import urlsplit
 
+from actors.remoting.tls_acceptor import TlsAcceptor
+
 ProtocolFactory = Callable[[], asyncio.Protocol]
 BACKLOG = 128
 """Incoming connections that the operating system queues."""
@@ -50,12 +52,15 @@ def parse_address(address: str) -> tuple[str, int] | str:
 
 
 class SocketListener:
-    def __init__(self, server: asyncio.Server, address: str) -> None:
+    def __init__(self, server: asyncio.Server, address: str, acceptor: TlsAcceptor | None = None) -> None:
         self._server = server
+        self._acceptor = acceptor
         self.address = address
 
     def close(self) -> None:
         self._server.close()
+        if self._acceptor is not None:
+            self._acceptor.close()
 
 
 class SocketNetwork:
@@ -71,11 +76,10 @@ class SocketNetwork:
             os.chmod(endpoint, 0o600)
             return SocketListener(server, address)
         host, port = endpoint
-        server = await loop.create_server(
-            make, host, port, ssl=tls, backlog=BACKLOG, ssl_handshake_timeout=_get_tls_timeout(tls)
-        )
+        acceptor = None if tls is None else TlsAcceptor(make, tls, TLS_SECONDS)
+        server = await loop.create_server(acceptor.create_protocol if acceptor else make, host, port, backlog=BACKLOG)
         port = server.sockets[0].getsockname()[1]
-        return SocketListener(server, f"tcp://{f'[{host}]' if ':' in host else host}:{port}")
+        return SocketListener(server, f"tcp://{f'[{host}]' if ':' in host else host}:{port}", acceptor)
 
     async def connect(self, address: str, make: ProtocolFactory, tls: ssl.SSLContext | None) -> None:
         endpoint = parse_address(address)

@@ -27,7 +27,7 @@ from actors.remoting.handshake import (
 from actors.remoting.limits import MAX_HANDSHAKES, MAX_PEERS, Limits
 from actors.remoting.network import Listener, Network
 from actors.remoting.peer import Peer
-from actors.remoting.security import CertificateProver, Prover, Secret, SecretProver, Security, dns_names, tls_context
+from actors.remoting.security import CertificateProver, Prover, Secret, SecretProver, Security, tls_context
 from actors.remoting.session import ProtocolSession
 from actors.remoting.statistics import RemotingStatistics
 
@@ -169,7 +169,7 @@ class Remoting:
         if isinstance(security, Secret):
             prover: Prover = SecretProver(security)
         else:
-            prover = CertificateProver(dns_names(transport.get_extra_info("peercert")))
+            prover = CertificateProver(security.list_peer_names(transport.get_extra_info("ssl_object")))
         hello = self.new_hello(prover.method)
         return ProtocolSession(Handshake(hello, prover, dialer=dialer), limits, self.clock.monotonic())
 

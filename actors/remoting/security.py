@@ -56,6 +56,10 @@ class Tls(msgspec.Struct, frozen=True):
         context.load_cert_chain(self.certificate, self.key)
         return context
 
+    def list_peer_names(self, connection: ssl.SSLObject) -> frozenset[str]:
+        """The node names that the peer's verified certificate allows it to use. A subclass may allow fewer."""
+        return dns_names(dict(connection.getpeercert() or {}))
+
 
 Security = Secret | Tls
 
