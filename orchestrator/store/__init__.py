@@ -10,6 +10,7 @@ It owns the keys, their revisions and the watches, and knows no Kubernetes kinds
 - ``mvcc/``: the state machine, with its history and its watches
 - ``replies``, ``reply_cache``: from a result to a reply, and the cached replies for retries
 - ``snapshot_file``, ``backup``: snapshots as files, and the backup and restore of a stopped store
+- ``recovery``: turns the log of a surviving member into a group of one
 - ``archive/``: the long-term history of changes, recorded in separate files
 - ``etcd_api/``: etcd's JSON API in front of the store
 - ``etcd_backend/``: the same actor protocol on top of an existing etcd

@@ -61,7 +61,7 @@ async def restore_snapshot(path: str, source: Path, bump_revision: int = 0) -> S
     began after the snapshot was taken is told to list again, instead of waiting for revisions that occur a second time.
     """
     summary, machine = describe_snapshot(source), _load_snapshot(source)
-    machine.config = Membership()
+    machine.config = Membership(addresses=machine.config.reduce_to(1).addresses)
     if bump_revision:
         machine.revision += bump_revision
         machine.history = _build_compacted_history(machine)

@@ -368,10 +368,14 @@ class MemberList(Ask[list[MemberReply]], wire_name="orchestrator.store.protocol.
     """The members, according to the log of the member that is asked."""
 
 
+class RemovedMemberList(Ask[list[int]], wire_name="orchestrator.store.protocol.RemovedMemberList"):
+    """The members whose removal is committed, as far as the member that is asked knows."""
+
+
 class MemberAdd(Ask[None], wire_name="orchestrator.store.protocol.MemberAdd"):
     """Adds a learner. The reply to any change of the members is sent when it is committed.
 
-    Refused: "not leader" (the message names the leader), "unsafe" if the change is not possible now.
+    Refused: "not leader" if the leader cannot be asked, "unsafe" if the change is not possible now.
     """
 
     member: int
@@ -529,5 +533,5 @@ StoreRequest = (
     | MaintenanceRequest
 )
 """The requests that every store accepts."""
-MembershipRequest = MemberList | MemberAdd | MemberPromote | MemberRemove | MoveLeader
+MembershipRequest = MemberList | RemovedMemberList | MemberAdd | MemberPromote | MemberRemove | MoveLeader
 """The requests that only the Raft store accepts. An external etcd manages its members itself."""

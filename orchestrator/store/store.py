@@ -53,6 +53,7 @@ from orchestrator.store.protocol import (
     Range,
     RangeReply,
     Refusal,
+    RemovedMemberList,
     SaveSnapshot,
     SetQuota,
     SnapshotReply,
@@ -143,7 +144,9 @@ class Store(Actor):
             tick_seconds=self._group.tick_seconds if self._group else 0.0,
         )
         await self._member.open()
-        self._membership_changer = MembershipChanger(self._replica.raft, clock, self._wake.set)
+        self._membership_changer = MembershipChanger(
+            self._replica.raft, clock, self._wake.set, self._group.links if self._group else None
+        )
         if self._replica.torn_tail:
             self.context.log.warning("log tail cut", found=self._replica.torn_tail)
         self.context.task(self._run_commit_loop(), "commit")
@@ -161,6 +164,8 @@ class Store(Actor):
             if self._undecodable_count.bit_count() == 1:  # log only the 1st, 2nd, 4th, 8th, ... failure
                 self.context.log.warning("a member is not understood", times=self._undecodable_count, reason=str(error))
             return
+        if self._state_machine.config.was_removed(message.sender):
+            return  # After a recovery from a lost majority, the log of a former member may contradict this log.
         self._member.receive(message)
         self._wake.set()
 
@@ -193,6 +198,8 @@ class Store(Actor):
                 return self._build_status()
             case MemberList():
                 return list_members(self._replica.raft)
+            case RemovedMemberList():
+                return sorted(filter(self._state_machine.config.was_removed, self._state_machine.config.addresses))
             case MemberAdd() | MemberPromote() | MemberRemove():
                 return self.context.later(self._membership_changer.change_membership(message))
             case MoveLeader(member=member):

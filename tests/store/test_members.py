@@ -14,6 +14,7 @@ from orchestrator.store.etcd_api.kv import PutBatcher, RangeReader
 from orchestrator.store.etcd_api.messages import DeleteRangeRequest
 from orchestrator.store.etcd_api.responses import ResponseHeader
 from orchestrator.store.etcd_api.txn import TxnHandlers
+from orchestrator.store.log.memory_log import MemoryLog
 from orchestrator.store.protocol import (
     Batch,
     Change,
@@ -29,8 +30,10 @@ from orchestrator.store.protocol import (
     MemberRemove,
     MoveLeader,
     Range,
+    RemovedMemberList,
     Watch,
 )
+from orchestrator.store.recovery import remove_other_members
 from orchestrator.store.replication.group import MemberLost
 from tests.store.conformance import RunningStore, list_keys, put, subscribe, write
 from tests.store.group import StoreGroup
@@ -318,3 +321,39 @@ async def test_the_leadership_is_handed_over_by_order() -> None:
         await members.ref(leader).ask(MoveLeader(successor))
         assert system.clock.monotonic() - began < 0.5
         assert await members.leader() == successor
+
+
+async def test_the_number_of_a_removed_member_is_not_used_again() -> None:
+    async with System() as system:
+        members = StoreGroup(system)
+        await members.start_all()
+        leader = await members.leader()
+        follower = leader % 3 + 1
+        await change_membership(members, MemberRemove(follower))
+        await members.ref(leader).ask(Batch([put("a/1")]))
+        assert await members.ref(leader).ask(RemovedMemberList()) == [follower]
+        with pytest.raises(Refused, match="no member has or had"):
+            await change_membership(members, MemberAdd(follower, ""))
+
+
+async def test_a_survivor_continues_alone_and_ignores_the_members_that_return() -> None:
+    logs = {number: MemoryLog() for number in (1, 2, 3)}
+    async with System() as system:
+        members = StoreGroup(system, logs=logs)
+        await members.start_all()
+        await members.ref(1).ask(Batch([put("a/before")]), timeout=20.0)
+        await members.stop(1)
+        await members.ref(2).ask(Batch([put("a/missed")]), timeout=20.0)
+        assert await remove_other_members(logs[1], 1, members.numbers) == [2, 3]
+        for _ in range(3):  # The other members reach a higher term than the survivor.
+            await change_leader(members, among=(2, 3))
+        await members.start(1)
+        await members.ref(1).ask(Batch([put("a/after")]), timeout=20.0)
+        await system.clock.sleep(5.0)
+        assert [value.key for value in (await members.ref(1).ask(Range(""))).values] == ["a/after", "a/before"]
+        assert await get_roles(members, 1) == {1: "leader"}
+
+
+async def change_leader(members: StoreGroup, among: tuple[int, int]) -> None:
+    leader = await members.leader(among)
+    await members.ref(leader).ask(MoveLeader(sum(among) - leader))

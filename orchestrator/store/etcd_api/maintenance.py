@@ -22,6 +22,7 @@ from orchestrator.store.protocol import (
     MemberReply,
     MembershipRequest,
     MoveLeader,
+    RemovedMemberList,
     SaveSnapshot,
     SetQuota,
     SnapshotReply,
@@ -75,7 +76,8 @@ class MaintenanceHandlers:
     async def add_member(self, request: MemberAddRequest) -> Json:
         """Always adds a learner: a member without data must not count towards a majority."""
         listed = await self._store.ask(MemberList(), ASK_SECONDS)
-        number = max(member.member for member in listed) + 1
+        removed = await self._store.ask(RemovedMemberList(), ASK_SECONDS)
+        number = max([*removed, *(member.member for member in listed)]) + 1
         await self._store.ask(MemberAdd(number, " ".join(request.peer_urls)), CHANGE_SECONDS)
         return {
             "member": {"ID": str(number), "peerURLs": request.peer_urls, "isLearner": True},

@@ -17,6 +17,7 @@ class Membership(msgspec.Struct, frozen=True, array_like=True):
     """The voters and learners of a Raft group.
 
     ``learners`` receive the log, but do not vote or count towards a majority. The owner interprets ``addresses``.
+    A removed member keeps an entry there, so that its number is never used again.
     """
 
     voters: tuple[int, ...] = ()
@@ -26,6 +27,13 @@ class Membership(msgspec.Struct, frozen=True, array_like=True):
     @property
     def members(self) -> tuple[int, ...]:
         return (*self.voters, *self.learners)
+
+    def was_removed(self, member: int) -> bool:
+        return member in self.addresses and member not in self.voters and member not in self.learners
+
+    def reduce_to(self, survivor: int) -> Membership:
+        """The membership in which ``survivor`` is the only member, and all other members were removed."""
+        return Membership((survivor,), (), dict.fromkeys((*self.addresses, *self.members), ""))
 
 
 class UnsafeMembershipChange(Exception):

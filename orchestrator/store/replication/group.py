@@ -7,6 +7,7 @@ from typing import Protocol
 import msgspec
 
 from actors import Tell
+from orchestrator.store.protocol import MembershipRequest
 from orchestrator.store.raft.settings import RaftSettings
 
 TICK_SECONDS = 0.02
@@ -40,10 +41,21 @@ class MemberTransport(Protocol):
         """Never waits and never raises. The receiving end tells its store ``FromMember(frame)``."""
 
 
+class MemberLinks(Protocol):
+    """The connections to the other members, as changes of the membership need them."""
+
+    def is_connected(self, member: int) -> bool: ...
+
+    async def forward_request(self, member: int, request: MembershipRequest) -> None:
+        """Lets the store of ``member`` handle the request. Raises ``Refused``."""
+
+
 class RaftGroup(msgspec.Struct, frozen=True):
     settings: RaftSettings
     transport: MemberTransport
     tick_seconds: float = TICK_SECONDS
+    links: MemberLinks | None = None
+    """Without links, only the leader accepts a change of the members, and assumes that all members are reachable."""
 
     def member_name(self, member: int) -> str:
         return f"member-{member}"

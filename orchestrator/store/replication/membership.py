@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from collections.abc import Callable
+
 from orchestrator.store.protocol import MemberAdd, MemberPromote, MemberRemove, MemberReply
 from orchestrator.store.raft.config import Membership, UnsafeMembershipChange
 from orchestrator.store.raft.core import Raft
@@ -31,8 +33,8 @@ def apply_membership_change(raft: Raft, change: MembershipChange) -> Membership:
     config, member = raft.config, change.member
     match change:
         case MemberAdd(address=address):
-            if member < 1 or member in config.members:
-                raise UnsafeMembershipChange(f"expected a number that no member has, found {member}")
+            if member < 1 or member in config.members or config.was_removed(member):
+                raise UnsafeMembershipChange(f"expected a number that no member has or had, found {member}")
             addresses = {**config.addresses, member: address}
             return Membership(config.voters, (*config.learners, member), addresses)
         case MemberPromote():
@@ -49,10 +51,21 @@ def apply_membership_change(raft: Raft, change: MembershipChange) -> Membership:
         case MemberRemove():
             if member not in config.members:
                 raise UnsafeMembershipChange(f"there is no member {member}, but {list(config.members)}")
-            addresses = {number: address for number, address in config.addresses.items() if number != member}
+            addresses = {**config.addresses, member: ""}
             return Membership(
                 _without_member(config.voters, member), _without_member(config.learners, member), addresses
             )
+
+
+def check_majority(config: Membership, change: MembershipChange, is_reachable: Callable[[int], bool]) -> None:
+    """Raises ``UnsafeMembershipChange`` if the change to ``config`` would add a dead voter or cost the majority."""
+    if isinstance(change, MemberPromote) and not is_reachable(change.member):
+        raise UnsafeMembershipChange(f"learner {change.member} is not connected: start it first")
+    unreachable = [voter for voter in config.voters if not is_reachable(voter)]
+    if unreachable and 2 * len(unreachable) >= len(config.voters):
+        raise UnsafeMembershipChange(
+            f"the voters {list(config.voters)} would have no majority: first start or remove {unreachable}"
+        )
 
 
 def _without_member(members: tuple[int, ...], member: int) -> tuple[int, ...]:

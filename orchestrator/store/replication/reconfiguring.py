@@ -6,10 +6,12 @@ from collections.abc import Callable
 
 from actors import Refused
 from actors.clock import Clock
+from orchestrator.store.protocol import MembershipRequest, MoveLeader
 from orchestrator.store.raft.config import UnsafeMembershipChange
 from orchestrator.store.raft.core import NotLeader, Raft
+from orchestrator.store.replication.group import MemberLinks
 from orchestrator.store.replication.member import ProposalFailure
-from orchestrator.store.replication.membership import MembershipChange, apply_membership_change
+from orchestrator.store.replication.membership import MembershipChange, apply_membership_change, check_majority
 from orchestrator.store.replies import FAILURE_MESSAGES
 
 CHANGE_TIMEOUT_SECONDS = 10.0
@@ -23,15 +25,20 @@ class MembershipChanger:
     ``wake`` makes the store process the Raft core's output. Every method may raise ``Refused``.
     """
 
-    def __init__(self, raft: Raft, clock: Clock, wake: Callable[[], None]) -> None:
+    def __init__(self, raft: Raft, clock: Clock, wake: Callable[[], None], links: MemberLinks | None = None) -> None:
+        self._links = links
         self._raft = raft
         self._clock = clock
         self._wake = wake
 
     async def change_membership(self, change: MembershipChange) -> None:
         raft = self._raft
+        if await self._forward_to_leader(change):
+            return
         try:
-            index = raft.reconfigure(apply_membership_change(raft, change))
+            config = apply_membership_change(raft, change)
+            check_majority(config, change, self._is_reachable)
+            index = raft.reconfigure(config)
         except NotLeader as error:
             raise Refused("not leader", str(error)) from error
         except UnsafeMembershipChange as error:
@@ -44,6 +51,8 @@ class MembershipChanger:
 
     async def move_leader(self, member: int) -> None:
         raft = self._raft
+        if await self._forward_to_leader(MoveLeader(member)):
+            return
         if member not in raft.config.voters:
             raise Refused("unsafe", f"expected a voter of {list(raft.config.voters)}, found {member}")
         try:
@@ -52,6 +61,19 @@ class MembershipChanger:
             raise Refused("not leader", str(error)) from error
         self._wake()
         await self._wait_until(lambda: raft.leader == member)
+
+    async def _forward_to_leader(self, request: MembershipRequest) -> bool:
+        """Lets the leader handle the request. Returns False if this member has to handle the request itself."""
+        raft = self._raft
+        if self._links is None or raft.leader == raft.member:
+            return False
+        if not raft.leader:
+            raise Refused("not leader", str(NotLeader(raft.member, raft.leader)))
+        await self._links.forward_request(raft.leader, request)
+        return True
+
+    def _is_reachable(self, member: int) -> bool:
+        return self._links is None or member == self._raft.member or self._links.is_connected(member)
 
     async def _wait_until(self, condition: Callable[[], bool]) -> None:
         deadline = self._clock.monotonic() + CHANGE_TIMEOUT_SECONDS

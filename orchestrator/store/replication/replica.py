@@ -119,7 +119,8 @@ class Replica:
         if _has_stale_entries(recovered):
             entries = []
             await self._clear_log(recovered.state)
-        config = self.machine.config if self.machine.config.voters else Membership(self.settings.voters)
+        stored = self.machine.config
+        config = stored if stored.voters else Membership(self.settings.voters, (), stored.addresses)
         self.machine.config = config
         self.applied = recovered.snapshot.index
         self.raft = Raft(self.settings, recovered.state, recovered.snapshot, entries, config)
