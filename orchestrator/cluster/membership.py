@@ -8,6 +8,7 @@ named ``node-N-1``, ``node-N-2`` and so on: the name says which member runs the 
 from __future__ import annotations
 
 import re
+import ssl
 from pathlib import Path
 from sys import intern
 from typing import NamedTuple, assert_never
@@ -18,7 +19,8 @@ from actors.remoting.network import Network
 from actors.remoting.security import Security, Tls
 from orchestrator.cluster.config import ClusterConfig
 from orchestrator.kubelet.messages import KubeletRequest
-from orchestrator.store.protocol import Get, StoreRequest
+from orchestrator.pki.member_identity import find_member_name
+from orchestrator.store.protocol import Get, MembershipRequest, StoreRequest
 from orchestrator.store.raft.settings import RaftSettings
 from orchestrator.store.replication.group import (
     ELECTION_TICKS,
@@ -33,6 +35,8 @@ STORE_PATH = "server/store"
 QUORUM_SECONDS = 300.0
 """How long a starting member waits for a majority."""
 ASK_SECONDS = 5.0
+FORWARD_SECONDS = 12.0
+"""How long the leader may take for a forwarded change of the members. It gives up after 10 s itself."""
 DIAL_BACKOFF = Backoff(initial=0.05, maximum=0.5, factor=2.0, jitter=0.5)
 """The back-off for reconnecting. It is short, because while a member is missing another loss may cost the quorum."""
 REWATCH_SECONDS = 0.2
@@ -142,6 +146,15 @@ class RaftPeerSender:
         except (FrameTooLarge, Unpackable):
             return
 
+    def is_connected(self, member: int) -> bool:
+        return format_system_name(member) in self._system.remoting.peers
+
+    async def forward_request(self, member: int, request: MembershipRequest) -> None:
+        try:
+            await self._system.ref(STORE_PATH, node=format_system_name(member)).ask(request, FORWARD_SECONDS)
+        except (AskTimeout, Down) as error:
+            raise Refused("unavailable", f"the leader, member {member}, does not answer: try again") from error
+
 
 def build_raft_group(
     system: System, config: ClusterConfig, peering: PeerTransportConfig | None = None
@@ -152,7 +165,8 @@ def build_raft_group(
     jitter = system.random_for(f"jitter of member {config.member}").randrange
     founders = () if config.joins else tuple(sorted(config.members))
     settings = RaftSettings(config.member, founders, jitter, ELECTION_TICKS, HEARTBEAT_TICKS)
-    return RaftGroup(settings, RaftPeerSender(system), peering.tick_seconds if peering else TICK_SECONDS)
+    sender = RaftPeerSender(system)
+    return RaftGroup(settings, sender, peering.tick_seconds if peering else TICK_SECONDS, sender)
 
 
 async def connect_to_members(system: System, config: ClusterConfig, peering: PeerTransportConfig | None = None) -> None:
@@ -170,7 +184,17 @@ async def connect_to_members(system: System, config: ClusterConfig, peering: Pee
             await system.connect(address, security, timeout=None, backoff=DIAL_BACKOFF)
 
 
+class MemberTls(Tls, frozen=True):
+    """Accepts only the certificates of members, although the same authority also signs those of users and nodes."""
+
+    def list_peer_names(self, connection: ssl.SSLObject) -> frozenset[str]:
+        from cryptography import x509
+
+        name = find_member_name(x509.load_der_x509_certificate(connection.getpeercert(binary_form=True) or b""))
+        return frozenset() if name is None else frozenset([name])
+
+
 def load_member_tls(folder: Path, member: int) -> Tls:
     """The certificates that ``keys.ensure_member_certificate`` has written."""
     name = format_system_name(member)
-    return Tls(folder / f"{name}.crt", folder / f"{name}.key", folder / "ca.crt")
+    return MemberTls(folder / f"{name}.crt", folder / f"{name}.key", folder / "ca.crt")

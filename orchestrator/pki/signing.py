@@ -12,6 +12,7 @@ from typing import TYPE_CHECKING, Any
 
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.pki.certificates import CERT_DAYS, CertKeyPair, load_key
+from orchestrator.pki.member_identity import find_member_name
 
 if TYPE_CHECKING:
     from cryptography import x509
@@ -210,4 +211,7 @@ def _sign_request(
         pass
     else:
         builder = builder.add_extension(names.value, critical=names.critical)
-    return builder.sign(key, hashes.SHA256()).public_bytes(serialization.Encoding.PEM)
+    certificate = builder.sign(key, hashes.SHA256())
+    if member_name := find_member_name(certificate):
+        raise ValueError(f"the identity {member_name} is reserved for a member of the control plane")
+    return certificate.public_bytes(serialization.Encoding.PEM)
