@@ -1,8 +1,9 @@
-"""Annotations through which the scheduler, the volume controller and provisioners coordinate."""
+"""The annotations and fields through which the scheduler, the volume controller, provisioners and nodes coordinate."""
 
 from __future__ import annotations
 
-from typing import Final
+from collections.abc import Mapping
+from typing import Any, Final
 
 BETA_CLASS: Final = "volume.beta.kubernetes.io/storage-class"
 SELECTED_NODE: Final = "volume.kubernetes.io/selected-node"
@@ -15,3 +16,27 @@ LOCAL_PROVISIONER: Final = "podium.io/local"
 """The built-in provisioner, which gives each claim a directory of the node."""
 WAIT: Final = "WaitForFirstConsumer"
 NO_PROVISIONER: Final = "kubernetes.io/no-provisioner"
+HOSTNAME_LABEL: Final = "kubernetes.io/hostname"
+
+
+def build_node_affinity(nodes: tuple[str, ...]) -> dict[str, Any]:
+    """The ``nodeAffinity`` of a PersistentVolume that only ``nodes`` can use."""
+    term = {"matchExpressions": [{"key": HOSTNAME_LABEL, "operator": "In", "values": list(nodes)}]}
+    return {"required": {"nodeSelectorTerms": [term]}}
+
+
+def list_volume_nodes(spec: Mapping[str, Any]) -> list[str]:
+    """The nodes that the ``nodeAffinity`` in the spec of a PersistentVolume lists by name."""
+    terms = ((spec.get("nodeAffinity") or {}).get("required") or {}).get("nodeSelectorTerms") or ()
+    return [
+        node
+        for term in terms
+        for expression in term.get("matchExpressions") or ()
+        if expression["key"] == HOSTNAME_LABEL and expression["operator"] == "In"
+        for node in expression["values"]
+    ]
+
+
+def is_legacy_volume(spec: Mapping[str, Any]) -> bool:
+    """Whether a volume of the built-in provisioner is from a release whose nodes created the directory on demand."""
+    return (spec.get("hostPath") or {}).get("type") == "DirectoryOrCreate"

@@ -1,9 +1,21 @@
-"""The requests that the API server sends to a node: for usage, sessions and images. No request changes a pod."""
+"""The requests that the API server sends to a node: for usage, sessions, images and volumes. None changes a pod."""
 
 from __future__ import annotations
 
 from orchestrator.client.nodes.images import ListImages, LoadImages, RemoveImage
 from orchestrator.client.nodes.sessions import OpenAttach, OpenExec, OpenLog, OpenPort
 from orchestrator.client.nodes.usage import NodeStats, PodStats
+from orchestrator.client.nodes.volumes import ManageVolumeDirectory
 
-NodeRequest = PodStats | NodeStats | OpenLog | OpenExec | OpenAttach | OpenPort | ListImages | LoadImages | RemoveImage
+NodeRequest = (
+    PodStats
+    | NodeStats
+    | OpenLog
+    | OpenExec
+    | OpenAttach
+    | OpenPort
+    | ListImages
+    | LoadImages
+    | RemoveImage
+    | ManageVolumeDirectory
+)

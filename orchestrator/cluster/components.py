@@ -25,10 +25,14 @@ from orchestrator.client.client import Client
 from orchestrator.client.informers import Informers, SpawnInformer
 from orchestrator.client.kinds import Kind
 from orchestrator.client.nodes.isolation import IsolatePod
+from orchestrator.client.nodes.joining import KUBELET_AUTHORITY_ANNOTATION
+from orchestrator.client.nodes.volumes import ManageVolumeDirectory, VolumeDirectory
 from orchestrator.client.protocol import Identity, Target
 from orchestrator.client.recorder import EventRecorder
+from orchestrator.client.view import View
 from orchestrator.cluster.config import ClusterConfig
 from orchestrator.cluster.identities import ADMIN_IDENTITY, build_component_identity, build_node_identity
+from orchestrator.cluster.membership import get_kubelet_ref
 from orchestrator.cluster.metrics import MeasureNow
 from orchestrator.cluster.network.builder import ClusterNetwork, get_advertise_address
 from orchestrator.cluster.network.dual_stack import get_machine_ipv6_pool
@@ -46,6 +50,8 @@ MEASURE_SECONDS = 15.0
 """How long a request for resource usage waits for the stats of all nodes."""
 REPORT_SECONDS = 15.0
 ISOLATE_SECONDS = 5.0
+VOLUME_SECONDS = 60.0
+"""How long the provisioner waits for a node, which may have to delete a large directory."""
 INGRESS_USER = "system:serviceaccount:kube-system:ingress-controller"
 
 ActorFactory = Callable[[], Actor]
@@ -195,7 +201,7 @@ class ComponentFactory:
         available_options: dict[str, Any] = {
             "certificate": self._certificate,
             "base_path": str(self.nodes.claims_folder),
-            "remove_directory": self.nodes.claim_remover,
+            "ask_node": self._ask_node_about_volume,
             "measure": self.usage_reader,
             "read_metrics": partial(self._read_from_aggregated_api, entry.identity),
             "sign": partial(sign_request_spec, self._authority) if self._authority else None,
@@ -208,6 +214,14 @@ class ComponentFactory:
         }
         options = {name: available_options[name] for name in entry.options}
         return lambda: entry.controller(client, self.informers, recorder, **options)
+
+    async def _ask_node_about_volume(self, node: View, request: ManageVolumeDirectory) -> VolumeDirectory:
+        """Send the provisioner's request to the kubelet of ``node``. Raises ``ActorError``."""
+        if self.nodes.runtime == "simulated" and KUBELET_AUTHORITY_ANNOTATION not in node.annotations:
+            return VolumeDirectory()
+        kubelet = get_kubelet_ref(self._system, self._config, node.name, self._home)
+        directory: VolumeDirectory = await kubelet.ask(request, VOLUME_SECONDS)
+        return directory
 
     async def _read_from_aggregated_api(self, identity: Identity, target: Target, query: Mapping[str, str]) -> Object:
         """Read ``target`` from an aggregated API server as the user ``identity``. Raises ``StatusError``."""

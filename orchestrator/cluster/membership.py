@@ -70,10 +70,10 @@ def list_node_names(config: ClusterConfig) -> list[str]:
     return [intern(f"{prefix}-{number + 1}") for number in range(config.nodes)]
 
 
-def get_kubelet_ref(system: System, config: ClusterConfig, name: str) -> Ref[KubeletRequest]:
-    """The kubelet of the node ``name``, at whichever member it runs."""
+def get_kubelet_ref(system: System, config: ClusterConfig, name: str, home: str | None = None) -> Ref[KubeletRequest]:
+    """The kubelet of the node ``name``, at whichever member it runs. A worker process names its daemon in ``home``."""
     match = NODE_NAME_PATTERN.fullmatch(name) if config.member else None
-    return system.ref(f"nodes/{name}", node=format_system_name(int(match[1])) if match else None)
+    return system.ref(f"nodes/{name}", node=format_system_name(int(match[1])) if match else home)
 
 
 class _WatchPeer(Tell, wire_name="orchestrator.composition.membership._Look"):

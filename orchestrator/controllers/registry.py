@@ -133,7 +133,7 @@ CONTROLLERS: list[ControllerEntry] = [
         "volume-provisioner",
         "volumes.provisioner:VolumeProvisioner",
         "persistent-volume-binder",
-        ("base_path", "remove_directory"),
+        ("base_path", "ask_node"),
     ),
     ControllerEntry("ephemeral-volume", "volumes.ephemeral:EphemeralVolumeController", "ephemeral-volume-controller"),
     ControllerEntry("volume-attachment", "volumes.attachment:AttachDetachController", "attachdetach-controller"),

@@ -1,4 +1,4 @@
-"""Handles the API server's requests to a node: usage, sessions and images. No request changes a pod."""
+"""Handles the API server's requests to a node: usage, sessions, images and volumes. No request changes a pod."""
 
 from __future__ import annotations
 
@@ -12,6 +12,7 @@ from orchestrator.client.node_requests import NodeRequest
 from orchestrator.client.nodes.images import ListImages, LoadImages, RemoveImage
 from orchestrator.client.nodes.sessions import OpenAttach, OpenExec, OpenLog, OpenPort
 from orchestrator.client.nodes.usage import NodeStats, NodeUsage, PodStats, PodUsage
+from orchestrator.client.nodes.volumes import ManageVolumeDirectory, VolumeDirectory
 from orchestrator.kubelet.images.manager import list_images, load_images, remove_image
 from orchestrator.kubelet.node.objects import NodeConfig
 from orchestrator.kubelet.node.usage import collect_node_usage, collect_pod_usages
@@ -59,6 +60,10 @@ class NodeRequestHandler(NamedTuple):
                 return context.later(load_images(request, runtime, context, on_loaded), "load images")
             case RemoveImage(name=name):
                 return context.later(remove_image(name, runtime), "remove image")
+            case ManageVolumeDirectory():
+                if not isinstance(self.volume_manager, LocalVolumeManager):
+                    return VolumeDirectory()
+                return context.later(self.volume_manager.manage_volume_directory(request), "volume directory")
             case _:
                 assert_never(request)
 

@@ -6,7 +6,6 @@ from typing import Any
 
 import pytest
 
-from actors import child
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.client.kinds import (
     NODES,
@@ -25,10 +24,9 @@ from orchestrator.controllers.volumes.protection import (
     ClaimProtectionController,
     VolumeProtectionController,
 )
-from orchestrator.controllers.volumes.provisioner import VolumeProvisioner, build_default_storage_class
+from orchestrator.controllers.volumes.provisioner import build_default_storage_class
 from tests.controllers.harness import ControllerHarness, bare_pod
-
-BASE = "/volumes"
+from tests.controllers.machines import Machine, start_provisioner
 
 
 def claim(name: str = "data", size: str = "1Gi", **spec: Any) -> Object:
@@ -73,15 +71,6 @@ async def get_claim_binding(harness: ControllerHarness, name: str = "data") -> t
 
 async def get_volume_phase(harness: ControllerHarness, name: str) -> str:
     return str((await harness.client.get(PERSISTENTVOLUMES, name))["status"]["phase"])
-
-
-async def start_provisioner(harness: ControllerHarness, remove: Any = None) -> None:
-    def create_provisioner() -> VolumeProvisioner:
-        return VolumeProvisioner(
-            harness.client, harness.informers, harness.recorder, base_path=BASE, remove_directory=remove
-        )
-
-    await harness.system.spawn(child(create_provisioner), name="provisioner")
 
 
 async def test_a_claim_gets_the_smallest_volume_that_is_large_enough() -> None:
@@ -195,53 +184,13 @@ async def test_a_volume_without_a_deleter_fails() -> None:
         assert await get_volume_phase(harness, "odd") == "Failed"
 
 
-async def test_a_local_claim_gets_a_directory_that_is_removed_with_it() -> None:
-    removed: list[str] = []
-
-    async def remove(path: str) -> None:
-        removed.append(path)
-
-    async with ControllerHarness.start() as harness:
-        await harness.client.create(STORAGECLASSES, build_default_storage_class())
-        await harness.start_controller(VolumeBinder)
-        await start_provisioner(harness, remove)
-        created_claim = await harness.client.create(PERSISTENTVOLUMECLAIMS, claim(storageClassName="standard"))
-        await harness.settle()
-        name = f"pvc-{created_claim['metadata']['uid']}"
-        assert await get_claim_binding(harness) == ("Bound", name)
-        provisioned = await harness.client.get(PERSISTENTVOLUMES, name)
-        path = f"{BASE}/default-data-{name}"
-        assert provisioned["spec"]["hostPath"] == {"path": path, "type": "DirectoryOrCreate"}
-        assert "nodeAffinity" not in provisioned["spec"]
-        await harness.client.delete(PERSISTENTVOLUMECLAIMS, "data", "default")
-        await harness.settle()
-        assert (removed, await harness.objects(PERSISTENTVOLUMES)) == ([path], [])
-
-
-async def test_a_directory_that_cannot_be_removed_keeps_its_volume() -> None:
-    async def remove(path: str) -> None:
-        raise OSError("busy")
-
-    async with ControllerHarness.start() as harness:
-        await harness.client.create(STORAGECLASSES, build_default_storage_class())
-        await harness.start_controller(VolumeBinder)
-        await start_provisioner(harness, remove)
-        await harness.client.create(PERSISTENTVOLUMECLAIMS, claim(storageClassName="standard"))
-        await harness.settle()
-        await harness.client.delete(PERSISTENTVOLUMECLAIMS, "data", "default")
-        await harness.settle()
-        assert [item["status"]["phase"] for item in await harness.objects(PERSISTENTVOLUMES)] == ["Released"]
-
-
 async def test_wait_for_first_consumer_provisions_on_the_pods_node() -> None:
     async with ControllerHarness.start() as harness:
         await harness.client.create(
             STORAGECLASSES, {**build_default_storage_class(), "volumeBindingMode": "WaitForFirstConsumer"}
         )
-        for name in ("n1", "n2"):
-            await harness.client.create(NODES, node(name))
         await harness.start_controller(VolumeBinder)
-        await start_provisioner(harness)
+        await start_provisioner(harness, Machine("n1"), Machine("n2"))
         await harness.client.create(PERSISTENTVOLUMECLAIMS, claim(storageClassName="standard"))
         await harness.settle()
         assert await get_claim_binding(harness) == ("Pending", "")

@@ -26,6 +26,7 @@ from orchestrator.kubelet.runtime.process.network import LoopbackNetwork
 from orchestrator.kubelet.runtime.process.runtime import ProcessRuntime
 from orchestrator.kubelet.runtime.runtime import LogOptions
 from orchestrator.kubelet.volumes.host_volume_manager import HostVolumeManager
+from orchestrator.kubelet.volumes.local import LocalVolumeDirectories
 from orchestrator.kubelet.volumes.sources import VolumeSources
 from orchestrator.kubelet.volumes.volumes import PodVolumes
 from tests.client.fake import FakeApi
@@ -45,7 +46,9 @@ async def node(tmp_path: Path) -> AsyncIterator[Node]:
         runtime = ProcessRuntime(tmp_path / "pods", ImagePrograms(), LoopbackNetwork(os.getpid()))
         sources = VolumeSources(client, LoopClock())
         config = NodeConfig("node-1")
-        volumes = PodVolumes(tmp_path / "volumes", sources)
+        volumes = PodVolumes(
+            tmp_path / "volumes", sources, local=LocalVolumeDirectories(tmp_path / "claims", ["node-1"])
+        )
         volume_manager = HostVolumeManager(config, await runtime.machine(), volumes, sources)
         prober = NetworkProber(runtime, config.address)
         shared = (EventRecorder(None), RegistrationLimiter(), HeartbeatScheduler(LoopClock()))

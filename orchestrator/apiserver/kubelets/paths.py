@@ -23,12 +23,14 @@ from orchestrator.apiserver.kubelets.container_metrics import build_cadvisor_met
 from orchestrator.apiserver.kubelets.pod_metrics import build_kubelet_metrics, build_resource_metrics
 from orchestrator.apiserver.kubelets.sessions import serve_session
 from orchestrator.apiserver.kubelets.summary import build_summary
+from orchestrator.apiserver.kubelets.volumes import serve_volume_directory
 from orchestrator.apiserver.streaming.logs import stream_log
 from orchestrator.apiserver.streaming.ports import stream_port_forward
 from orchestrator.apiserver.streaming.remote import stream_remote_command
 from orchestrator.apiserver.streaming.sink import translate_kubelet_error
 from orchestrator.client.nodes.frames import SESSION_PATH, USAGE_PATH
 from orchestrator.client.nodes.usage import NodeStats, NodeUsage
+from orchestrator.client.nodes.volumes import VOLUMES_PATH
 from orchestrator.client.protocol import ApiRequest, Identity, Options, Request, Response, Target, Verb
 
 REQUEST_SECONDS = 60.0
@@ -64,6 +66,8 @@ async def _dispatch_kubelet_path(kubelet: KubeletRequestContext, parts: list[str
             return await stream_port_forward(kubelet.actor, kubelet.request, located, PORTS)
     if "/".join(parts) == images.PATH:
         return await images.serve_images(kubelet.actor, kubelet.request, kubelet.ref)
+    if "/".join(parts) == VOLUMES_PATH:
+        return await serve_volume_directory(kubelet.request, kubelet.ref)
     if "/".join(parts) == SESSION_PATH:
         return await serve_session(kubelet.actor, kubelet.request, kubelet.ref)
     if parts[0] in READ_ONLY and kubelet.request.method not in ("GET", "HEAD"):

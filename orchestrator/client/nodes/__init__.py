@@ -5,6 +5,7 @@
 | ``sessions``, ``frames`` | logs, exec, attach and port-forward: as messages, and over a WebSocket |
 | ``usage`` | the resource usage that a kubelet measures |
 | ``images`` | the images of a node |
+| ``volumes`` | the directories of the local volumes of a node |
 | ``isolation`` | a kubelet's request to the network before it starts the containers of a pod |
 | ``joining`` | the names and formats with which a machine joins a cluster |
 """

@@ -39,11 +39,11 @@ from orchestrator.kubelet.probes.prober import Prober, SimulatedProber, SlowProb
 from orchestrator.kubelet.runtime.behaviour import Behaviours, read_rule
 from orchestrator.kubelet.runtime.cri.address import INSTALL_COMMAND, find_socket, is_installed
 from orchestrator.kubelet.runtime.docker.address import find_address
-from orchestrator.kubelet.runtime.errors import RuntimeFailure
 from orchestrator.kubelet.runtime.process.network import LoopbackNetwork, PodNetwork
 from orchestrator.kubelet.runtime.runtime import Runtime
 from orchestrator.kubelet.runtime.simulated import SimulatedRuntime, SimulatedWorld
 from orchestrator.kubelet.runtime.slow import SlowRuntime
+from orchestrator.kubelet.volumes.local import CLAIMS_DIRECTORY, LocalVolumeDirectories
 from orchestrator.kubelet.volumes.removal import RemoveDirectory, remove_directory
 from orchestrator.kubelet.volumes.simulated_volume_manager import SimulatedVolumeManager
 
@@ -239,21 +239,14 @@ class NodeFactory:
     @property
     def claims_folder(self) -> Path:
         """The directory of dynamically provisioned volumes. Simulated nodes have none."""
-        return (self._config.data_dir or Path("/var/lib/podium")).absolute() / "claims"
+        return (self._config.data_dir or Path("/var/lib/podium")).absolute() / CLAIMS_DIRECTORY
 
-    @property
-    def claim_remover(self) -> Callable[[str], Awaitable[None]] | None:
-        """A function that deletes the directory of a released volume; None for simulated nodes."""
-        return None if self.runtime == "simulated" else self._remove_claim
-
-    async def _remove_claim(self, path: str) -> None:
-        folder = Path(path)
-        if folder.parent != self.claims_folder or folder.name == "..":
-            raise OSError(f"expected a directory in {self.claims_folder}, found {path}")
-        try:
-            await self._remove_tree(folder)
-        except RuntimeFailure as failure:
-            raise OSError(failure.message) from failure
+    def _create_local_volume_directories(self) -> LocalVolumeDirectories:
+        config = self._config
+        remote_provisioner = bool(config.member or config.node_name or config.etcd_endpoints)
+        return LocalVolumeDirectories(
+            self.claims_folder, list_node_names(config), self._remove_tree, remote_provisioner=remote_provisioner
+        )
 
     @property
     def world(self) -> SimulatedWorld:
@@ -426,7 +419,10 @@ class NodeFactory:
         csi = CsiVolumes(client, config.name, root, sources, self._clock, folder / "csi.json") if plugins else None
         mounts = VolumeMounter(root, sources, csi)
         regroup = getattr(runtime, "regroup", None)
-        volumes = PodVolumes(folder / "volumes", sources, self._remove_tree, plugin_folder, images, mounts, regroup)
+        local = self._create_local_volume_directories()
+        volumes = PodVolumes(
+            folder / "volumes", sources, self._remove_tree, plugin_folder, images, mounts, regroup, local=local
+        )
         profiles = (self._config.data_dir or folder) / "seccomp"
         volume_manager = HostVolumeManager(
             config, read_machine_info(folder, ""), volumes, sources, profiles, self.isolate, plugins

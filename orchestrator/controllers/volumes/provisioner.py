@@ -1,4 +1,9 @@
-"""The built-in provisioner ``podium.io/local``: gives each claim a directory below one base path, and lets it grow.
+"""The built-in provisioner ``podium.io/local``: gives each claim a directory on one machine, and lets it grow.
+
+The node that holds a volume creates and removes its directory at the provisioner's request. A volume gets its node
+affinity only after the directory exists, and kubelets never create the directory. So a volume with an affinity but
+without a directory has lost its data, and its pods do not start. While several machines could hold a volume and no pod
+uses it, the volume has neither directory nor affinity.
 
 The volume's name is derived from the claim's uid, so that a claim never gets two volumes. The directory is removed
 before the volume, so that no directory is left without a volume.
@@ -9,29 +14,49 @@ from __future__ import annotations
 from collections.abc import Awaitable, Callable, Iterable, Mapping
 from typing import Any
 
-from orchestrator.api.volumes import LOCAL_PROVISIONER, PROVISIONED_BY, PROVISIONER, SELECTED_NODE
+from actors import ActorError, Refused
+from orchestrator.api.volumes import (
+    LOCAL_PROVISIONER,
+    PROVISIONED_BY,
+    PROVISIONER,
+    SELECTED_NODE,
+    build_node_affinity,
+    is_legacy_volume,
+    list_volume_nodes,
+)
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.quantity import compare_quantities
 from orchestrator.client.cache import Index
 from orchestrator.client.kinds import NODES, PERSISTENTVOLUMECLAIMS, PERSISTENTVOLUMES, PODS, STORAGECLASSES, Kind
-from orchestrator.client.protocol import Options, ResponseDetail
-from orchestrator.client.requests import create, delete, list_, patch
+from orchestrator.client.nodes.volumes import DirectoryAction, ManageVolumeDirectory, VolumeDirectory
+from orchestrator.client.protocol import ResponseDetail
+from orchestrator.client.requests import create, delete, patch
+from orchestrator.client.subscription import IdleFilteredKeys
 from orchestrator.client.view import View
 from orchestrator.controllers.framework.controller import Controller
 from orchestrator.controllers.framework.keys import WatchedKind, own_keys
-from orchestrator.controllers.framework.outcome import DONE, Outcome, list_failed_writes, retry
-from orchestrator.controllers.framework.pods import get_pod_info
+from orchestrator.controllers.framework.outcome import DONE, Outcome, list_failed_writes, requeue_after, retry
+from orchestrator.controllers.framework.pods import PENDING, get_pod_info
 from orchestrator.controllers.volumes.matching import (
     BY_CLAIM,
     build_claim_ref,
     get_storage_class_name,
     list_pod_claim_keys,
 )
+from orchestrator.controllers.volumes.placement import choose_holders, may_be_unused
 
 DEFAULT_CLASS = "standard"
-HOSTNAME_LABEL = "kubernetes.io/hostname"
+MAX_PREFIX_LENGTH = 200
+"""The most characters of namespace and claim in a directory's name, which may have 255 with the volume's name."""
+NODE_RETRY_SECONDS = 5.0
+"""The delay after a node did not answer or refused. It does not grow, so a node that returns is served at once."""
 
-RemoveDirectory = Callable[[str], Awaitable[None]]
+AskNode = Callable[[View, ManageVolumeDirectory], Awaitable[VolumeDirectory]]
+"""Sends a request to the kubelet of a Node. Raises ``ActorError``."""
+
+
+class PlacementError(Exception):
+    """The directory of a volume cannot be created, found or removed at present."""
 
 
 def build_default_storage_class() -> Object:
@@ -74,29 +99,39 @@ def get_requested_size(claim: View) -> str:
     return size
 
 
-def build_volume(claim: View, storage_class: View, base_path: str, node: str) -> Object:
-    """A volume reserved for the claim; only ``node`` can use it, or any node if that is ""."""
-    name = f"pvc-{claim.uid}"
+def build_volume_path(claim: View, base_path: str) -> str:
+    return f"{base_path}/{f'{claim.namespace}-{claim.name}'[:MAX_PREFIX_LENGTH]}-pvc-{claim.uid}"
+
+
+def build_volume(claim: View, storage_class: View, path: str, nodes: tuple[str, ...]) -> Object:
+    """A volume reserved for the claim. Only ``nodes`` can use it; it has no place yet if there are none."""
     spec: Object = {
         "accessModes": claim.spec.get("accessModes") or [],
         "capacity": {"storage": get_requested_size(claim)},
         "claimRef": build_claim_ref(claim),
-        "hostPath": {"path": f"{base_path}/{claim.namespace}-{claim.name}-{name}", "type": "DirectoryOrCreate"},
+        "hostPath": {"path": path, "type": "Directory"},
         "persistentVolumeReclaimPolicy": storage_class.rest.get("reclaimPolicy", "Delete"),
         "storageClassName": get_storage_class_name(claim),
         "volumeMode": "Filesystem",
     }
-    if node:
-        term = {"matchExpressions": [{"key": HOSTNAME_LABEL, "operator": "In", "values": [node]}]}
-        spec["nodeAffinity"] = {"required": {"nodeSelectorTerms": [term]}}
-    metadata = {"name": name, "annotations": {PROVISIONED_BY: LOCAL_PROVISIONER}}
+    if nodes:
+        spec["nodeAffinity"] = build_node_affinity(nodes)
+    metadata = {"name": f"pvc-{claim.uid}", "annotations": {PROVISIONED_BY: LOCAL_PROVISIONER}}
     return {"apiVersion": "v1", "kind": "PersistentVolume", "metadata": metadata, "spec": spec}
+
+
+def is_local_volume(volume: View) -> bool:
+    return volume.annotations.get(PROVISIONED_BY) == LOCAL_PROVISIONER and "hostPath" in volume.spec
+
+
+def needs_placement(volume: View) -> bool:
+    return is_local_volume(volume) and not volume.spec.get("nodeAffinity")
 
 
 def should_reclaim(volume: View) -> bool:
     """Whether the volume was provisioned here, has lost its claim, and has the reclaim policy Delete."""
     return (
-        volume.annotations.get(PROVISIONED_BY) == LOCAL_PROVISIONER
+        is_local_volume(volume)
         and volume.spec.get("persistentVolumeReclaimPolicy") == "Delete"
         and volume.status.get("phase") in ("Released", "Failed")
         and not volume.deleting
@@ -106,25 +141,37 @@ def should_reclaim(volume: View) -> bool:
 class VolumeProvisioner(Controller, kind=PERSISTENTVOLUMECLAIMS):
     """Provisions directory volumes. A queue key with a slash names a claim, and one without names a volume.
 
-    If ``remove_directory`` is None, directories are never removed.
+    ``base_path`` is the directory of the volumes on the provisioner's own machine.
     """
 
-    def __init__(
-        self, *args: Any, base_path: str, remove_directory: RemoveDirectory | None = None, **options: Any
-    ) -> None:
+    def __init__(self, *args: Any, base_path: str, ask_node: AskNode, **options: Any) -> None:
         super().__init__(*args, **options)
         self._base_path = base_path.rstrip("/")
-        self._remove_directory = remove_directory
+        self._ask_node = ask_node
 
     def watches(self) -> list[WatchedKind]:
-        return [WatchedKind(PERSISTENTVOLUMECLAIMS, _keys_for_claim), WatchedKind(PERSISTENTVOLUMES, own_keys)]
+        pod_keys = IdleFilteredKeys(lambda: not len(self.cache(PERSISTENTVOLUMES)), self._keys_for_pod)
+        return [
+            WatchedKind(PERSISTENTVOLUMECLAIMS, _keys_for_claim),
+            WatchedKind(PERSISTENTVOLUMES, own_keys),
+            WatchedKind(PODS, pod_keys, {BY_CLAIM: list_pod_claim_keys}),
+        ]
 
     def reads(self) -> Mapping[Kind, Mapping[str, Index]]:
-        return {STORAGECLASSES: {}, PODS: {BY_CLAIM: list_pod_claim_keys}}
+        return {STORAGECLASSES: {}, NODES: {}}
+
+    def _keys_for_pod(self, old: View | None, new: View | None) -> Iterable[str]:
+        """The volumes of a pod that has just been bound to a node."""
+        if new is None or not (claim_keys := list_pod_claim_keys(new)):
+            return ()
+        if not get_pod_info(new).node or (old is not None and get_pod_info(old).node):
+            return ()
+        claims = filter(None, map(self.cache(PERSISTENTVOLUMECLAIMS).get_key, claim_keys))
+        return [claim.spec.get("volumeName") or f"pvc-{claim.uid}" for claim in claims]
 
     async def reconcile(self, key: str) -> Outcome:
         if "/" not in key:
-            return await self._reclaim_volume(key)
+            return await self._reconcile_volume(key)
         claim = self.cache(PERSISTENTVOLUMECLAIMS).get_key(key)
         if claim is not None and needs_expansion(claim):
             return await self._expand_volume(claim)
@@ -136,7 +183,20 @@ class VolumeProvisioner(Controller, kind=PERSISTENTVOLUMECLAIMS):
         if error := _describe_unsupported_claim(claim):
             self.event(PERSISTENTVOLUMECLAIMS, claim, "ProvisioningFailed", error, warning=True)
             return DONE
-        volume = build_volume(claim, storage_class, self._base_path, await self._find_consumer_node(claim))
+        try:
+            return await self._provision_volume(claim, storage_class)
+        except PlacementError as failure:
+            self.event(PERSISTENTVOLUMECLAIMS, claim, "ProvisioningFailed", str(failure), warning=True)
+            return requeue_after(NODE_RETRY_SECONDS)
+
+    async def _provision_volume(self, claim: View, storage_class: View) -> Outcome:
+        key, path, nodes = claim.key, build_volume_path(claim, self._base_path), tuple[str, ...]()
+        selected_node = claim.annotations.get(SELECTED_NODE, "")
+        if node := selected_node or await self._choose_node(key, path):
+            directory = await self._request_action(node, "create", path)
+            path = directory.path or path
+            nodes = (node,) if selected_node else directory.nodes or (node,)
+        volume = build_volume(claim, storage_class, path, nodes)
         failures = list_failed_writes(await self.write(key, PERSISTENTVOLUMES, [create(PERSISTENTVOLUMES, volume)]))
         if failures and failures[0][1] != "AlreadyExists":
             text = f'failed to provision volume with StorageClass "{storage_class.name}": {failures[0][2]}'
@@ -163,28 +223,131 @@ class VolumeProvisioner(Controller, kind=PERSISTENTVOLUMECLAIMS):
         self.event(PERSISTENTVOLUMECLAIMS, claim, "VolumeResizeSuccessful", "Resize volume succeeded")
         return DONE
 
-    async def _find_consumer_node(self, claim: View) -> str:
-        """The node of the claim's first consumer; "" in a cluster of one node, where volumes need no affinity."""
-        response = await self.client.request(list_(NODES, options=Options(limit=2)))
-        if len(response.items or ()) < 2:
-            return ""
-        users = self.cache(PODS).by_index(BY_CLAIM, claim.key)
-        placed = next((get_pod_info(user).node for user in users if get_pod_info(user).node), "")
-        return claim.annotations.get(SELECTED_NODE, placed)
+    def _list_consumers(self, claim_key: str) -> list[View]:
+        """The pods that use the claim and have a node."""
+        return [pod for pod in self.cache(PODS).by_index(BY_CLAIM, claim_key) if get_pod_info(pod).node]
 
-    async def _reclaim_volume(self, name: str) -> Outcome:
+    async def _choose_node(self, claim_key: str, path: str) -> str:
+        """The node of the claim's first consumer, or else a node of the cluster's only machine, or else ""."""
+        if consumers := self._list_consumers(claim_key):
+            return get_pod_info(consumers[0]).node
+        nodes = [node.name for node in self.cache(NODES).list()]
+        if len(nodes) < 2:
+            return "".join(nodes)
+        try:
+            directory = await self._request_action(nodes[0], "inspect", path)
+        except PlacementError:
+            return ""  # The claim does not have to wait for this node: its first consumer decides.
+        return nodes[0] if set(nodes) <= set(directory.nodes) else ""
+
+    async def _request_action(
+        self, node: str, action: DirectoryAction, path: str, *, legacy: bool = False
+    ) -> VolumeDirectory:
+        """Ask a node to act on a directory. Raises ``PlacementError``."""
+        node_view = self.cache(NODES).get_key(node)
+        if node_view is None:
+            raise PlacementError(f"cannot {action} the volume's directory: node {node} is not in the cluster")
+        try:
+            return await self._ask_node(node_view, ManageVolumeDirectory(action, path, legacy))
+        except ActorError as error:
+            reason = error.message if isinstance(error, Refused) else "its kubelet does not answer"
+            raise PlacementError(f"node {node} cannot {action} the volume's directory: {reason}") from error
+
+    async def _request_from_all_machines(
+        self, action: DirectoryAction, volume: View
+    ) -> tuple[list[VolumeDirectory], list[PlacementError]]:
+        """Send the request to one node of each machine. Returns the responses and the errors."""
+        path, legacy = volume.spec["hostPath"]["path"], is_legacy_volume(volume.spec)
+        directories, errors, answered = [], [], set[str]()
+        for node in self.cache(NODES).list():
+            if node.name not in answered:
+                try:
+                    directories.append(await self._request_action(node.name, action, path, legacy=legacy))
+                    answered.update(directories[-1].nodes)
+                except PlacementError as error:
+                    errors.append(error)
+        return directories, errors
+
+    async def _reconcile_volume(self, name: str) -> Outcome:
         volume = self.cache(PERSISTENTVOLUMES).get_key(name)
-        if volume is None or not should_reclaim(volume):
+        if volume is None:
             return DONE
-        if self._remove_directory is not None:
-            try:
-                await self._remove_directory(volume.spec["hostPath"]["path"])
-            except OSError as failure:
-                self.event(PERSISTENTVOLUMES, volume, "VolumeFailedDelete", str(failure), warning=True)
-                return retry(str(failure))
+        reclaim = should_reclaim(volume)
+        try:
+            if reclaim:
+                return await self._reclaim_volume(volume)
+            return await self._place_volume(volume) if needs_placement(volume) else DONE
+        except PlacementError as failure:
+            reason = "VolumeFailedDelete" if reclaim else "VolumeFailedPlacement"
+            self.event(PERSISTENTVOLUMES, volume, reason, str(failure), warning=True)
+            if not reclaim and (claim := self.cache(PERSISTENTVOLUMECLAIMS).get_key(_get_claim_key(volume))):
+                self.event(PERSISTENTVOLUMECLAIMS, claim, reason, str(failure), warning=True)
+            return requeue_after(NODE_RETRY_SECONDS)
+
+    async def _place_volume(self, volume: View) -> Outcome:
+        """Give a volume its node affinity, as soon as a machine holds its directory."""
+        claim_key, path = _get_claim_key(volume), volume.spec["hostPath"]["path"]
+        directory = await self._find_legacy_directory(volume) if is_legacy_volume(volume.spec) else None
+        if directory is None and (node := await self._choose_node(claim_key, path)):
+            directory = await self._request_action(node, "create", path)
+        if directory is None or not directory.nodes:
+            return DONE
+        change = {"metadata": {"uid": volume.uid}, "spec": {"nodeAffinity": build_node_affinity(directory.nodes)}}
+        failures = list_failed_writes(
+            await self.write(volume.key, PERSISTENTVOLUMES, [patch(PERSISTENTVOLUMES, volume.name, "", change)])
+        )
+        if failures:
+            return retry(failures[0][2])
+        await self._delete_misplaced_pods(claim_key, directory.nodes)
+        return DONE
+
+    async def _find_legacy_directory(self, volume: View) -> VolumeDirectory | None:
+        """The directory that an earlier release created; None if no pod has used the volume yet. Raises
+        ``PlacementError`` unless the answer is certain."""
+        directories, errors = await self._request_from_all_machines("inspect", volume)
+        consumers = self._list_consumers(_get_claim_key(volume))
+        consumer_nodes = {get_pod_info(pod).node for pod in consumers}
+        holders = choose_holders(directories, consumer_nodes)
+        if len(holders) > 1:
+            names = " and ".join(holder.nodes[0] for holder in holders)
+            raise PlacementError(f"nodes {names} have different files for this volume; set its nodeAffinity to choose")
+        is_in_use = any(holder.has_files and not consumer_nodes.isdisjoint(holder.nodes) for holder in holders)
+        if errors and not is_in_use:
+            raise errors[0]
+        if holders:
+            return holders[0]
+        paths = [directory.path for directory in directories if directory.path]
+        if paths and not may_be_unused(volume.spec["hostPath"]["path"], self._base_path, consumers):
+            raise PlacementError(f"no node has the volume's directory; restore or create {paths[0]}")
+        return None
+
+    async def _delete_misplaced_pods(self, claim_key: str, nodes: tuple[str, ...]) -> None:
+        """Let controllers replace the pods that were scheduled to other machines before the volume had a place."""
+        await self.client.batch(
+            [
+                delete(PODS, pod.name, pod.namespace, uid=pod.uid, want=ResponseDetail.REVISION)
+                for pod in self._list_consumers(claim_key)
+                if pod.owner is not None and get_pod_info(pod).node not in nodes and get_pod_info(pod).phase == PENDING
+            ]
+        )
+
+    async def _reclaim_volume(self, volume: View) -> Outcome:
+        name, legacy = volume.name, is_legacy_volume(volume.spec)
+        if holders := list_volume_nodes(volume.spec):
+            node = next((holder for holder in holders if holder in self.cache(NODES)), holders[0])
+            await self._request_action(node, "remove", volume.spec["hostPath"]["path"], legacy=legacy)
+        elif legacy or volume.spec.get("nodeAffinity"):
+            _, errors = await self._request_from_all_machines("remove", volume)
+            if errors:
+                raise errors[0]
         request = delete(PERSISTENTVOLUMES, name, uid=volume.uid, want=ResponseDetail.REVISION)
         failures = list_failed_writes(await self.write(name, PERSISTENTVOLUMES, [request]))
         return retry(failures[0][2]) if failures and failures[0][1] != "NotFound" else DONE
+
+
+def _get_claim_key(volume: View) -> str:
+    reference = volume.spec.get("claimRef") or {}
+    return f"{reference.get('namespace', '')}/{reference.get('name', '')}"
 
 
 def _describe_unsupported_claim(claim: View) -> str:

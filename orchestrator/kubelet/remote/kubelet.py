@@ -12,6 +12,7 @@ from orchestrator.client.nodes.frames import SESSION_PATH, USAGE_PATH, OpenSessi
 from orchestrator.client.nodes.images import ListImages, LoadImages, NodeImageList, RemoveImage
 from orchestrator.client.nodes.sessions import OpenAttach, OpenExec, OpenLog, OpenPort, SessionOpened
 from orchestrator.client.nodes.usage import NodeStats, NodeUsage, PodStats, PodUsage
+from orchestrator.client.nodes.volumes import HTTP_METHODS, VOLUMES_PATH, ManageVolumeDirectory, VolumeDirectory
 from orchestrator.kubelet.remote.client import KubeletClient
 from orchestrator.kubelet.remote.stream import RemoteStream
 from orchestrator.kubelet.streaming.sessions import MAX_SESSIONS, SessionActor
@@ -35,6 +36,8 @@ class RemoteKubelet(Actor):
                 return self.context.later(self._list_images(), "list images")
             case RemoveImage(name=name):
                 return self.context.later(self._remove_image(name), "remove image")
+            case ManageVolumeDirectory():
+                return self.context.later(self._manage_volume_directory(message), "volume directory")
             case _:
                 assert_never(message)
 
@@ -64,3 +67,13 @@ class RemoteKubelet(Actor):
 
     async def _remove_image(self, name: str) -> None:
         await self._client.request("DELETE", IMAGES_PATH, {"name": name})
+
+    async def _manage_volume_directory(self, request: ManageVolumeDirectory) -> VolumeDirectory:
+        query = {"path": request.path, "legacy": "true" if request.legacy else "false"}
+        try:
+            body = await self._client.request(HTTP_METHODS[request.action], VOLUMES_PATH, query)
+        except Refused as refused:
+            if refused.code != "not-found":
+                raise
+            raise Refused("failed", "the node runs an earlier release of Podium and must be upgraded") from refused
+        return msgspec.json.decode(body, type=VolumeDirectory)

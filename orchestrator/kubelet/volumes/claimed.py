@@ -7,11 +7,12 @@ from pathlib import Path
 from typing import NamedTuple
 
 from actors.log import Log
-from orchestrator.api.volumes import LOCAL_PROVISIONER, PROVISIONED_BY
+from orchestrator.api.volumes import LOCAL_PROVISIONER, PROVISIONED_BY, is_legacy_volume, list_volume_nodes
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.kubelet.pods.pod import Pod
 from orchestrator.kubelet.runtime.errors import RuntimeFailure
 from orchestrator.kubelet.volumes.access import VolumeAccess
+from orchestrator.kubelet.volumes.local import LocalVolumeDirectories
 from orchestrator.kubelet.volumes.ownership import ApplyFsGroup, apply_fs_group, has_fs_group
 from orchestrator.kubelet.volumes.sources import VolumeSources
 
@@ -23,7 +24,8 @@ class VolumeLocation(NamedTuple):
 
     path: Path
     managed: bool
-    provisioned: bool
+    create: bool = False
+    """Whether a missing directory is created, which only a user's hostPath volume can ask for."""
     block: bool = False
     """Whether the volume is a block device, which containers use without a file system."""
 
@@ -34,8 +36,11 @@ class ClaimedVolumes:
     As with local volumes in Kubernetes, only the first of several pods that use a volume applies its ``fsGroup``.
     """
 
-    def __init__(self, sources: VolumeSources, regroup: ApplyFsGroup | None = None) -> None:
+    def __init__(
+        self, sources: VolumeSources, local: LocalVolumeDirectories, regroup: ApplyFsGroup | None = None
+    ) -> None:
         self._sources = sources
+        self._local = local
         self._regroup = regroup
         self._users: dict[Path, set[str]] = {}
         """The UIDs of the pods that use each directory."""
@@ -50,7 +55,7 @@ class ClaimedVolumes:
         if pod.uid in users:
             return
         group = volume_access.group if location.managed else None
-        await asyncio.to_thread(_create_directory, location)
+        await asyncio.to_thread(_ensure_path_exists, location)
         if group is not None and not users:
             read_only = bool((volume.get("persistentVolumeClaim") or {}).get("readOnly"))
             await asyncio.to_thread(
@@ -70,7 +75,10 @@ class ClaimedVolumes:
         users.add(pod.uid)
 
     async def find_path(self, pod: Pod, volume: Object) -> Path:
-        return (await self._locate_volume(pod, volume)).path
+        """The path of a volume, checked again for each container, because a runtime creates a missing mount source."""
+        location = await self._locate_volume(pod, volume)
+        await asyncio.to_thread(_ensure_path_exists, location)
+        return location.path
 
     async def _locate_volume(self, pod: Pod, volume: Object) -> VolumeLocation:
         """The directory of the PersistentVolume that the claim is bound to. It must be a path on this node."""
@@ -81,9 +89,24 @@ class ClaimedVolumes:
         if not path:
             raise RuntimeFailure("FailedMount", f'persistentvolume "{volume_name}" has no path on this node')
         annotations = persistent_volume.get("metadata", {}).get("annotations") or {}
-        provisioned = annotations.get(PROVISIONED_BY) == LOCAL_PROVISIONER
-        block = source.get("volumeMode") == "Block"
-        return VolumeLocation(Path(path), provisioned or "local" in source, provisioned, block)
+        if annotations.get(PROVISIONED_BY) == LOCAL_PROVISIONER and "hostPath" in source:
+            return VolumeLocation(await self._locate_local_volume(volume_name, source), managed=True)
+        create = "hostPath" in source and source["hostPath"].get("type") in (None, "", "DirectoryOrCreate")
+        return VolumeLocation(Path(path), "local" in source, create, source.get("volumeMode") == "Block")
+
+    async def _locate_local_volume(self, name: str, spec: Object) -> Path:
+        """The directory of a volume of the built-in provisioner. Raises ``RuntimeFailure`` if another machine holds the
+        volume, or no machine does yet."""
+        legacy = is_legacy_volume(spec)
+        path = await asyncio.to_thread(self._local.resolve_path, spec["hostPath"]["path"], legacy=legacy)
+        if not spec.get("nodeAffinity"):
+            if legacy and (await asyncio.to_thread(self._local.describe_directory, path)).has_files:
+                return path
+            spec = await self._sources.wait_for_node_affinity(name)
+        holders = list_volume_nodes(spec)
+        if holders and set(holders).isdisjoint(self._local.nodes):
+            raise RuntimeFailure("FailedMount", f'persistentvolume "{name}" is on the machine of node {holders[0]}')
+        return path
 
     def forget_pod(self, pod_uid: str) -> None:
         for path, users in list(self._users.items()):
@@ -92,16 +115,16 @@ class ClaimedVolumes:
                 del self._users[path]
 
 
-def _create_directory(location: VolumeLocation) -> None:
-    """Create a missing directory. A provisioned volume is world-writable, because a claim does not name a user."""
-    if location.managed and not location.provisioned and not location.path.exists():
-        raise RuntimeFailure("FailedMount", f'path "{location.path}" does not exist')
+def _ensure_path_exists(location: VolumeLocation) -> None:
+    """Raise ``RuntimeFailure`` for a missing path, so that a pod never gets an empty directory in place of its data."""
     try:
-        location.path.mkdir(parents=True)
-    except FileExistsError:
-        return
-    if location.provisioned:
-        location.path.chmod(0o777)
+        if location.path.exists():
+            return
+        if not location.create:
+            raise RuntimeFailure("FailedMount", f'path "{location.path}" does not exist')
+        location.path.mkdir(parents=True, exist_ok=True)
+    except OSError as error:
+        raise RuntimeFailure("FailedMount", str(error)) from error
 
 
 def _apply_fs_group_if_needed(path: Path, group: int, *, read_only: bool, on_mismatch: bool) -> None:

@@ -11,6 +11,7 @@ from pathlib import Path
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.quantity import Quantity
 from orchestrator.client.nodes.usage import VolumeUsage
+from orchestrator.client.nodes.volumes import ManageVolumeDirectory, VolumeDirectory
 from orchestrator.kubelet.container_config.confinement import read_confinement
 from orchestrator.kubelet.container_config.downward import PodPlacement
 from orchestrator.kubelet.container_config.env_file import EnvFiles, read_volume_file
@@ -198,6 +199,9 @@ class HostVolumeManager:
 
     async def local_bytes(self, pod_uid: str) -> int:
         return await asyncio.to_thread(measure_disk_usage, self._volumes.pod_folder(pod_uid))
+
+    async def manage_volume_directory(self, request: ManageVolumeDirectory) -> VolumeDirectory:
+        return await self._volumes.local.handle_request(request)
 
     async def open(self) -> None:
         if self._volumes.mounts is not None and self._volumes.mounts.csi is not None:

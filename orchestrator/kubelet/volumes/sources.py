@@ -31,6 +31,8 @@ CACHE_TTL_SECONDS = 5.0
 """Maximum age of a cached object, so that the pods whose volumes are refreshed together share one read."""
 MAX_CACHED = 1024
 """Maximum number of cached objects, and of tokens. The oldest is dropped first."""
+PLACEMENT_SECONDS, PLACEMENT_POLL_SECONDS = 5.0, 0.1
+"""How long a pod waits for the provisioner to place a volume before an Event reports it, and how often it checks."""
 RENEW_FRACTION = 0.8
 """A token is renewed after this share of its lifetime."""
 
@@ -112,6 +114,17 @@ class VolumeSources:
 
     async def get_persistent_volume(self, name: str) -> Object | None:
         return await self._get_object(PERSISTENTVOLUMES, "", name)
+
+    async def wait_for_node_affinity(self, name: str) -> Object:
+        """The spec of a PersistentVolume, once it has a node affinity. Raises ``RuntimeFailure`` after a timeout."""
+        deadline = self._clock.monotonic() + PLACEMENT_SECONDS
+        while self._clock.monotonic() < deadline:
+            self._objects.pop((PERSISTENTVOLUMES.resource, "", name), None)
+            spec: Object = (await self.get_persistent_volume(name) or {}).get("spec", {})
+            if spec.get("nodeAffinity"):
+                return spec
+            await self._clock.sleep(PLACEMENT_POLL_SECONDS)
+        raise RuntimeFailure("FailedMount", f'no node holds persistentvolume "{name}" yet; see the Events of its claim')
 
     async def get_csi_driver_spec(self, name: str) -> Object:
         """The spec of a CSIDriver, which is optional; empty if there is none."""

@@ -8,6 +8,7 @@ from typing import Protocol, runtime_checkable
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.quantity import Quantity
 from orchestrator.client.nodes.usage import VolumeUsage
+from orchestrator.client.nodes.volumes import ManageVolumeDirectory, VolumeDirectory
 from orchestrator.kubelet.devices.plugins import DevicePlugins
 from orchestrator.kubelet.pods.pod import Container, Pod, is_sidecar
 from orchestrator.kubelet.pods.state import PodState
@@ -60,6 +61,9 @@ class LocalVolumeManager(Protocol):
 
     async def local_bytes(self, pod_uid: str) -> int:
         """The bytes on disk of the volumes that are deleted with the pod."""
+
+    async def manage_volume_directory(self, request: ManageVolumeDirectory) -> VolumeDirectory:
+        """Inspect, create or remove the directory of a local volume. Raises ``Refused``."""
 
     async def open(self) -> None:
         """Begin to look for volume drivers. The kubelet calls this when it starts."""

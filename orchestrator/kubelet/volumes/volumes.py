@@ -19,6 +19,7 @@ from orchestrator.kubelet.volumes.access import VolumeAccess, read_volume_access
 from orchestrator.kubelet.volumes.atomic import write_atomically
 from orchestrator.kubelet.volumes.claimed import ClaimedVolumes
 from orchestrator.kubelet.volumes.image import ImageVolumes
+from orchestrator.kubelet.volumes.local import LocalVolumeDirectories
 from orchestrator.kubelet.volumes.memory import create_memory_volume, memory_volume_size, release_memory_volumes
 from orchestrator.kubelet.volumes.mounts import VolumeMounter
 from orchestrator.kubelet.volumes.ownership import ApplyFsGroup, apply_fs_group
@@ -57,6 +58,8 @@ class PodVolumes:
         images: ImageVolumes | None = None,
         mounts: VolumeMounter | None = None,
         regroup: ApplyFsGroup | None = None,
+        *,
+        local: LocalVolumeDirectories,
     ) -> None:
         """Manage the volumes below ``root``.
 
@@ -69,7 +72,8 @@ class PodVolumes:
         self._root = root
         self._remove = remove
         self._sources = sources
-        self._claimed = ClaimedVolumes(sources, regroup)
+        self.local = local
+        self._claimed = ClaimedVolumes(sources, local, regroup)
         self._regroup = regroup
 
     async def prepare(self, pod: Pod, spec: Object, placement: PodPlacement, logins: FindLogins | None = None) -> None:

@@ -10,10 +10,13 @@ from typing import Any
 import pytest
 
 from actors import LoopClock
+from orchestrator.api.volumes import build_node_affinity
 from orchestrator.client.kinds import PERSISTENTVOLUMECLAIMS, PERSISTENTVOLUMES, SECRETS
+from orchestrator.client.nodes.volumes import ManageVolumeDirectory
 from orchestrator.client.protocol import Identity
 from orchestrator.kubelet.container_config.downward import PodPlacement
 from orchestrator.kubelet.runtime.errors import RuntimeFailure
+from orchestrator.kubelet.volumes.local import LocalVolumeDirectories
 from orchestrator.kubelet.volumes.sources import VolumeSources
 from orchestrator.kubelet.volumes.volumes import PodVolumes
 from tests.harness import FakeApiHarness
@@ -43,6 +46,14 @@ class VolumeHarness(FakeApiHarness):
         status = (await self.volumes.find_path(self.pod, self.spec, name) / file).stat()
         return oct(status.st_mode & 0o7777), status.st_gid
 
+    async def provision(self, holder: str = "node-1") -> None:
+        """A local volume that was provisioned before the data directory moved. It has no place without ``holder``."""
+        spec: dict[str, Any] = {"hostPath": {"path": "/before/claims/data", "type": "Directory"}}
+        await self.volumes.local.handle_request(ManageVolumeDirectory("create", spec["hostPath"]["path"]))
+        await self.claim(
+            **PROVISIONED, spec=spec | ({"nodeAffinity": build_node_affinity((holder,))} if holder else {})
+        )
+
     async def claim(self, **source: Any) -> None:
         """A bound claim ``c`` with a volume of ``source``."""
         metadata = {"name": "c", "namespace": "default"}
@@ -57,7 +68,8 @@ class VolumeHarness(FakeApiHarness):
 async def node(tmp_path: Path) -> AsyncIterator[VolumeHarness]:
     async with VolumeHarness.start() as harness:
         harness.folder = tmp_path
-        harness.volumes = PodVolumes(tmp_path / "volumes", VolumeSources(harness.client, LoopClock()))
+        local = LocalVolumeDirectories(tmp_path / "claims", ["node-1"])
+        harness.volumes = PodVolumes(tmp_path / "volumes", VolumeSources(harness.client, LoopClock()), local=local)
         yield harness
 
 
@@ -91,7 +103,7 @@ async def test_a_private_secret_is_readable_for_the_group(
 
 
 async def test_a_provisioned_directory_is_for_everybody_and_gets_the_group(node: VolumeHarness, tmp_path: Path) -> None:
-    await node.claim(**PROVISIONED, spec={"hostPath": {"path": str(tmp_path / "claim")}})
+    await node.provision()
     await node.prepare(CLAIM)
     assert (await node.mode("data"))[0] == "0o777"
     await node.volumes.remove_pod_volumes("u1")
@@ -100,9 +112,9 @@ async def test_a_provisioned_directory_is_for_everybody_and_gets_the_group(node:
 
 
 async def test_files_keep_their_modes_if_the_root_has_the_group_already(node: VolumeHarness, tmp_path: Path) -> None:
-    await node.claim(**PROVISIONED, spec={"hostPath": {"path": str(tmp_path / "claim")}})
+    await node.provision()
     await node.prepare(CLAIM, fsGroup=GROUP)
-    (tmp_path / "claim" / "private").touch(0o600)
+    (tmp_path / "claims" / "data" / "private").touch(0o600)
     await node.volumes.remove_pod_volumes("u1")
     await node.prepare(CLAIM, uid="u2", fsGroup=GROUP, fsGroupChangePolicy="OnRootMismatch")
     assert (await node.mode("data", "private"))[0] == "0o600"
@@ -112,6 +124,29 @@ async def test_files_keep_their_modes_if_the_root_has_the_group_already(node: Vo
     await node.volumes.remove_pod_volumes("u3")
     await node.prepare(CLAIM, uid="u4", fsGroup=GROUP)
     assert (await node.mode("data", "private"))[0] == "0o660"
+
+
+async def test_a_missing_provisioned_directory_is_never_created_again(node: VolumeHarness, tmp_path: Path) -> None:
+    await node.provision()
+    await node.prepare(CLAIM)
+    (tmp_path / "claims" / "data").rmdir()
+    with pytest.raises(RuntimeFailure, match='claims/data" does not exist'):
+        await node.volumes.find_path(node.pod, node.spec, "data")
+    with pytest.raises(RuntimeFailure, match='claims/data" does not exist'):
+        await node.prepare(CLAIM, uid="u2")
+    assert not (tmp_path / "claims" / "data").exists()
+
+
+async def test_a_volume_of_another_machine_is_not_mounted(node: VolumeHarness) -> None:
+    await node.provision("other")
+    with pytest.raises(RuntimeFailure, match='persistentvolume "v" is on the machine of node other'):
+        await node.prepare(CLAIM)
+
+
+async def test_a_host_path_of_the_type_directory_must_exist(node: VolumeHarness, tmp_path: Path) -> None:
+    await node.claim(spec={"hostPath": {"path": str(tmp_path / "disk"), "type": "Directory"}})
+    with pytest.raises(RuntimeFailure, match='disk" does not exist'):
+        await node.prepare(CLAIM)
 
 
 async def test_a_directory_of_the_host_keeps_its_group(node: VolumeHarness, tmp_path: Path) -> None:

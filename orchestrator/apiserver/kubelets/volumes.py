@@ -1,0 +1,22 @@
+"""Serves the requests for the directories of local volumes, which the provisioner sends to a joined node."""
+
+from __future__ import annotations
+
+import msgspec
+from aiohttp import web
+
+from actors import Ref
+from orchestrator.client.nodes.volumes import HTTP_METHODS, ManageVolumeDirectory
+
+REQUEST_SECONDS = 60.0
+ACTIONS_BY_METHOD = {method: action for action, method in HTTP_METHODS.items()}
+
+
+async def serve_volume_directory(request: web.BaseRequest, kubelet: Ref[ManageVolumeDirectory]) -> web.Response:
+    """Pass the request to the kubelet. Raises ``ActorError``."""
+    action = ACTIONS_BY_METHOD.get(request.method)
+    if action is None:
+        return web.Response(status=405, text="Method Not Allowed\n", headers={"Allow": ", ".join(ACTIONS_BY_METHOD)})
+    message = ManageVolumeDirectory(action, request.query.get("path", ""), request.query.get("legacy") == "true")
+    directory = await kubelet.ask(message, REQUEST_SECONDS)
+    return web.Response(body=msgspec.json.encode(directory), content_type="application/json")

@@ -1,0 +1,38 @@
+"""The requests by which the provisioner creates, finds and deletes the directories of local volumes on a node."""
+
+from __future__ import annotations
+
+from typing import Final, Literal
+
+import msgspec
+
+from actors import Ask
+
+VOLUMES_PATH: Final = "podium/v1/volumes"
+"""The path of the kubelet's HTTPS API that accepts these requests."""
+
+DirectoryAction = Literal["inspect", "create", "remove"]
+HTTP_METHODS: Final[dict[DirectoryAction, str]] = {"inspect": "GET", "create": "PUT", "remove": "DELETE"}
+
+
+class VolumeDirectory(msgspec.Struct, frozen=True):
+    """The state of a volume's directory on one machine. A simulated node, which stores no files, reports the
+    defaults."""
+
+    nodes: tuple[str, ...] = ()
+    """The nodes of the machine. All of them can use the directory."""
+    path: str = ""
+    exists: bool = False
+    has_files: bool = False
+
+
+class ManageVolumeDirectory(Ask[VolumeDirectory], wire_name="orchestrator.client.nodes.volumes.ManageVolumeDirectory"):
+    """Inspect, create or remove the directory of a local volume, and reply with its state afterwards.
+
+    Each action can be repeated. ``path`` is the path in the PersistentVolume, and ``legacy`` says whether
+    ``api.volumes.is_legacy_volume`` is true of that PersistentVolume.
+    """
+
+    action: DirectoryAction
+    path: str
+    legacy: bool = False
