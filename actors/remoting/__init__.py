@@ -6,7 +6,7 @@ lists the guarantees. Modules in reading order:
 - Pure protocol code, without sockets or clock: ``wire`` (frame formats), ``handshake``, ``session`` (the protocol
   state of one connection), ``security`` (authentication), ``limits`` (all bounds).
 - Connections: ``network`` (sockets), ``tls_acceptor`` (limits TLS handshakes), ``connection`` (reads and writes bytes),
-  ``dialer`` (reconnects), ``remoting`` (all connections of a system).
+  ``dialer`` (reconnects), ``remoting`` (all connections of a system), ``reloading`` (replaces TLS certificates).
 - Messages: ``ref`` (the address of a remote actor), ``peer`` (sends to and receives from one node), ``outbox``
   (messages waiting for credit), ``remote_ask``, ``watches``, ``chase`` (detects ask cycles over several nodes).
 - Worker processes: ``process`` (starts one), ``worker`` (its main program), ``placement`` (runs actors there).

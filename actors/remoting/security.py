@@ -5,12 +5,14 @@ from __future__ import annotations
 import hashlib
 import hmac
 import ssl
+from contextlib import suppress
 from pathlib import Path
 from typing import Protocol
 
 import msgspec
 
 from actors.remoting.errors import ConnectionViolation
+from actors.remoting.reloading import ReloadingContext
 
 MIN_SECRET_BYTES = 16
 """A shorter secret could be guessed from a recorded handshake."""
@@ -36,7 +38,7 @@ class Secret(msgspec.Struct, frozen=True):
 class Tls(msgspec.Struct, frozen=True):
     """Authenticates both sides by certificates signed by ``authority`` that contain the node name as a DNS name.
 
-    PEM files.
+    The files are PEM. When they change, new connections use the new contents.
     """
 
     certificate: Path
@@ -52,6 +54,7 @@ class Tls(msgspec.Struct, frozen=True):
         context.minimum_version = ssl.TLSVersion.TLSv1_3
         context.check_hostname = False
         context.verify_mode = ssl.CERT_REQUIRED
+        context.verify_flags |= ssl.VERIFY_X509_PARTIAL_CHAIN  # ``authority`` may be an intermediate authority
         context.load_verify_locations(self.authority)
         context.load_cert_chain(self.certificate, self.key)
         return context
@@ -124,4 +127,24 @@ def dns_names(certificate: dict[str, object] | None) -> frozenset[str]:
 
 def tls_context(security: Security, *, server: bool) -> ssl.SSLContext | None:
     """The TLS context for ``security``; None for a shared secret."""
-    return None if isinstance(security, Secret) else security.context(server=server)
+    return None if isinstance(security, Secret) else ReloadingContext(_TlsFiles(security, server).get_context)
+
+
+class _TlsFiles:
+    """Caches the context of ``Tls`` until one of its files changes."""
+
+    def __init__(self, tls: Tls, server: bool) -> None:
+        self._tls = tls
+        self._server = server
+        self._contents = self._read_files()
+        self._context = tls.context(server=server)
+
+    def get_context(self) -> ssl.SSLContext:
+        with suppress(OSError):  # While the files are being replaced, the previous context stays in use.
+            contents = self._read_files()
+            if contents != self._contents:
+                self._context, self._contents = self._tls.context(server=self._server), contents
+        return self._context
+
+    def _read_files(self) -> list[bytes]:
+        return [Path(path).read_bytes() for path in (self._tls.certificate, self._tls.key, self._tls.authority)]

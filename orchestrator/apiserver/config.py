@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from dataclasses import dataclass
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Protocol
 
 from orchestrator.apiserver.admission.pod_security.policy import NO_SETTINGS, PodSecuritySettings
 from orchestrator.apiserver.aggregation.front_proxy import FrontProxy
@@ -41,6 +41,21 @@ ADMISSION_ORDER = (
 """The default admission plugins. ResourceQuota is last, because it counts the result of the others."""
 
 
+class ServerKeys(Protocol):
+    """The cluster's certificates as the API server needs them. The values change with renewals and rotations."""
+
+    ca_certificate: str
+    """The certificates (PEM) by which clients verify the server."""
+    client_authorities: str
+    """The authorities (PEM) whose client certificates are accepted."""
+    founding_authority: str
+    """The first authority (PEM), which identifies the cluster."""
+    expiries: dict[str, float]
+    """The Unix time at which each certificate expires, by its name."""
+    retired_issuers: set[object]
+    """The subjects of retired authorities, whose clients may still have open connections."""
+
+
 @dataclass(frozen=True, slots=True)
 class ServerConfig:
     """The settings of an API server. Changing a setting needs a new server; only the authentication and authorization
@@ -72,8 +87,8 @@ class ServerConfig:
     pod_security: PodSecuritySettings = NO_SETTINGS
     advertise_address: str = "127.0.0.1"
     advertise_port: int = 6443
-    authority: str = ""
-    """The certificate of the cluster's CA as PEM, which machines need to join."""
+    keys: ServerKeys | None = None
+    """The cluster's current authorities; None if the cluster has none."""
     joins_updates: bool = True
     """Whether the store can commit several updates of one object together. An etcd cannot."""
     several: bool = False

@@ -247,7 +247,9 @@ class ApiServer(Actor):
         rule = config.authentication.anonymous if config.authentication else None
         anonymous = config.anonymous if rule is None else rule.enabled
         paths = frozenset(condition.path for condition in rule.conditions) if rule else frozenset()
-        sessions = SessionIssuer(self._tokens.derive_secret("sessions of the web page") if self._tokens else None)
+        sessions = SessionIssuer(
+            partial(self._tokens.derive_secret, "sessions of the web page") if self._tokens else None
+        )
         return RequestAuthenticator(
             authenticator,
             authorizer,

@@ -12,6 +12,7 @@ import yaml
 from orchestrator.cli.errors import CommandError
 from orchestrator.cli.hints import format_podium_command
 from orchestrator.daemon import datadir
+from orchestrator.daemon.kubeconfig_files import record_copy
 
 NAMED_SECTIONS = ("clusters", "users", "contexts")
 
@@ -47,6 +48,7 @@ def run(options: argparse.Namespace) -> int:
     draft.touch(mode=0o600)
     draft.write_text(yaml.safe_dump(merge_kubeconfigs(user_config, podium_config), sort_keys=False))
     draft.replace(target)
+    record_copy(options.data_dir, target)
     print(f"merged into {target} · current context {podium_config['current-context']}")
     return 0
 

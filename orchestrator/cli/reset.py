@@ -13,7 +13,19 @@ from orchestrator.daemon import datadir
 
 CLUSTER_FILES = (
     *("nftables", "joined"),
-    *("store", "pki", "pods", "volumes", "claims", "nodes", "kubeconfig", "daemon.json", "daemon.log", "identity"),
+    *(
+        "store",
+        "pki",
+        "pods",
+        "volumes",
+        "claims",
+        "nodes",
+        "kubeconfig",
+        "kubeconfig-copies",
+        "daemon.json",
+        "daemon.log",
+        "identity",
+    ),
     *("service-range", "history", datadir.FOUNDERS_FILE, datadir.JOIN_FILE, last_start.FILE),
     "network",  # Deleted last: after a failed reset, this entry tells the next one that Docker can delete the rest.
 )

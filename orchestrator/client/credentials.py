@@ -31,6 +31,7 @@ def create_tls_context(access: ClusterAccess) -> ssl.SSLContext | None:
     context = ssl.create_default_context(cadata=access.authority.decode() if access.authority else None)
     # Python 3.13 sets VERIFY_X509_STRICT by default, which rejects the certificates of many clusters.
     context.verify_flags &= ~ssl.VERIFY_X509_STRICT
+    context.verify_flags |= ssl.VERIFY_X509_PARTIAL_CHAIN  # As in Go, the authority need not be a root.
     if access.insecure:
         context.check_hostname = False
         context.verify_mode = ssl.CERT_NONE

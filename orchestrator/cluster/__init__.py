@@ -7,7 +7,8 @@ In reading order:
   with ``identities``, ``mailboxes`` and ``specs`` (restart policy)
 - ``nodes/`` (kubelets and container runtimes), ``network/`` (addresses, proxy and DNS), ``addons`` (components that
   need custom kinds), ``host/`` (this machine and process)
-- ``keys`` (certificates), ``early_listener`` (the port and keys of a cluster that starts later)
+- ``keys`` (certificates), ``renewal`` (renews and distributes them),
+  ``early_listener`` (the port and keys of a cluster that starts later)
 - ``placement`` (assigns components to worker processes), ``membership`` (joins processes to one control plane)
 - ``status_report`` (for ``podium status``), ``metrics`` (for ``kubectl top``)
 - ``cleanup``, ``owner_labels`` (find and remove what a killed daemon left behind)

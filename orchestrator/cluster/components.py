@@ -6,17 +6,14 @@ worker has informers of its own. The components cannot tell the difference.
 
 from __future__ import annotations
 
-import ssl
 from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
-from datetime import UTC, datetime
 from functools import cached_property, partial
 from typing import Any
 
 from actors import Actor, ActorError, ChildSpec, Ref, System
 from orchestrator.api.usage import Usage, UsageProvider
 from orchestrator.apimachinery.encoded import EncodedObject, Object
-from orchestrator.apiserver.aggregation.front_proxy import FrontProxy
 from orchestrator.apiserver.config import ServerConfig
 from orchestrator.apiserver.flags import build_server_settings
 from orchestrator.apiserver.frontend_messages import ServerRequest
@@ -32,6 +29,7 @@ from orchestrator.client.recorder import EventRecorder
 from orchestrator.client.view import View
 from orchestrator.cluster.config import ClusterConfig
 from orchestrator.cluster.identities import ADMIN_IDENTITY, build_component_identity, build_node_identity
+from orchestrator.cluster.keys import Pki
 from orchestrator.cluster.membership import get_kubelet_ref
 from orchestrator.cluster.metrics import MeasureNow
 from orchestrator.cluster.network.builder import ClusterNetwork, get_advertise_address
@@ -42,8 +40,10 @@ from orchestrator.cluster.specs import build_component_spec
 from orchestrator.cluster.status_report import ReportNow
 from orchestrator.kubelet.node.objects import KUBELET_PORT
 from orchestrator.kubelet.pods.pod import Pod
-from orchestrator.pki.certificates import CertKeyPair, make_ca, make_serving_cert
+from orchestrator.pki.inspection import CertificateSpec
+from orchestrator.pki.keyring import CLUSTER_CA, create_entry
 from orchestrator.pki.signing import requested_kubelet_user, sign_request_spec
+from orchestrator.pki.tls import TransientCertificate
 from orchestrator.ui.routes import list_ui_routes
 
 MEASURE_SECONDS = 15.0
@@ -53,6 +53,7 @@ ISOLATE_SECONDS = 5.0
 VOLUME_SECONDS = 60.0
 """How long the provisioner waits for a node, which may have to delete a large directory."""
 INGRESS_USER = "system:serviceaccount:kube-system:ingress-controller"
+INGRESS_CERTIFICATE = CertificateSpec("ingress", "server", "kube-apiserver", hosts=("localhost", "127.0.0.1"))
 
 ActorFactory = Callable[[], Actor]
 
@@ -72,18 +73,16 @@ class ComponentFactory:
         home: str,
         client_for: Callable[[Identity], Client],
         spawn_informer: SpawnInformer,
-        certificate: str = "",
-        authority: CertKeyPair | None = None,
-        tls: ssl.SSLContext | None = None,
-        front_proxy: FrontProxy | None = None,
+        pki: Pki | None = None,
+        founding_authority: str = "",
         make_http_server: Callable[..., HttpServer] = HttpServer,
     ) -> None:
         self._system = system
         self._config = config
         self._home = home
-        self._certificate = certificate
-        self._authority = authority
-        self._tls = tls
+        self._pki = pki
+        self.founding_authority = pki.founding_authority if pki else founding_authority
+        """The cluster's first authority (PEM), which is the same on all its machines and identifies the cluster."""
         self._make_http_server = make_http_server
         self.network = ClusterNetwork(config)
         self.nodes = NodeFactory(config, system.clock, system.random_for("nodes"), self.network.nameservers)
@@ -98,10 +97,10 @@ class ComponentFactory:
             cluster_domain=config.cluster_domain,
             advertise_address=get_advertise_address(config),
             advertise_port=config.listen[1] if config.listen else 6443,
-            authority=certificate,
+            keys=pki,
             joins_updates=not config.etcd_endpoints,
             several=bool(config.member or config.etcd_endpoints),
-            front_proxy=front_proxy,
+            front_proxy=pki.front_proxy if pki else None,
             **build_server_settings(config.apiserver),
         )
         self._factories: dict[str, ActorFactory | None] = {}
@@ -199,12 +198,13 @@ class ComponentFactory:
         client = self.client_for(entry.identity)
         recorder = self.get_recorder("controllers")
         available_options: dict[str, Any] = {
-            "certificate": self._certificate,
+            "certificate": self._pki.ca_certificate if self._pki else "",
+            "key_feed": self._pki.feed if self._pki and self._pki.snapshot else None,
             "base_path": str(self.nodes.claims_folder),
             "ask_node": self._ask_node_about_volume,
             "measure": self.usage_reader,
             "read_metrics": partial(self._read_from_aggregated_api, entry.identity),
-            "sign": partial(sign_request_spec, self._authority) if self._authority else None,
+            "sign": self._sign_request if self._pki and self._pki.authority else None,
             "kubelet_of": requested_kubelet_user,
             "second_pool": get_machine_ipv6_pool(self._config),
             "pool": self._config.balancer_pool,
@@ -222,6 +222,11 @@ class ComponentFactory:
         kubelet = get_kubelet_ref(self._system, self._config, node.name, self._home)
         directory: VolumeDirectory = await kubelet.ask(request, VOLUME_SECONDS)
         return directory
+
+    def _sign_request(self, spec: Object, now: float) -> bytes | None:
+        assert self._pki is not None
+        assert self._pki.authority is not None
+        return sign_request_spec(self._pki.authority, spec, now)
 
     async def _read_from_aggregated_api(self, identity: Identity, target: Target, query: Mapping[str, str]) -> Object:
         """Read ``target`` from an aggregated API server as the user ``identity``. Raises ``StatusError``."""
@@ -242,7 +247,7 @@ class ComponentFactory:
             self.server_config,
             host=host,
             port=port,
-            tls=self._tls,
+            tls=self._pki.tls if self._pki else None,
             report=self._request_status_report,
             extra_routes=list_ui_routes(self.explain_placement),
         )
@@ -262,9 +267,14 @@ class ComponentFactory:
 
     def _issue_ingress_certificate(self) -> tuple[bytes, bytes]:
         """Certificate and key for Ingresses without a Secret, signed by the cluster's CA for localhost."""
-        now = datetime.now(UTC)
-        pair = make_serving_cert(self._authority or make_ca(now), now, ["localhost", "127.0.0.1"])
-        return pair.certificate, pair.key
+        return self._ingress_certificate.get_pair()
+
+    @cached_property
+    def _ingress_certificate(self) -> TransientCertificate:
+        if self._pki is not None and self._pki.snapshot is not None:
+            return TransientCertificate(INGRESS_CERTIFICATE, self._pki.get_serving_authority)
+        authority = create_entry(CLUSTER_CA, self._system.clock.time())
+        return TransientCertificate(INGRESS_CERTIFICATE, lambda: authority)
 
     async def _request_status_report(self) -> Object:
         reporter: Ref[ReportNow] = self._system.ref("report", self._home)

@@ -42,7 +42,7 @@ from orchestrator.client.kinds import NODES, STORAGECLASSES
 from orchestrator.client.messages import InformerRequest
 from orchestrator.client.protocol import Identity
 from orchestrator.client.recorder import EventWriter
-from orchestrator.cluster import membership
+from orchestrator.cluster import membership, renewal
 from orchestrator.cluster.addons import AddonFactory, AddonStarter
 from orchestrator.cluster.components import ComponentFactory
 from orchestrator.cluster.config import ClusterConfig, document
@@ -62,7 +62,7 @@ from orchestrator.store.log.interface import StoreLog
 from orchestrator.store.log.memory_log import MemoryLog
 from orchestrator.store.log.sqlite_log import SqliteLog
 from orchestrator.store.mvcc.retention import DEFAULT_RETENTION
-from orchestrator.store.protocol import MembershipRequest, StoreRequest
+from orchestrator.store.protocol import MemberList, MembershipRequest, StoreRequest
 from orchestrator.store.replication.group import MemberLost
 from orchestrator.store.store import Store
 
@@ -105,7 +105,7 @@ class ClusterRuntime:
         opening: Callable[[], object] = lambda: None,
     ) -> None:
         """Create the cluster without starting it. ``opening`` is called before the HTTPS port opens, once this process
-        has locked the store's log."""
+        has locked the store's log, and again whenever the kubeconfig has changed."""
         self._before_listen = opening
         self.config = config or ClusterConfig(runtime="simulated")
         self.pki = pki
@@ -142,11 +142,8 @@ class ClusterRuntime:
             home=self.system.name,
             client_for=self.client_for,
             spawn_informer=self._spawn_informer,
-            certificate=self.pki.ca_certificate if self.pki else "",
-            authority=self.pki.authority if self.pki else None,
-            tls=self.pki.tls if self.pki else None,
+            pki=self.pki,
             make_http_server=self.make_http_server,
-            front_proxy=self.pki.front_proxy if self.pki else None,
         )
         self.network, self.node_factory = self.components.network, self.components.nodes
         try:
@@ -193,6 +190,8 @@ class ClusterRuntime:
         await system.spawn(self._build_events_supervisor(), name="events")
         if self.config.listen is not None:
             await system.spawn(self._build_reporter_spec(), name="report")
+        for spec in self._build_renewer_specs():
+            await system.spawn(spec)
         await self._start_http_server(placed=False)
         await self._ensure_default_storage_class()
         await self.network.prepare()
@@ -244,7 +243,7 @@ class ClusterRuntime:
                     self.components.server_config,
                     tokens=self.pki.tokens if self.pki else None,
                     nodes=self._kubelet_ref_lookup,
-                    client_ca=self.pki.ca_certificate if self.pki else "",
+                    client_ca=(self.pki.client_authorities or self.pki.ca_certificate) if self.pki else "",
                     measure=self.components.usage_reader,
                     recorder=self.system.ref("server/recorder") if self.config.history else None,
                     plugins=self.plugins,
@@ -327,7 +326,7 @@ class ClusterRuntime:
 
         assert self.pki is not None
         assert self.pki.authority is not None, "only envtest's API server has none"
-        make_tls = partial(build_kubelet_tls_context, self.config, self.pki.authority)
+        make_tls = partial(build_kubelet_tls_context, self.pki)
         clients = {name: self.client_for(build_node_identity(name)) for name in ports.ports_by_node}
         return build_supervisor(one_for_one, *ports.build_specs(self.api, self._kubelet_ref_lookup, clients, make_tls))
 
@@ -373,7 +372,7 @@ class ClusterRuntime:
         assert self.pki is not None
         assert self.pki.authority is not None
         nodes = await self.informers.synced(NODES)
-        factory = partial(create_remote_kubelet, name, nodes, self.pki.authority)
+        factory = partial(create_remote_kubelet, name, nodes, self.pki.get_serving_authority)
         spec = build_component_spec(factory, name)
         await self.system.spawn(spec, parent=self.system.ref("nodes"))
         self._kubelet_specs.append(spec)
@@ -458,9 +457,7 @@ class ClusterRuntime:
             "node_network": str(self.network.node_network or ""),
             "node_ipv6_network": str(self.network.node_ipv6_network or ""),
             "pod_interfaces": self.network.pod_interfaces,
-            "certificate": self.pki.ca_certificate if self.pki else "",
             "url": f"https://{listen[0]}:{listen[1]}" if listen and self.pki else "",
-            "door": "door" in placed,
             "kubelets": "kubelets" in placed,
             "ports": self.components.kubelet_ports,
         }
@@ -487,8 +484,28 @@ class ClusterRuntime:
         system, config = self.system, self.config
         return lambda name: membership.get_kubelet_ref(system, config, name)
 
+    def _build_renewer_specs(self) -> list[ChildSpec]:
+        """The actor that renews the certificates, if the cluster keeps them in its data directory."""
+        if self.pki is None or self.pki.snapshot is None or self.config.data_dir is None:
+            return []
+        store = self.store
+
+        async def list_members() -> list[int]:
+            return [member.member for member in await store.ask(MemberList())]
+
+        make_renewer = partial(
+            renewal.KeyRenewer,
+            self.config,
+            self.pki,
+            client=self.client,
+            list_members=list_members if self.config.member else None,
+            on_change=self._before_listen,
+        )
+        return [build_component_spec(make_renewer, renewal.ACTOR_NAME)]
+
     def _build_reporter_spec(self) -> ChildSpec:
-        report = StatusReportBuilder(self.system, self.store, self.client, self.system.clock)
+        renewer = self.system.ref(renewal.ACTOR_NAME) if self._build_renewer_specs() else None
+        report = StatusReportBuilder(self.system, self.store, self.client, self.system.clock, renewer)
         return build_component_spec(lambda: StatusReporter(report), "report")
 
     def _build_etcd_gateway_spec(self, data_dir: Path) -> ChildSpec:

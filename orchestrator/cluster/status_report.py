@@ -15,6 +15,7 @@ from orchestrator.client.client import Client
 from orchestrator.client.kinds import NODES, PODS
 from orchestrator.client.protocol import Options
 from orchestrator.client.requests import list_
+from orchestrator.cluster.renewal import ReportKeys
 from orchestrator.store.protocol import StoreRequest, StoreStatus
 from orchestrator.version import __version__
 
@@ -42,7 +43,15 @@ class StatusReportBuilder:
     """Builds the status document: ``await report()`` returns it. The builder keeps each actor's message count for the
     next report's rates."""
 
-    def __init__(self, system: System, store: Ref[StoreRequest], client: Client, clock: Clock) -> None:
+    def __init__(
+        self,
+        system: System,
+        store: Ref[StoreRequest],
+        client: Client,
+        clock: Clock,
+        renewer: Ref[ReportKeys] | None = None,
+    ) -> None:
+        self._renewer = renewer
         self._system = system
         self._store = store
         self._client = client
@@ -72,6 +81,7 @@ class StatusReportBuilder:
             "store": msgspec.structs.asdict(store),
             "requestsPerSecond": round(requests, 1),
             "watches": store.watches,
+            "certificates": None if self._renewer is None else await self._renewer.ask(ReportKeys()),
             "tree": tree_document,
         }
 

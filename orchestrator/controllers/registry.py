@@ -36,12 +36,14 @@ class ControllerEntry(msgspec.Struct, frozen=True):
 CONTROLLERS: list[ControllerEntry] = [
     ControllerEntry("namespace", "accounts.namespace:NamespaceController", "namespace-controller"),
     ControllerEntry("serviceaccount", "accounts.serviceaccount:ServiceAccountController", "service-account-controller"),
-    ControllerEntry("root-ca", "accounts.root_ca:RootCaPublisher", "root-ca-cert-publisher", ("certificate",)),
+    ControllerEntry(
+        "root-ca", "accounts.root_ca:RootCaPublisher", "root-ca-cert-publisher", ("certificate", "key_feed")
+    ),
     ControllerEntry(
         "token-secrets",
         "accounts.token_secrets:TokenSecretController",
         "serviceaccount-token-controller",
-        ("certificate",),
+        ("certificate", "key_feed"),
     ),
     ControllerEntry(
         "customresourcedefinition",
@@ -58,7 +60,7 @@ CONTROLLERS: list[ControllerEntry] = [
         "trust-bundle",
         "accounts.trust_bundle:TrustBundlePublisher",
         "kube-apiserver-serving-clustertrustbundle-publisher",
-        ("certificate",),
+        ("certificate", "key_feed"),
     ),
     ControllerEntry("token-cleaner", "accounts.expiry:BootstrapTokenCleaner", "token-cleaner"),
     ControllerEntry(

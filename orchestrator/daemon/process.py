@@ -122,6 +122,8 @@ async def serve_cluster(
 ) -> None:
     """Run one daemon. ``wait_for_keys`` waits for the keys that a child process creates. Raises StartError."""
     from orchestrator.cluster.keys import load_or_create_pki
+    from orchestrator.daemon.kubeconfig_files import publish_kubeconfig
+    from orchestrator.pki.errors import PkiError
 
     stopped: asyncio.Future[int] = asyncio.get_running_loop().create_future()
     handle_signals(partial(record_stop_signal, stopped))
@@ -129,11 +131,14 @@ async def serve_cluster(
     assert directory is not None
     url = _server_url(config)
     wait_for_keys()
-    pki = load_or_create_pki(config, url, time.time())
+    try:
+        pki = load_or_create_pki(config, url, time.time())
+    except PkiError as error:
+        raise StartError(str(error)) from error
+    except OSError as error:
+        raise StartError(explain_start_failure(error, directory)) from error
     cluster_class = _choose_cluster_class(config)
-    cluster = cluster_class(
-        config, pki=pki, opening=lambda: _write_private_file(directory / "kubeconfig", pki.kubeconfig)
-    )
+    cluster = cluster_class(config, pki=pki, opening=lambda: publish_kubeconfig(directory, pki.kubeconfig))
     try:
         await cluster.__aenter__()
     except Exception as error:
@@ -309,13 +314,6 @@ def _build_record(config: ClusterConfig, url: str, runtime: str, note: str, seco
         round(seconds, 3),
         settings=effective_settings,
     )
-
-
-def _write_private_file(path: Path, text: str) -> None:
-    temp_path = path.with_suffix(".tmp")
-    temp_path.touch(mode=0o600)
-    temp_path.write_text(text)
-    temp_path.replace(path)
 
 
 def report_start_outcome(ready_fd: int | None, message: dict[str, Any]) -> None:

@@ -2,7 +2,9 @@
 
 from __future__ import annotations
 
+import time
 from collections.abc import Callable
+from functools import partial
 from typing import Any
 
 from actors import Actor, Ref, Supervisor, System, one_for_one
@@ -12,11 +14,12 @@ from orchestrator.client.messages import InformerRequest
 from orchestrator.client.protocol import Identity
 from orchestrator.cluster.components import ComponentFactory
 from orchestrator.cluster.config import ClusterConfig, settings
+from orchestrator.cluster.keys import load_or_create_pki
 from orchestrator.cluster.mailboxes import MailboxTransportFactory
+from orchestrator.cluster.renewal import KeyRenewer
 from orchestrator.cluster.specs import RESTARTS, build_component_spec
 from orchestrator.daemon.memory.housekeeper import MemoryHousekeeper
 from orchestrator.daemon.process import configure_logging, tune_process
-from orchestrator.pki.certificates import CertKeyPair
 
 
 async def set_up(system: System, home: str, document: dict[str, Any], daemon_info: dict[str, Any]) -> ComponentFactory:
@@ -27,14 +30,10 @@ async def set_up(system: System, home: str, document: dict[str, Any], daemon_inf
     configure_logging()
     tune_process()
     config = ClusterConfig(**{**settings(document), "kernel": daemon_info["kernel"]})
-    tls, ca, front_proxy = None, None, None
-    if daemon_info["url"] and daemon_info["door"]:
-        from orchestrator.cluster.keys import load_or_create_pki
-
-        keys = load_or_create_pki(config, daemon_info["url"], system.clock.time())
-        tls, front_proxy = keys.tls, keys.front_proxy
-    if daemon_info["certificate"] and config.data_dir is not None:
-        ca = CertKeyPair.load(config.data_dir / "pki", "ca")
+    pki = None
+    if daemon_info["url"] and config.data_dir is not None:
+        pki = load_or_create_pki(config, daemon_info["url"], time.time())
+        await system.spawn(build_component_spec(partial(KeyRenewer, config, pki), "certificates"))
     informers = await system.spawn(Supervisor(one_for_one, RESTARTS), name="informers")
 
     async def spawn_informer(make: Callable[[], Informer], name: str) -> Ref[InformerRequest]:
@@ -51,10 +50,7 @@ async def set_up(system: System, home: str, document: dict[str, Any], daemon_inf
         home=home,
         client_for=client_for,
         spawn_informer=spawn_informer,
-        certificate=daemon_info["certificate"],
-        authority=ca,
-        tls=tls,
-        front_proxy=front_proxy,
+        pki=pki,
     )
     await system.spawn(build_component_spec(MemoryHousekeeper, "housekeeper"))
     components.kubelet_ports = daemon_info["ports"]

@@ -1,9 +1,18 @@
-"""X.509 certificates.
+"""X.509 certificates, and the keys of a cluster over the years.
 
 | in reading order | |
 |---|---|
-| ``certificates`` | the cluster's CA, and its server and client certificates |
+| ``certificates`` | creates authorities, server certificates and client certificates, and writes key files |
+| ``inspection`` | reads certificates, and decides whether a certificate must be renewed |
+| ``keyring`` | the authorities and token keys that all members share, and their rotation |
+| ``key_directory`` | the directory ``pki/``: checks, repairs and renews its files |
+| ``tls`` | TLS contexts, and certificates that exist only in memory |
+| ``signing_keys`` | tells controllers about rotations |
 | ``signing`` | reads and signs certificate signing requests |
 | ``member_identity`` | recognises the certificates of store members |
+| ``recovery`` | the token by which a node proves that it holds an expired certificate |
 | ``self_issued`` | trusts server certificates whose subject equals the name of their issuer |
+| ``errors`` | the error for an unusable key |
+
+``cryptography`` is imported inside functions, because it takes 12 MB of memory that most starts do not need.
 """

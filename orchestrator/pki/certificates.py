@@ -1,4 +1,6 @@
-"""The cluster's CA and its server and client certificates. All keys are ECDSA P-256, created at the first start.
+"""The cluster's CA and its server and client certificates. Podium creates ECDSA P-256 keys, and also signs with RSA.
+
+Certificates are valid from 1970, so that neither an unset clock nor a clock that is set back invalidates them.
 
 ``cryptography`` and ``ssl`` are imported inside the functions: an embedded cluster does not need the first, and
 ``podium test`` creates its keys before it needs the second.
@@ -9,7 +11,10 @@ from __future__ import annotations
 import base64
 import datetime
 import ipaddress
+import os
 from collections.abc import Sequence
+from contextlib import suppress
+from functools import lru_cache
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, NamedTuple
 
@@ -18,13 +23,19 @@ if TYPE_CHECKING:
 
     from cryptography import x509
     from cryptography.hazmat.primitives.asymmetric.ec import EllipticCurvePrivateKey
+    from cryptography.hazmat.primitives.asymmetric.rsa import RSAPrivateKey
 
     from orchestrator.apimachinery.encoded import Object
 
-CA_DAYS = 3650
+    PrivateKey = EllipticCurvePrivateKey | RSAPrivateKey
+
 CERT_DAYS = 365
-SKEW = datetime.timedelta(hours=1)
-"""Certificates are valid from this long before their creation, to tolerate clock skew."""
+DAY_SECONDS = 86400
+UNIX_EPOCH = datetime.datetime.fromtimestamp(0, datetime.UTC)
+NO_EXPIRY = datetime.datetime(9999, 12, 31, 23, 59, 59, tzinfo=datetime.UTC)
+"""The date that stands for no expiry (RFC 5280, section 4.1.2.5)."""
+MIN_RSA_BITS = 2048
+CURVES = ("secp256r1", "secp384r1", "secp521r1")
 
 
 class CertKeyPair(NamedTuple):
@@ -34,28 +45,58 @@ class CertKeyPair(NamedTuple):
     key: bytes
 
     def save(self, folder: Path, name: str) -> None:
-        """Write ``<name>.crt``, then ``<name>.key`` atomically and readable only by its owner.
+        """Write ``<name>.crt`` and ``<name>.key``, so that after a crash ``load`` finds the old or the new pair.
 
-        The key comes last, so its existence means that the pair is complete.
+        Two files cannot be replaced at once, so ``<name>.next`` holds the new pair until both files are written.
         """
         folder.mkdir(parents=True, exist_ok=True)
-        (folder / f"{name}.crt").write_bytes(self.certificate)
+        journal = folder / f"{name}.next"
+        write_private_file(journal, self.certificate + b"\0" + self.key)
+        write_private_file(folder / f"{name}.crt", self.certificate, mode=0o644)
         write_private_file(folder / f"{name}.key", self.key)
+        journal.unlink()
 
     @classmethod
     def load(cls, folder: Path, name: str) -> CertKeyPair | None:
-        """Read the pair; None if it does not exist."""
-        certificate, key = folder / f"{name}.crt", folder / f"{name}.key"
-        return cls(certificate.read_bytes(), key.read_bytes()) if certificate.exists() and key.exists() else None
+        """Read the pair; None if it does not exist. An interrupted ``save`` is read as if it had finished."""
+        try:
+            certificate, _, key = (folder / f"{name}.next").read_bytes().partition(b"\0")
+            return cls(certificate, key)
+        except FileNotFoundError:
+            certificate_path, key_path = folder / f"{name}.crt", folder / f"{name}.key"
+        if certificate_path.exists() and key_path.exists():
+            return cls(certificate_path.read_bytes(), key_path.read_bytes())
+        return None
 
 
-def write_private_file(path: Path, data: bytes) -> None:
-    """Write a file atomically, readable only by its owner."""
+def write_private_file(path: Path, data: bytes, *, mode: int = 0o600) -> None:
+    """Write a file atomically and durably, by default readable only by its owner.
+
+    If root writes the file, it keeps the owner of the file that it replaces.
+    """
     draft = path.with_name(path.name + ".part")
-    draft.touch(mode=0o600)
-    draft.chmod(0o600)
-    draft.write_bytes(data)
-    draft.replace(path)
+    draft.unlink(missing_ok=True)
+    try:
+        with open(os.open(draft, os.O_WRONLY | os.O_CREAT | os.O_EXCL | os.O_CLOEXEC, mode), "wb") as file:
+            if os.geteuid() == 0 and path.exists():
+                owner = path.stat()
+                with suppress(OSError):  # The owner may be unknown in this user namespace.
+                    os.fchown(file.fileno(), owner.st_uid, owner.st_gid)
+            file.write(data)
+            file.flush()
+            os.fsync(file.fileno())
+        draft.replace(path)
+    finally:
+        draft.unlink(missing_ok=True)
+    sync_directory(path.parent)
+
+
+def sync_directory(path: Path) -> None:
+    descriptor = os.open(path, os.O_RDONLY | os.O_CLOEXEC)
+    try:
+        os.fsync(descriptor)
+    finally:
+        os.close(descriptor)
 
 
 def new_key() -> EllipticCurvePrivateKey:
@@ -64,7 +105,7 @@ def new_key() -> EllipticCurvePrivateKey:
     return ec.generate_private_key(ec.SECP256R1())
 
 
-def key_pem(key: EllipticCurvePrivateKey) -> bytes:
+def key_pem(key: PrivateKey) -> bytes:
     """The key in OpenSSL's traditional PEM format, whose first line names the key type. The Java client fabric8 assumes
     that keys in other formats are RSA keys."""
     from cryptography.hazmat.primitives import serialization as form
@@ -72,27 +113,78 @@ def key_pem(key: EllipticCurvePrivateKey) -> bytes:
     return key.private_bytes(form.Encoding.PEM, form.PrivateFormat.TraditionalOpenSSL, form.NoEncryption())
 
 
-def load_key(pem: bytes) -> EllipticCurvePrivateKey:
+@lru_cache(8)  # OpenSSL needs up to a second to validate an RSA key
+def load_key(pem: bytes) -> PrivateKey:
+    """Parse a private key. Raises ``ValueError`` with the reason why Podium cannot use the key."""
+    from cryptography.exceptions import UnsupportedAlgorithm
     from cryptography.hazmat.primitives.asymmetric.ec import EllipticCurvePrivateKey
+    from cryptography.hazmat.primitives.asymmetric.rsa import RSAPrivateKey
     from cryptography.hazmat.primitives.serialization import load_pem_private_key
 
-    key = load_pem_private_key(pem, None)
-    if not isinstance(key, EllipticCurvePrivateKey):
-        raise ValueError(f"expected an ECDSA key, found {type(key).__name__}")
-    return key
+    try:
+        key = load_pem_private_key(pem, None)
+    except TypeError:
+        raise ValueError("the key is encrypted") from None
+    except (ValueError, UnsupportedAlgorithm):
+        raise ValueError("the key is not a private key in PEM format") from None
+    if isinstance(key, EllipticCurvePrivateKey) and key.curve.name in CURVES:
+        return key
+    if isinstance(key, RSAPrivateKey) and key.key_size >= MIN_RSA_BITS:
+        return key
+    raise ValueError(f"the key is neither ECDSA on a NIST curve nor RSA with at least {MIN_RSA_BITS} bits")
 
 
 def make_ca(now: datetime.datetime, name: str = "podium") -> CertKeyPair:
-    """A self-signed CA."""
+    """A self-signed CA. It never expires, because an expiry would lock out clients and protect nothing."""
     from cryptography import x509
 
     key = new_key()
     subject = _build_subject_name(name, ())
-    builder = _make_certificate_builder(subject, subject, key, now, CA_DAYS)
+    builder = _make_certificate_builder(subject, subject, key, NO_EXPIRY)
     builder = builder.add_extension(x509.BasicConstraints(ca=True, path_length=None), critical=True)
     builder = builder.add_extension(_build_key_usage(signs_certificates=True), critical=True)
     identifier = x509.SubjectKeyIdentifier.from_public_key(key.public_key())
     return _sign_certificate(builder.add_extension(identifier, critical=False), key, key)
+
+
+def extend_ca(ca: CertKeyPair) -> bytes:
+    """A self-signed certificate without expiry for the name and key of ``ca``.
+
+    Whatever the authority has signed or will sign is valid under both certificates.
+    """
+    from cryptography import x509
+
+    old, key = x509.load_pem_x509_certificate(ca.certificate), load_key(ca.key)
+    builder = _make_certificate_builder(old.subject, old.subject, key, NO_EXPIRY)
+    kept = (x509.BasicConstraints, x509.KeyUsage, x509.SubjectKeyIdentifier, x509.NameConstraints)
+    for extension in old.extensions:
+        if isinstance(extension.value, kept):
+            builder = builder.add_extension(extension.value, extension.critical)
+    return _sign_certificate(builder, key, key).certificate
+
+
+def create_name_suffix() -> str:
+    """A random text that distinguishes the name of a new authority from the names of its predecessors."""
+    return os.urandom(4).hex()
+
+
+def may_sign_certificates(certificate: x509.Certificate) -> bool:
+    from cryptography import x509
+
+    extensions = {type(extension.value): extension.value for extension in certificate.extensions}
+    constraints, usage = extensions.get(x509.BasicConstraints), extensions.get(x509.KeyUsage)
+    return constraints is not None and constraints.ca and (usage is None or usage.key_cert_sign)
+
+
+def build_authority_identifier(issuer: x509.Certificate) -> x509.AuthorityKeyIdentifier:
+    """The extension that names the issuer's key. OpenSSL requires the identifier that the issuer has chosen."""
+    from cryptography import x509
+
+    try:
+        identifier = issuer.extensions.get_extension_for_class(x509.SubjectKeyIdentifier).value
+    except x509.ExtensionNotFound:
+        identifier = x509.SubjectKeyIdentifier.from_public_key(issuer.public_key())
+    return x509.AuthorityKeyIdentifier.from_issuer_subject_key_identifier(identifier)
 
 
 def make_serving_cert(
@@ -132,13 +224,20 @@ def build_server_tls_context(
     serving: CertKeyPair, ca: CertKeyPair, folder: Path, name: str = "apiserver"
 ) -> ssl.SSLContext:
     """A server-side TLS context with optional client certificates. Saves ``serving`` in ``folder`` as ``name``."""
+    serving.save(folder, name)
+    context = create_server_context(ca.certificate.decode())
+    context.load_cert_chain(folder / f"{name}.crt", folder / f"{name}.key")
+    return context
+
+
+def create_server_context(authorities: str) -> ssl.SSLContext:
+    """A server-side TLS context that accepts client certificates from ``authorities`` (PEM), but has no certificate."""
     import ssl
 
-    serving.save(folder, name)
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
     context.minimum_version = ssl.TLSVersion.TLSv1_2
-    context.load_cert_chain(folder / f"{name}.crt", folder / f"{name}.key")
-    context.load_verify_locations(cadata=ca.certificate.decode())
+    context.load_verify_locations(cadata=authorities)
+    context.verify_flags |= ssl.VERIFY_X509_PARTIAL_CHAIN  # trusts an intermediate authority, but not its issuer
     context.verify_mode = ssl.CERT_OPTIONAL
     context.num_tickets = 0  # Kubernetes clients do not resume sessions, and tickets cost a sixth of a handshake
     context.set_alpn_protocols(["http/1.1"])
@@ -180,20 +279,20 @@ def _issue_certificate(
 
     issuer = x509.load_pem_x509_certificate(ca.certificate)
     issuer_key, key = load_key(ca.key), new_key()
-    builder = _make_certificate_builder(_build_subject_name(user, groups), issuer.subject, key, now, CERT_DAYS)
+    expiry = now + datetime.timedelta(days=CERT_DAYS)
+    builder = _make_certificate_builder(_build_subject_name(user, groups), issuer.subject, key, expiry)
     builder = builder.add_extension(x509.BasicConstraints(ca=False, path_length=None), critical=True)
     builder = builder.add_extension(_build_key_usage(signs_certificates=False), critical=True)
     purposes = purpose if isinstance(purpose, tuple) else (purpose,)
     builder = builder.add_extension(x509.ExtendedKeyUsage(purposes), critical=False)
-    authority = x509.AuthorityKeyIdentifier.from_issuer_public_key(issuer_key.public_key())
-    builder = builder.add_extension(authority, critical=False)
+    builder = builder.add_extension(build_authority_identifier(issuer), critical=False)
     if extra is not None:
         builder = builder.add_extension(extra, critical=False)
     return _sign_certificate(builder, key, issuer_key)
 
 
 def _make_certificate_builder(
-    subject: x509.Name, issuer: x509.Name, key: EllipticCurvePrivateKey, now: datetime.datetime, days: int
+    subject: x509.Name, issuer: x509.Name, key: PrivateKey, expiry: datetime.datetime
 ) -> x509.CertificateBuilder:
     from cryptography import x509
 
@@ -203,14 +302,12 @@ def _make_certificate_builder(
         .issuer_name(issuer)
         .public_key(key.public_key())
         .serial_number(x509.random_serial_number())
-        .not_valid_before(now - SKEW)
-        .not_valid_after(now + datetime.timedelta(days=days))
+        .not_valid_before(UNIX_EPOCH)
+        .not_valid_after(expiry)
     )
 
 
-def _sign_certificate(
-    builder: x509.CertificateBuilder, key: EllipticCurvePrivateKey, signer: EllipticCurvePrivateKey
-) -> CertKeyPair:
+def _sign_certificate(builder: x509.CertificateBuilder, key: PrivateKey, signer: PrivateKey) -> CertKeyPair:
     from cryptography.hazmat.primitives import hashes, serialization
 
     certificate = builder.sign(signer, hashes.SHA256())

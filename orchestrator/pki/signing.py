@@ -11,7 +11,7 @@ from collections.abc import Callable, Collection
 from typing import TYPE_CHECKING, Any
 
 from orchestrator.apimachinery.encoded import Object
-from orchestrator.pki.certificates import CERT_DAYS, CertKeyPair, load_key
+from orchestrator.pki.certificates import CERT_DAYS, CertKeyPair, build_authority_identifier, load_key
 from orchestrator.pki.member_identity import find_member_name
 
 if TYPE_CHECKING:
@@ -196,7 +196,7 @@ def _sign_request(
         .not_valid_before(timestamp - datetime.timedelta(seconds=BACKDATE_SECONDS))
         .not_valid_after(min(timestamp + datetime.timedelta(seconds=lifetime), issuer.not_valid_after_utc))
         .add_extension(x509.BasicConstraints(ca=False, path_length=None), critical=True)
-        .add_extension(x509.AuthorityKeyIdentifier.from_issuer_public_key(key.public_key()), critical=False)
+        .add_extension(build_authority_identifier(issuer), critical=False)
     )
     allowed = {_KEY_USAGES[usage] for usage in usages if usage in _KEY_USAGES}
     if allowed:

@@ -44,16 +44,20 @@ def set_identity_headers(headers: CIMultiDict[str], identity: Identity) -> CIMul
     return headers
 
 
-@lru_cache(MAX_CONTEXTS)
 def tls_context(authorities: bytes, insecure: bool, proxy: FrontProxy | None) -> ssl.SSLContext:
     """The TLS context for an aggregated API server, trusting the CAs in ``authorities``. Raises ``CallFailed``."""
+    return _build_tls_context(authorities, insecure, b"" if proxy is None else proxy.certificate + proxy.key)
+
+
+@lru_cache(MAX_CONTEXTS)
+def _build_tls_context(authorities: bytes, insecure: bool, credentials: bytes) -> ssl.SSLContext:
     context = new_tls_context(b"" if insecure else authorities)
     if insecure:
         context.check_hostname = False
         context.verify_mode = ssl.CERT_NONE
-    if proxy is not None:
+    if credentials:
         with tempfile.NamedTemporaryFile(prefix="podium-") as file:  # ``ssl`` reads keys only from files
-            file.write(proxy.certificate + proxy.key)
+            file.write(credentials)
             file.flush()
             context.load_cert_chain(file.name)
     return context

@@ -17,7 +17,7 @@ AUTHORITIES = ("client-ca-file", "requestheader-client-ca-file")
 CERTIFICATE = re.compile("-----BEGIN CERTIFICATE-----.*?-----END CERTIFICATE-----\n?", re.DOTALL)
 
 
-@dataclass(frozen=True, slots=True)
+@dataclass(slots=True)
 class FrontProxy:
     """The credentials of the front proxy, as PEM. ``authority`` is the CA certificate; ``certificate`` and ``key`` are
     those of this client."""
@@ -25,6 +25,10 @@ class FrontProxy:
     authority: str
     certificate: bytes
     key: bytes = field(repr=False)
+
+    def replace_credentials(self, authority: str, certificate: bytes, key: bytes) -> None:
+        """Use renewed credentials for all later connections."""
+        self.authority, self.certificate, self.key = authority, certificate, key
 
 
 def build_auth_config_data(client_ca: str, proxy: FrontProxy | None) -> dict[str, str]:

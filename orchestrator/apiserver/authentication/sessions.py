@@ -8,6 +8,7 @@ key for service account tokens, so it survives restarts and works at each API se
 from __future__ import annotations
 
 import secrets
+from collections.abc import Callable
 from dataclasses import dataclass
 
 import msgspec
@@ -33,12 +34,19 @@ class OpenedSession:
 
 
 class SessionIssuer:
-    """Issues login links and session tokens. If ``secret`` is None, the server has no key and nobody can log in."""
+    """Issues login links and session tokens. If ``secret`` is None, the server has no key and nobody can log in.
 
-    def __init__(self, secret: bytes | None) -> None:
-        self._secret = secret
+    ``secret`` may be a function that returns the current secret.
+    """
+
+    def __init__(self, secret: bytes | Callable[[], bytes] | None) -> None:
+        self._secret_source = secret
         self._links: dict[str, tuple[Identity, float, str]] = {}
         """For each one-time login code, oldest first: its user, when it expires, and the tab that used it."""
+
+    @property
+    def _secret(self) -> bytes | None:
+        return self._secret_source() if callable(self._secret_source) else self._secret_source
 
     def issue_login_code(self, identity: Identity, now: float) -> str:
         """Issues a one-time login code for ``identity``, which ``redeem_login_code`` exchanges for a session."""

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import base64
 import hashlib
+from collections.abc import Sequence
 from dataclasses import dataclass
 from functools import cached_property
 from typing import TYPE_CHECKING, Any
@@ -41,39 +42,33 @@ class TokenClaims:
     id: str = ""
 
 
-class TokenSigner:
-    """Signs and verifies tokens. ``pem`` is a private key, ECDSA (as ``pki.certificates`` creates it) or RSA.
+class TokenKey:
+    """A key that signs tokens. ``pem`` is a private key, ECDSA (as ``pki.certificates`` creates it) or RSA.
 
     The key is parsed at its first use, because the ``cryptography`` package takes 8 MB of memory.
     """
 
-    def __init__(self, pem: bytes, issuer: str) -> None:
-        self._pem = pem
-        self._verified: dict[str, tuple[TokenClaims, float, float]] = {}
-        self.issuer = issuer
+    def __init__(self, pem: bytes) -> None:
+        self.pem = pem
 
     @cached_property
-    def _private_key(self) -> EllipticCurvePrivateKey | RSAPrivateKey:
+    def private_key(self) -> EllipticCurvePrivateKey | RSAPrivateKey:
         from cryptography.hazmat.primitives.asymmetric.ec import EllipticCurvePrivateKey
         from cryptography.hazmat.primitives.asymmetric.rsa import RSAPrivateKey
         from cryptography.hazmat.primitives.serialization import load_pem_private_key
 
-        key = load_pem_private_key(self._pem, None)
+        key = load_pem_private_key(self.pem, None)
         if not isinstance(key, EllipticCurvePrivateKey | RSAPrivateKey):
             raise ValueError(f"expected an ECDSA or RSA key, found {type(key).__name__}")
         return key
 
-    def derive_secret(self, purpose: str) -> bytes:
-        """A secret for another purpose. Each server of the cluster derives the same one."""
-        return hashlib.sha256(f"{purpose}\n".encode() + self._pem).digest()
-
     @cached_property
-    def _public_jwk(self) -> dict[str, str]:
+    def public_jwk(self) -> dict[str, str]:
         """The public key as a JSON Web Key."""
         from cryptography.hazmat.primitives.asymmetric.rsa import RSAPrivateKey
         from jwt.algorithms import ECAlgorithm, RSAAlgorithm
 
-        key = self._private_key
+        key = self.private_key
         if isinstance(key, RSAPrivateKey):
             jwk = RSAAlgorithm.to_jwk(key.public_key(), as_dict=True)
             return {"kty": "RSA", "alg": "RS256", "n": jwk["n"], "e": jwk["e"]}
@@ -82,10 +77,34 @@ class TokenSigner:
 
     @cached_property
     def key_id(self) -> str:
-        numbers = [self._public_jwk[name] for name in ("x", "y", "n", "e") if name in self._public_jwk]
+        numbers = [self.public_jwk[name] for name in ("x", "y", "n", "e") if name in self.public_jwk]
         return _encode_base64url(hashlib.sha256(".".join(numbers).encode()).digest())
 
-    def sign(self, claims: TokenClaims, issued: float, expires: float) -> str:
+
+class TokenSigner:
+    """Signs tokens with the private key ``pem``, and verifies them. During a rotation it has several keys."""
+
+    def __init__(self, pem: bytes, issuer: str) -> None:
+        self._keys = [TokenKey(pem)]
+        self._verified: dict[str, tuple[TokenClaims, float]] = {}
+        self.issuer = issuer
+
+    def replace_keys(self, pems: Sequence[bytes]) -> None:
+        """Accept the tokens of these keys only, and sign with the last key."""
+        if list(pems) != [key.pem for key in self._keys]:
+            self._keys = [TokenKey(pem) for pem in pems]
+            self._verified.clear()
+
+    @property
+    def key_id(self) -> str:
+        return self._keys[-1].key_id
+
+    def derive_secret(self, purpose: str) -> bytes:
+        """A secret for another purpose, which changes when a rotation finishes. Each server derives the same one."""
+        return hashlib.sha256(f"{purpose}\n".encode() + self._keys[0].pem).digest()
+
+    def sign(self, claims: TokenClaims, issued: float, expires: float, warn_after: float | None = None) -> str:
+        """``warn_after`` is the time at which a token with an extended lifetime should have been replaced."""
         import jwt
 
         bound: Object = {
@@ -99,6 +118,8 @@ class TokenSigner:
         ):
             if name:
                 bound[kind] = {"name": name, "uid": uid} if uid else {"name": name}
+        if warn_after is not None:
+            bound["warnafter"] = int(warn_after)
         body = {
             "aud": list(claims.audiences),
             "exp": int(expires),
@@ -109,12 +130,14 @@ class TokenSigner:
             "nbf": int(issued),
             "sub": f"system:serviceaccount:{claims.namespace}:{claims.account}",
         }
-        return jwt.encode(body, self._private_key, algorithm=self._public_jwk["alg"], headers={"kid": self.key_id})
+        key = self._keys[-1]
+        return jwt.encode(body, key.private_key, algorithm=key.public_jwk["alg"], headers={"kid": key.key_id})
 
     def verify_token(self, token: str, now: float) -> TokenClaims:
         """Verify signature, issuer and lifetime of a token and return its claims. Raises ``InvalidToken``.
 
-        The signature of a token is verified once: clients send the same one with every request.
+        The signature of a token is verified once: clients send the same one with every request. ``nbf`` is the time
+        of issue, so it can be in the future only if a clock is wrong, and it is not checked.
         """
         verified = self._verified.get(token)
         if verified is None:
@@ -122,28 +145,30 @@ class TokenSigner:
             if len(self._verified) >= MAX_VERIFIED:
                 self._verified.clear()
             self._verified[token] = verified
-        claims, begin, end = verified
-        if not begin <= now < end:
-            raise InvalidToken("service account token has expired" if now >= end else "not yet valid")
+        claims, expires = verified
+        if now >= expires:
+            raise InvalidToken("service account token has expired")
         return claims
 
-    def _verify_signature(self, token: str) -> tuple[TokenClaims, float, float]:
-        """Verify the token's signature and issuer. Returns its claims, and its ``nbf`` and ``exp`` times."""
+    def _verify_signature(self, token: str) -> tuple[TokenClaims, float]:
+        """Verify the token's signature and issuer. Returns its claims, and the time at which it expires."""
         import jwt
 
         options: Any = {"verify_aud": False, "verify_exp": False, "verify_nbf": False, "verify_iat": False}
         try:
+            key_id = jwt.get_unverified_header(token).get("kid")
+            key = next((key for key in self._keys if key.key_id == key_id), self._keys[-1])
             body = jwt.decode(
                 token,
-                self._private_key.public_key(),
-                algorithms=[self._public_jwk["alg"]],
+                key.private_key.public_key(),
+                algorithms=[key.public_jwk["alg"]],
                 issuer=self.issuer,
                 options=options,
             )
         except jwt.PyJWTError as error:
             raise InvalidToken(str(error)) from error
         bound = body.get("kubernetes.io") or {}
-        account, pod, secret, node = (bound.get(key) or {} for key in ("serviceaccount", "pod", "secret", "node"))
+        account, pod, secret, node = (bound.get(kind) or {} for kind in ("serviceaccount", "pod", "secret", "node"))
         claims = TokenClaims(
             bound.get("namespace", ""),
             account.get("name", ""),
@@ -157,10 +182,10 @@ class TokenSigner:
             tuple(body.get("aud") or ()),
             body.get("jti", ""),
         )
-        return claims, body.get("nbf", 0), body.get("exp", 0)
+        return claims, body.get("exp", 0)
 
     def jwks(self) -> Object:
-        return {"keys": [{"use": "sig", "kid": self.key_id, **self._public_jwk}]}
+        return {"keys": [{"use": "sig", "kid": key.key_id, **key.public_jwk} for key in self._keys]}
 
     def discovery_document(self) -> Object:
         return {
@@ -168,7 +193,7 @@ class TokenSigner:
             "jwks_uri": f"{self.issuer}/openid/v1/jwks",
             "response_types_supported": ["id_token"],
             "subject_types_supported": ["public"],
-            "id_token_signing_alg_values_supported": [self._public_jwk["alg"]],
+            "id_token_signing_alg_values_supported": sorted({key.public_jwk["alg"] for key in self._keys}),
         }
 
 

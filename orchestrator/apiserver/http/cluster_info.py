@@ -12,6 +12,7 @@ from aiohttp import web
 from orchestrator.apiserver.config import ServerConfig
 from orchestrator.apiserver.http.routing import Exchange
 from orchestrator.client.nodes.joining import ClusterInfo
+from orchestrator.pki.inspection import split_certificates
 from orchestrator.version import __version__
 
 
@@ -22,7 +23,11 @@ async def serve_cluster_info(exchange: Exchange) -> web.Response:
 def build_cluster_info(config: ServerConfig) -> dict[str, str]:
     host = f"[{config.advertise_address}]" if ":" in config.advertise_address else config.advertise_address
     return ClusterInfo(
-        authority=config.authority,
+        authority=config.keys.ca_certificate if config.keys else "",
+        founding_authority=config.keys.founding_authority if config.keys else "",
+        signing_authority=split_certificates(config.keys.client_authorities)[-1]
+        if config.keys and config.keys.client_authorities
+        else "",
         url=f"https://{host}:{config.advertise_port}",
         service_cidr=config.service_cidr,
         domain=config.cluster_domain,

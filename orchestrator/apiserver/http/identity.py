@@ -11,6 +11,7 @@ from actors import Clock, Ref
 from orchestrator.apimachinery import errors
 from orchestrator.apiserver.authentication.authenticator import read_certificate_identity
 from orchestrator.apiserver.authentication.credentials import read_impersonated_extra, read_websocket_token
+from orchestrator.apiserver.config import ServerKeys
 from orchestrator.apiserver.frontend_messages import Authenticate, ServerRequest
 from orchestrator.apiserver.http.audit import CURRENT
 from orchestrator.client.protocol import Identity
@@ -22,7 +23,8 @@ MAX_TOKENS = 4096
 class CallerAuthenticator:
     """Authenticates HTTP callers, and caches verified tokens for as long as the API server says."""
 
-    def __init__(self, api: Ref[ServerRequest], clock: Clock) -> None:
+    def __init__(self, api: Ref[ServerRequest], clock: Clock, keys: ServerKeys | None = None) -> None:
+        self._keys = keys
         self._api = api
         self._clock = clock
         self._token_cache: dict[str, tuple[Identity, float]] = {}
@@ -32,6 +34,8 @@ class CallerAuthenticator:
         """Returns the identity of the caller, or the impersonated one. Raises Unauthorized or Forbidden."""
         headers = request.headers
         certificate = request.transport.get_extra_info("peercert") if request.transport else None
+        if certificate and self._keys is not None and certificate["issuer"] in self._keys.retired_issuers:
+            raise errors.unauthorized()  # The connection was opened before the authority was retired.
         identity = read_certificate_identity(certificate) if certificate else None
         token = "" if identity is not None else _read_bearer_token(headers)
         impersonates = "Impersonate-User" in headers

@@ -6,6 +6,7 @@ from bisect import bisect_left
 from collections.abc import Iterable, Iterator, Mapping
 
 from actors import Node
+from orchestrator.apiserver.config import ServerKeys
 from orchestrator.apiserver.exposition import HistogramFamily, MetricFamily, Row
 
 BUCKET_SECONDS = (0.005, 0.025, 0.05, 0.1, 0.2, 0.4, 0.6, 0.8, 1.0, 1.5, 2.0, 3.0, 5.0, 10.0, 30.0, 60.0)
@@ -77,6 +78,13 @@ def collect_flow_control_metrics(levels: Mapping[str, Mapping[str, int]]) -> Ite
         rows = [((level,), values[name]) for level, values in levels.items()]
         description = f"API Priority and Fairness: {name.replace('_', ' ')}."
         yield MetricFamily(f"apiserver_flowcontrol_{name}", description, ("priority_level",), rows)
+
+
+def collect_certificate_metrics(keys: ServerKeys | None) -> Iterator[MetricFamily]:
+    if keys is not None and keys.expiries:
+        rows = [((name,), expiry) for name, expiry in keys.expiries.items()]
+        description = "The Unix time at which a certificate of this server expires."
+        yield MetricFamily("podium_certificate_expiration_timestamp_seconds", description, ("name",), rows)
 
 
 def _walk_actor_tree(nodes: Iterable[Node]) -> Iterator[Node]:

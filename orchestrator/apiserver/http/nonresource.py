@@ -17,7 +17,12 @@ from orchestrator.apiserver.http.aggregated import forward_if_aggregated
 from orchestrator.apiserver.http.deadline import REQUEST_SECONDS
 from orchestrator.apiserver.http.encoding.negotiation import JSON, MediaType
 from orchestrator.apiserver.http.encoding.responses import ResponseFormat, build_document_response
-from orchestrator.apiserver.http.metrics import RequestMetrics, collect_actor_metrics, collect_flow_control_metrics
+from orchestrator.apiserver.http.metrics import (
+    RequestMetrics,
+    collect_actor_metrics,
+    collect_certificate_metrics,
+    collect_flow_control_metrics,
+)
 from orchestrator.apiserver.http.middleware import DEFAULT_VIEW
 from orchestrator.apiserver.http.query import parse_boolean
 from orchestrator.apiserver.http.routing import Exchange, ServerState
@@ -57,6 +62,7 @@ async def serve_metrics(requests: RequestMetrics, exchange: Exchange) -> web.Res
     families = [
         *requests.collect_metrics(),
         *collect_flow_control_metrics(levels),
+        *collect_certificate_metrics(exchange.server.config.keys),
         *collect_actor_metrics(context.system.tree()),
     ]
     body = await context.blocking(encode_metrics, families)  # thousands of samples would block the event loop

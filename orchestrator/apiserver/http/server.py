@@ -148,7 +148,7 @@ class HttpServer(Actor):
         return self._port
 
     async def start(self) -> None:
-        self._authenticator = CallerAuthenticator(self._api, self.context.clock)
+        self._authenticator = CallerAuthenticator(self._api, self.context.clock, self._config.keys)
         self._definitions = CatalogReplica(self.context, self._api)
         self._streams = self._definitions.streams
         self._state = ServerState(self, self._api, self._config, self._definitions)

@@ -22,6 +22,11 @@ from orchestrator.client.protocol import Response
 DEFAULT_SECONDS = 3600
 MIN_SECONDS = 600
 MAX_SECONDS = 2**32
+PROJECTED_SECONDS = 3607
+"""The lifetime that the volume ``kube-api-access`` requests. As in kube-apiserver, such a token lasts a year."""
+EXTENDED_SECONDS = 365 * 86400
+UNSET_CLOCK_SECONDS = 1_700_000_000
+"""A Unix time before Podium's first release. A clock that shows an earlier time has not been set yet."""
 KINDS = {"Pod": ("", "pods"), "Secret": ("", "secrets"), "Node": ("", "nodes")}
 
 
@@ -67,6 +72,12 @@ class TokenIssuer:
         if reference:
             claims = await _bind_claims_to_object(self._storage, call, claims, reference)
         expires = call.now + seconds
+        if claims.pod and seconds == PROJECTED_SECONDS and set(audiences) <= set(self._audiences):
+            # The token ends with its pod in any case, and it must not expire when an unset clock is set.
+            lifetime = EXTENDED_SECONDS if call.now >= UNSET_CLOCK_SECONDS else MAX_SECONDS
+            token = self._tokens.sign(claims, call.now, call.now + lifetime, warn_after=expires)
+        else:
+            token = self._tokens.sign(claims, call.now, expires)
         metadata = self._build_owned_metadata(call, {"expirationSeconds": seconds} | spec) | {
             "name": call.name,
             "namespace": call.namespace,
@@ -78,7 +89,7 @@ class TokenIssuer:
             "apiVersion": "authentication.k8s.io/v1",
             "metadata": metadata,
             "spec": {"boundObjectRef": None} | spec | {"audiences": list(audiences), "expirationSeconds": seconds},
-            "status": {"token": self._tokens.sign(claims, call.now, expires), "expirationTimestamp": rfc3339(expires)},
+            "status": {"token": token, "expirationTimestamp": rfc3339(expires)},
         }
         return body_response(request, 201)
 

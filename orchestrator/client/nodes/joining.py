@@ -40,6 +40,10 @@ class ClusterInfo(msgspec.Struct, frozen=True, rename="camel"):
     service_cidr: str
     domain: str
     version: str
+    founding_authority: str = ""
+    """The cluster's first authority, which identifies the cluster after rotations. Earlier releases send none."""
+    signing_authority: str = ""
+    """The authority that signs the certificates of nodes now. Earlier releases send none."""
 
     def to_document(self) -> dict[str, Any]:
         fields: dict[str, Any] = msgspec.to_builtins(self)

@@ -41,5 +41,5 @@ def _create_kernel_routes(components: ComponentFactory, config: ClusterConfig) -
     if not networks or not bridge:
         return None
     ipv6_network = components.nodes.pod_ipv6_network
-    authority = components.server_config.authority
+    authority = components.founding_authority
     return KernelRoutes(str(config.data_dir), str(networks[0]), bridge, authority, str(ipv6_network or ""))

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from datetime import UTC, datetime
+from collections.abc import Callable
 
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apiserver.authorization.rbac import SUPERUSERS
@@ -10,21 +10,20 @@ from orchestrator.apiserver.kubelets.paths import API_SERVER
 from orchestrator.client.cache import Cache
 from orchestrator.kubelet.remote.client import KubeletClient
 from orchestrator.kubelet.remote.kubelet import RemoteKubelet
-from orchestrator.pki.certificates import CertKeyPair, make_client_cert
+from orchestrator.pki.inspection import CertificateSpec
+from orchestrator.pki.keyring import KeyEntry
+from orchestrator.pki.tls import TransientCertificate
 
 
-def create_remote_kubelet(name: str, nodes: Cache, authority: CertKeyPair) -> RemoteKubelet:
+def create_remote_kubelet(name: str, nodes: Cache, get_authority: Callable[[], KeyEntry]) -> RemoteKubelet:
     """Create the proxy actor for the kubelet of the node ``name``, whose Node object is in ``nodes``.
 
-    ``authority`` signs the client certificate that the API server presents for each connection.
+    ``get_authority`` returns the authority that signs the client certificate of the API server.
     """
 
     def get_node_object() -> Object | None:
         view = nodes.get_key(name)
         return None if view is None else view.object
 
-    def issue_client_certificate() -> tuple[bytes, bytes]:
-        pair = make_client_cert(authority, datetime.now(UTC), API_SERVER.user, (SUPERUSERS,))
-        return pair.certificate, pair.key
-
-    return RemoteKubelet(KubeletClient(name, get_node_object, issue_client_certificate))
+    spec = CertificateSpec("kubelet-client", "client", API_SERVER.user, (SUPERUSERS,))
+    return RemoteKubelet(KubeletClient(name, get_node_object, TransientCertificate(spec, get_authority).get_pair))

@@ -10,7 +10,7 @@ from orchestrator.client.kinds import CONFIGMAPS, NAMESPACES
 from orchestrator.client.protocol import Request, ResponseDetail
 from orchestrator.client.requests import create, patch
 from orchestrator.client.view import View
-from orchestrator.controllers.framework.controller import Controller
+from orchestrator.controllers.accounts.key_publisher import KeyPublisher
 from orchestrator.controllers.framework.keys import WatchedKind, own_keys
 from orchestrator.controllers.framework.outcome import DONE, Outcome, list_failed_writes, retry
 
@@ -36,12 +36,8 @@ def plan_configmap_write(namespace: str, existing: View | None, certificate: str
     return patch(CONFIGMAPS, CONFIGMAP_NAME, namespace, {"data": {**stale, **data}}, want=ResponseDetail.REVISION)
 
 
-class RootCaPublisher(Controller, kind=NAMESPACES):
+class RootCaPublisher(KeyPublisher, kind=NAMESPACES):
     """Publishes ``certificate`` (PEM) in every namespace."""
-
-    def __init__(self, *args: Any, certificate: str = "", **options: Any) -> None:
-        super().__init__(*args, **options)
-        self._certificate = certificate
 
     def watches(self) -> list[WatchedKind]:
         return [WatchedKind(NAMESPACES, own_keys), WatchedKind(CONFIGMAPS, self._keys_for_configmap)]
@@ -52,9 +48,11 @@ class RootCaPublisher(Controller, kind=NAMESPACES):
 
     async def reconcile(self, key: str) -> Outcome:
         namespace = self.cache(NAMESPACES).get_key(key)
-        if namespace is None or namespace.deleting or not self._certificate:
+        if namespace is None or namespace.deleting or not self.signing_keys.certificate:
             return DONE
-        request = plan_configmap_write(key, self.cache(CONFIGMAPS).get(key, CONFIGMAP_NAME), self._certificate)
+        request = plan_configmap_write(
+            key, self.cache(CONFIGMAPS).get(key, CONFIGMAP_NAME), self.signing_keys.certificate
+        )
         if request is None:
             return DONE
         failures = list_failed_writes(await self.write(key, CONFIGMAPS, [request]))

@@ -7,8 +7,8 @@ token is bound to its Secret and becomes invalid with it. A Secret whose Service
 from __future__ import annotations
 
 import base64
+import json
 from collections.abc import Iterable
-from typing import Any
 
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.errors import StatusError
@@ -16,7 +16,7 @@ from orchestrator.client.kinds import SECRETS, SERVICEACCOUNTS
 from orchestrator.client.protocol import Request, ResponseDetail
 from orchestrator.client.requests import delete, patch
 from orchestrator.client.view import View
-from orchestrator.controllers.framework.controller import Controller
+from orchestrator.controllers.accounts.key_publisher import KeyPublisher
 from orchestrator.controllers.framework.keys import WatchedKind
 from orchestrator.controllers.framework.outcome import DONE, Outcome, list_failed_writes, retry
 
@@ -51,16 +51,23 @@ def find_missing_data(secret: View, namespace: str, certificate: str) -> dict[st
     return {name: value for name, value in required.items() if value and data.get(name) != value}
 
 
+def needs_token(encoded_token: str, key_id: str) -> bool:
+    """Pure: whether a Secret's token (in base64) is missing, or was not signed by the rotated key ``key_id``."""
+    if not encoded_token or not key_id:
+        return not encoded_token
+    try:
+        header = json.loads(base64.urlsafe_b64decode(base64.b64decode(encoded_token).partition(b".")[0] + b"=="))
+        return bool(header["kid"] != key_id)
+    except (ValueError, LookupError, TypeError):
+        return False  # The user has stored something else.
+
+
 def _encode_base64(text: str) -> str:
     return base64.b64encode(text.encode()).decode()
 
 
-class TokenSecretController(Controller, kind=SECRETS):
+class TokenSecretController(KeyPublisher, kind=SECRETS):
     """Fills token Secrets. ``certificate`` is the cluster's CA certificate (PEM)."""
-
-    def __init__(self, *args: Any, certificate: str = "", **options: Any) -> None:
-        super().__init__(*args, **options)
-        self._certificate = certificate
 
     def watches(self) -> list[WatchedKind]:
         return [
@@ -86,14 +93,16 @@ class TokenSecretController(Controller, kind=SECRETS):
         uid = await self._fetch_account_uid(secret.namespace, name)
         if uid is None or secret.annotations.get(ACCOUNT_UID_ANNOTATION, uid) != uid:
             return await self._write_or_retry(key, delete(SECRETS, secret.name, secret.namespace, uid=secret.uid))
-        data = find_missing_data(secret, secret.namespace, self._certificate)
-        if not (secret.rest.get("data") or {}).get("token"):
+        data = find_missing_data(secret, secret.namespace, self.signing_keys.certificate)
+        if needs_token((secret.rest.get("data") or {}).get("token") or "", self.signing_keys.token_key_id):
             try:
                 data["token"] = _encode_base64(await self._request_token(secret, name))
             except StatusError as error:
                 if error.reason == NO_KEY:
                     return DONE
                 return retry(str(error))
+            if needs_token(data["token"], self.signing_keys.token_key_id):
+                return retry("the API server does not sign with the rotated key yet")
         if not data and ACCOUNT_UID_ANNOTATION in secret.annotations:
             return DONE
         metadata = {"resourceVersion": str(secret.revision), "annotations": {ACCOUNT_UID_ANNOTATION: uid}}

@@ -4,13 +4,12 @@ from __future__ import annotations
 
 import hashlib
 from collections.abc import Iterable, Sequence
-from typing import Any
 
 from orchestrator.client.kinds import CLUSTERTRUSTBUNDLES, NAMESPACES
 from orchestrator.client.protocol import Request, ResponseDetail
 from orchestrator.client.requests import create, delete, patch
 from orchestrator.client.view import View
-from orchestrator.controllers.framework.controller import Controller
+from orchestrator.controllers.accounts.key_publisher import KeyPublisher
 from orchestrator.controllers.framework.keys import WatchedKind
 from orchestrator.controllers.framework.outcome import DONE, Outcome, list_failed_writes, retry
 
@@ -45,18 +44,17 @@ def plan_bundle_writes(existing: Sequence[View], certificate: str) -> list[Reque
     return requests
 
 
-class TrustBundlePublisher(Controller, kind=CLUSTERTRUSTBUNDLES):
+class TrustBundlePublisher(KeyPublisher, kind=CLUSTERTRUSTBUNDLES):
     """Publishes ``certificate`` (PEM)."""
-
-    def __init__(self, *args: Any, certificate: str = "", **options: Any) -> None:
-        super().__init__(*args, **options)
-        self._certificate = certificate
 
     def watches(self) -> list[WatchedKind]:
         return [
             WatchedKind(CLUSTERTRUSTBUNDLES, self._keys_for_bundle),
             WatchedKind(NAMESPACES, self._keys_for_namespace),
         ]
+
+    def list_affected_keys(self) -> Iterable[str]:
+        return (SIGNER,)
 
     def _keys_for_bundle(self, old: View | None, new: View | None) -> Iterable[str]:
         view = new or old
@@ -66,12 +64,12 @@ class TrustBundlePublisher(Controller, kind=CLUSTERTRUSTBUNDLES):
         return (SIGNER,) if old is None and new is not None and new.name == TRIGGER_NAMESPACE else ()
 
     async def reconcile(self, key: str) -> Outcome:
-        if not self._certificate:
+        if not self.signing_keys.certificate:
             return DONE
         existing = [
             bundle for bundle in self.cache(CLUSTERTRUSTBUNDLES).list() if bundle.spec.get("signerName") == SIGNER
         ]
-        requests = plan_bundle_writes(existing, self._certificate)
+        requests = plan_bundle_writes(existing, self.signing_keys.certificate)
         failures = list_failed_writes(await self.write(key, CLUSTERTRUSTBUNDLES, requests)) if requests else []
         persistent = [message for _, reason, message in failures if reason not in ("AlreadyExists", "NotFound")]
         return retry(persistent[0]) if persistent else DONE

@@ -97,7 +97,7 @@ class JoinedNode:
             home=system.name,
             client_for=lambda identity: self._client,
             spawn_informer=spawn_informer,
-            certificate=self._membership.cluster.authority,
+            founding_authority=self._membership.cluster.founding_authority or self._membership.cluster.authority,
         )
         nodes, network = self.components.nodes, self.components.network
         nodes.update_shared_config(

@@ -9,19 +9,22 @@ from __future__ import annotations
 import ssl
 import tempfile
 from collections.abc import Callable
+from functools import lru_cache
 from typing import Any
 
 import aiohttp
 import msgspec
 
 from actors import Refused
+from actors.remoting.reloading import ReloadingContext
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.client.nodes.joining import KUBELET_AUTHORITY_ANNOTATION
 
 CONNECT_SECONDS = 5.0
 REQUEST_SECONDS = 60.0
+MAX_CONTEXTS = 256
 KeyPairFactory = Callable[[], tuple[bytes, bytes]]
-"""Returns certificate and key of the API server, as PEM."""
+"""Returns the current certificate and key of the API server, as PEM."""
 
 
 class KubeletEndpoint(msgspec.Struct, frozen=True):
@@ -93,11 +96,13 @@ class KubeletClient:
         if self._session is None or self._endpoint != endpoint:
             await self.close()
             timeout = aiohttp.ClientTimeout(total=REQUEST_SECONDS, sock_connect=CONNECT_SECONDS)
-            connector = aiohttp.TCPConnector(ssl=_make_tls_context(endpoint.authority, *self._make_pair()), limit=0)
+            tls = ReloadingContext(lambda: _make_tls_context(endpoint.authority, *self._make_pair()))
+            connector = aiohttp.TCPConnector(ssl=tls, limit=0)
             self._session, self._endpoint = aiohttp.ClientSession(connector=connector, timeout=timeout), endpoint
         return self._session, endpoint
 
 
+@lru_cache(MAX_CONTEXTS)
 def _make_tls_context(authority: str, certificate: bytes, key: bytes) -> ssl.SSLContext:
     context: Any = ssl.create_default_context(cadata=authority)
     with tempfile.NamedTemporaryFile() as pair:  # OpenSSL reads keys only from a file

@@ -61,7 +61,7 @@ from orchestrator.network.gateway_api.status import (
     check_gateway,
 )
 from orchestrator.network.ingress.backends import BackendResolver
-from orchestrator.network.ingress.certificates import context_from_secret, make_server_context
+from orchestrator.network.ingress.certificates import context_from_secret
 from orchestrator.network.ingress.forwarder import Forwarder, ForwardingChanges, round_robin
 from orchestrator.network.ingress.mirroring import MirrorTarget
 from orchestrator.network.ingress.table import parse_host_header
@@ -97,7 +97,6 @@ class GatewayRouter(Actor):
         self._kinds = dict(kinds)
         self._addresses = (address, ipv6) if ipv6 else (address,)
         self._default_pair = default_pair
-        self._pair: tuple[bytes, bytes] | None = None
         self._servers: dict[str, GatewayServers] = {}
         """The servers of each Gateway, by the Gateway's key."""
         self._tables: dict[tuple[str, int], RouteTable] = {}
@@ -111,7 +110,7 @@ class GatewayRouter(Actor):
         subscribe, ref = self._informers.subscribe, self.context.ref
         self._forwarder = Forwarder()
         self._backends = await BackendResolver.from_informers(self._informers)
-        self._pair = await self.context.blocking(self._default_pair)
+        await self.context.blocking(self._default_pair)  # The first call is slow.
         await subscribe(SERVICES, ref, _keys_on_service_change, "services")
         self._secrets = await subscribe(SECRETS, ref, _keys_on_tls_secret_change, "secrets")
         self._namespaces = await subscribe(NAMESPACES, ref, _keys_on_label_change, "namespaces")
@@ -246,7 +245,7 @@ class GatewayRouter(Actor):
         servers = self._servers.get(view.key)
         if servers is None:
             handle, choose = partial(self._handle_request, view.key), partial(self._choose_stream_endpoints, view.key)
-            servers = GatewayServers(self._addresses, handle, choose, self._default_tls_context)
+            servers = GatewayServers(self._addresses, handle, choose, self._default_pair)
             self._servers[view.key] = servers
         for port in [port for key, port in self._tables if key == view.key and port not in tables]:
             del self._tables[view.key, port]
@@ -294,10 +293,6 @@ class GatewayRouter(Actor):
             self.context.log.warning("a status was not written", object=f"{resource}/{view.key}", reason=str(error))
 
     # Certificates
-
-    def _default_tls_context(self) -> ssl.SSLContext:
-        assert self._pair is not None
-        return make_server_context(*self._pair)
 
     def _listener_tls_context(self, listener: GatewayListener) -> ssl.SSLContext:
         """The TLS context for the listener's first certificate. The listener must be valid."""

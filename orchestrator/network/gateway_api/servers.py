@@ -19,7 +19,7 @@ from orchestrator.http.proxying import RequestHandler as HandleAtPort
 from orchestrator.http.server import DualProtocolServer
 from orchestrator.network.gateway_api.cluster_info import GROUP
 from orchestrator.network.gateway_api.streams import EndpointChooser, StreamProxyServer
-from orchestrator.network.ingress.certificates import CertificateSelector
+from orchestrator.network.ingress.certificates import CertificateSelector, make_server_context
 from orchestrator.network.ingress.listener import open_site
 from orchestrator.network.proxy.service_ports import SERVICE_LABEL, Endpoint
 
@@ -58,12 +58,16 @@ class PortServer:
         config: PortConfig,
         handle: HandleAtPort,
         choose: EndpointChooser,
-        default_context: Callable[[], ssl.SSLContext],
+        default_pair: Callable[[], tuple[bytes, bytes]],
     ) -> None:
         self.fixed_settings = config.fixed_settings
         self.local_ports: tuple[int, ...] = ()
         """The local port on which the server listens, for each address."""
-        self._certificates = CertificateSelector(default_context()) if config.certificates is not None else None
+        self._certificates = (
+            CertificateSelector(make_server_context(*default_pair()), default_pair)
+            if config.certificates is not None
+            else None
+        )
         tls = self._certificates.default_context if self._certificates is not None else None
         self._streams = None if config.http else StreamProxyServer(choose, passthrough=config.tls_passthrough, tls=tls)
         self._server = DualProtocolServer(handle)
@@ -81,7 +85,7 @@ class PortServer:
         """Serve these TLS certificates from now on."""
         assert self._certificates is not None, "this port does not end TLS"
         self._certificates.hosts = hosts
-        self._server.drain_stale_tls_connections({self._certificates.default_context, *hosts.values()})
+        self._server.drain_stale_tls_connections(self._certificates.list_current_contexts())
 
     async def close(self) -> None:
         if self._streams is not None:
@@ -98,13 +102,13 @@ class GatewayServers:
         addresses: Sequence[str],
         handle: PortRequestHandler,
         choose: PortEndpointChooser,
-        default_context: Callable[[], ssl.SSLContext],
+        default_pair: Callable[[], tuple[bytes, bytes]],
     ) -> None:
         self._addresses = addresses
         self._handle = handle
         self._choose = choose
-        self._default_context = default_context
-        """Makes the TLS context of a port. Its certificate is for clients that name no known host."""
+        self._default_pair = default_pair
+        """Returns the current certificate and key for clients that name no known host."""
         self._servers: dict[int, PortServer] = {}
 
     @property
@@ -121,7 +125,7 @@ class GatewayServers:
         for number, config in wanted.items():
             if number not in self._servers:
                 port = PortServer(
-                    config, partial(self._handle, number), partial(self._choose, number), self._default_context
+                    config, partial(self._handle, number), partial(self._choose, number), self._default_pair
                 )
                 await port.open(self._addresses)
                 self._servers[number] = port

@@ -6,7 +6,7 @@ import base64
 import binascii
 import ssl
 import tempfile
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
 
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.http.server import ALPN_PROTOCOLS
@@ -50,7 +50,13 @@ def get_sni_host(connection: ssl.SSLObject | None) -> str | None:
 class CertificateSelector:
     """Chooses the certificate when a client connects. Open connections keep theirs when it changes."""
 
-    def __init__(self, default: ssl.SSLContext) -> None:
+    def __init__(
+        self, default: ssl.SSLContext, get_default_pair: Callable[[], tuple[bytes, bytes]] | None = None
+    ) -> None:
+        """``get_default_pair`` returns the certificate and key of ``default``, and later their replacements."""
+        self._get_default_pair = get_default_pair
+        self._default_pair = get_default_pair() if get_default_pair else None
+        self._renewed_context: ssl.SSLContext | None = None
         self.hosts: Mapping[str, ssl.SSLContext] = {}
         """The TLS context for each host name or wildcard such as ``*.example.com``. ``*.`` matches all other hosts."""
         self.default_context = default
@@ -64,6 +70,15 @@ class CertificateSelector:
         while host_context is None and rest:
             rest = rest.partition(".")[2]
             host_context = self.hosts.get(f"*.{rest}")
-        host_context = host_context or self.hosts.get("*.")
+        host_context = host_context or self.hosts.get("*.") or self._get_renewed_context()
         if host_context is not None:
             connection.context = host_context
+
+    def list_current_contexts(self) -> set[ssl.SSLContext]:
+        return {self._renewed_context or self.default_context, *self.hosts.values()}
+
+    def _get_renewed_context(self) -> ssl.SSLContext | None:
+        """The context for the default certificate; None if the certificate has never been renewed."""
+        if self._get_default_pair is not None and (pair := self._get_default_pair()) != self._default_pair:
+            self._default_pair, self._renewed_context = pair, make_server_context(*pair)
+        return self._renewed_context

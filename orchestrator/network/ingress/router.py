@@ -41,8 +41,8 @@ KeyPairFactory = Callable[[], tuple[bytes, bytes]]
 class IngressRouter(Actor):
     """The actor that routes the traffic of all Ingresses of its class.
 
-    It listens on ``addresses``; the status names the first of each IP family. ``default_pair`` creates the certificate
-    and key for hosts without a Secret.
+    It listens on ``addresses``; the status names the first of each IP family. ``default_pair`` returns the current
+    certificate and key for hosts without a Secret.
     """
 
     def __init__(
@@ -118,9 +118,7 @@ class IngressRouter(Actor):
         assert self._certificates is not None
         assert self._listener is not None
         self._certificates.hosts = dict(self._load_host_certificates(ingresses))
-        self._listener.drain_stale_tls_connections(
-            {self._certificates.default_context, *self._certificates.hosts.values()}
-        )
+        self._listener.drain_stale_tls_connections(self._certificates.list_current_contexts())
         for view in ingresses:
             await self._write_status(view)
 
@@ -136,7 +134,7 @@ class IngressRouter(Actor):
     async def _start_listener(self) -> None:
         self._forwarder = Forwarder()
         pair = await self.context.blocking(self._default_pair)
-        self._certificates = CertificateSelector(make_server_context(*pair))
+        self._certificates = CertificateSelector(make_server_context(*pair), self._default_pair)
         self._listener = IngressListener(self._handle_request, self._addresses, self._certificates.default_context)
         await self._listener.open()
         self.context.log.info("serving Ingresses", http=self._listener.http, https=self._listener.https)
