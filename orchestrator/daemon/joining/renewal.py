@@ -58,4 +58,4 @@ def renewal_time(certificate: bytes) -> float:
 
     parsed = x509.load_pem_x509_certificate(certificate)
     not_before, not_after = parsed.not_valid_before_utc.timestamp(), parsed.not_valid_after_utc.timestamp()
-    return not_before + (not_after - not_before) * RENEWAL_FRACTION
+    return not_after - min(not_after - not_before, 365 * 86400) * (1 - RENEWAL_FRACTION)
