@@ -4,7 +4,7 @@ In reading order:
 
 - ``config``, ``kubelet_settings`` (the settings), ``errors``
 - ``runtime`` (the composition root: the whole supervision tree), ``components`` (creates the components of one process)
-  with ``identities``, ``mailboxes`` and ``specs`` (restart policy)
+  with ``identities``, ``mailboxes``, ``disk_policy`` and ``specs`` (restart policy)
 - ``nodes/`` (kubelets and container runtimes), ``network/`` (addresses, proxy and DNS), ``addons`` (components that
   need custom kinds), ``host/`` (this machine and process)
 - ``keys`` (certificates), ``renewal`` (renews and distributes them),

@@ -46,6 +46,7 @@ from orchestrator.cluster import membership, renewal
 from orchestrator.cluster.addons import AddonFactory, AddonStarter
 from orchestrator.cluster.components import ComponentFactory
 from orchestrator.cluster.config import ClusterConfig, document
+from orchestrator.cluster.disk_policy import build_disk_policy
 from orchestrator.cluster.identities import ADMIN_IDENTITY, build_node_identity
 from orchestrator.cluster.keys import Pki
 from orchestrator.cluster.mailboxes import MailboxTransportFactory
@@ -278,7 +279,8 @@ class ClusterRuntime:
             membership.format_store_name(self.config),
             membership.build_raft_group(self.system, self.config, self._peering),
         )
-        return Store(self._open_store_log(), self.retention, name, member_group)
+        disk = build_disk_policy(self.config.data_dir) if self.config.data_dir else None
+        return Store(self._open_store_log(), self.retention, name, member_group, disk=disk)
 
     def _build_events_supervisor(self) -> Supervisor:
         """One event writer for each group of components."""

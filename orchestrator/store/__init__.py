@@ -5,6 +5,7 @@ It owns the keys, their revisions and the watches, and knows no Kubernetes kinds
 
 - ``protocol``, ``store``: the messages, and the actor that handles them
 - ``proposals``, ``commands``: from a request to a command in the log
+- ``disk``: which changes a crash may lose, and which a full disk accepts
 - ``replication/``, ``raft/``: the members of a group, and the consensus core by which they agree on the log
 - ``log/``, ``errors``: the log on disk, and its errors
 - ``mvcc/``: the state machine, with its history and its watches

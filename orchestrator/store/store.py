@@ -3,7 +3,7 @@
 Owns the log, the state machine and the watches. Guarantees: a write is answered after it is durable and applied, in the
 order of arrival; a read sees every write that was answered before it; a watcher is sent the changes of a commit before
 any client can see a later one. If the log fails, the actor crashes without acknowledging the waiting writes, and its
-next incarnation reads the log again.
+next incarnation reads the log again. A ``DiskPolicy`` exempts heartbeats from durability.
 """
 
 from __future__ import annotations
@@ -16,6 +16,8 @@ import msgspec
 from actors import Actor, Down, Exit, Refused, Tell
 from actors.timer import Alarm
 from orchestrator.store.commands import CompactCommand
+from orchestrator.store.disk import DiskPolicy, adds_data, build_revision_skip
+from orchestrator.store.log.deferring_log import DeferringLog
 from orchestrator.store.log.interface import StoreLog
 from orchestrator.store.mvcc.causes import list_recent_values, trace_causes
 from orchestrator.store.mvcc.changes_since import read_changes_since
@@ -117,8 +119,14 @@ class Store(Actor):
         retention: Retention = DEFAULT_RETENTION,
         member: str = "local",
         group: RaftGroup | None = None,
+        *,
+        disk: DiskPolicy | None = None,
     ) -> None:
         self._group = group
+        self._disk = disk
+        self._has_room = True
+        self._deferring_log = DeferringLog(log, self._may_defer_entries)
+        log = self._deferring_log if disk else log
         self._replica = Replica(log, group.settings if group else SINGLE_MEMBER, self._send_to_member)
         self._check_seconds = retention.check_seconds
         self._compaction_planner = CompactionPlanner(retention)
@@ -143,7 +151,7 @@ class Store(Actor):
             watches=self._watches,
             tick_seconds=self._group.tick_seconds if self._group else 0.0,
         )
-        await self._member.open()
+        await self._open_member()
         self._membership_changer = MembershipChanger(
             self._replica.raft, clock, self._wake.set, self._group.links if self._group else None
         )
@@ -154,6 +162,28 @@ class Store(Actor):
             self.context.send_every(self._group.tick_seconds, _RaftTick())
         self.context.send_every(PROGRESS_SECONDS, _SendProgress())
         self.context.send_every(self._check_seconds, _CheckCompaction())
+
+    async def _open_member(self) -> None:
+        """Opens the log. After a crash, skips the revisions that clients may have seen on deferred entries."""
+        self._check_room()
+        await self._member.open()
+        if self._deferring_log.may_have_lost_entries and self._may_defer_entries():
+            self._member.propose(build_revision_skip(self._now_milliseconds()), None)
+            while await self._member.process_ready():
+                pass
+        self._deferring_log.may_have_lost_entries = False
+
+    def _may_defer_entries(self) -> bool:
+        """Whether a crash may lose heartbeats. A quota could refuse the changes that skip their revisions."""
+        is_only_member = self._replica.raft.config.members == (self._replica.settings.member,)
+        return self._disk is not None and is_only_member and not self._state_machine.quota_bytes
+
+    def _check_room(self) -> bool:
+        """Returns whether the disk has room, and logs when that changes."""
+        had_room, self._has_room = self._has_room, self._disk is None or self._disk.has_room()
+        if had_room != self._has_room:
+            self.context.log.warning("the disk is full" if had_room else "the disk has room again")
+        return self._has_room
 
     def _handle_member_frame(self, frame: bytes) -> None:
         """Handles a message of another member. Ignores an undecodable one: it is damaged or of a newer version."""
@@ -240,10 +270,15 @@ class Store(Actor):
         """Queues the proposal for the next group commit, which produces its reply."""
         if self._member.queued_proposal_count >= MAX_WAITING:
             raise Refused("busy", f"{MAX_WAITING} proposals wait for the disk: try again")
+        if not self._check_room() and adds_data(proposal, self._state_machine.live):
+            raise Refused("full", "the disk is full: free some space; objects can still be read and deleted")
         if isinstance(proposal, Batch):
             proposal = Batch(intern_changes(proposal.changes), proposal.request_id)
         future: asyncio.Future[ApplyResult | ProposalFailure] = asyncio.get_running_loop().create_future()
-        self._member.propose(to_command(proposal, self._now_milliseconds()), future_callback(future))
+        command = to_command(proposal, self._now_milliseconds())
+        if self._disk and isinstance(proposal, Batch) and all(map(self._disk.is_heartbeat, proposal.changes)):
+            self._deferring_log.allow_deferral(command)
+        self._member.propose(command, future_callback(future))
         self._wake.set()
         return self.context.later(await_proposal_reply(future))
 
@@ -263,6 +298,8 @@ class Store(Actor):
     async def _run_maintenance(self) -> None:
         """Keeps the log short, its appends fast and the history bounded, in small steps."""
         self._propose_compaction_step()
+        if not self._has_room:
+            return  # Checkpoints and snapshots would use up the space that is left for deletions.
         log = self._replica.log
         if log.needs_checkpoint or not self._member.queued_proposal_count:
             await log.checkpoint()
@@ -364,6 +401,7 @@ class Store(Actor):
         self._wake.set()
 
     def _check_compaction(self) -> None:
+        self._check_room()
         if self._member.is_leader:
             self._compaction_planner.update_target(self._state_machine.history, self._now_milliseconds())
             self._propose_compaction_step()
@@ -373,7 +411,9 @@ class Store(Actor):
             return
         if revision := self._compaction_planner.next_compaction_revision(self._state_machine.history):
             self._compacting = True
-            self._member.propose(CompactCommand(self._now_milliseconds(), revision), self._on_compacted)
+            command = CompactCommand(self._now_milliseconds(), revision)
+            self._deferring_log.allow_deferral(command)
+            self._member.propose(command, self._on_compacted)
             self._wake.set()
 
     def _on_compacted(self, _: ApplyResult | ProposalFailure) -> None:

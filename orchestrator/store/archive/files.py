@@ -28,8 +28,8 @@ SPARE_BYTES = 6 << 20
 """The disk space reserved for the next changes: a transaction, its copy in SQLite's write-ahead log, and the index."""
 LOOKUP_BATCH_KEYS = 512
 """The number of keys that are looked up together, so that each block is read once for all of them."""
-
-
+DISK_ERROR_CODES = (sqlite3.SQLITE_FULL, sqlite3.SQLITE_IOERR, sqlite3.SQLITE_CANTOPEN)
+"""SQLite's errors on a full disk. They do not mean that the file is damaged."""
 MIN_STATE_COPIES = 4
 """One copy of the state may take at most ``ArchiveRetention.bytes / MIN_STATE_COPIES``."""
 
@@ -56,7 +56,10 @@ class ArchiveFiles:
         """The files that were set aside when the folder was opened, with the reasons."""
 
     def open(self) -> None:
-        """Loads the segments in the folder and sets damaged files aside. Raises ``UnknownFormat``."""
+        """Loads the segments in the folder and sets damaged files aside.
+
+        Raises ``UnknownFormat``, or ``sqlite3.Error`` if the disk fails.
+        """
         self._folder.mkdir(parents=True, exist_ok=True, mode=0o700)
         for path in sorted(self._folder.glob("*.sqlite")):
             segment = ArchiveSegment(path, self._codec)
@@ -67,6 +70,10 @@ class ArchiveFiles:
                     segment.delete()
             except sqlite3.DatabaseError as error:
                 segment.close()
+                if error.sqlite_errorcode & 0xFF in DISK_ERROR_CODES:
+                    self.close()
+                    self._segments.clear()
+                    raise
                 path.rename(path.with_suffix(".damaged"))
                 self.damaged.append(f"{path}: {error}")
         for segment in self._segments[:-1]:

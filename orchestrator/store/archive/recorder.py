@@ -40,7 +40,8 @@ POLL_SECONDS = 0.25
 """How often the recorder asks for changes. The store keeps its last thousand changes uncompressed."""
 MIN_CHANGES = 256
 """Fewer changes than this are fetched only after ``FLUSH_SECONDS``, so that an idle cluster hardly writes."""
-FLUSH_SECONDS = 30.0
+FLUSH_SECONDS = 240.0
+"""Half of the time for which the store keeps a change."""
 ASK_SECONDS = 30.0
 PAGE_SIZE = 500
 """The number of values read from the store at a time when a segment begins with the whole state."""
@@ -79,7 +80,7 @@ class HistoryRecorder(Actor):
         self._files = ArchiveFiles(self._folder, self._retention, blocks)
         try:
             await self._run_on_files(self._files.open)
-        except (UnknownFormat, OSError) as error:
+        except (UnknownFormat, OSError, sqlite3.Error) as error:
             self._disable_recording(str(error))
             return
         for damaged in self._files.damaged:
@@ -149,7 +150,7 @@ class HistoryRecorder(Actor):
             if common_revision == through:
                 self._through = through
                 return
-            self.context.log.warning("an earlier state of the store was restored", revision=common_revision)
+            self.context.log.warning("recorded changes were undone by a restore or a crash", revision=common_revision)
             await self._run_on_files(self._files.truncate_after, common_revision)
             await self._begin_segment(common_revision)
 

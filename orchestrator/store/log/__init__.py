@@ -7,5 +7,6 @@ Called by ``store.replication``. The modules in reading order:
 - ``schema``, ``batch``, ``connection``, ``upgrade``: the SQLite file, its rows, its connection and its older formats
 - ``file_lock``, ``watermark``, ``wal``: detect a second process, and the loss of acknowledged data
 - ``encryption``: a log that encrypts the entries of another log
+- ``deferring_log``: a log that collects heartbeats before it appends them to another log
 - ``repair``: checks and repairs the log of a stopped store
 """

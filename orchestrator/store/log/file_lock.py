@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import fcntl
 import os
+from contextlib import suppress
 
 from orchestrator.store.errors import LogLocked
 
@@ -25,9 +26,10 @@ class FileLock:
         except OSError:
             os.close(file)
             raise
-        os.ftruncate(file, 0)
-        os.write(file, f"{os.getpid()}\n".encode())
         self._file = file
+        with suppress(OSError):  # The pid only serves error messages, and a full disk may have no room for it.
+            os.ftruncate(file, 0)
+            os.write(file, f"{os.getpid()}\n".encode())
 
     def release(self) -> None:
         if self._file is not None:

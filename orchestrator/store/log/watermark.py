@@ -24,7 +24,9 @@ class Watermark:
         """The last row that was stored; 0 if there is none or it cannot be read."""
         descriptor = os.open(self._path, os.O_RDWR | os.O_CREAT | os.O_CLOEXEC, 0o600)
         try:
-            os.ftruncate(descriptor, mmap.PAGESIZE)
+            if os.fstat(descriptor).st_size < mmap.PAGESIZE:
+                # Not a sparse file: on a full disk, touching an unallocated page of a mapping raises SIGBUS.
+                os.pwrite(descriptor, bytes(mmap.PAGESIZE), 0)
             self._map = mmap.mmap(descriptor, mmap.PAGESIZE)
         finally:
             os.close(descriptor)

@@ -1,0 +1,61 @@
+"""A file that reserves room on the disk of the data directory, so that a cluster on a full disk can read and delete."""
+
+from __future__ import annotations
+
+import os
+from contextlib import suppress
+from pathlib import Path
+
+RESERVE_BYTES = 8 << 20
+"""Enough for several starts of the daemon and for deleting some hundred objects."""
+FULL_BYTES = 2 << 20
+"""A disk with less free space counts as full: the largest object may not fit."""
+
+
+class DiskReserve:
+    """The reserve of the cluster in ``data_dir``. It is given up when the disk is full, and restored when it can be."""
+
+    def __init__(self, data_dir: Path) -> None:
+        self._data_dir = data_dir
+        self._path = data_dir / "store" / "reserve"
+        self._is_allocated = False
+
+    def release_if_full(self) -> bool:
+        """Delete the reserve if the disk is full. Returns whether the disk was full."""
+        if not is_disk_full(self._data_dir):
+            return False
+        self._is_allocated = False
+        with suppress(OSError):
+            self._path.unlink()
+        return True
+
+    def check_room(self) -> bool:
+        """Release or restore the reserve as needed. Returns whether the disk has room besides the reserve."""
+        if not self.release_if_full() and not self._is_allocated:
+            self._is_allocated = self._allocate_reserve()
+        return self._is_allocated
+
+    def _allocate_reserve(self) -> bool:
+        try:
+            missing_bytes = RESERVE_BYTES - (self._path.stat().st_size if self._path.exists() else 0)
+            if missing_bytes > 0:
+                if is_disk_full(self._data_dir, missing_bytes + 2 * FULL_BYTES):
+                    return False
+                self._path.parent.mkdir(mode=0o700, parents=True, exist_ok=True)
+                with self._path.open("wb") as file:
+                    os.posix_fallocate(file.fileno(), 0, RESERVE_BYTES)
+        except OSError:
+            # Some file systems cannot allocate space. The cluster then runs without a reserve.
+            return not is_disk_full(self._data_dir)
+        return True
+
+
+def is_disk_full(directory: Path, needed_bytes: int = FULL_BYTES) -> bool:
+    """Whether this user has less than ``needed_bytes``, or no inode, left on the disk of ``directory``."""
+    try:
+        usage = os.statvfs(directory)
+    except OSError:
+        return False
+    blocks, inodes = (usage.f_bfree, usage.f_ffree) if os.geteuid() == 0 else (usage.f_bavail, usage.f_favail)
+    # A total of 0 means that the file system has no such limit.
+    return bool(usage.f_blocks and blocks * usage.f_frsize < needed_bytes) or bool(usage.f_files and not inodes)
