@@ -22,6 +22,7 @@ COMMANDS: tuple[Command, ...] = (
     Command("up", "up", "start Podium", CLUSTER_GROUP),
     Command("down", "down", "stop Podium", CLUSTER_GROUP),
     Command("status", "status", "show the health of each component and actor", CLUSTER_GROUP),
+    Command("service", "service", "install or uninstall a systemd unit that runs Podium", CLUSTER_GROUP),
     Command("token", "token", "create, list and delete the tokens by which machines join", CLUSTER_GROUP),
     Command("join", "join", "run a node of another machine's cluster on this one", CLUSTER_GROUP),
     Command("ui", "ui", "open the web page, logged in", CLUSTER_GROUP),

@@ -10,26 +10,18 @@ from orchestrator.cli import last_start
 from orchestrator.cli.errors import CommandError
 from orchestrator.cli.hints import format_podium_command
 from orchestrator.daemon import datadir
+from orchestrator.daemon.log_file import LOG_FILES
 
 CLUSTER_FILES = (
     *("nftables", "joined"),
-    *(
-        "store",
-        "pki",
-        "pods",
-        "volumes",
-        "claims",
-        "nodes",
-        "kubeconfig",
-        "kubeconfig-copies",
-        "daemon.json",
-        "daemon.log",
-        "identity",
-    ),
+    *("store", "pki", "pods", "volumes", "claims", "nodes", "kubeconfig", "daemon.json", "identity"),
+    *(*LOG_FILES, "kubeconfig-copies", "runtime", "shutdown"),
     *("service-range", "history", datadir.FOUNDERS_FILE, datadir.JOIN_FILE, last_start.FILE),
     "network",  # Deleted last: after a failed reset, this entry tells the next one that Docker can delete the rest.
 )
 """The files and folders that a cluster creates in its data directory."""
+TEMPORARY_FILES = ("daemon.tmp", "kubeconfig.part", "options.json.part", "service-range.part")
+"""The half-written files that a crash can leave."""
 
 
 def arguments(parser: argparse.ArgumentParser) -> None:
@@ -50,7 +42,8 @@ def run(options: argparse.Namespace) -> int:
             raise CommandError(
                 f"podium reset: Podium runs in {data_dir}; `{format_podium_command('down', directory)}` first"
             )
-    paths = [data_dir / name for data_dir in directories for name in CLUSTER_FILES if (data_dir / name).exists()]
+    names = (*TEMPORARY_FILES, *CLUSTER_FILES)
+    paths = [data_dir / name for data_dir in directories for name in names if (data_dir / name).exists()]
     if not paths:
         print(f"there is no cluster in {directory}")
         return 0

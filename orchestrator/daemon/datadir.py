@@ -68,8 +68,15 @@ def record_path(data_dir: Path) -> Path:
 def write_record(data_dir: Path, record: DaemonRecord) -> None:
     path = record_path(data_dir)
     temp_path = path.with_suffix(".tmp")
-    temp_path.write_text(json.dumps(asdict(record)))
-    temp_path.replace(path)
+    data = json.dumps(asdict(record)).encode()
+    try:
+        temp_path.write_bytes(data)
+        temp_path.replace(path)
+    except OSError:
+        if not path.exists():
+            raise
+        with path.open("r+b") as file:  # On a full disk, the blocks of the previous record can still be overwritten.
+            file.write(data.ljust(path.stat().st_size))
 
 
 def read_record(data_dir: Path) -> DaemonRecord | None:

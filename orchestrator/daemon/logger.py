@@ -2,17 +2,20 @@
 
 from __future__ import annotations
 
-import os
+from contextlib import suppress
+
+from orchestrator.daemon.log_file import DaemonLogFile, write_all
 
 
 class BestEffortLogger:
-    """A structlog logger that writes to the open file ``descriptor`` and ignores write errors.
+    """A structlog logger that writes to the open file ``descriptor`` and to ``log_file``, and ignores write errors.
 
     An exception would crash the code that is logging a failure, such as the supervisor of a store on the same full
     disk.
     """
 
-    def __init__(self, descriptor: int) -> None:
+    def __init__(self, descriptor: int, log_file: DaemonLogFile | None = None) -> None:
+        self._log_file = log_file
         self._descriptor = descriptor
         self._dropped_lines = 0
 
@@ -33,8 +36,13 @@ class BestEffortLogger:
     def _write_line(self, line: str) -> bool:
         data = f"{line}\n".encode(errors="backslashreplace")
         try:
-            while data:
-                data = data[os.write(self._descriptor, data) :]
+            if self._log_file is None:
+                write_all(self._descriptor, data)
+                return True
+            if self._descriptor not in self._log_file.redirected_streams:
+                with suppress(OSError):
+                    write_all(self._descriptor, data)
+            self._log_file.append(data)
         except OSError:
             return False
         return True

@@ -26,6 +26,7 @@ from typing import TYPE_CHECKING, Any
 from orchestrator.apimachinery.addresses import format_url_host
 from orchestrator.cluster.config import ClusterConfig, document, settings
 from orchestrator.cluster.errors import ConfigError, StartError
+from orchestrator.cluster.host.disk_reserve import RESERVE_BYTES, is_disk_full
 from orchestrator.cluster.host.loop import create_event_loop
 from orchestrator.cluster.host.ports import find_free_port, open_listener
 from orchestrator.cluster.host.privileges import may_change_network
@@ -38,9 +39,12 @@ from orchestrator.daemon.datadir import (
     record_path,
     write_record,
 )
+from orchestrator.daemon.lifecycle import announce_start, prepare_start
+from orchestrator.daemon.log_file import DaemonLogFile
 from orchestrator.daemon.logger import BestEffortLogger
 from orchestrator.daemon.memory.policy import DEDICATED
 from orchestrator.daemon.progress import ProgressPrinter
+from orchestrator.daemon.systemd import ServiceNotifier
 from orchestrator.version import __version__
 
 if TYPE_CHECKING:
@@ -52,6 +56,7 @@ GRACE_SECONDS = 600.0
 SIGNALS_SECONDS = 0.5
 """How long to wait for the other members on this machine to notice their stop signals."""
 POLL_SECONDS = 0.1
+STANDARD_STREAMS = (1, 2)
 SWITCH_SECONDS = 2e-5
 """How long a busy event loop may keep the log's thread from running. The default of 5 ms delays every commit."""
 
@@ -63,19 +68,29 @@ def run_daemon(
     written. ``on_started`` is called once the cluster is up."""
     start_time = time.monotonic()
     tune_process()
-    configure_logging()
+    configure_logging(config.data_dir)
+    notifier = ServiceNotifier()
     from orchestrator.cluster.keys import create_keys_in_subprocess
 
     try:
-        config = assign_service_range(_prepare_dir_and_port(config))
+        config = _prepare_dir_and_port(config)
+        config = assign_service_range(prepare_start(config, notifier, detached=ready_fd is not None))
         wait_for_keys = create_keys_in_subprocess(config, _server_url(config), time.time())
         with asyncio.Runner(loop_factory=create_event_loop) as runner:
-            runner.run(serve_cluster(config, ready_fd, start_time, wait_for_keys, on_started))
-    except StartError as error:
-        report_start_outcome(ready_fd, {"error": str(error)})
-        print(f"podium up: {error}", file=sys.stderr)
+            runner.run(serve_cluster(config, ready_fd, start_time, wait_for_keys, on_started, notifier))
+    except (StartError, OSError) as error:
+        assert config.data_dir is not None
+        report_start_failure("podium up", error, config.data_dir, ready_fd)
         return 1
     return 0
+
+
+def report_start_failure(command: str, error: Exception, data_dir: Path, ready_fd: int | None) -> None:
+    """Tell the waiting command, the terminal and the log why the daemon cannot run."""
+    reason = explain_start_failure(error, data_dir) if isinstance(error, OSError) else str(error)
+    with suppress(OSError):  # The descriptor is closed if the daemon has failed after its start.
+        report_start_outcome(ready_fd, {"error": reason})
+    BestEffortLogger(sys.stderr.fileno(), DaemonLogFile(data_dir, STANDARD_STREAMS)).error(f"{command}: {reason}")
 
 
 def tune_process() -> None:
@@ -118,7 +133,8 @@ async def serve_cluster(
     ready_fd: int | None,
     start_time: float,
     wait_for_keys: Callable[[], object],
-    on_started: Callable[[], None] = lambda: None,
+    on_started: Callable[[], None],
+    notifier: ServiceNotifier,
 ) -> None:
     """Run one daemon. ``wait_for_keys`` waits for the keys that a child process creates. Raises StartError."""
     from orchestrator.cluster.keys import load_or_create_pki
@@ -156,10 +172,12 @@ async def serve_cluster(
         )
         write_record(directory, record)
         on_started()
+        await announce_start(cluster.system, config, record, notifier)
         report_start_outcome(ready_fd, {"url": url})
         if ready_fd is None:
             print(f"{record.startup_message(record.startup_seconds)}\nCtrl-C stops it", flush=True)
         cluster.node_factory.keep_containers = await stopped == signal.SIGTERM
+        notifier.notify("STOPPING=1")
         progress = StopProgressReporter(directory, record, foreground=ready_fd is None)
         begin_graceful_stop(cluster.node_factory.stopping, progress)
         if config.member:
@@ -171,9 +189,11 @@ async def serve_cluster(
         record_path(directory).unlink(missing_ok=True)
 
 
-def configure_logging() -> None:
-    """Write log lines of ``key=value`` to standard error. structlog would import rich, if installed, to format
-    tracebacks: 0.3 s and 10 MB that a daemon does not need."""
+def configure_logging(data_dir: Path | None = None) -> None:
+    """Write log lines of ``key=value`` to standard error, and to the daemon's log in ``data_dir``.
+
+    structlog would import rich, if installed, to format tracebacks: 0.3 s and 10 MB that a daemon does not need.
+    """
     rich = sys.modules.get("rich")
     sys.modules["rich"] = None  # type: ignore[assignment]
     import structlog
@@ -189,7 +209,7 @@ def configure_logging() -> None:
             structlog.processors.format_exc_info,
             structlog.processors.LogfmtRenderer(key_order=["timestamp", "level", "event"], bool_as_flag=False),
         ],
-        logger_factory=BestEffortLogger(sys.stderr.fileno()),
+        logger_factory=BestEffortLogger(sys.stderr.fileno(), data_dir and DaemonLogFile(data_dir, STANDARD_STREAMS)),
         cache_logger_on_first_use=True,
     )
 
@@ -230,7 +250,8 @@ class StopProgressReporter:
 
     def _save_record(self, record: DaemonRecord) -> None:
         self._record = record
-        write_record(self._directory, record)
+        with suppress(OSError):  # A failing disk must not keep the pods from stopping.
+            write_record(self._directory, record)
 
 
 async def _wait_for_members(directory: Path) -> None:
@@ -287,6 +308,8 @@ def explain_start_failure(error: BaseException, directory: Path) -> str:
             return cause.message  # This message is more useful than that of the socket error which caused it.
         cause = cause.__cause__
     reason = _describe_root_cause(error)
+    if not isinstance(error, ConfigError) and is_disk_full(directory, 2 * RESERVE_BYTES):
+        return f"the disk of {directory} is full ({reason}); free {2 * RESERVE_BYTES >> 20} MiB"
     if not isinstance(error, ConfigError) and str(directory) not in reason:
         reason = f"cannot use {directory}: {reason}; make it usable or choose another with --data-dir"
     return reason

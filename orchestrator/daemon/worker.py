@@ -5,6 +5,7 @@ from __future__ import annotations
 import time
 from collections.abc import Callable
 from functools import partial
+from pathlib import Path
 from typing import Any
 
 from actors import Actor, Ref, Supervisor, System, one_for_one
@@ -27,7 +28,7 @@ async def set_up(system: System, home: str, document: dict[str, Any], daemon_inf
 
     ``document`` has the settings; ``daemon_info`` has the values that only the daemon knows.
     """
-    configure_logging()
+    configure_logging(Path(document["dataDir"]) if "dataDir" in document else None)
     tune_process()
     config = ClusterConfig(**{**settings(document), "kernel": daemon_info["kernel"]})
     pki = None

@@ -59,3 +59,26 @@ def test_writes_are_refused_while_the_disk_is_full_and_accepted_once_there_is_ro
     finally:
         (disk / "rest").unlink(missing_ok=True)
         daemon.down("--grace-period", "0")
+
+
+def test_a_daemon_on_a_full_disk_stops_starts_reads_and_deletes(disk: Path, newest_kubectl: Path) -> None:
+    daemon = Daemon(disk / "podium", "simulated", newest_kubectl)
+    daemon.up()
+    try:
+        daemon.kubectl("create", "deployment", "web", "--image=web")
+        daemon.wait("a pod", lambda: daemon.json("get", "pods")["items"])
+        fill_disk(disk / "first")
+        daemon.kill()
+        fill_disk(disk / "second")
+        daemon.up()
+        with pytest.raises(CommandFailed, match="disk is full"):
+            daemon.kubectl("create", "configmap", "new")
+        daemon.kubectl("delete", "deployment", "web")
+        daemon.wait("no pod", lambda: not daemon.json("get", "pods")["items"])
+        fill_disk(disk / "third")
+    finally:
+        daemon.down("--grace-period", "0")
+    fill_disk(disk / "fourth")
+    with pytest.raises(CommandFailed, match="is full"):
+        daemon.up()
+    assert not list(daemon.data_dir.glob("history/*.damaged"))

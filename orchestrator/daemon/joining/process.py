@@ -5,16 +5,17 @@ from __future__ import annotations
 import asyncio
 import os
 import signal
-import sys
 import time
 from functools import partial
 from pathlib import Path
 
 from orchestrator.cluster.config import ClusterConfig, settings
+from orchestrator.cluster.errors import StartError
 from orchestrator.cluster.host.loop import create_event_loop
 from orchestrator.daemon.datadir import DaemonRecord, process_start_ticks, record_path, write_record
 from orchestrator.daemon.joining import membership_file
 from orchestrator.daemon.joining.errors import JoinError
+from orchestrator.daemon.lifecycle import announce_start, prepare_start
 from orchestrator.daemon.process import (
     StopProgressReporter,
     begin_graceful_stop,
@@ -22,28 +23,41 @@ from orchestrator.daemon.process import (
     explain_start_failure,
     handle_signals,
     record_stop_signal,
+    report_start_failure,
     report_start_outcome,
     tune_process,
 )
 from orchestrator.daemon.progress import format_duration
+from orchestrator.daemon.systemd import ServiceNotifier
 from orchestrator.version import __version__
 
 
 def run_joined_node(data_dir: Path, ready_fd: int | None = None) -> int:
     """Run until a signal; returns the exit code. ``ready_fd`` is the descriptor for the outcome of the start."""
     tune_process()
-    configure_logging()
+    configure_logging(data_dir)
+    notifier = ServiceNotifier()
+    start_time = time.monotonic()
     try:
+        membership = membership_file.read_membership(data_dir)
+        assert membership is not None, "the command has written it"
+        config = ClusterConfig(**{**settings(membership.settings), "data_dir": data_dir, "kernel": os.geteuid() == 0})
+        config = prepare_start(config, notifier, detached=ready_fd is not None)
         with asyncio.Runner(loop_factory=create_event_loop) as runner:
-            runner.run(serve_node(data_dir, ready_fd, time.monotonic()))
-    except JoinError as error:
-        report_start_outcome(ready_fd, {"error": str(error)})
-        print(f"podium join: {error}", file=sys.stderr)
+            runner.run(serve_node(config, membership, ready_fd, start_time, notifier))
+    except (JoinError, StartError, OSError) as error:
+        report_start_failure("podium join", error, data_dir, ready_fd)
         return 1
     return 0
 
 
-async def serve_node(data_dir: Path, ready_fd: int | None, start_time: float) -> None:
+async def serve_node(
+    config: ClusterConfig,
+    membership: membership_file.Membership,
+    ready_fd: int | None,
+    start_time: float,
+    notifier: ServiceNotifier,
+) -> None:
     """Run the node. Raises ``JoinError``."""
     from orchestrator.cluster.specs import build_component_spec
     from orchestrator.daemon.joining.node import JoinedNode
@@ -51,9 +65,8 @@ async def serve_node(data_dir: Path, ready_fd: int | None, start_time: float) ->
 
     stopped: asyncio.Future[int] = asyncio.get_running_loop().create_future()
     handle_signals(partial(record_stop_signal, stopped))
-    membership = membership_file.read_membership(data_dir)
-    assert membership is not None, "the command has written it"
-    config = ClusterConfig(**{**settings(membership.settings), "data_dir": data_dir, "kernel": os.geteuid() == 0})
+    data_dir = config.data_dir
+    assert data_dir is not None
 
     def leave_cluster() -> None:
         membership_file.delete_membership(data_dir)
@@ -75,10 +88,12 @@ async def serve_node(data_dir: Path, ready_fd: int | None, start_time: float) ->
             os.getpid(), ticks, membership.url, 1, factory.runtime, factory.note, __version__, round(seconds, 3)
         )
         write_record(data_dir, daemon_record)
+        await announce_start(node.system, config, daemon_record, notifier)
         report_start_outcome(ready_fd, {"url": membership.url})
         if ready_fd is None:
             print(f"{format_joined_message(daemon_record, membership.name, seconds)}\nCtrl-C stops it", flush=True)
         factory.keep_containers = await stopped == signal.SIGTERM
+        notifier.notify("STOPPING=1")
         begin_graceful_stop(
             factory.stopping, StopProgressReporter(data_dir, daemon_record, foreground=ready_fd is None)
         )

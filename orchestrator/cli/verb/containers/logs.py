@@ -6,6 +6,7 @@ import argparse
 import sys
 import threading
 from collections.abc import Sequence
+from pathlib import Path
 from typing import Any, NamedTuple
 
 from orchestrator.cli.errors import CommandError, print_error
@@ -42,10 +43,18 @@ def arguments(parser: argparse.ArgumentParser) -> None:
     parser.add_argument("--since-time", default="", metavar="TIME", help="2026-01-02T03:04:05Z")
     parser.add_argument("--limit-bytes", type=int, default=0)
     parser.add_argument("--prefix", action="store_true", help="start each line with its pod and container")
+    parser.add_argument("--daemon", action="store_true", help="print the log of the daemon on this machine instead")
+    parser.add_argument("--data-dir", type=Path, help="with --daemon: its data directory (default ~/.podium)")
     sessions.add_cluster_arguments(parser)
 
 
 def run(options: argparse.Namespace) -> int:
+    if options.daemon:
+        from orchestrator.cli.verb.containers.daemon_log import print_daemon_log
+
+        return print_daemon_log(options)
+    if options.data_dir:
+        raise CommandError("podium logs: --data-dir needs --daemon; --kubeconfig selects the cluster of a pod", code=2)
     with CommandSession.from_options(options) as session:
         sources = select_log_sources(session, options)
         if len(sources) == 1 and not options.prefix:

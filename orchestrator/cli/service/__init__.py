@@ -1,0 +1,132 @@
+"""``podium service install|uninstall``: lets systemd run the daemon. ``unit`` has the text of the unit."""
+
+from __future__ import annotations
+
+import argparse
+import os
+import re
+import subprocess
+import sys
+from pathlib import Path
+
+from orchestrator.cli import down, up
+from orchestrator.cli.errors import CommandError
+from orchestrator.cli.hints import format_kubeconfig_export, format_podium_command
+from orchestrator.cli.service.unit import HEADER, format_unit
+from orchestrator.cluster.errors import ConfigError
+from orchestrator.daemon import datadir
+from orchestrator.daemon.datadir import DataDirKind
+
+SYSTEM_UNIT_DIRECTORY = Path("/etc/systemd/system")
+INHERITED_VARIABLES = ("PATH", "DOCKER_HOST", "DOCKER_CONTEXT", "DOCKER_CONFIG", "CONTAINER_RUNTIME_ENDPOINT")
+"""The variables that select the daemon's programs and container engine. The unit gets their current values."""
+
+
+def arguments(parser: argparse.ArgumentParser) -> None:
+    parser.epilog = "Options after -- are passed to `podium up`. Without them, those of the last start apply."
+    parser.add_argument("action", choices=("install", "uninstall"))
+    parser.add_argument(
+        "--user", action="store_true", help="use this user's service manager (the default without root)"
+    )
+    parser.add_argument("--name", type=parse_unit_name, default="podium", help="name of the unit (default podium)")
+    parser.add_argument("--data-dir", type=Path, help="data directory of the cluster (default ~/.podium)")
+    parser.add_argument("--print", action="store_true", help="with install: print the unit and change nothing")
+
+
+def parse_unit_name(text: str) -> str:
+    if not re.fullmatch(r"\w[\w.-]*", text, re.ASCII):
+        raise argparse.ArgumentTypeError(f"expected letters, digits, dots and hyphens, found {text!r}")
+    return text.removesuffix(".service")
+
+
+def run(options: argparse.Namespace) -> int:
+    user = options.user or os.geteuid() != 0
+    config_home = Path(os.environ.get("XDG_CONFIG_HOME") or Path.home() / ".config")
+    path = (config_home / "systemd" / "user" if user else SYSTEM_UNIT_DIRECTORY) / f"{options.name}.service"
+    if options.action == "uninstall":
+        if options.print or options.after:
+            raise CommandError("podium service: --print and the options of `podium up` need install", code=2)
+        uninstall_unit(path, user=user)
+        return 0
+    data_dir, daemon_arguments = build_daemon_arguments(options.data_dir, options.after)
+    environment = {name: os.environ[name] for name in INHERITED_VARIABLES if os.environ.get(name)}
+    command = [sys.executable, "-P", "-m", "orchestrator.cli.main", *daemon_arguments]
+    unit = format_unit(command, data_dir, environment, user=user)
+    if options.print:
+        print(unit, end="")
+    else:
+        install_unit(path, unit, data_dir, user=user)
+    return 0
+
+
+def build_daemon_arguments(data_dir: Path | None, up_arguments: list[str]) -> tuple[Path, list[str]]:
+    """The data directory, and the arguments of the ``podium`` command that runs its daemon in the foreground."""
+    parser = argparse.ArgumentParser(prog="podium service install --", allow_abbrev=False)
+    up.arguments(parser)
+    options = parser.parse_args(up_arguments, argparse.Namespace(data_dir=data_dir))
+    if options.detach or options.members != 1 or options.demo or options.join:
+        raise CommandError("podium service: a unit cannot use --detach, --members, --join or --demo", code=2)
+    try:
+        data_dir = up.build_cluster_config(options).data_dir
+    except ConfigError as error:
+        raise CommandError(f"podium service: {error}", code=2) from error
+    assert data_dir is not None
+    kind = datadir.inspect_data_dir(data_dir).kind
+    if kind is DataDirKind.GROUP or (kind is DataDirKind.NODE and up_arguments):
+        remedy = "give no options" if kind is DataDirKind.NODE else "install a unit for each directory member-N"
+        raise CommandError(f"podium service: {data_dir} holds {kind.value}: {remedy}", code=2)
+    # The unit runs in another working directory. Of a repeated option, the last value applies.
+    config_option = ["--config", str(options.config.absolute())] if options.config else []
+    verb = "join" if kind is DataDirKind.NODE else "up"
+    return data_dir, [verb, *up_arguments, *config_option, "--data-dir", str(data_dir)]
+
+
+def install_unit(path: Path, unit: str, data_dir: Path, *, user: bool) -> None:
+    """Write, enable and start the unit. A daemon that runs already hands its containers over."""
+    check_unit_owner(path)
+    mounts_line = next(line for line in unit.splitlines() if line.startswith("RequiresMountsFor="))
+    if path.exists() and mounts_line not in path.read_text().splitlines():
+        raise CommandError(f"podium service: {path} runs another data directory; uninstall it or choose another --name")
+    run_systemctl("daemon-reload", user=user)  # Without systemd, this fails before anything has changed.
+    path.parent.mkdir(parents=True, exist_ok=True)
+    path.write_text(unit)
+    run_systemctl("daemon-reload", user=user)
+    run_systemctl("enable", path.name, user=user)
+    if datadir.read_record(data_dir) is not None:
+        stop_options = argparse.Namespace(data_dir=data_dir, keep_containers=True, shutdown=False, grace_period=None)
+        down.stop_daemon(stop_options, data_dir)
+    logs_command = format_podium_command("logs --daemon", data_dir)
+    run_systemctl("restart", path.name, user=user, hint=f"; `{logs_command}` says why")
+    print(f"installed and started {path}")
+    if user:
+        print("it runs while you are logged in; after `loginctl enable-linger` it starts at boot")
+    print(f"next: {format_kubeconfig_export(data_dir / 'kubeconfig')} && kubectl get pods · {logs_command}")
+
+
+def uninstall_unit(path: Path, *, user: bool) -> None:
+    if not path.exists():
+        print(f"there is no {path}")
+        return
+    check_unit_owner(path)
+    run_systemctl("disable", "--now", path.name, user=user)
+    path.unlink()
+    run_systemctl("daemon-reload", user=user)
+    print(f"removed {path} · containers keep running: `podium up` adopts them, `podium reset` deletes the cluster")
+
+
+def check_unit_owner(path: Path) -> None:
+    if path.exists() and not path.read_bytes().startswith(HEADER.encode()):
+        raise CommandError(
+            f"podium service: {path} was not written by this command; remove it or choose another --name"
+        )
+
+
+def run_systemctl(*arguments: str, user: bool, hint: str = "") -> None:
+    command = ["systemctl", *(["--user"] if user else []), *arguments]
+    try:
+        result = subprocess.run(command, capture_output=True, text=True)
+    except FileNotFoundError:
+        raise CommandError("podium service: found no systemctl; this command needs systemd") from None
+    if result.returncode:
+        reason = result.stderr.strip().partition("\n")[0].removesuffix(".")
+        raise CommandError(f"podium service: `{' '.join(command)}` failed: {reason}{hint}")

@@ -1,0 +1,46 @@
+"""The steps of starting that the daemons of a control plane and of a joined machine have in common."""
+
+from __future__ import annotations
+
+import asyncio
+from contextlib import suppress
+from typing import TYPE_CHECKING
+
+from orchestrator.cluster.config import ClusterConfig
+from orchestrator.cluster.host.disk_reserve import DiskReserve
+from orchestrator.daemon import runtime_choice
+from orchestrator.daemon.datadir import DaemonRecord
+from orchestrator.daemon.log_file import DaemonLogFile
+from orchestrator.daemon.systemd import ServiceNotifier, WatchdogPinger
+
+if TYPE_CHECKING:
+    from actors import System
+
+
+def prepare_start(config: ClusterConfig, notifier: ServiceNotifier, *, detached: bool) -> ClusterConfig:
+    """Make room on a full disk, and return ``config`` with the runtime of the last start. Raises ``StartError``."""
+    from actors.log import Log
+
+    def report_wait(message: str) -> None:
+        Log(name="orchestrator.daemon").warning(message)
+        notifier.notify(f"STATUS={message}")
+
+    assert config.data_dir is not None
+    DiskReserve(config.data_dir).release_if_full()
+    with suppress(OSError):
+        DaemonLogFile(config.data_dir).append(b"")  # `podium logs --daemon --follow` needs the file.
+    seconds = runtime_choice.DETACHED_WAIT_SECONDS if detached else runtime_choice.FOREGROUND_WAIT_SECONDS
+    return asyncio.run(runtime_choice.resume_runtime(config, seconds, report_wait))
+
+
+async def announce_start(
+    system: System, config: ClusterConfig, record: DaemonRecord, notifier: ServiceNotifier
+) -> None:
+    """Record the runtime for the next start, and tell the service manager that the daemon is ready."""
+    from orchestrator.cluster.specs import build_component_spec
+
+    assert config.data_dir is not None
+    runtime_choice.save_runtime(config.data_dir, record.runtime)
+    if notifier.watchdog_seconds:
+        await system.spawn(build_component_spec(lambda: WatchdogPinger(notifier), "watchdog"))
+    notifier.notify("READY=1", f"STATUS={record.startup_message(record.startup_seconds)}")

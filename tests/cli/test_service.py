@@ -1,0 +1,86 @@
+"""``podium service``. A script that records its arguments stands in for ``systemctl``, which needs a booted systemd."""
+
+from __future__ import annotations
+
+import os
+import shutil
+import subprocess
+from pathlib import Path
+
+import pytest
+
+from orchestrator.cli.main import main
+from tests.e2e.binaries import skip_unavailable
+
+
+@pytest.fixture(autouse=True)
+def systemctl(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
+    script = tmp_path / "systemctl"
+    script.write_text('#!/bin/sh\necho "$*" >>"$0.calls"\n')
+    script.chmod(0o755)
+    monkeypatch.setenv("PATH", f"{tmp_path}:{os.environ['PATH']}")
+    monkeypatch.setenv("XDG_CONFIG_HOME", str(tmp_path))
+    monkeypatch.setenv("PODIUM_DATA_DIR", str(tmp_path / "data"))
+    return script
+
+
+@pytest.fixture
+def unit_path(tmp_path: Path) -> Path:
+    return tmp_path / "systemd" / "user" / "podium.service"
+
+
+def test_install_enables_and_starts_the_unit_and_uninstall_removes_it(systemctl: Path, unit_path: Path) -> None:
+    assert main(["service", "install", "--user", "--", "--nodes", "2"]) == 0
+    lines = unit_path.read_text().splitlines()
+    assert {"Type=notify", "WatchdogSec=120", "RestartSec=5", "WantedBy=default.target"} <= set(lines)
+    assert any(line.endswith(f" up --nodes 2 --data-dir {systemctl.parent}/data") for line in lines)
+    assert main(["service", "uninstall", "--user"]) == 0
+    assert not unit_path.exists()
+    calls = systemctl.with_suffix(".calls").read_text().replace(" podium.service", "").splitlines()
+    verbs = ["daemon-reload", "daemon-reload", "enable", "restart", "disable --now", "daemon-reload"]
+    assert calls == [f"--user {verb}" for verb in verbs]
+
+
+def test_the_unit_of_a_joined_machine_runs_its_node(tmp_path: Path, capsys) -> None:
+    (tmp_path / "data" / "joined").mkdir(parents=True)
+    (tmp_path / "data" / "joined" / "node.json").touch()
+    assert main(["service", "install", "--print"]) == 0
+    assert f" join --data-dir {tmp_path}/data\n" in capsys.readouterr().out
+
+
+def test_units_of_others_are_left_alone(tmp_path: Path, unit_path: Path, capsys) -> None:
+    assert main(["service", "install", "--user"]) == 0
+    assert main(["service", "install", "--user", "--data-dir", str(tmp_path / "second")]) == 1
+    assert "runs another data directory" in capsys.readouterr().err
+    unit_path.write_text("[Service]\n")
+    for action in ("install", "uninstall"):
+        assert main(["service", action, "--user"]) == 1
+        assert "was not written by this command" in capsys.readouterr().err
+    assert unit_path.read_text() == "[Service]\n"
+
+
+def test_nothing_is_written_without_a_service_manager(systemctl: Path, unit_path: Path, capsys) -> None:
+    systemctl.write_text("#!/bin/sh\necho 'Failed to connect to bus' >&2; exit 1\n")
+    assert main(["service", "install", "--user"]) == 1
+    assert capsys.readouterr().err.endswith("failed: Failed to connect to bus\n")
+    assert not unit_path.exists()
+
+
+@pytest.mark.parametrize("options", [["--detach"], ["--members", "3"], ["--listen", "host:port"]])
+def test_options_with_which_the_unit_could_not_start_are_refused(unit_path: Path, options: list[str]) -> None:
+    assert main(["service", "install", "--user", "--", *options]) == 2
+    assert not unit_path.exists()
+
+
+@pytest.mark.e2e
+@pytest.mark.parametrize("scope", [[], ["--user"]], ids=["system", "user"])
+def test_systemd_accepts_the_unit(tmp_path: Path, capsys, scope: list[str]) -> None:
+    if shutil.which("systemd-analyze") is None:
+        skip_unavailable("systemd-analyze is not installed")
+    assert main(["service", "install", "--print", "--data-dir", str(tmp_path / '50% of "$HOME"'), *scope]) == 0
+    (tmp_path / "podium.service").write_text(capsys.readouterr().out)
+    command = ["systemd-analyze", *scope, "verify", str(tmp_path / "podium.service")]
+    result = subprocess.run(
+        command, capture_output=True, text=True, env=os.environ | {"XDG_RUNTIME_DIR": str(tmp_path)}
+    )
+    assert (result.returncode, result.stderr) == (0, "")
