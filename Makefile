@@ -63,7 +63,7 @@ simulate-cluster: $(DEV) ## simulate 10,000 clusters or SEEDS=N; resumes from it
 prove-%: $(DEV) ## run and record a long randomized test: actors, powercut, members, scheduler, chaos, placement
 	@$(BIN)/python tools/prove.py $*
 
-bench-%: $(DEV) ## run a benchmark: reconcile, scheduler, store, api, etcd, containers, actors, start, embedding, rules, endpoints, router
+bench-%: $(DEV) ## run a benchmark: reconcile, scheduler, store, api, etcd, containers, actors, start, embedding, rules, endpoints, router, soak, idle
 	@$(BIN)/python -m bench.$*
 
 ##@ Outside suites

@@ -1,0 +1,160 @@
+"""Shows that memory and the data directory stop growing under a million writes.
+
+``python -m bench.soak [--writes 1000000]`` runs a cluster with the daemon's log, recorded history and memory policy.
+Each round creates a namespace with a Deployment, a Service and ConfigMaps, changes them, and deletes the namespace. No
+name is used twice, so anything that remembers deleted objects grows. The exit code is 1 if the peak of memory or disk
+space in the last quarter of the run exceeds the peak of the quarter before it by more than ``MAX_GROWTH``.
+"""
+
+from __future__ import annotations
+
+import argparse
+import asyncio
+import json
+import os
+import sys
+import tempfile
+import time
+from contextlib import suppress
+from itertools import pairwise
+from pathlib import Path
+from typing import Any
+
+from bench.store.growth import run_tuned
+from bench.store.machine import machine_info
+from orchestrator.client import requests
+from orchestrator.client.client import Client, raise_for_status
+from orchestrator.client.kinds import CONFIGMAPS, DEPLOYMENTS, NAMESPACES, SERVICES
+from orchestrator.client.protocol import Request
+from orchestrator.cluster.config import ClusterConfig
+from orchestrator.cluster.runtime import ClusterRuntime
+from orchestrator.cluster.specs import build_component_spec
+from orchestrator.daemon.memory.housekeeper import MemoryHousekeeper
+from orchestrator.daemon.memory.large_pages import resident_bytes
+from orchestrator.store.archive.retention import MIN_BYTES, ArchiveRetention
+from orchestrator.store.protocol import StoreStatus
+
+NODES, PODS, CONFIG_MAPS, UPDATES = 20, 200, 300, 8
+"""The size of the cluster, and of one round: some 5,000 writes."""
+WORKERS = 2
+"""Rounds that run at the same time, so that the cluster is busy while a round waits for the controllers."""
+POLL_SECONDS = 0.05
+MAX_GROWTH = 0.1
+CURVES = {"resident_bytes": "memory", "data_bytes": "data directory", "history_bytes": "of which recorded history"}
+
+Sample = dict[str, int]
+
+
+def build_deployment(name: str, image: str) -> dict[str, Any]:
+    labels = {"app": name}
+    template = {"metadata": {"labels": labels}, "spec": {"containers": [{"name": "web", "image": image}]}}
+    spec = {"replicas": PODS, "selector": {"matchLabels": labels}, "template": template}
+    return {"metadata": {"name": name}, "spec": spec}
+
+
+async def send_requests(client: Client, batch: list[Request]) -> None:
+    for response in await client.batch(batch):
+        raise_for_status(response)
+
+
+async def run_round(client: Client, name: str) -> None:
+    await client.create(NAMESPACES, {"metadata": {"name": name}})
+    await client.create(DEPLOYMENTS, build_deployment(name, f"web:{name}"), name)
+    service_spec = {"selector": {"app": name}, "ports": [{"port": 80}]}
+    await client.create(SERVICES, {"metadata": {"name": name}, "spec": service_spec}, name)
+    map_names = [f"{name}-{number}" for number in range(CONFIG_MAPS)]
+    await send_requests(client, [requests.create(CONFIGMAPS, {"metadata": {"name": key}}, name) for key in map_names])
+    for _ in range(UPDATES):
+        patches = {key: {"data": {"value": os.urandom(100).hex()}} for key in map_names}
+        await send_requests(client, [requests.patch(CONFIGMAPS, key, name, patch) for key, patch in patches.items()])
+    while (await client.get(DEPLOYMENTS, name, name)).get("status", {}).get("readyReplicas") != PODS:  # noqa: ASYNC110
+        await asyncio.sleep(POLL_SECONDS)
+    await client.delete(NAMESPACES, name)
+    while (await client.list(NAMESPACES, fields=f"metadata.name={name}")).items:  # noqa: ASYNC110
+        await asyncio.sleep(POLL_SECONDS)
+
+
+def measure_folder(folder: Path) -> int:
+    total = 0
+    for path in folder.rglob("*"):
+        with suppress(FileNotFoundError):
+            total += path.stat().st_size
+    return total
+
+
+async def take_sample(cluster: ClusterRuntime, data_dir: Path) -> Sample:
+    status = await cluster.store.ask(StoreStatus(), 120)
+    segments = sorted(int(path.stem) for path in (data_dir / "history").glob("*.sqlite"))
+    return {
+        "writes": status.revision,
+        "cpu_seconds": round(time.process_time()),
+        "resident_bytes": resident_bytes(),
+        "data_bytes": measure_folder(data_dir),
+        "history_bytes": measure_folder(data_dir / "history"),
+        "log_bytes": status.log_bytes,
+        "oldest_recorded_revision": segments[0],
+    }
+
+
+async def run_soak(data_dir: Path, writes: int) -> list[Sample]:
+    config = ClusterConfig(data_dir, nodes=NODES, runtime="simulated", history=ArchiveRetention(bytes=MIN_BYTES))
+    samples: list[Sample] = []
+    async with ClusterRuntime(config) as cluster:
+        await cluster.system.spawn(build_component_spec(MemoryHousekeeper, "housekeeper"))
+
+        async def run_worker(worker: int) -> None:
+            while not samples or samples[-1]["writes"] < writes:
+                await run_round(cluster.client, f"soak-{worker}-{len(samples)}")
+                samples.append(await take_sample(cluster, data_dir))
+                print(json.dumps(samples[-1]), flush=True)
+
+        await asyncio.gather(*map(run_worker, range(WORKERS)))
+    return samples
+
+
+def summarize_samples(samples: list[Sample]) -> dict[str, Any]:
+    quarter = len(samples) // 4
+    quarters = [samples[start * quarter : (start + 1) * quarter if start < 3 else None] for start in range(4)]
+    pairs = list(pairwise(samples))
+    return {
+        "writes": samples[-1]["writes"],
+        "snapshots": sum(later["log_bytes"] < earlier["log_bytes"] / 2 for earlier, later in pairs),
+        "history_rotations": len({sample["oldest_recorded_revision"] for sample in samples}) - 1,
+        "peaks_by_quarter": {name: [max(sample[name] for sample in part) for part in quarters] for name in CURVES},
+    }
+
+
+def plot_samples(samples: list[Sample], path: Path) -> None:
+    import matplotlib as mpl
+
+    mpl.use("svg")
+    from matplotlib import pyplot
+
+    figure, axis = pyplot.subplots(figsize=(8, 4))
+    for name, label in CURVES.items():
+        axis.plot(
+            [sample["writes"] / 1000 for sample in samples], [sample[name] / 1e6 for sample in samples], label=label
+        )
+    axis.set(xlabel="thousand writes", ylabel="MB", ylim=(0, None))
+    axis.grid(alpha=0.3)
+    axis.legend()
+    figure.savefig(path, metadata={"Date": None})
+
+
+def main() -> int:
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("--writes", type=int, default=1_000_000)
+    parser.add_argument("--out", type=Path, default=Path("bench/results/soak.json"))
+    options = parser.parse_args()
+    with tempfile.TemporaryDirectory(prefix="podium-bench-") as folder:
+        samples = run_tuned(run_soak(Path(folder), options.writes))
+    summary = summarize_samples(samples)
+    columns = {name: [sample[name] for sample in samples] for name in samples[0]}
+    options.out.write_text(json.dumps({"machine": machine_info(), **summary, "samples": columns}) + "\n")
+    print(json.dumps(summary))
+    plot_samples(samples, options.out.with_suffix(".svg"))
+    return int(any(peaks[3] > peaks[2] * (1 + MAX_GROWTH) for peaks in summary["peaks_by_quarter"].values()))
+
+
+if __name__ == "__main__":
+    sys.exit(main())
