@@ -8,6 +8,8 @@ import shlex
 from pathlib import Path
 from typing import Any
 
+from orchestrator.pki.certificates import write_private_file
+
 FILE = "options.json"
 OPTIONS = ("nodes", "runtime", "listen", "tls_san", "store", "place", "config")
 
@@ -21,9 +23,8 @@ def extract_start_options(options: argparse.Namespace) -> StartOptions:
 
 
 def save_start_options(data_dir: Path, options: StartOptions) -> None:
-    draft = (data_dir / FILE).with_suffix(".tmp")
-    draft.write_text(json.dumps(options))
-    draft.replace(data_dir / FILE)
+    if options != load_start_options(data_dir) or not (data_dir / FILE).exists():
+        write_private_file(data_dir / FILE, json.dumps(options).encode(), mode=0o644)
 
 
 def load_start_options(data_dir: Path) -> StartOptions:

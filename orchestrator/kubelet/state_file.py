@@ -7,14 +7,14 @@ from typing import TypeVar
 
 import msgspec
 
+from orchestrator.pki.certificates import write_private_file
+
 T = TypeVar("T", bound=msgspec.Struct)
 
 
 def save_state(record: msgspec.Struct, file: Path) -> None:
-    """Replace the file as a whole, so that a crash leaves the old or the new record."""
-    temp_path = file.with_suffix(".tmp")
-    temp_path.write_bytes(msgspec.json.encode(record))
-    temp_path.replace(file)
+    """Replace the file as a whole, so that a crash or a power cut leaves the old or the new record."""
+    write_private_file(file, msgspec.json.encode(record))
 
 
 def load_state(kind: type[T], file: Path) -> T:

@@ -16,6 +16,7 @@ from pathlib import Path
 from orchestrator.cluster.config import ClusterConfig
 from orchestrator.cluster.errors import StartError
 from orchestrator.cluster.owner_labels import NETWORK_DIRECTORY
+from orchestrator.pki.certificates import write_private_file
 
 RANGE_FILE = "service-range"
 """The file in the data directory that stores the chosen range, because the addresses of Services never change."""
@@ -151,9 +152,7 @@ def _is_udp_port_free(address: str, port: int) -> bool:
 
 def _save_range(path: Path, text: str) -> None:
     path.parent.mkdir(parents=True, exist_ok=True)
-    temp_path = path.with_suffix(".tmp")
-    temp_path.write_text(text + "\n")
-    temp_path.replace(path)
+    write_private_file(path, f"{text}\n".encode(), mode=0o644)
 
 
 def is_local_address(address: str) -> bool:
