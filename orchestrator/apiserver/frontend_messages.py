@@ -10,7 +10,7 @@ from actors import Ask, Ref, Tell
 from orchestrator.api.custom.catalog import DefinitionChanges
 from orchestrator.apiserver.aggregation.definition import AggregatedApi, AggregatedServer
 from orchestrator.client.node_requests import NodeRequest
-from orchestrator.client.protocol import ClientRequest, Identity, RequestOrigin, Target
+from orchestrator.client.protocol import ClientRequest, Identity, Request, RequestOrigin, Target
 
 
 class Authenticated(msgspec.Struct, frozen=True, array_like=True):
@@ -133,13 +133,20 @@ class FindRevision(Ask[FoundRevision], wire_name="orchestrator.apiserver.door_me
 
 
 class LinkMade(msgspec.Struct, frozen=True, array_like=True):
+    """The one-time ``code`` of a login link; or ``status``, the error response."""
+
     code: str
+    status: dict[str, Any] | None = None
 
 
 class MakeLink(Ask[LinkMade], wire_name="orchestrator.apiserver.door_messages.MakeLink"):
-    """Make a code that logs ``identity`` in to the web page."""
+    """Make a code that logs ``identity`` in to the web page, for as long as ``credential`` authenticates it."""
 
     identity: Identity
+    credential: Authenticate | None = None
+    """None: the sender vouches for ``identity``."""
+    valid_seconds: float | None = None
+    """The remaining validity of the certificate in ``credential``."""
 
 
 class SessionOpened(msgspec.Struct, frozen=True, array_like=True):
@@ -151,11 +158,16 @@ class SessionOpened(msgspec.Struct, frozen=True, array_like=True):
 
 
 class OpenSession(Ask[SessionOpened], wire_name="orchestrator.apiserver.door_messages.OpenSession"):
-    """Exchange the one-time code of a login link for a token. ``tab`` is passed to
-    ``SessionIssuer.redeem_login_code``."""
+    """Exchange the one-time code of a login link for a token. ``tab`` is passed to ``LoginLinks.redeem_code``."""
 
     code: str
     tab: str = ""
+
+
+class CloseSession(Ask[None], wire_name="orchestrator.apiserver.frontend_messages.CloseSession"):
+    """End the session of the web page that has this token."""
+
+    token: str
 
 
 class Authorized(msgspec.Struct, frozen=True, array_like=True):
@@ -172,6 +184,24 @@ class Authorize(Ask[Authorized], wire_name="orchestrator.apiserver.door_messages
     identity: Identity
     verb: str
     path: str
+
+
+class AuthorizeWrite(Ask[Authorized], wire_name="orchestrator.apiserver.frontend_messages.AuthorizeWrite"):
+    """Check whether the caller may send the body that ``request`` still lacks.
+
+    If ``seat`` is not 0, the reply also waits for a concurrency slot, which is held under that number until
+    ``ReleaseSeat``.
+    """
+
+    identity: Identity
+    request: Request
+    seat: int = 0
+
+
+class ReleaseSeat(Tell, wire_name="orchestrator.apiserver.frontend_messages.ReleaseSeat"):
+    """Release the concurrency slot of an ``AuthorizeWrite``."""
+
+    seat: int
 
 
 class ReportAuditStage(Tell, wire_name="orchestrator.apiserver.door_messages.Report"):
@@ -287,7 +317,7 @@ class FindServer(Ask[FoundServer], wire_name="orchestrator.apiserver.door_messag
     target: Target
 
 
-AccessRequest = Authenticate | Authorize | MakeLink | OpenSession
+AccessRequest = Authenticate | Authorize | AuthorizeWrite | ReleaseSeat | MakeLink | OpenSession | CloseSession
 HistoryRequest = ReadHistory | ReadTimeline | FindRevision
 RoutingRequest = LocatePod | FindBackend | FindServer
 ServerRequest = (

@@ -28,7 +28,7 @@ from orchestrator.apiserver.aggregation.servers import AggregatedServerRegistry
 from orchestrator.apiserver.authentication.authenticator import TokenAuthenticator, TokenReader
 from orchestrator.apiserver.authentication.bootstrap_tokens import BootstrapTokenReader
 from orchestrator.apiserver.authentication.request_authenticator import RequestAuthenticator
-from orchestrator.apiserver.authentication.sessions import SessionIssuer
+from orchestrator.apiserver.authentication.sessions import SessionRegistry
 from orchestrator.apiserver.authentication.tokens import TokenSigner
 from orchestrator.apiserver.authorization.authorizer import Authorizer
 from orchestrator.apiserver.authorization.nodes.feed import TAG as NODES_TAG
@@ -43,10 +43,13 @@ from orchestrator.apiserver.conversion.converter import WebhookConverter
 from orchestrator.apiserver.conversion.reading import storage_for_reading
 from orchestrator.apiserver.flowcontrol.control import FlowControl
 from orchestrator.apiserver.flowcontrol.gate import FlowControlGate
+from orchestrator.apiserver.flowcontrol.reservations import WriteAuthorizer
 from orchestrator.apiserver.frontend_messages import (
     DEFINE_SECONDS,
     Authenticate,
     Authorize,
+    AuthorizeWrite,
+    CloseSession,
     DefinitionsReply,
     FetchServerInfo,
     FindBackend,
@@ -58,6 +61,7 @@ from orchestrator.apiserver.frontend_messages import (
     OpenSession,
     ReadHistory,
     ReadTimeline,
+    ReleaseSeat,
     ReportAuditStage,
     ServerInfo,
     ServerRequest,
@@ -173,6 +177,7 @@ class ApiServer(Actor):
         self._requests.handlers = self._build_handlers(stages, authenticator, authorizer)
         if self._flows is not None:
             self._entry = FlowControlGate(self._flows, self._requests, self._request_authenticator)
+        self._write_authorizer = WriteAuthorizer(self._kinds, authorizer, self._flows)
         self._locator = PodLocator(storage, authorizer, stages.admit_without_storing, self._nodes)
         self._servers = AggregatedServerRegistry(
             self.context,
@@ -247,8 +252,8 @@ class ApiServer(Actor):
         rule = config.authentication.anonymous if config.authentication else None
         anonymous = config.anonymous if rule is None else rule.enabled
         paths = frozenset(condition.path for condition in rule.conditions) if rule else frozenset()
-        sessions = SessionIssuer(
-            partial(self._tokens.derive_secret, "sessions of the web page") if self._tokens else None
+        sessions = SessionRegistry(
+            partial(self._tokens.derive_secret, "web session encryption") if self._tokens else None, self._storage
         )
         return RequestAuthenticator(
             authenticator,
@@ -376,6 +381,10 @@ class ApiServer(Actor):
                 return self.context.later(self._request_authenticator.authenticate(message))
             case Authorize():
                 return self.context.later((self._entry or self._request_authenticator).authorize_path(message))
+            case AuthorizeWrite():
+                return self.context.later(self._write_authorizer.authorize_write(message))
+            case ReleaseSeat():
+                self._write_authorizer.release_seat(message.seat)
             case ReadHistory():
                 return self.context.later(
                     read_history(self._storage, self._recorder, self._authorizer, self._kinds, message)
@@ -387,9 +396,11 @@ class ApiServer(Actor):
             case FindRevision():
                 return self.context.later(find_past_revision(self._recorder, message.text, self.context.clock.time()))
             case MakeLink():
-                return self._request_authenticator.issue_login_link(message)
+                return self.context.later(self._request_authenticator.issue_login_link(message))
             case OpenSession():
-                return self._request_authenticator.open_session(message)
+                return self.context.later(self._request_authenticator.open_session(message))
+            case CloseSession():
+                return self.context.later(self._request_authenticator.close_session(message))
             case LocatePod():
                 return self.context.later(self._locator.locate(message))
             case FindBackend():

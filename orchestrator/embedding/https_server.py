@@ -16,10 +16,11 @@ from actors import Actor, Clock, LoopClock
 from orchestrator.api.schema import Resource
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.errors import StatusError
+from orchestrator.apiserver.http.limits.bodies import read_body
 from orchestrator.apiserver.http.paths import parse_resource_path
 from orchestrator.apiserver.http.query import parse_boolean
 from orchestrator.apiserver.http.routing import Access, Exchange, Handler, Middleware, Route
-from orchestrator.apiserver.http.server import HttpServer, read_body
+from orchestrator.apiserver.http.server import HttpServer
 from orchestrator.apiserver.http.verbs import METHODS
 from orchestrator.apiserver.http.watch_stream import SENT_AS_EVENT, send_watch_error
 from orchestrator.apiserver.http.watching import WatchSink

@@ -6,9 +6,14 @@ import asyncio
 import ssl
 from collections.abc import Collection
 from typing import TYPE_CHECKING, Any, cast
+from weakref import WeakValueDictionary
 
 from aiohttp import web
 
+from orchestrator.http.grpc import error_response
+from orchestrator.http.http2.usage import AddressUsage
+from orchestrator.http.limits.timeouts import HEAD_SECONDS, Deadline
+from orchestrator.http.limits.web_server import LimitedWebServer
 from orchestrator.http.proxying import RequestHandler, ignore_disconnects
 
 if TYPE_CHECKING:
@@ -20,12 +25,13 @@ ALPN_PROTOCOLS = ["h2", "http/1.1"]
 """The ALPN protocol names, for ``SSLContext.set_alpn_protocols``."""
 
 
-class DualProtocolServer(web.Server):
-    """Calls ``handle`` with each request, whatever protocol it came by."""
+class DualProtocolServer(LimitedWebServer):
+    """Calls ``handle`` with each request, whatever protocol it came by. Its callers are the clients' addresses."""
 
     def __init__(self, handle: RequestHandler) -> None:
-        super().__init__(ignore_disconnects(handle), access_log=None, handler_cancellation=True)
+        super().__init__(ignore_disconnects(self._admit_request), cuts_stalled_readers=True)
         self._handle = handle
+        self._http2_usage: WeakValueDictionary[str, AddressUsage] = WeakValueDictionary()
         self._undetected: set[ProtocolDetector] = set()
         """Connections that have sent nothing yet."""
         self._http2_connections: set[ServerConnection] = set()
@@ -33,12 +39,21 @@ class DualProtocolServer(web.Server):
     def __call__(self) -> Any:
         return ProtocolDetector(self, self._undetected)
 
-    def create_protocol(self, *, http2: bool) -> asyncio.Protocol:
+    async def _admit_request(self, request: web.BaseRequest) -> web.StreamResponse:
+        if request.transport is None or self.connection_table.identify(request.transport):
+            return await self._handle(request)
+        response = error_response(request, 429, "There are too many open connections.")
+        response.force_close()
+        return response
+
+    def create_protocol(self, address: str, *, http2: bool) -> asyncio.Protocol:
         if not http2:
-            return super().__call__()
+            http1_connection: asyncio.Protocol = super().__call__()
+            return http1_connection
         from orchestrator.http.http2.server import ServerConnection  # most clients speak HTTP/1.1
 
-        return ServerConnection(self._handle, self._http2_connections)
+        usage = self._http2_usage.setdefault(address, AddressUsage())
+        return ServerConnection(self._admit_request, self._http2_connections, usage)
 
     def drain_stale_tls_connections(self, contexts: Collection[ssl.SSLContext]) -> None:
         """Ask HTTP/2 clients to reconnect if the TLS context of their connection is no longer in ``contexts``."""
@@ -68,6 +83,7 @@ class ProtocolDetector(asyncio.Protocol):
         self._server = server
         self._undetected = undetected
         self._first_bytes = b""
+        self._deadline = Deadline(lambda: self.transport.abort())
         self.transport: asyncio.Transport
 
     def connection_made(self, transport: asyncio.BaseTransport) -> None:
@@ -75,6 +91,7 @@ class ProtocolDetector(asyncio.Protocol):
         ssl_object = self.transport.get_extra_info("ssl_object")
         if ssl_object is None:
             self._undetected.add(self)
+            self._deadline.set(HEAD_SECONDS)
         else:
             self._switch_protocol(http2=ssl_object.selected_alpn_protocol() == "h2")
 
@@ -86,9 +103,12 @@ class ProtocolDetector(asyncio.Protocol):
 
     def connection_lost(self, exc: Exception | None) -> None:
         self._undetected.discard(self)
+        self._deadline.cancel()
 
     def _switch_protocol(self, *, http2: bool) -> asyncio.Protocol:
-        protocol = self._server.create_protocol(http2=http2)
+        self._deadline.cancel()
+        peer = self.transport.get_extra_info("peername")
+        protocol = self._server.create_protocol(peer[0] if peer else "", http2=http2)
         self.transport.set_protocol(protocol)
         protocol.connection_made(self.transport)
         return protocol

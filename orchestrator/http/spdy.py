@@ -15,9 +15,13 @@ VERSION = 3
 SYN_STREAM, SYN_REPLY, RST_STREAM, SETTINGS, PING, GOAWAY, HEADERS, WINDOW_UPDATE = 1, 2, 3, 4, 6, 7, 8, 9
 FIN = 0x01
 CANCEL = 5
-MAX_FRAME_BYTES = 16 * 1024 * 1024
-"""The length field of a frame has 24 bits."""
+MAX_FRAME_BYTES = 1024 * 1024
+"""The maximum size of a frame's payload. Go's clients and servers send 32 KiB."""
+MAX_HEADER_BLOCK_BYTES = 16 * 1024
+"""The maximum size of a stream's headers after decompression. Real streams have three short headers."""
 MAX_HEADERS = 256
+FRAME_OVERHEAD_BYTES = 128
+"""The memory that a buffered frame takes besides its data. Limits count it, so that tiny frames cannot evade them."""
 
 _DICTIONARY_NAMES = (
     "options head post put delete trace accept accept-charset accept-encoding accept-language accept-ranges age allow "
@@ -94,6 +98,8 @@ class SpdyConnection:
         events: list[SpdyEvent] = []
         while len(self._buffer) >= 8:
             length = int.from_bytes(self._buffer[5:8], "big")
+            if length > MAX_FRAME_BYTES:
+                raise SpdyError(f"expected a frame of at most {MAX_FRAME_BYTES} bytes, found {length}")
             if len(self._buffer) < 8 + length:
                 break
             frame = bytes(self._buffer[: 8 + length])
@@ -126,7 +132,9 @@ class SpdyConnection:
 
     def _decode_headers(self, block: bytes) -> dict[str, str]:
         try:
-            text = self._inflate.decompress(block, MAX_FRAME_BYTES)
+            text = self._inflate.decompress(block, MAX_HEADER_BLOCK_BYTES + 1)
+            if len(text) > MAX_HEADER_BLOCK_BYTES:
+                raise SpdyError(f"expected a header block of at most {MAX_HEADER_BLOCK_BYTES} bytes")
             (count,) = struct.unpack_from(">I", text)
             if count > MAX_HEADERS:
                 raise SpdyError(f"expected at most {MAX_HEADERS} headers, found {count}")

@@ -211,6 +211,9 @@ class WatchReply(msgspec.Struct, frozen=True, array_like=True):
     """The store's revision when the watch began."""
 
 
+DEFAULT_WATCH_CREDIT = 64
+
+
 class Watch(Ask[WatchReply], wire_name="orchestrator.store.protocol.Watch"):
     """Subscribes to every change after ``revision`` to keys with ``prefix`` (or to exactly ``key``).
 
@@ -229,7 +232,7 @@ class Watch(Ask[WatchReply], wire_name="orchestrator.store.protocol.Watch"):
     """Add the previous value to each event."""
     progress: bool = False
     """Send an empty ``Changes`` about every 30 s without events, so that the watcher's revision advances."""
-    credit: int = 64
+    credit: int = DEFAULT_WATCH_CREDIT
     """The number of frames that may be sent until the subscriber allows more with ``WatchCredit``."""
     tag: str = ""
     """A label that the subscriber chooses. Every frame of this watch carries it."""

@@ -6,12 +6,14 @@ page; 0: there is none.
 
 from __future__ import annotations
 
+import msgspec
 from aiohttp import web
 
 from orchestrator.apimachinery import errors
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.timestamps import rfc3339_micro
 from orchestrator.apiserver.frontend_messages import PastChange, PastVersion, ReadHistory, ReadTimeline
+from orchestrator.apiserver.http.audit import audit_additional_read, audit_as_read
 from orchestrator.apiserver.http.paths import parse_resource_path
 from orchestrator.apiserver.http.query import parse_boolean, parse_integer
 from orchestrator.apiserver.http.routing import Exchange
@@ -28,10 +30,10 @@ REQUEST_SECONDS = 60.0
 async def serve_history(exchange: Exchange) -> web.Response:
     """The versions of the object at ``path``, oldest first. ``status=false`` omits changes of the status alone."""
     request, identity = exchange.request, exchange.user
+    target = parse_object_path(request)
+    audit_as_read(target)
     status = parse_boolean(request.query.get("status") or "true")
-    query = ReadHistory(
-        identity, parse_object_path(request), _parse_limit(request), status, _parse_number(request, "before")
-    )
+    query = ReadHistory(identity, target, _parse_limit(request), status, _parse_number(request, "before"))
     history = await exchange.server.api.ask(query, REQUEST_SECONDS)
     if history.status is not None:
         raise errors.from_status(history.status)
@@ -54,6 +56,8 @@ async def serve_timeline(exchange: Exchange) -> web.Response:
         components,
     )
     timeline = await exchange.server.api.ask(query, REQUEST_SECONDS)
+    for collection in dict.fromkeys(msgspec.structs.replace(change.target, name="") for change in timeline.changes):
+        audit_additional_read(exchange.server.api, collection)
     return json_response({"changes": [_encode_change(change) for change in timeline.changes], "next": timeline.next})
 
 

@@ -10,8 +10,9 @@ from actors import Ref
 from orchestrator.api.custom.catalog import ResourceCatalog
 from orchestrator.apimachinery import errors
 from orchestrator.apiserver.frontend_messages import ReadHistory, ReadTimeline, ServerRequest
+from orchestrator.apiserver.http.audit import audit_additional_read, audit_as_read, get_request_origin
 from orchestrator.client.kinds import Kind
-from orchestrator.client.protocol import ApiRequest, Identity, Options, Target
+from orchestrator.client.protocol import ApiRequest, Identity, Options, Request, Response, Target
 from orchestrator.client.requests import get, list_
 from orchestrator.diagnostics.search import CheckMissing, ReadChange, ReadObjects, ReadQuery, ReadVersions, Subject
 from orchestrator.ui.history import encode_version, parse_object_path
@@ -25,34 +26,40 @@ async def perform_read(api: Ref[ServerRequest], identity: Identity, query: ReadQ
     """Perform one read of a diagnosis as the user ``identity``. The result omits what that user may not read."""
     match query:
         case ReadObjects() if query.name:
-            response = await api.ask(
-                ApiRequest(identity, get(query.kind, query.name, query.namespace)), REQUEST_SECONDS
-            )
+            response = await send_read(api, identity, get(query.kind, query.name, query.namespace))
             return response.object.decode() if response.object is not None else None
         case ReadObjects():
             options = Options(limit=MAX_OBJECTS, label_selector=query.labels, field_selector=query.fields)
-            response = await api.ask(ApiRequest(identity, list_(query.kind, query.namespace, options)), REQUEST_SECONDS)
+            response = await send_read(api, identity, list_(query.kind, query.namespace, options))
             return [item.decode() for item in response.items or ()]
         case CheckMissing():
-            response = await api.ask(
-                ApiRequest(identity, get(query.kind, query.name, query.namespace)), REQUEST_SECONDS
-            )
+            response = await send_read(api, identity, get(query.kind, query.name, query.namespace))
             return response.code == 404
         case ReadVersions():
             target = query.kind.target(query.namespace, query.name)
             history = await api.ask(
                 ReadHistory(identity, target, query.limit, query.status, query.before), REQUEST_SECONDS
             )
+            audit_additional_read(api, target, history.status)
             return [encode_version(version) for version in history.versions]
         case ReadChange(revision=revision):
             timeline = await api.ask(ReadTimeline(identity, after=revision - 1, before=revision + 1), REQUEST_SECONDS)
+            for change in timeline.changes[:1]:
+                audit_additional_read(api, change.target)
             return next((_to_subject(change.target, change.kind) for change in timeline.changes), None)
     return ""  # No log is returned, because the web page shows logs itself.
 
 
+async def send_read(api: Ref[ServerRequest], identity: Identity, request: Request) -> Response:
+    """Send a read for the current HTTP request. The audit log records it with that request's ID, address and user."""
+    response: Response = await api.ask(ApiRequest(identity, request, origin=get_request_origin()), REQUEST_SECONDS)
+    return response
+
+
 def parse_subject(request: web.BaseRequest, kinds: ResourceCatalog) -> Subject:
-    """The object whose path is in the query. Raises BadRequest or NotFound."""
+    """The object whose path is in the query, under which the request is audited. Raises BadRequest or NotFound."""
     target = parse_object_path(request)
+    audit_as_read(target)
     resource = kinds.resource(target.group, target.version, target.resource)
     if resource is None:
         raise errors.no_such_route()

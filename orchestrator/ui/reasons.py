@@ -9,13 +9,13 @@ from actors import Ref
 from orchestrator.apimachinery.encoded import EncodedObject, Object
 from orchestrator.apiserver.frontend_messages import ServerRequest
 from orchestrator.client import kinds
-from orchestrator.client.protocol import ApiRequest, Identity, Options
+from orchestrator.client.protocol import Identity, Options
 from orchestrator.client.requests import list_
 from orchestrator.diagnostics.chain import ChainStep, find_cause_subject, trace_chain
 from orchestrator.diagnostics.diagnosis import explain_object
 from orchestrator.diagnostics.search import RootCause, Subject, run_search_async
 from orchestrator.ui.history import format_object_path
-from orchestrator.ui.reads import REQUEST_SECONDS, perform_read
+from orchestrator.ui.reads import perform_read, send_read
 
 ReplayScheduling = Callable[[str, str, Mapping[str, Sequence[EncodedObject]]], Awaitable[Object]]
 """Schedules a pod again to tell filters and scores. It is passed in, as the API server may not import the scheduler."""
@@ -66,7 +66,7 @@ async def _replay_placement(
     options = Options(limit=MAX_REPLAYED, at=binding_step.revision - 1)
     for kind in (*CLUSTER_KINDS, *NAMESPACE_KINDS):
         request = list_(kind, pod.namespace if kind in NAMESPACE_KINDS else "", options)
-        response = await api.ask(ApiRequest(identity, request), REQUEST_SECONDS)
+        response = await send_read(api, identity, request)
         if response.items is None or response.continue_token:
             cause = {200: f"there were over {MAX_REPLAYED:,}", 403: "you may not list all"}.get(response.code)
             text = f"cannot be told: {cause or 'the history no longer has the'} {kind.resource}"

@@ -9,7 +9,10 @@ import orjson
 from aiohttp import web
 
 from orchestrator.apimachinery import errors
-from orchestrator.apiserver.frontend_messages import MakeLink, OpenSession
+from orchestrator.apiserver.authentication.authenticator import get_certificate_seconds_left
+from orchestrator.apiserver.frontend_messages import CloseSession, MakeLink, OpenSession
+from orchestrator.apiserver.http.identity import read_credential
+from orchestrator.apiserver.http.limits.bodies import read_body
 from orchestrator.apiserver.http.routing import ANY_METHOD, READ_METHODS, Access, Exchange, Route
 from orchestrator.ui.history import HISTORY, TIMELINE, serve_history, serve_timeline
 from orchestrator.ui.pages import CACHE_FOREVER, ROOT, SECURITY_HEADERS, load_static_file
@@ -22,6 +25,8 @@ LINKS_PATH = "/podium/v1/links"
 """POST: a link that logs the caller in to the page."""
 SESSION_PATH = f"{ROOT}/session"
 """POST ``{"code": ...}``: exchange the code of a link for a token."""
+LOGOUT_PATH = "/podium/v1/logout"
+"""POST with the token of a session: end that session."""
 WHY_PATH, CHAIN_PATH = "/podium/v1/why", "/podium/v1/chain"
 """GET with the ``path`` of an object: ``WHY_PATH`` returns the root cause of its state, ``CHAIN_PATH`` the writes that
 led to it."""
@@ -38,6 +43,7 @@ def list_ui_routes(replay: ReplayScheduling | None = None) -> list[Route]:
         Route(("POST",), SESSION_PATH, _open_session, Access.PUBLIC),
         Route(READ_METHODS, ROOT + "/{path...}", serve_page, Access.PUBLIC),
         Route(("POST",), LINKS_PATH, serve_login_link, Access.AUTHENTICATED),
+        Route(("POST",), LOGOUT_PATH, _close_session, Access.AUTHENTICATED),
         Route(ANY_METHOD, HISTORY, serve_history, Access.AUTHENTICATED),
         Route(ANY_METHOD, TIMELINE, serve_timeline, Access.AUTHENTICATED),
         Route(ANY_METHOD, WHY_PATH, serve_why, Access.AUTHENTICATED),
@@ -64,7 +70,7 @@ async def serve_page(exchange: Exchange) -> web.Response:
 
 
 async def _open_session(exchange: Exchange) -> web.Response:
-    body = await exchange.request.content.read(MAX_CODE_BYTES)
+    body = await read_body(exchange.request, MAX_CODE_BYTES)
     try:
         payload = orjson.loads(body)
         code, tab = payload["code"], payload.get("tab", "")
@@ -74,6 +80,13 @@ async def _open_session(exchange: Exchange) -> web.Response:
     if not session.token:
         raise errors.unauthorized()
     return json_response({"token": session.token, "user": session.user, "expires": session.expires})
+
+
+async def _close_session(exchange: Exchange) -> web.Response:
+    if not exchange.session_token:
+        raise errors.bad_request("only a session of the web page can log out")
+    await exchange.server.api.ask(CloseSession(exchange.session_token), REQUEST_SECONDS)
+    return json_response({})
 
 
 async def serve_why(exchange: Exchange) -> web.Response:
@@ -95,8 +108,13 @@ async def serve_chain(replay: ReplayScheduling | None, exchange: Exchange) -> we
 
 
 async def serve_login_link(exchange: Exchange) -> web.Response:
-    """Issue a login link. Every authenticated caller may log in to the page as itself."""
+    """Issue a login link. Every authenticated caller except a bootstrap token may log in to the page as itself."""
     if "system:unauthenticated" in exchange.user.groups:
         raise errors.unauthorized()
-    link = await exchange.server.api.ask(MakeLink(exchange.user), REQUEST_SECONDS)
+    certificate = exchange.request.get_extra_info("peercert")
+    valid_seconds = get_certificate_seconds_left(certificate) if certificate else None
+    message = MakeLink(exchange.user, read_credential(exchange.request), valid_seconds)
+    link = await exchange.server.api.ask(message, REQUEST_SECONDS)
+    if link.status is not None:
+        raise errors.from_status(link.status)
     return json_response({"path": f"{ROOT}/#login={link.code}", "user": exchange.user.user})

@@ -7,7 +7,7 @@
 | ``authenticator`` | client certificates, ServiceAccount tokens and anonymous access |
 | ``tokens`` | signs and verifies the tokens of ServiceAccounts |
 | ``bootstrap_tokens`` | tokens in Secrets, with which new nodes request their certificate |
-| ``sessions`` | login links and session tokens of the web page |
+| ``sessions`` | login links and sessions of the web page |
 | ``configuration`` | reads an ``AuthenticationConfiguration`` |
 | ``issuer``, ``claims`` | tokens of OpenID Connect issuers, and the users that their claims describe |
 | ``webhook`` | tokens that an external service verifies |

@@ -2,8 +2,11 @@
 
 from __future__ import annotations
 
+import math
 import ssl
+import time
 from collections.abc import Iterable, Mapping, Sequence
+from functools import lru_cache
 from typing import Any, Protocol
 
 from actors import Clock
@@ -37,8 +40,19 @@ def read_certificate_identity(subject: Mapping[str, Any]) -> Identity | None:
                 groups.append(value)
     if not user:
         return None
-    since = ssl.cert_time_to_seconds(subject["notBefore"]) if NODES in groups and "notBefore" in subject else 0.0
+    since = _parse_certificate_time(subject["notBefore"]) if NODES in groups and "notBefore" in subject else 0.0
     return Identity(user, (*groups, AUTHENTICATED), since=since)
+
+
+def get_certificate_seconds_left(certificate: Mapping[str, Any]) -> float:
+    """The remaining validity of a client certificate. TLS checks it only once, and a connection can stay open.
+
+    Like TLS, this function uses the machine's clock, even if the cluster's clock is virtual.
+    """
+    return _parse_certificate_time(certificate["notAfter"]) - time.time() if "notAfter" in certificate else math.inf
+
+
+_parse_certificate_time = lru_cache(4096)(ssl.cert_time_to_seconds)
 
 
 def build_service_account_identity(claims: TokenClaims) -> Identity:

@@ -14,7 +14,10 @@ def read_websocket_token(headers: Mapping[str, str]) -> str:
         name = protocol.strip()
         if name.startswith(marker):
             text = name.removeprefix(marker)
-            return base64.urlsafe_b64decode(text + "=" * (-len(text) % 4)).decode("utf-8", "replace")
+            try:
+                return base64.urlsafe_b64decode(text + "=" * (-len(text) % 4)).decode("utf-8", "replace")
+            except ValueError:
+                return marker  # No authenticator accepts this text, so the response is 401.
     return ""
 
 

@@ -2,16 +2,26 @@
 
 from __future__ import annotations
 
+import math
+
 import msgspec
 
 from actors import Clock
+from orchestrator.apimachinery import errors
 from orchestrator.apiserver.authentication.authenticator import (
     ANONYMOUS,
     TokenAuthenticator,
     Unauthenticated,
     impersonated_groups,
 )
-from orchestrator.apiserver.authentication.sessions import SESSION_TOKEN_PREFIX, SessionIssuer
+from orchestrator.apiserver.authentication.bootstrap_tokens import GROUP as BOOTSTRAPPERS
+from orchestrator.apiserver.authentication.sessions import (
+    LINK_SECONDS,
+    SESSION_TOKEN_PREFIX,
+    LoginLink,
+    LoginLinks,
+    SessionRegistry,
+)
 from orchestrator.apiserver.authorization.authorizer import Authorizer
 from orchestrator.apiserver.authorization.rbac import RequestAttributes
 from orchestrator.apiserver.frontend_messages import (
@@ -19,6 +29,7 @@ from orchestrator.apiserver.frontend_messages import (
     Authenticated,
     Authorize,
     Authorized,
+    CloseSession,
     LinkMade,
     MakeLink,
     OpenSession,
@@ -41,7 +52,7 @@ class RequestAuthenticator:
         self,
         authenticator: TokenAuthenticator,
         authorizer: Authorizer,
-        sessions: SessionIssuer,
+        sessions: SessionRegistry,
         clock: Clock,
         audiences: tuple[str, ...],
         *,
@@ -49,6 +60,7 @@ class RequestAuthenticator:
         open_paths: frozenset[str] = frozenset(),
     ) -> None:
         self._sessions = sessions
+        self._links = LoginLinks()
         self._clock = clock
         self._authenticator = authenticator
         self._authorizer = authorizer
@@ -58,36 +70,64 @@ class RequestAuthenticator:
 
     async def authenticate(self, message: Authenticate) -> Authenticated:
         """The caller's identity, or the impersonated identity if the caller is allowed to impersonate it."""
-        identity = await self._identify_caller(message)
-        if identity is None or not message.as_user:
-            cacheable = identity is not None and message.token and not message.token.startswith(SESSION_TOKEN_PREFIX)
-            return Authenticated(identity, seconds=TOKEN_SECONDS if cacheable else 0.0)
-        identity = msgspec.structs.replace(identity, remote=True)
+        caller = await self._identify_caller(message)
+        if caller.identity is None or not message.as_user:
+            return caller
+        identity = msgspec.structs.replace(caller.identity, remote=True)
+        impersonator = caller.impersonator or identity
         for attributes in _list_impersonation_attributes(message):
             if await self._authorizer.prefetch_and_decide(identity, attributes) is None:
-                return Authenticated(None, self._authorizer.forbidden(identity, attributes).status, identity)
+                return Authenticated(None, self._authorizer.forbidden(identity, attributes).status, impersonator)
         groups = impersonated_groups(message.as_user, message.as_groups)
-        return Authenticated(Identity(message.as_user, groups, message.as_uid, message.as_extra), None, identity)
+        return Authenticated(Identity(message.as_user, groups, message.as_uid, message.as_extra), None, impersonator)
 
-    async def _identify_caller(self, message: Authenticate) -> Identity | None:
+    async def _identify_caller(self, message: Authenticate) -> Authenticated:
         if message.certificate is not None:
-            return message.certificate
+            return Authenticated(message.certificate)
         if message.token.startswith(SESSION_TOKEN_PREFIX):
-            return self._sessions.verify_token(message.token, self._clock.time())
+            session = await self._sessions.find_session(message.token, self._clock.time())
+            caller = Authenticated(None) if session is None else await self.authenticate(session.credential)
+            return Authenticated(caller.identity, impersonator=caller.impersonator if caller.identity else None)
         if message.token:
             try:
-                return (await self._authenticator.authenticate(message.token, self._audiences))[0]
+                identity, _ = await self._authenticator.authenticate(message.token, self._audiences)
             except Unauthenticated:
-                return None
+                return Authenticated(None)
+            return Authenticated(identity, seconds=TOKEN_SECONDS)
         is_open = not self._open_paths or message.path in self._open_paths
-        return ANONYMOUS if self._anonymous and is_open else None
+        return Authenticated(ANONYMOUS if self._anonymous and is_open else None)
 
-    def issue_login_link(self, message: MakeLink) -> LinkMade:
-        return LinkMade(self._sessions.issue_login_code(message.identity, self._clock.time()))
+    async def issue_login_link(self, message: MakeLink) -> LinkMade:
+        """Issue a link for the caller's credential. The link of a session leads to that same session."""
+        credential, now = message.credential or Authenticate(message.identity), self._clock.time()
+        caller = await self.authenticate(credential)
+        owner = caller.impersonator or caller.identity
+        if owner is None or caller.identity is None:
+            return LinkMade("", errors.unauthorized().status)
+        if BOOTSTRAPPERS in owner.groups:
+            return LinkMade("", errors.status(403, "Forbidden", "a bootstrap token cannot open a web session").status)
+        valid_seconds = math.inf if message.valid_seconds is None else message.valid_seconds
+        link = LoginLink(owner.user, credential, now + valid_seconds, now + LINK_SECONDS)
+        if (parent := await self._sessions.find_session(credential.token, now)) is not None:
+            if credential.as_user:
+                return LinkMade("", errors.status(403, "Forbidden", "a web session cannot log in another user").status)
+            link.opened = SessionOpened(credential.token, caller.identity.user, parent.expires)
+        return LinkMade(self._links.issue_code(link, now))
 
-    def open_session(self, message: OpenSession) -> SessionOpened:
-        opened = self._sessions.redeem_login_code(message.code, self._clock.time(), message.tab)
-        return SessionOpened() if opened is None else SessionOpened(opened.token, opened.user, opened.expires)
+    async def open_session(self, message: OpenSession) -> SessionOpened:
+        now = self._clock.time()
+        link = self._links.redeem_code(message.code, message.tab, now)
+        if link is None or link.credential_expires <= now:
+            return SessionOpened()
+        identity = (await self.authenticate(link.credential)).identity
+        if identity is None:
+            return SessionOpened()
+        if link.opened is None:
+            link.opened = await self._sessions.open_session(link, identity.user, now)
+        return link.opened
+
+    async def close_session(self, message: CloseSession) -> None:
+        await self._sessions.close_session(message.token)
 
     async def authorize_path(self, message: Authorize) -> Authorized:
         attributes = RequestAttributes(message.verb, path=message.path)

@@ -1,105 +1,153 @@
-"""Logins of the web page.
+"""Sessions of the web page.
 
-A caller of the API asks for a link. It works once and for a minute; the page exchanges it for a token, which
-authenticates the same identity. Nothing is stored: the token is signed with a key that is derived from the server's
-key for service account tokens, so it survives restarts and works at each API server of the cluster.
+A caller of the API asks for a login link. The link works once and for a minute, and the page exchanges it for a session
+token. The token contains the caller's own credential, encrypted, and each request authenticates that credential again.
+A session therefore ends with its token, certificate or account.
+
+The store has one empty key for each open session, and logging out deletes that key. The encryption key is derived from
+the key for service account tokens, so a session survives restarts and works at each API server of the cluster.
 """
 
 from __future__ import annotations
 
+import base64
+import hashlib
 import secrets
+from collections import Counter
 from collections.abc import Callable
+from contextlib import suppress
 from dataclasses import dataclass
 
 import msgspec
 
-from orchestrator.client.protocol import Identity
+from orchestrator.apimachinery import errors
+from orchestrator.apiserver.frontend_messages import Authenticate, SessionOpened
+from orchestrator.apiserver.storage import StoreClient
+from orchestrator.store.protocol import Change, Value
 
 LINK_SECONDS = 60.0
 SESSION_SECONDS = 12 * 3600.0
-ACCOUNT_SESSION_SECONDS = 3600.0
-"""The lifetime of a ServiceAccount's session, equal to that of its own tokens. Deleting the account does not end it."""
 MAX_LINKS = 1000
-"""The maximum number of unexpired login links. At the limit, a new link replaces the oldest."""
+"""The most unexpired login links. At the limit, a new link replaces the oldest link of the user who has the most."""
+MAX_USER_SESSIONS = 100
+"""The most open sessions of one user. At the limit, a new session ends the oldest."""
 SESSION_TOKEN_PREFIX = "podium-session."
 """The prefix of session tokens, which distinguishes them from other tokens without parsing them."""
-ALGORITHM = "HS256"
+SESSION_KEYS = "websessions/"
+"""The prefix of the keys in the store; a hash of the user's name and the session's id follow."""
+NONCE_BYTES = 12
 
 
-@dataclass(frozen=True, slots=True)
-class OpenedSession:
-    token: str
-    user: str
+class Session(msgspec.Struct, frozen=True, array_like=True):
+    """The content of a session token."""
+
+    key: str
     expires: float
+    credential: Authenticate
 
 
-class SessionIssuer:
-    """Issues login links and session tokens. If ``secret`` is None, the server has no key and nobody can log in.
+@dataclass(slots=True)
+class LoginLink:
+    """A login that waits for the page. ``owner`` is the authenticated user, also if that user impersonates another."""
 
-    ``secret`` may be a function that returns the current secret.
-    """
+    owner: str
+    credential: Authenticate
+    credential_expires: float
+    expires: float
+    tab: str | None = None
+    """The secret of the browser tab that used the link; None while the link is unused."""
+    opened: SessionOpened | None = None
 
-    def __init__(self, secret: bytes | Callable[[], bytes] | None) -> None:
-        self._secret_source = secret
-        self._links: dict[str, tuple[Identity, float, str]] = {}
-        """For each one-time login code, oldest first: its user, when it expires, and the tab that used it."""
 
-    @property
-    def _secret(self) -> bytes | None:
-        return self._secret_source() if callable(self._secret_source) else self._secret_source
+class LoginLinks:
+    """The unexpired login links of one API server, by their one-time codes."""
 
-    def issue_login_code(self, identity: Identity, now: float) -> str:
-        """Issues a one-time login code for ``identity``, which ``redeem_login_code`` exchanges for a session."""
-        for code in [code for code, (_, end, _) in self._links.items() if end <= now]:
-            del self._links[code]
-        while len(self._links) >= MAX_LINKS:
-            del self._links[next(iter(self._links))]
+    def __init__(self) -> None:
+        self._links: dict[str, LoginLink] = {}
+
+    def issue_code(self, link: LoginLink, now: float) -> str:
+        self._links = {code: other for code, other in self._links.items() if other.expires > now}
+        if len(self._links) >= MAX_LINKS:
+            [(busiest_owner, _)] = Counter(other.owner for other in self._links.values()).most_common(1)
+            del self._links[next(code for code, other in self._links.items() if other.owner == busiest_owner)]
         new_code = secrets.token_urlsafe(32)
-        self._links[new_code] = identity, now + LINK_SECONDS, ""
+        self._links[new_code] = link
         return new_code
 
-    def redeem_login_code(self, code: str, now: float, tab: str = "") -> OpenedSession | None:
-        """Exchange a code for a session. None: it is unknown, used or too old.
+    def redeem_code(self, code: str, tab: str, now: float) -> LoginLink | None:
+        """The link of a code; None if the code is unknown, used or too old.
 
-        ``tab`` is a secret of the browser's tab, which may ask again: browsers drop responses when the network changes.
+        The tab that used a code may ask again, because browsers drop responses when the network changes.
         """
-        identity, end, first_tab = self._links.get(code, (None, 0.0, ""))
-        if identity is None or end <= now or self._secret is None:
+        link = self._links.get(code)
+        if link is None or link.expires <= now:
             return None
-        if first_tab and not secrets.compare_digest(first_tab.encode(), tab.encode()):
+        if link.tab is not None and not (tab and secrets.compare_digest(link.tab.encode(), tab.encode())):
             return None
-        if tab:
-            self._links[code] = identity, end, tab
-        else:
-            del self._links[code]
-        import jwt
+        link.tab = tab
+        return link
 
-        account = identity.user.startswith("system:serviceaccount:")
-        expires = now + (ACCOUNT_SESSION_SECONDS if account else SESSION_SECONDS)
-        body = {
-            "sub": identity.user,
-            "exp": int(expires),
-            "groups": identity.groups,
-            "uid": identity.uid,
-            "extra": identity.extra,
-        }
-        return OpenedSession(SESSION_TOKEN_PREFIX + jwt.encode(body, self._secret, ALGORITHM), identity.user, expires)
 
-    def verify_token(self, token: str, now: float) -> Identity | None:
-        """The identity behind the token of a session; None if it is invalid or has expired."""
-        import jwt
+class SessionRegistry:
+    """Opens, finds and closes sessions. ``get_secret`` returns the current encryption key, whose rotation ends all
+    sessions. If ``get_secret`` is None, the server has no key and nobody can log in."""
 
-        if self._secret is None:
+    def __init__(self, get_secret: Callable[[], bytes] | None, storage: StoreClient) -> None:
+        self._get_secret = get_secret
+        self._storage = storage
+
+    async def open_session(self, link: LoginLink, user: str, now: float) -> SessionOpened:
+        if self._get_secret is None:
+            return SessionOpened()
+        prefix = f"{SESSION_KEYS}{hashlib.sha256(link.owner.encode()).hexdigest()[:32]}/"
+        expires = min(now + SESSION_SECONDS, link.credential_expires)
+        session = Session(prefix + secrets.token_hex(16), expires, link.credential)
+        lease = await self._storage.grant_lease(SESSION_SECONDS)
+        await self._storage.commit([Change(session.key, (b"",), lease=lease)])
+        oldest_first = sorted((await self._storage.range(prefix)).values, key=lambda value: value.mod_revision)
+        for value in oldest_first[:-MAX_USER_SESSIONS]:
+            await self._delete_key(value)
+        return SessionOpened(_encrypt_session(session, self._get_secret()), user, expires)
+
+    async def find_session(self, token: str, now: float) -> Session | None:
+        """The session of a token; None if the token is invalid, or the session has expired or was closed."""
+        session = self._read_token(token)
+        if session is None or session.expires <= now:
             return None
-        try:
-            body = jwt.decode(
-                token.removeprefix(SESSION_TOKEN_PREFIX),
-                self._secret,
-                [ALGORITHM],
-                options={"verify_exp": False, "require": ["exp"]},
-            )
-            if body["exp"] <= now:
-                return None
-            return msgspec.convert([body["sub"], body["groups"], body["uid"], body["extra"]], Identity)
-        except (jwt.PyJWTError, msgspec.ValidationError, KeyError):
+        return None if (await self._storage.get([session.key])).values[0] is None else session
+
+    async def close_session(self, token: str) -> None:
+        session = self._read_token(token)
+        if session is not None and (value := (await self._storage.get([session.key])).values[0]) is not None:
+            await self._delete_key(value)
+
+    def _read_token(self, token: str) -> Session | None:
+        if self._get_secret is None or not token.startswith(SESSION_TOKEN_PREFIX):
             return None
+        return _decrypt_session(token, self._get_secret())
+
+    async def _delete_key(self, value: Value) -> None:
+        await self._storage.commit([Change(value.key, None)])
+        with suppress(errors.StatusError):  # Another request has revoked the lease, or the lease expires by itself.
+            await self._storage.revoke_lease(value.lease)
+
+
+def _encrypt_session(session: Session, secret: bytes) -> str:
+    from cryptography.hazmat.primitives.ciphers.aead import AESGCM
+
+    nonce = secrets.token_bytes(NONCE_BYTES)
+    encrypted = AESGCM(secret).encrypt(nonce, msgspec.msgpack.encode(session), None)
+    return SESSION_TOKEN_PREFIX + base64.urlsafe_b64encode(nonce + encrypted).decode().rstrip("=")
+
+
+def _decrypt_session(token: str, secret: bytes) -> Session | None:
+    from cryptography.exceptions import InvalidTag
+    from cryptography.hazmat.primitives.ciphers.aead import AESGCM
+
+    try:
+        data = base64.urlsafe_b64decode(token.removeprefix(SESSION_TOKEN_PREFIX) + "==")
+        return msgspec.msgpack.decode(
+            AESGCM(secret).decrypt(data[:NONCE_BYTES], data[NONCE_BYTES:], None), type=Session
+        )
+    except (ValueError, InvalidTag, msgspec.DecodeError):
+        return None

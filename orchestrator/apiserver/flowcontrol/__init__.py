@@ -6,6 +6,7 @@ in the cluster's own processes have simpler limits.
 | in reading order | |
 |---|---|
 | ``gate`` | the entry point for HTTPS requests |
+| ``reservations`` | authorizes a write, and holds its seat, while the HTTP server reads the body |
 | ``schemas`` | which FlowSchema a request belongs to, and to which flow |
 | ``levels`` | the seats and queues of the priority levels |
 | ``control`` | keeps schemas and levels current, and applies them to requests |

@@ -9,11 +9,12 @@ It has no code for specific kinds and makes no decisions about requests. ``orche
 | ``middleware``, ``identity``, ``audit`` | the middleware; authentication and audit events of a request |
 | ``paths``, ``verbs``, ``query``, ``deadline`` | parse the path, the method and the query |
 | ``definitions``, ``deprecations`` | the served resources, and warnings for deprecated ones |
+| ``limits/`` | authorization before a body is read; the memory that one user may hold |
 | ``encoding/`` | request bodies, content negotiation and responses |
 | ``watch_stream``, ``watching``, ``websocket_streams`` | watches; watches and logs over WebSocket |
 | ``nonresource``, ``server_documents``, ``metrics``, ``cluster_info`` | the non-resource paths |
 | ``aggregated``, ``history`` | requests for aggregated APIs; reads at an earlier time |
-| ``streams``, ``closing`` | track long-running requests, and close connections when the server stops |
+| ``streams``, ``session_requests`` | end long-running requests when the server stops or their web session ends |
 
 The routes of logs, exec and proxies are in ``streaming.routes``. The routes of the web page are passed in.
 """

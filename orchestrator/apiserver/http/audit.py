@@ -39,7 +39,7 @@ class RequestAuditState:
         self.path = request.path
         parsed_path = parse_resource_path(request.path)
         self.target: Target | None = None if parsed_path is None else parsed_path.target
-        self.verb = "get" if request.method == "HEAD" else request.method.lower()
+        self.verb: str = "get" if request.method == "HEAD" else request.method.lower()
         if parsed_path is not None:
             watches = parsed_path.watch or request.query.get("watch") in ("1", "true")
             self.verb = derive_audit_verb(self.verb, named=bool(parsed_path.target.name), watches=watches)
@@ -103,6 +103,28 @@ def audit_request_received(api: Ref[ServerRequest]) -> None:
     """Record that a request arrived which the server does not answer itself."""
     if (audit_state := CURRENT.get()) is not None:
         audit_state.report_received(api)
+
+
+def audit_as_read(target: Target) -> None:
+    """Record the current request, whose path is not the path of a resource, as a read of ``target``."""
+    if (audit_state := CURRENT.get()) is not None:
+        audit_state.verb, audit_state.target = Verb.GET if target.name else Verb.LIST, target
+
+
+def audit_additional_read(api: Ref[ServerRequest], target: Target, status: Object | None = None) -> None:
+    """Record that the current request also reads ``target``, in events of their own with the request's audit ID.
+    ``status`` is the error of the read."""
+    if (audit_state := CURRENT.get()) is not None:
+        verb, code = Verb.GET if target.name else Verb.LIST, OK if status is None else status["code"]
+        api.tell_nowait(ReportAuditStage(audit_state.origin, audit_state.identity, verb, target, "", RECEIVED))
+        api.tell_nowait(
+            ReportAuditStage(audit_state.origin, audit_state.identity, verb, target, "", COMPLETE, code, status)
+        )
+
+
+def get_request_origin() -> RequestOrigin | None:
+    """The origin for the API requests that the current request causes; None if there is no audit log."""
+    return None if (audit_state := CURRENT.get()) is None else audit_state.origin
 
 
 def audit_response_started(api: Ref[ServerRequest], headers: Mapping[str, str]) -> None:

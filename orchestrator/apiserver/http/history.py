@@ -16,6 +16,7 @@ from aiohttp import web
 from orchestrator.apimachinery import errors
 from orchestrator.apimachinery.timestamps import rfc3339_micro
 from orchestrator.apiserver.frontend_messages import FindRevision, FoundRevision
+from orchestrator.apiserver.http.audit import audit_as_read
 from orchestrator.apiserver.http.paths import ResourcePath, parse_resource_path
 from orchestrator.apiserver.http.routing import Exchange, Handler
 from orchestrator.client.protocol import Verb
@@ -37,9 +38,11 @@ async def serve_historical_read(
     """Serve a read at an earlier time. It is authorized by the user's current permissions."""
     request = exchange.request
     text, _, rest = request.path.removeprefix(AT).partition("/")
+    path = parse_resource_path(f"/{rest}")
+    if path is not None:
+        audit_as_read(path.target)
     if "system:unauthenticated" in exchange.user.groups:
         raise errors.unauthorized()
-    path = parse_resource_path(f"/{rest}")
     if rest and path is None:
         if not rest.startswith(DOCUMENTS):
             raise errors.no_such_route()

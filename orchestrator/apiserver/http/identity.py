@@ -3,17 +3,20 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
+from typing import Any
 
 import msgspec
 from aiohttp import web
 
 from actors import Clock, Ref
 from orchestrator.apimachinery import errors
-from orchestrator.apiserver.authentication.authenticator import read_certificate_identity
+from orchestrator.apiserver.authentication.authenticator import get_certificate_seconds_left, read_certificate_identity
 from orchestrator.apiserver.authentication.credentials import read_impersonated_extra, read_websocket_token
+from orchestrator.apiserver.authentication.sessions import SESSION_TOKEN_PREFIX
 from orchestrator.apiserver.config import ServerKeys
 from orchestrator.apiserver.frontend_messages import Authenticate, ServerRequest
 from orchestrator.apiserver.http.audit import CURRENT
+from orchestrator.apiserver.http.routing import Exchange
 from orchestrator.client.protocol import Identity
 
 MAX_TOKENS = 4096
@@ -30,29 +33,21 @@ class CallerAuthenticator:
         self._token_cache: dict[str, tuple[Identity, float]] = {}
         """For each token the identity, and the time until which it is valid."""
 
-    async def authenticate(self, request: web.BaseRequest, seconds: float) -> Identity:
+    async def authenticate(self, exchange: Exchange, seconds: float) -> Identity:
         """Returns the identity of the caller, or the impersonated one. Raises Unauthorized or Forbidden."""
-        headers = request.headers
-        certificate = request.transport.get_extra_info("peercert") if request.transport else None
+        request = exchange.request
+        certificate = request.get_extra_info("peercert")
         if certificate and self._keys is not None and certificate["issuer"] in self._keys.retired_issuers:
             raise errors.unauthorized()  # The connection was opened before the authority was retired.
-        identity = read_certificate_identity(certificate) if certificate else None
-        token = "" if identity is not None else _read_bearer_token(headers)
-        impersonates = "Impersonate-User" in headers
-        if token and not impersonates:
+        identity, token = _read_certificate_or_token(request, certificate)
+        impersonates = "Impersonate-User" in request.headers
+        if token.startswith(SESSION_TOKEN_PREFIX):
+            exchange.session_token = token
+        elif token and not impersonates:
             identity = self._get_cached_identity(token)
         impersonator, status = None, None
         if identity is None or impersonates:
-            message = Authenticate(
-                identity,
-                token,
-                headers.get("Impersonate-User", ""),
-                tuple(headers.getall("Impersonate-Group", ())),
-                headers.get("Impersonate-Uid", ""),
-                read_impersonated_extra(headers),
-                request.path,
-            )
-            reply = await self._api.ask(message, seconds)
+            reply = await self._api.ask(read_credential(request), seconds)
             identity, impersonator, status = reply.identity, reply.impersonator, reply.status
             if reply.seconds and identity is not None:
                 self._cache_identity(token, identity, reply.seconds)
@@ -81,6 +76,29 @@ class CallerAuthenticator:
         if len(self._token_cache) >= MAX_TOKENS:
             self._token_cache.clear()
         self._token_cache[token] = msgspec.structs.replace(identity, remote=True), self._clock.monotonic() + seconds
+
+
+def read_credential(request: web.BaseRequest) -> Authenticate:
+    """The message that authenticates the caller of ``request``. Raises Unauthorized for an expired certificate."""
+    headers = request.headers
+    return Authenticate(
+        *_read_certificate_or_token(request, request.get_extra_info("peercert")),
+        headers.get("Impersonate-User", ""),
+        tuple(headers.getall("Impersonate-Group", ())),
+        headers.get("Impersonate-Uid", ""),
+        read_impersonated_extra(headers),
+        request.path,
+    )
+
+
+def _read_certificate_or_token(
+    request: web.BaseRequest, certificate: Mapping[str, Any] | None
+) -> tuple[Identity | None, str]:
+    if certificate and get_certificate_seconds_left(certificate) < 0:
+        request.protocol.close()  # The client's next connection may present a renewed certificate.
+        raise errors.unauthorized()
+    identity = read_certificate_identity(certificate) if certificate else None
+    return identity, "" if identity is not None else _read_bearer_token(request.headers)
 
 
 def _read_bearer_token(headers: Mapping[str, str]) -> str:

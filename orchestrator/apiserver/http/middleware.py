@@ -6,6 +6,7 @@ from aiohttp import web
 
 from actors import ActorError, AskTimeout
 from orchestrator.apimachinery import errors
+from orchestrator.apiserver.authorization.rbac import SUPERUSERS
 from orchestrator.apiserver.frontend_messages import Authorize
 from orchestrator.apiserver.http.audit import CLIENT_GONE, RequestAuditState, audit_request_received, await_and_audit
 from orchestrator.apiserver.http.deadline import REQUEST_SECONDS, parse_timeout
@@ -13,6 +14,7 @@ from orchestrator.apiserver.http.encoding.negotiation import JSON, MediaType
 from orchestrator.apiserver.http.encoding.responses import FLOW_HEADERS, ResponseFormat, build_status_response
 from orchestrator.apiserver.http.identity import CallerAuthenticator
 from orchestrator.apiserver.http.routing import Exchange, Handler
+from orchestrator.http.limits.connections import ConnectionTable
 
 DEFAULT_VIEW = ResponseFormat(MediaType(JSON))
 PRETTY_VIEW = ResponseFormat(MediaType(JSON), pretty=True)
@@ -57,8 +59,21 @@ async def authenticate_caller(
     callers: CallerAuthenticator, call_next: Handler, exchange: Exchange
 ) -> web.StreamResponse:
     """Set the identity of the exchange. Raises Unauthorized, or Forbidden for a refused impersonation."""
-    exchange.identity = await callers.authenticate(exchange.request, REQUEST_SECONDS)
+    exchange.identity = await callers.authenticate(exchange, REQUEST_SECONDS)
     return await call_next(exchange)
+
+
+async def limit_connections(connections: ConnectionTable, call_next: Handler, exchange: Exchange) -> web.StreamResponse:
+    """Count the connection for its user. Anonymous callers remain under the limit of unidentified connections."""
+    identity, transport = exchange.user, exchange.request.transport
+    if transport is None or "system:unauthenticated" in identity.groups:
+        return await call_next(exchange)
+    if connections.identify(transport, identity.user, exempt=SUPERUSERS in identity.groups):
+        return await call_next(exchange)
+    refusal = errors.too_many_requests("too many open connections, please try again later")
+    response = build_status_response(refusal.status, DEFAULT_VIEW)
+    response.force_close()
+    return response
 
 
 async def authorize_path(call_next: Handler, exchange: Exchange) -> web.StreamResponse:

@@ -16,6 +16,7 @@ from orchestrator.apimachinery import errors
 from orchestrator.apiserver.config import ServerConfig
 from orchestrator.apiserver.frontend_messages import ServerRequest
 from orchestrator.apiserver.http.definitions import CatalogReplica
+from orchestrator.apiserver.http.limits.turns import TimedTurn
 from orchestrator.apiserver.http.paths import ResourcePath, parse_resource_path
 from orchestrator.client.protocol import Identity
 
@@ -47,12 +48,20 @@ class Exchange:
     """The parsed path, if the request is for a resource."""
     identity: Identity | None = None
     """The authenticated user; None before authentication and on public routes."""
+    session_token: str = ""
+    """The caller's token, if the caller is a session of the web page."""
+    turn: TimedTurn | None = None
+    """The turn of a list or watch, which ends when the objects have been sent."""
 
     @property
     def user(self) -> Identity:
         """The authenticated user, for the handlers of routes that are not public."""
         assert self.identity is not None
         return self.identity
+
+    def end_turn(self) -> None:
+        if self.turn is not None:
+            self.turn.release()
 
 
 Handler = Callable[[Exchange], Coroutine[Any, Any, web.StreamResponse]]

@@ -27,14 +27,11 @@ from orchestrator.apiserver.config import ServerConfig
 from orchestrator.apiserver.frontend_messages import FoundRevision, ServerRequest
 from orchestrator.apiserver.http.aggregated import forward_if_aggregated
 from orchestrator.apiserver.http.audit import CURRENT
-from orchestrator.apiserver.http.closing import StoppableWebServer, abort_idle_connections, stop_accepting
 from orchestrator.apiserver.http.cluster_info import serve_cluster_info
 from orchestrator.apiserver.http.deadline import parse_timeout
 from orchestrator.apiserver.http.definitions import CatalogReplica
 from orchestrator.apiserver.http.deprecations import get_deprecation_warning
 from orchestrator.apiserver.http.encoding.bodies import (
-    MAX_BODY_BYTES,
-    EncodedBody,
     body_to_msgpack,
     parse_patch_type,
     patch_to_msgpack,
@@ -46,6 +43,15 @@ from orchestrator.apiserver.http.encoding.protobuf import has_protobuf
 from orchestrator.apiserver.http.encoding.responses import ResponseFormat, build_http_response
 from orchestrator.apiserver.http.history import AT, require_historical_read, serve_historical_read
 from orchestrator.apiserver.http.identity import CallerAuthenticator
+from orchestrator.apiserver.http.limits.bodies import BodyGate, WriteRefused, read_body
+from orchestrator.apiserver.http.limits.slow_readers import (
+    COLLECTION_TURN_SECONDS,
+    MAX_USER_COLLECTION_READS,
+    MAX_WAITING_COLLECTION_READS,
+    WRITE_BYTES,
+    SlowReaderMonitor,
+)
+from orchestrator.apiserver.http.limits.turns import TimedTurn, TurnQueue
 from orchestrator.apiserver.http.metrics import RequestMetrics
 from orchestrator.apiserver.http.middleware import (
     add_default_headers,
@@ -53,6 +59,7 @@ from orchestrator.apiserver.http.middleware import (
     authenticate_caller,
     authorize_path,
     convert_errors,
+    limit_connections,
 )
 from orchestrator.apiserver.http.nonresource import (
     ApiDocuments,
@@ -79,20 +86,22 @@ from orchestrator.apiserver.http.routing import (
     Router,
     ServerState,
 )
+from orchestrator.apiserver.http.session_requests import SessionRequests
 from orchestrator.apiserver.http.verbs import OPTIONS_OF, body_kind, verb_of
 from orchestrator.apiserver.http.watch_stream import stream_watch
 from orchestrator.apiserver.http.watching import WatchEventEncoder, WatchSink
 from orchestrator.apiserver.streaming.routes import STREAMING_ROUTES
 from orchestrator.client.nodes.joining import CLUSTER_INFO_PATH
 from orchestrator.client.protocol import ApiRequest, Options, PatchType, Request, Response, Verb
+from orchestrator.http.limits.listener import bind_sockets
+from orchestrator.http.limits.web_server import LimitedWebServer
+from orchestrator.http.proxying import ignore_disconnects
 
 REPORT_PATH = "/podium/v1/status"
 """Serves the output of ``podium status``, to callers with access to this path. Not part of the Kubernetes API."""
 OPENID_PATH = "/.well-known/openid-configuration"
 STOP_SECONDS = 2.0
 """How long open requests may still run when the actor stops."""
-MAX_LINE_BYTES = 1024 * 1024
-"""The maximum length of a request line (Go's default). The command of an exec is in its query."""
 DOCUMENT_PATTERNS = (
     "/",
     "/version",
@@ -152,28 +161,23 @@ class HttpServer(Actor):
         self._definitions = CatalogReplica(self.context, self._api)
         self._streams = self._definitions.streams
         self._state = ServerState(self, self._api, self._config, self._definitions)
+        self._bodies = BodyGate(self._api, self.context.random)
+        self._slow_readers = SlowReaderMonitor()
+        self._collection_reads = TurnQueue(MAX_USER_COLLECTION_READS, MAX_WAITING_COLLECTION_READS)
+        self._server = LimitedWebServer(ignore_disconnects(self._handle_request))
         self._router = Router(self.list_routes(), self.list_middleware())
-        # Cancels the handler when its client disconnects. Otherwise an abandoned watch would run until its timeout.
-        self._server = StoppableWebServer(
-            self._handle_request, access_log=None, handler_cancellation=True, max_line_size=MAX_LINE_BYTES
-        )
-        self._runner = web.ServerRunner(self._server, handle_signals=False, shutdown_timeout=STOP_SECONDS)
-        await self._runner.setup()
-        await self._create_site().start()
-        self._port = self._runner.addresses[0][1]
+        self._port = self._server.listen(await self._bind_sockets(), self._tls).port
 
-    def _create_site(self) -> web.BaseSite:
+    async def _bind_sockets(self) -> list[socket.socket]:
         if self._listener is not None:
-            return web.SockSite(self._runner, self._listener.dup(), ssl_context=self._tls)
+            return [self._listener.dup()]
         # None listens on all addresses; "::" would listen only on IPv6.
-        host = None if self._host == "::" else self._host
-        return web.TCPSite(self._runner, host, self._port, ssl_context=self._tls)
+        return await bind_sockets(host=None if self._host == "::" else self._host, port=self._port)
 
     async def stop(self, exit: Exit) -> None:
-        transports = stop_accepting(self._server)
+        await self._server.stop_listening()
         await self._streams.end_all()
-        await self._runner.cleanup()
-        abort_idle_connections(transports)
+        await self._server.close(STOP_SECONDS)
 
     async def receive(self, message: Never) -> Any:
         return await super().receive(message)
@@ -213,14 +217,22 @@ class HttpServer(Actor):
             Middleware(add_default_headers),
             Middleware(convert_errors),
             Middleware(partial(authenticate_caller, self._authenticator), Access.AUTHENTICATED),
+            Middleware(partial(limit_connections, self._server.connection_table), Access.AUTHENTICATED),
+            Middleware(SessionRequests(self.context, self._api).track_request, Access.AUTHENTICATED),
             Middleware(authorize_path, Access.PATH_AUTHORIZED),
         ]
 
     async def _handle_request(self, request: web.BaseRequest) -> web.StreamResponse:
         handler, path = self._router.resolve_path(request.path)
-        return await handler(
-            Exchange(self._state, request, request.headers.get("Audit-Id") or self._generate_audit_id(), path)
-        )
+        exchange = Exchange(self._state, request, request.headers.get("Audit-Id") or self._generate_audit_id(), path)
+        try:
+            response = await handler(exchange)
+            if isinstance(response, web.Response) and _has_large_body(response) and request.method != "HEAD":
+                user = "" if exchange.identity is None else exchange.identity.user
+                return await self._slow_readers.send_large_response(request, user, response)
+            return response
+        finally:
+            exchange.end_turn()
 
     def _generate_audit_id(self) -> str:
         text = f"{self.context.random.getrandbits(128):032x}"
@@ -256,7 +268,14 @@ class HttpServer(Actor):
         view = self._negotiate_format(request)
         if view.media.type == PROTOBUF and not has_protobuf(resource, view.media):
             raise errors.not_acceptable((JSON, YAML))
-        api_request = await self._decode_request(request, verb, path, resource)
+        try:
+            api_request = await self._decode_request(exchange, verb, path, resource)
+        except WriteRefused as refusal:
+            self._observe_request(verb, path, refusal.response, 0.0)
+            return await self._encode_response(refusal.response, view, resource)
+        if verb in (Verb.LIST, Verb.WATCH):
+            await self._collection_reads.acquire(who.user)
+            exchange.turn = TimedTurn(self._collection_reads, who.user, COLLECTION_TURN_SECONDS)
         if moment is not None:
             api_request = with_past_revision(api_request, moment.revision)
         audit_state, entry = CURRENT.get(), None
@@ -271,15 +290,19 @@ class HttpServer(Actor):
             encoder = WatchEventEncoder(resource, view, self._cache, self.context.clock.time)
             audit_id = self._generate_audit_id() if audit_state is None else audit_state.origin.audit_id
             sink = self.get_sink_factory(resource)
-            result = await stream_watch(self, self._api, request, message, encoder, self._streams, audit_id, sink)
+            result = await stream_watch(exchange, message, encoder, self._slow_readers, audit_id, sink)
             return await self._encode_response(result, view, resource) if isinstance(result, Response) else result
         began, seconds = self.context.clock.monotonic(), parse_timeout(request.query.get("timeout", ""))
         response = await self.call_api_server(request, message, seconds)
-        key = (verb.value, target.group, target.version, target.resource, target.subresource, response.code)
-        self._request_metrics.observe(key, self.context.clock.monotonic() - began)
+        self._observe_request(verb, path, response, self.context.clock.monotonic() - began)
         if deprecated := get_deprecation_warning(resource):
             response = msgspec.structs.replace(response, warnings=(deprecated, *response.warnings))
         return await self._encode_response(response, view, resource, None if moment is None else moment.at, entry)
+
+    def _observe_request(self, verb: Verb, path: ResourcePath, response: Response, seconds: float) -> None:
+        target = path.target
+        key = (verb.value, target.group, target.version, target.resource, target.subresource, response.code)
+        self._request_metrics.observe(key, seconds)
 
     async def call_api_server(self, request: web.BaseRequest, call: ApiRequest, seconds: float) -> Response:
         """Let the API server perform ``call``, the decoded ``request``."""
@@ -312,17 +335,19 @@ class HttpServer(Actor):
         compressed = "gzip" in headers.get("Accept-Encoding", "")
         return ResponseFormat(media, indented, compressed, include)
 
-    async def _decode_request(
-        self, request: web.BaseRequest, verb: Verb, path: ResourcePath, resource: Resource
-    ) -> Request:
+    async def _decode_request(self, exchange: Exchange, verb: Verb, path: ResourcePath, resource: Resource) -> Request:
+        """The API request of an HTTP request. Raises ``WriteRefused`` without reading the body."""
+        request = exchange.request
         kind = parse_patch_type(request.headers.get("Content-Type", "")) if verb == Verb.PATCH else None
         if kind is PatchType.STRATEGIC and isinstance(resource, CustomResource):
             raise errors.unsupported_media_type(CUSTOM_PATCH_TYPES)
         options = parse_query_options(request.query, OPTIONS_OF.get(request.method, "ListOptions"))
         if not options.field_manager and verb in (Verb.CREATE, Verb.UPDATE, Verb.PATCH) and kind is not PatchType.APPLY:
             options = with_field_manager(options, default_manager(request.headers.get("User-Agent", "")))
-        body = EncodedBody(b"")
-        if verb not in (Verb.GET, Verb.LIST, Verb.WATCH):
+        bodiless = Request(verb, path.target, b"", kind, options)
+        if verb in (Verb.GET, Verb.LIST, Verb.WATCH):
+            return bodiless
+        async with self._bodies.admit(request, exchange.user, bodiless):
             raw = await read_body(request)
             if kind is not None:
                 body = patch_to_msgpack(raw, kind)
@@ -333,21 +358,13 @@ class HttpServer(Actor):
         return Request(verb, path.target, encoded, kind, options, problems=problems, order=order)
 
 
+def _has_large_body(response: web.Response) -> bool:
+    return isinstance(response.body, bytes) and len(response.body) > WRITE_BYTES
+
+
 def with_field_manager(options: Options, manager: str) -> Options:
     return msgspec.structs.replace(options, field_manager=manager)
 
 
 def with_past_revision(request: Request, revision: int) -> Request:
     return msgspec.structs.replace(request, options=msgspec.structs.replace(request.options, at=revision))
-
-
-async def read_body(request: web.BaseRequest) -> bytes:
-    """Read the request body. Raises RequestEntityTooLarge."""
-    chunks: list[bytes] = []
-    size = 0
-    async for chunk in request.content.iter_any():
-        size += len(chunk)
-        if size > MAX_BODY_BYTES:
-            raise errors.too_large(f"limit is {MAX_BODY_BYTES}")
-        chunks.append(chunk)
-    return b"".join(chunks)

@@ -8,17 +8,17 @@ from typing import Any
 
 from aiohttp import web
 
-from actors import Actor, LoopClock, Mailbox, Ref, temporary
+from actors import Actor, LoopClock, Mailbox, temporary
 from orchestrator.apimachinery.encoded import Object
-from orchestrator.apiserver.frontend_messages import ServerRequest
 from orchestrator.apiserver.http.deadline import REQUEST_SECONDS
 from orchestrator.apiserver.http.encoding.negotiation import JSON, PROTOBUF
 from orchestrator.apiserver.http.encoding.protobuf import WATCH_TYPE, ProtobufFrameWriter
 from orchestrator.apiserver.http.encoding.responses import FLOW_HEADERS, ResponseFormat
-from orchestrator.apiserver.http.streams import OpenStreams
+from orchestrator.apiserver.http.limits.slow_readers import MonitoredStream, SlowReaderMonitor, Stream
+from orchestrator.apiserver.http.routing import Exchange
 from orchestrator.apiserver.http.watching import (
     CREDIT_FRAMES,
-    Stream,
+    FrameQueue,
     WatchEventEncoder,
     WatchWriter,
     encode_error_event,
@@ -35,12 +35,10 @@ then do clients list again; they take an HTTP error for a failure of the server.
 
 
 async def stream_watch(
-    actor: Actor,
-    api: Ref[ServerRequest],
-    request: web.BaseRequest,
+    exchange: Exchange,
     call: ApiRequest,
     encoder: WatchEventEncoder,
-    streams: OpenStreams,
+    slow_readers: SlowReaderMonitor,
     audit_id: str,
     make_sink: Callable[[asyncio.Queue[Any]], Actor],
 ) -> web.StreamResponse | Response:
@@ -48,9 +46,9 @@ async def stream_watch(
 
     Returns the API server's response if that refuses the watch.
     """
-    frames: asyncio.Queue[Any] = asyncio.Queue()
-    context = actor.context
-    with streams.track(frames, encoder.resource):
+    frames, request = FrameQueue(), exchange.request
+    context, api = exchange.server.actor.context, exchange.server.api
+    with exchange.server.definitions.streams.track(frames, encoder.resource):
         sink = await context.spawn(make_sink, frames, restart=temporary, mailbox=Mailbox(CREDIT_FRAMES * 2))
         try:
             message = ApiRequest(call.identity, call.request, sink, origin=call.origin)
@@ -69,11 +67,18 @@ async def stream_watch(
                 options.send_initial_events and options.allow_bookmarks,
                 options.timeout_seconds or WATCH_SECONDS * (1 + context.random.random()),
                 LoopClock(),  # the client waits in real time, even if the cluster's clock is virtual
+                exchange.end_turn,
             )
+
+            async def write_events(stream: Stream) -> None:
+                await writer.run(
+                    MonitoredStream(slow_readers, stream, request, call.identity.user, writer.count_pending_bytes)
+                )
+
             if is_websocket(request.headers):
-                return await serve_websocket_watch(request, writer.run)
+                return await serve_websocket_watch(request, write_events)
             stream = await open_event_stream(request, encoder.view, audit_id, response.flow)
-            await writer.run(_wrap_for_format(stream, encoder.view))
+            await write_events(_wrap_for_format(stream, encoder.view))
             await stream.write_eof()
             return stream
         finally:

@@ -7,8 +7,10 @@ therefore delays only its own watch.
 from __future__ import annotations
 
 import asyncio
+from collections import deque
+from collections.abc import Callable, Iterator
 from dataclasses import dataclass
-from typing import Any, Protocol
+from typing import Any
 
 import msgspec
 import orjson
@@ -21,11 +23,13 @@ from orchestrator.apiserver.frontend_messages import ServerRequest
 from orchestrator.apiserver.http.encoding.json_cache import JsonCache
 from orchestrator.apiserver.http.encoding.responses import ResponseFormat
 from orchestrator.apiserver.http.encoding.tables import build_partial_metadata, build_table
+from orchestrator.apiserver.http.limits.slow_readers import WRITE_BYTES, Stream
+from orchestrator.apiserver.reads.watch import REMOTE_CREDIT_FRAMES
 from orchestrator.client.protocol import Response
-from orchestrator.store.protocol import Event, Refusal, Unwatch, WatchCredit, WatchEnded, WatchFrame
+from orchestrator.store.protocol import Changes, Event, Refusal, Unwatch, WatchCredit, WatchEnded, WatchFrame
 
 CREDIT_FRAMES = 64
-"""Number of frames that the store may send ahead (the default of ``Watch.credit``)."""
+"""The most frames that the store may send ahead. While frames exceed ``WRITE_BYTES``, it may send fewer."""
 BOOKMARK_SECONDS = 55.0
 LAST_BOOKMARK_SECONDS = 2.0
 """A watch that is not longer than this ends without a bookmark: upstream sends the last one 2 s before the end."""
@@ -39,8 +43,13 @@ class FinishWatch(msgspec.Struct, frozen=True):
     """A frame that ends the watch as its timeout does."""
 
 
-class Stream(Protocol):
-    async def write(self, data: bytes, /) -> None: ...
+class FrameQueue(asyncio.Queue[Any]):
+    """The frames of a watch that wait for the client."""
+
+    _queue: deque[Any]
+
+    def count_bytes(self) -> int:
+        return sum(len(frame.encoded) for frame in self._queue if isinstance(frame, Changes))
 
 
 class WatchSink(Actor):
@@ -103,8 +112,17 @@ class WatchEventEncoder:
                 obj = {"kind": self.resource.kind, "apiVersion": self.resource.api_version, "metadata": metadata}
         return orjson.dumps({"type": "BOOKMARK", "object": obj}) + b"\n"
 
-    def encode_events(self, events: list[Event]) -> bytes:
-        return b"".join([self.encode_event(_get_event_type(event), _get_event_object(event)) for event in events])
+    def encode_events(self, events: list[Event]) -> Iterator[bytes]:
+        """The lines of the events, joined to writes of at most ``EVENTS_PER_WRITE`` and about ``WRITE_BYTES``."""
+        lines, size = [], 0
+        for event in events:
+            lines.append(self.encode_event(_get_event_type(event), _get_event_object(event)))
+            size += len(lines[-1])
+            if size >= WRITE_BYTES or len(lines) == EVENTS_PER_WRITE:
+                yield b"".join(lines)
+                lines, size = [], 0
+        if lines:
+            yield b"".join(lines)
 
 
 def _get_event_type(event: Event) -> bytes:
@@ -138,18 +156,33 @@ class WatchWriter:
 
     response: Response
     encoder: WatchEventEncoder
-    frames: asyncio.Queue[Any]
+    frames: FrameQueue
     api: Ref[ServerRequest]
     bookmarks: bool
     sends_initial_events: bool
     """The client requested initial events and expects a bookmark after them."""
     timeout_seconds: float
     clock: Any
+    on_initial_events_sent: Callable[[], None]
+    _credit: int = REMOTE_CREDIT_FRAMES
+    """The frames that the store may send ahead at present."""
+    _current_bytes: int | None = None
+    """The size of the frame or of the initial objects that are being written; None if not computed yet."""
+
+    def count_pending_bytes(self) -> int:
+        """The memory that the watch holds for its client."""
+        if self._current_bytes is None:
+            self._current_bytes = sum(len(part) for item in self.response.items or () for part in item.parts())
+        return self._current_bytes + self.frames.count_bytes()
 
     async def run(self, stream: Stream) -> None:
         """Write events until the timeout, the end of the store's watch or the client's disconnect."""
         for item in self.response.items or ():
             await stream.write(self.encoder.encode_event(b"ADDED", item))
+        if self.response.items:
+            self.response.items.clear()  # The response stays referenced until the watch ends.
+        self._current_bytes = 0
+        self.on_initial_events_sent()
         revision = self.response.revision
         if self.sends_initial_events:
             await stream.write(self.encoder.encode_bookmark(revision, initial_end=True))
@@ -173,12 +206,20 @@ class WatchWriter:
                 await stream.write(encode_watch_ended_event(frame))
                 return
             revision = frame.revision
-            self.api.tell_nowait(WatchCredit(frame.watch, 1))
-            events = frame.events
-            for start in range(0, len(events), EVENTS_PER_WRITE):
-                await stream.write(self.encoder.encode_events(events[start : start + EVENTS_PER_WRITE]))
+            await self._write_frame(stream, frame)
+            del frame  # An idle watch must not keep its last frame.
             if self.bookmarks and self.clock.monotonic() - last_bookmark_time >= BOOKMARK_SECONDS:
                 last_bookmark_time = self.clock.monotonic()
                 await stream.write(self.encoder.encode_bookmark(revision))
         if self.bookmarks and self.timeout_seconds > LAST_BOOKMARK_SECONDS:
             await stream.write(self.encoder.encode_bookmark(revision))
+
+    async def _write_frame(self, stream: Stream, frame: Changes) -> None:
+        self._current_bytes = len(frame.encoded)
+        step = 1 if self._current_bytes <= WRITE_BYTES else -1
+        credit = min(max(self._credit + step, REMOTE_CREDIT_FRAMES), CREDIT_FRAMES)
+        if granted_frames := 1 + credit - self._credit:
+            self.api.tell_nowait(WatchCredit(frame.watch, granted_frames))
+        self._credit = credit
+        for data in self.encoder.encode_events(frame.events):
+            await stream.write(data)

@@ -8,9 +8,11 @@ from collections.abc import Awaitable, Callable, Mapping, Sequence
 
 from aiohttp import web
 
-from orchestrator.apiserver.http.watching import Stream
+from orchestrator.apiserver.http.limits.slow_readers import Stream
 from orchestrator.apiserver.streaming.headers import TOKEN_PROTOCOL
 
+MAX_IGNORED_MESSAGE_BYTES = 64 * 1024
+"""The size limit of a client's message on a watch or a log, where the server ignores all messages."""
 BYTES, BASE64 = "binary.k8s.io", "base64.binary.k8s.io"
 """Subprotocols of logs. Without one, messages are binary."""
 
@@ -69,7 +71,7 @@ async def _serve_websocket(
     request: web.BaseRequest, protocols: Sequence[str], run: Callable[[web.WebSocketResponse], Awaitable[None]]
 ) -> web.WebSocketResponse:
     """Accept the connection, and run until ``run`` ends or the client closes the socket."""
-    socket = web.WebSocketResponse(protocols=protocols, timeout=2.0)
+    socket = web.WebSocketResponse(protocols=protocols, max_msg_size=MAX_IGNORED_MESSAGE_BYTES, timeout=2.0)
     await socket.prepare(request)
     work = asyncio.ensure_future(run(socket))
     closed = asyncio.create_task(_wait_until_closed(socket))

@@ -9,9 +9,10 @@ from __future__ import annotations
 from aiohttp import web
 
 from orchestrator.apimachinery.encoded import Object
-from orchestrator.apiserver.authentication.authenticator import read_certificate_identity
+from orchestrator.apiserver.authentication.authenticator import get_certificate_seconds_left, read_certificate_identity
 from orchestrator.client.client import Client
 from orchestrator.client.kinds import Kind
+from orchestrator.http.limits.connections import ConnectionTable
 
 TOKENREVIEWS = Kind("authentication.k8s.io", "v1", "tokenreviews", "TokenReview", namespaced=False)
 ACCESSREVIEWS = Kind("authorization.k8s.io", "v1", "subjectaccessreviews", "SubjectAccessReview", namespaced=False)
@@ -26,11 +27,17 @@ SUBRESOURCES = {
 """The Node subresources to authorize, by the first segment of the path. Permission for one of them is enough."""
 
 
-async def check_kubelet_access(client: Client, node: str, request: web.BaseRequest) -> web.Response | None:
+async def check_kubelet_access(
+    client: Client, node: str, request: web.BaseRequest, connections: ConnectionTable
+) -> web.Response | None:
     """The error response if the request is not allowed, else None. ``client`` is the kubelet's API client."""
     user = await _authenticate_user(client, request)
     if user is None:
         return web.Response(status=401, text="Unauthorized")
+    if request.transport is not None and not connections.identify(request.transport, user["username"]):
+        refusal = web.Response(status=429, text="Too many open connections\n")
+        refusal.force_close()
+        return refusal
     verb = VERBS.get(request.method, "")
     subresources = SUBRESOURCES.get(request.path.strip("/").partition("/")[0], ("proxy",))
     for subresource in subresources:
@@ -43,6 +50,9 @@ async def check_kubelet_access(client: Client, node: str, request: web.BaseReque
 async def _authenticate_user(client: Client, request: web.BaseRequest) -> Object | None:
     """The verified user of a request; None if it has no valid credentials."""
     certificate = request.transport.get_extra_info("peercert") if request.transport else None
+    if certificate and get_certificate_seconds_left(certificate) < 0:
+        request.protocol.close()  # The client's next connection may present a renewed certificate.
+        return None
     identity = read_certificate_identity(certificate) if certificate else None
     if identity is not None:
         return {"username": identity.user, "groups": list(identity.groups)}

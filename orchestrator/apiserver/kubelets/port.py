@@ -16,18 +16,16 @@ from aiohttp import web
 from actors import Actor, Exit, Ref, Tell
 from orchestrator.apimachinery.errors import StatusError
 from orchestrator.apiserver.frontend_messages import Backend
-from orchestrator.apiserver.http.closing import StoppableWebServer, abort_idle_connections, stop_accepting
 from orchestrator.apiserver.kubelets.access import check_kubelet_access
 from orchestrator.apiserver.kubelets.paths import serve_kubelet
 from orchestrator.client.client import Client
 from orchestrator.client.errors import TransportError
 from orchestrator.client.protocol import ApiRequest
+from orchestrator.http.limits.web_server import LimitedWebServer
 from orchestrator.http.proxying import ignore_disconnects
 
 STOP_SECONDS = 1.0
 """How long open requests may still run when the actor stops."""
-MAX_LINE_BYTES = 1024 * 1024
-"""The maximum length of a request line, as at the API server: the command of an exec is in its query."""
 
 
 class _FirstConnection(Tell, wire_name="orchestrator.apiserver.kubelets.port._Called"):
@@ -53,7 +51,7 @@ class KubeletPort(Actor):
         self._backend = backend
         self._listener = listener
         self._make_tls = make_tls
-        self._runner: web.ServerRunner | None = None
+        self._server: LimitedWebServer | None = None
 
     async def start(self) -> None:
         reference = self.context.ref
@@ -68,26 +66,20 @@ class KubeletPort(Actor):
 
     async def _start_http_server(self) -> None:
         tls = await self.context.blocking(self._make_tls)
-        server = StoppableWebServer(
-            ignore_disconnects(self._handle_request),
-            access_log=None,
-            handler_cancellation=True,
-            max_line_size=MAX_LINE_BYTES,
-        )
-        self._runner = web.ServerRunner(server, handle_signals=False, shutdown_timeout=STOP_SECONDS)
-        await self._runner.setup()
-        await web.SockSite(self._runner, self._listener.dup(), ssl_context=tls).start()
+        self._server = LimitedWebServer(ignore_disconnects(self._handle_request))
+        self._server.listen([self._listener.dup()], tls)
 
     async def stop(self, exit: Exit) -> None:
         asyncio.get_running_loop().remove_reader(self._listener)
-        if self._runner is not None:
-            transports = stop_accepting(self._runner.server)
-            await self._runner.cleanup()
-            abort_idle_connections(transports)
+        if self._server is not None:
+            await self._server.close(STOP_SECONDS)
 
     async def _handle_request(self, request: web.BaseRequest) -> web.StreamResponse:
+        assert self._server is not None
         try:
-            error_response = await check_kubelet_access(self._client, self._backend.node, request)
+            error_response = await check_kubelet_access(
+                self._client, self._backend.node, request, self._server.connection_table
+            )
         except (StatusError, TransportError) as failure:
             self.context.log.warning("a client of the kubelet could not be reviewed", reason=str(failure))
             return web.Response(status=500, text="Authorization error\n")

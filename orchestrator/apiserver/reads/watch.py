@@ -18,7 +18,11 @@ from orchestrator.apiserver.reads.selection import RequestSelectors, parse_selec
 from orchestrator.apiserver.storage import StoreClient, to_encoded_object
 from orchestrator.apiserver.versions import get_conversion
 from orchestrator.client.protocol import Response
-from orchestrator.store.protocol import Watch, WatchFrame
+from orchestrator.store.protocol import DEFAULT_WATCH_CREDIT, Watch, WatchFrame
+
+REMOTE_CREDIT_FRAMES = 4
+"""The initial credit of a watch over HTTPS. A watch from an old revision gets full frames of several megabytes, so the
+HTTP server grants more credit only while the frames are small."""
 
 Spawn = Callable[..., Awaitable[Ref[WatchFrame]]]
 """The type of the server's ``context.spawn``, which starts a child actor."""
@@ -112,6 +116,7 @@ def _build_watch_request(
         selectors.indexed,
         previous=previous,
         progress=call.options.allow_bookmarks,
+        credit=REMOTE_CREDIT_FRAMES if call.identity.remote else DEFAULT_WATCH_CREDIT,
         tag=call.tag,
         repeats=not call.identity.remote,  # Over HTTPS, the end of the connection shows the end of the watch.
     )

@@ -10,8 +10,8 @@ from actors import Actor
 from orchestrator.apimachinery import errors
 from orchestrator.apimachinery.meta import parse_time
 from orchestrator.apiserver.frontend_messages import PodLocation
+from orchestrator.apiserver.http.limits.slow_readers import Stream
 from orchestrator.apiserver.http.query import parse_boolean, parse_integer
-from orchestrator.apiserver.http.watching import Stream
 from orchestrator.apiserver.http.websocket_streams import is_websocket, serve_websocket_log
 from orchestrator.apiserver.streaming.sink import KubeletSession
 from orchestrator.client.nodes.sessions import OpenLog, SessionFinished

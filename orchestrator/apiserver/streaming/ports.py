@@ -15,6 +15,7 @@ from orchestrator.apiserver.streaming.sink import KubeletSession
 from orchestrator.apiserver.streaming.upgraded import UPGRADE_REQUIRED, UpgradedConnection, is_spdy, negotiate_protocol
 from orchestrator.client.nodes.sessions import OpenPort, SessionFinished
 from orchestrator.http.spdy import (
+    FRAME_OVERHEAD_BYTES,
     DataReceived,
     GoAwayReceived,
     PingReceived,
@@ -30,8 +31,8 @@ PROTOCOLS = (TUNNEL, "v4.channel.k8s.io")
 MAX_MESSAGE_BYTES = 4 * 1024 * 1024
 MAX_CONNECTIONS = 1000
 """Maximum number of concurrent connections in one port-forward."""
-PENDING_FRAMES = 64
-"""Maximum number of chunks per connection that are queued for the pod."""
+MAX_PENDING_BYTES = 4 * 1024 * 1024
+"""The input that all connections of one port-forward may have queued for the pod. Then the client has to wait."""
 
 
 class Socket(Protocol):
@@ -100,6 +101,8 @@ class PortForwarder:
         self._socket = socket
         self._tasks: set[asyncio.Task[None]] = set()
         self._inputs: dict[int, asyncio.Queue[bytes | None]] = {}
+        self._pending_bytes = 0
+        self._input_consumed = asyncio.Event()
 
     async def close(self) -> None:
         for task in self._tasks:
@@ -110,7 +113,9 @@ class PortForwarder:
         """Connect ``channel`` to ``port`` of the pod."""
         if len(self._inputs) >= MAX_CONNECTIONS:
             raise ValueError(f"more than {MAX_CONNECTIONS} connections")
-        self._inputs[channel] = asyncio.Queue(PENDING_FRAMES)
+        if channel in self._inputs:
+            raise ValueError(f"stream {channel} is already open")
+        self._inputs[channel] = asyncio.Queue()
         self.track_task(self._run_connection(channel, port))
 
     def track_task(self, coroutine: Coroutine[Any, Any, None]) -> None:
@@ -120,9 +125,19 @@ class PortForwarder:
 
     async def queue_input(self, channel: int, data: bytes | None) -> None:
         """Queue data for a connection; None marks the end of the client's data."""
+        while self._pending_bytes >= MAX_PENDING_BYTES:
+            self._input_consumed.clear()
+            await self._input_consumed.wait()
         queue = self._inputs.get(channel)
         if queue is not None:
-            await queue.put(data)
+            self._pending_bytes += len(data or b"") + FRAME_OVERHEAD_BYTES
+            queue.put_nowait(data)
+
+    def _release_input(self, data: bytes | None) -> bytes | None:
+        """Record that ``data`` has left its queue, and return it."""
+        self._pending_bytes -= len(data or b"") + FRAME_OVERHEAD_BYTES
+        self._input_consumed.set()
+        return data
 
     async def _run_connection(self, channel: int, port: int) -> None:
         node = self._located.node
@@ -142,10 +157,12 @@ class PortForwarder:
             uid = self._located.pod_uid
             await self.finish_connection(channel, f"error forwarding port {port} to pod {uid}, uid : {refused.message}")
         finally:
-            self._inputs.pop(channel, None)
+            queue = self._inputs.pop(channel)
+            while not queue.empty():
+                self._release_input(queue.get_nowait())
 
     async def _feed_input(self, session: KubeletSession, queue: asyncio.Queue[bytes | None]) -> None:
-        while (data := await queue.get()) is not None:
+        while (data := self._release_input(await queue.get())) is not None:
             await session.write(data)
         await session.end_input()
 
@@ -193,6 +210,8 @@ class SpdyPortForwarder(PortForwarder):
         request = headers.get("requestid", "")
         await self._send_frame(self._spdy.syn_reply_frame(event.stream))
         if headers.get("streamtype") == "error":
+            if len(self._errors) >= MAX_CONNECTIONS:
+                raise ValueError(f"more than {MAX_CONNECTIONS} connections")
             self._errors[request] = event.stream
             return
         self._error_of[event.stream] = self._errors.pop(request, 0)

@@ -19,7 +19,15 @@ from orchestrator.apiserver.streaming.exec_attach import NAMES, build_exit_statu
 from orchestrator.apiserver.streaming.sink import KubeletSession
 from orchestrator.apiserver.streaming.upgraded import UpgradedConnection, negotiate_protocol
 from orchestrator.client.nodes.sessions import OpenAttach, OpenExec, SessionFinished
-from orchestrator.http.spdy import DataReceived, PingReceived, SpdyConnection, SpdyError, StreamOpened, StreamReset
+from orchestrator.http.spdy import (
+    FRAME_OVERHEAD_BYTES,
+    DataReceived,
+    PingReceived,
+    SpdyConnection,
+    SpdyError,
+    StreamOpened,
+    StreamReset,
+)
 
 PROTOCOLS = ("v5.channel.k8s.io", "v4.channel.k8s.io", "v3.channel.k8s.io", "v2.channel.k8s.io", "channel.k8s.io")
 SIZED = PROTOCOLS[:3]
@@ -27,6 +35,10 @@ SIZED = PROTOCOLS[:3]
 WITH_STATUS = PROTOCOLS[:2]
 OPEN_SECONDS = 30.0
 """How long the client may take to open its streams."""
+MAX_EARLY_BYTES = 4 * 1024 * 1024
+"""The most input that is buffered until the client has opened its streams."""
+MAX_STREAMS = 16
+"""The most streams of one exec or attach. Clients open at most five."""
 OUTPUTS = {1: "stdout", 2: "stderr"}
 """The name of the SPDY stream for each output channel of the kubelet."""
 
@@ -78,9 +90,13 @@ class SpdyStreams:
 
     async def wait_until_opened(self, wanted: set[str]) -> None:
         """Wait until the client has opened these streams. What it sends meanwhile is buffered."""
+        early_bytes = 0
         async for event in self._input:
             if event[0]:
                 self._early.append(event)
+                early_bytes += len(event[1]) + FRAME_OVERHEAD_BYTES
+                if early_bytes > MAX_EARLY_BYTES:
+                    raise SpdyError(f"expected at most {MAX_EARLY_BYTES} bytes before all streams are open")
             if wanted <= self._numbers.keys():
                 return
         raise ConnectionResetError("the client has closed the connection")
@@ -98,6 +114,8 @@ class SpdyStreams:
         async for data in self._connection.iter_received():
             for event in self._spdy.receive(data):
                 match event:
+                    case StreamOpened() if event.stream in self._names or len(self._names) >= MAX_STREAMS:
+                        raise SpdyError(f"expected at most {MAX_STREAMS} streams, each opened once")
                     case StreamOpened():
                         await self._connection.send_bytes(self._spdy.syn_reply_frame(event.stream))
                         name = event.headers.get("streamtype", "")

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import http.client
+import select
 import socket
 import ssl
 from collections.abc import Iterator, Mapping
@@ -140,6 +141,8 @@ class ApiConnection:
         self, method: str, url: str, payload: bytes | None, headers: dict[str, str]
     ) -> http.client.HTTPResponse:
         """Send on the open connection. If the server had closed it, a GET is retried once on a new connection."""
+        if self._keepalive is not None and _is_closed_by_server(self._keepalive):
+            self.close()
         if self._keepalive is not None:
             try:
                 self._keepalive.request(method, url, payload, headers)
@@ -273,3 +276,12 @@ def iter_response_lines(response: http.client.HTTPResponse, *, keep_all: bool = 
         yield from (line for line in complete_lines if line or keep_all)
     if rest and keep_all:
         yield rest
+
+
+def _is_closed_by_server(connection: http.client.HTTPConnection) -> bool:
+    """Whether the server has closed an idle connection, which is the only way for the connection to become readable."""
+    if connection.sock is None:
+        return False
+    poller = select.poll()
+    poller.register(connection.sock, select.POLLIN)
+    return bool(poller.poll(0))

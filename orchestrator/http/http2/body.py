@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import asyncio
 from collections import deque
-from collections.abc import Callable
+from collections.abc import Awaitable, Callable
 from typing import Self
 
 from multidict import CIMultiDict
@@ -12,9 +12,14 @@ from multidict import CIMultiDict
 
 class StreamBody:
     """An asynchronous iterator of chunks. It calls ``on_consumed`` with the number of bytes consumed, for flow
-    control."""
+    control, and ``wait_for_peer`` with each future that waits for more data."""
 
-    def __init__(self, on_consumed: Callable[[int], None]) -> None:
+    def __init__(
+        self,
+        on_consumed: Callable[[int], None],
+        wait_for_peer: Callable[[asyncio.Future[None]], Awaitable[None]] = lambda waiter: waiter,
+    ) -> None:
+        self._wait_for_peer = wait_for_peer
         self._on_consumed = on_consumed
         self._chunks: deque[bytes] = deque()
         self._waiter: asyncio.Future[None] | None = None
@@ -64,7 +69,7 @@ class StreamBody:
                 raise StopAsyncIteration
             self._waiter = asyncio.get_running_loop().create_future()
             try:
-                await self._waiter
+                await self._wait_for_peer(self._waiter)
             finally:
                 self._waiter = None
         return self.take_buffered()

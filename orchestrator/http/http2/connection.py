@@ -64,7 +64,9 @@ class Http2Stream:
     def __init__(self, connection: Http2Connection, number: int) -> None:
         self.connection = connection
         self.number = number
-        self.body = StreamBody(self.acknowledge_read)
+        self.body = StreamBody(self.acknowledge_read, self._wait_for_peer)
+        self.stall_seconds: float | None = None
+        """How long the stream waits for the peer's data or flow control window before it is reset; None: forever."""
         self.error: StreamClosed | None = None
         self.sent = False
         """Whether this side has sent everything."""
@@ -81,6 +83,20 @@ class Http2Stream:
             self.connection.increase_window(self._unacknowledged, self.number)
             self._unacknowledged = 0
         self.connection.acknowledge_read(size)
+
+    async def _wait_for_peer(self, waiter: asyncio.Future[None]) -> None:
+        if self.stall_seconds is None:
+            return await waiter
+        timer = asyncio.get_running_loop().call_later(self.stall_seconds, self.abort, ErrorCodes.CANCEL)
+        try:
+            await waiter
+        finally:
+            timer.cancel()
+
+    def abort(self, code: int) -> None:
+        """Reset the stream because the peer has exceeded a limit, and notify the stream's owner."""
+        self.close(code)
+        self.fail(code)
 
     def wake_sender(self) -> None:
         """Wake a blocked ``send``, so that it checks again whether it can continue."""
@@ -105,7 +121,7 @@ class Http2Stream:
             while (room := self.sendable_bytes(len(rest))) < min(1, len(rest)) or not self.connection.writable:
                 self._waiter = asyncio.get_running_loop().create_future()
                 try:
-                    await self._waiter
+                    await self._wait_for_peer(self._waiter)
                 finally:
                     self._waiter = None
             chunk, rest = rest[:room], rest[room:]

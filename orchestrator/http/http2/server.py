@@ -6,18 +6,20 @@ import asyncio
 import re
 import ssl
 from collections.abc import Awaitable, Callable
+from functools import partial
 from typing import Any, ClassVar, cast
 
 from aiohttp import EMPTY_PAYLOAD, HttpVersion, web
 from aiohttp.abc import AbstractStreamWriter
 from aiohttp.http_parser import RawRequestMessage
 from h2.errors import ErrorCodes
-from h2.events import Event, PingAckReceived, RequestReceived
+from h2.events import DataReceived, Event, PingAckReceived, RequestReceived
 from hyperframe.frame import GoAwayFrame
 from multidict import CIMultiDict, CIMultiDictProxy
 from yarl import URL
 
 from actors.log import Log
+from orchestrator.http.grpc import is_grpc
 from orchestrator.http.http2.connection import (
     MAX_STREAMS,
     Headers,
@@ -27,6 +29,8 @@ from orchestrator.http.http2.connection import (
     encode_headers,
 )
 from orchestrator.http.http2.errors import StreamClosed
+from orchestrator.http.http2.usage import MAX_ADDRESS_STREAMS, MAX_ADDRESS_UNREAD_BYTES, AddressUsage
+from orchestrator.http.limits.timeouts import HEAD_SECONDS, IDLE_SECONDS, STALL_SECONDS, Deadline
 
 RequestHandler = Callable[[web.BaseRequest], Awaitable[web.StreamResponse]]
 
@@ -112,9 +116,12 @@ class Http2ResponseWriter(AbstractStreamWriter):
 class ServerConnection(Http2Connection):
     client: ClassVar[bool] = False
 
-    def __init__(self, handle: RequestHandler, connections: set[ServerConnection]) -> None:
-        """The connection adds itself to ``connections`` for as long as it is open."""
+    def __init__(self, handle: RequestHandler, connections: set[ServerConnection], usage: AddressUsage) -> None:
+        """The connection adds itself to ``connections`` for as long as it is open. It shares ``usage`` with the other
+        connections of its client's address."""
         super().__init__()
+        self._usage = usage
+        self._idle_deadline = Deadline(self._close_idle_connection)
         self._handle = handle
         self._connections = connections
         self._tasks: set[asyncio.Task[None]] = set()
@@ -124,9 +131,11 @@ class ServerConnection(Http2Connection):
     def connection_made(self, transport: asyncio.BaseTransport) -> None:
         super().connection_made(transport)
         self._connections.add(self)
+        self._idle_deadline.set(HEAD_SECONDS)
 
     def connection_lost(self, exc: Exception | None) -> None:
         self._connections.discard(self)
+        self._idle_deadline.cancel()
         if self._drain_timer is not None:
             self._drain_timer.cancel()
         super().connection_lost(exc)
@@ -137,8 +146,21 @@ class ServerConnection(Http2Connection):
                 self._start_request(event)
             case PingAckReceived() if event.ping_data == DRAIN_PING:
                 self._refuse_new_streams()
+            case DataReceived() if event.stream_id in self.streams:
+                self._usage.unread_bytes += event.flow_controlled_length
+                super().handle_event(event)
+                if self._usage.unread_bytes > MAX_ADDRESS_UNREAD_BYTES:
+                    self.streams[event.stream_id].abort(ErrorCodes.ENHANCE_YOUR_CALM)
             case _:
                 super().handle_event(event)
+
+    def acknowledge_read(self, size: int) -> None:
+        self._usage.unread_bytes -= size
+        super().acknowledge_read(size)
+
+    def _close_idle_connection(self) -> None:
+        self._refuse_new_streams()
+        self.transport.abort()
 
     def start_draining(self) -> None:
         """Ask the client to use another connection, and close this one when its last stream has ended."""
@@ -172,19 +194,23 @@ class ServerConnection(Http2Connection):
 
     def _start_request(self, event: RequestReceived) -> None:
         stream = self.open_stream(event.stream_id)
-        if self.draining or len(self._tasks) >= MAX_TASKS:
+        if self.draining or len(self._tasks) >= MAX_TASKS or self._usage.streams >= MAX_ADDRESS_STREAMS:
             stream.close(ErrorCodes.REFUSED_STREAM)
             return
         message = _to_http1_message(event.headers)
         if message is None:
             stream.close(ErrorCodes.PROTOCOL_ERROR)
             return
+        if not is_grpc(message.headers):  # A gRPC stream may be silent for hours.
+            stream.stall_seconds = STALL_SECONDS
+        self._idle_deadline.suspend()
+        self._usage.streams += 1
         has_body = event.stream_ended is None
         task = asyncio.get_running_loop().create_task(
             self._serve_request(stream, message, has_body), name="http2-request"
         )
         self._tasks.add(task)
-        task.add_done_callback(self._on_request_done)
+        task.add_done_callback(partial(self._on_request_done, stream))
         stream.on_fail = task.cancel
 
     async def _serve_request(self, stream: Http2Stream, message: RawRequestMessage, has_body: bool) -> None:
@@ -208,8 +234,12 @@ class ServerConnection(Http2Connection):
         task = cast("asyncio.Task[None]", asyncio.current_task())
         return web.BaseRequest(message, body, protocol, Http2ResponseWriter(exchange), task, asyncio.get_running_loop())
 
-    def _on_request_done(self, task: asyncio.Task[None]) -> None:
+    def _on_request_done(self, stream: Http2Stream, task: asyncio.Task[None]) -> None:
         self._tasks.discard(task)
+        self._usage.streams -= 1
+        stream.body.take_buffered()  # A task that was cancelled before it started has not closed its stream.
+        if not self._tasks and not self.transport.is_closing():
+            self._idle_deadline.set(IDLE_SECONDS)
         error = None if task.cancelled() else task.exception()
         if error is not None:
             log.error("a request failed", exc_info=error)

@@ -21,6 +21,8 @@ from orchestrator.client.informers import Informers
 from orchestrator.client.kinds import ENDPOINTSLICES, SERVICES
 from orchestrator.client.messages import Enqueue
 from orchestrator.client.view import View
+from orchestrator.http.limits.connections import ConnectionTable
+from orchestrator.http.limits.listener import Listener, bind_sockets, make_stream_factory
 from orchestrator.network.dns.aliases import follow_cnames, unresolved_cname
 from orchestrator.network.dns.resolver import pack_for_udp, resolve_query
 from orchestrator.network.dns.upstream import UpstreamResolver
@@ -29,8 +31,10 @@ from orchestrator.network.dns.zone import SERVICE_LABEL, Zone, parse_endpoints, 
 if TYPE_CHECKING:
     from orchestrator.network.routes.sockets import ContainerSockets
 
-MAX_TCP_CONNECTIONS = 128
+MAX_TCP_CONNECTIONS = 1_024
+MAX_ADDRESS_TCP_CONNECTIONS = 128
 TCP_IDLE_SECONDS = 10.0
+"""How long a client may take to send a query or to receive a reply."""
 RETRY_SECONDS = 5.0
 """Delay between attempts to listen on an address that is in use."""
 
@@ -80,9 +84,9 @@ class DnsServer(Actor):
         self._upstream = UpstreamResolver(upstream)
         self._zone = Zone()
         self._questions = self._forwarded = self._failed = 0
-        self._connections = 0
+        self._connection_table = ConnectionTable(MAX_TCP_CONNECTIONS, MAX_ADDRESS_TCP_CONNECTIONS)
         self._udp: asyncio.DatagramTransport | None = None
-        self._tcp: asyncio.Server | None = None
+        self._tcp: Listener | None = None
         self._listen_failed = False
 
     async def start(self) -> None:
@@ -111,7 +115,8 @@ class DnsServer(Actor):
                     "host": self._host,
                     "port": self._port,
                 }
-                self._tcp = await asyncio.start_server(self._handle_tcp_connection, **bind_options)
+                make_protocol = make_stream_factory(self._handle_tcp_connection)
+                self._tcp = Listener(await bind_sockets(**bind_options), make_protocol, self._connection_table)
         except OSError as error:
             if not self._listen_failed:
                 self.context.log.warning("DNS cannot listen", address=f"{self._host}:{self._port}", reason=str(error))
@@ -125,13 +130,13 @@ class DnsServer(Actor):
         return {} if self._sockets is None else {"sock": await self._sockets.bind(self._host, self._port, kind)}
 
     async def stop(self, exit: Exit) -> None:
-        self._close_sockets()
+        await self._close_sockets()
 
-    def _close_sockets(self) -> None:
+    async def _close_sockets(self) -> None:
         if self._udp is not None:
             self._udp.close()
         if self._tcp is not None:
-            self._tcp.close()
+            await self._tcp.close()
         self._udp = self._tcp = None
 
     async def receive(self, message: Enqueue | Listen | Reopen | DnsStatus) -> Any:
@@ -143,7 +148,7 @@ class DnsServer(Actor):
             case Listen():
                 await self._open_sockets()
             case Reopen():
-                self._close_sockets()
+                await self._close_sockets()
                 await self._open_sockets()
             case DnsStatus():
                 return DnsStatistics(self._host, self._port, self._questions, self._forwarded, self._failed)
@@ -219,20 +224,22 @@ class DnsServer(Actor):
 
     async def _handle_tcp_connection(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
         """Serve a TCP connection: a sequence of queries, each preceded by its length (RFC 7766)."""
-        self._connections += 1
         try:
-            if self._connections <= MAX_TCP_CONNECTIONS:
-                await self._answer_tcp_queries(reader, writer)
-        except (asyncio.IncompleteReadError, TimeoutError, OSError):
-            pass  # the client closed the connection or was idle for too long
+            await self._answer_tcp_queries(reader, writer)
+        except TimeoutError:
+            writer.transport.abort()  # ``close`` would wait for a client that does not read.
+        except (asyncio.IncompleteReadError, OSError):
+            pass  # The client closed the connection.
         finally:
-            self._connections -= 1
             writer.close()
 
     async def _answer_tcp_queries(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
+        writer.transport.set_write_buffer_limits(0)  # ``drain`` then waits until the kernel has the whole reply.
         while True:
-            size = await asyncio.wait_for(reader.readexactly(2), TCP_IDLE_SECONDS)
-            data = await asyncio.wait_for(reader.readexactly(int.from_bytes(size, "big")), TCP_IDLE_SECONDS)
+            async with asyncio.timeout(TCP_IDLE_SECONDS):
+                data = await reader.readexactly(int.from_bytes(await reader.readexactly(2), "big"))
+            if not self._connection_table.identify(writer.transport):
+                return
             resolved = self.resolve_locally(data)
             if resolved is None:
                 return
@@ -242,7 +249,9 @@ class DnsServer(Actor):
             else:
                 packed = (await self.add_cname_addresses(reply)).pack()
             writer.write(len(packed).to_bytes(2, "big") + packed)
-            await writer.drain()
+            async with asyncio.timeout(TCP_IDLE_SECONDS):
+                await writer.drain()
+            await asyncio.sleep(0)  # Thousands of buffered queries would otherwise hold the event loop.
 
 
 class _UdpServerProtocol(asyncio.DatagramProtocol):

@@ -20,7 +20,7 @@ from orchestrator.http.server import DualProtocolServer
 from orchestrator.network.gateway_api.cluster_info import GROUP
 from orchestrator.network.gateway_api.streams import EndpointChooser, StreamProxyServer
 from orchestrator.network.ingress.certificates import CertificateSelector, make_server_context
-from orchestrator.network.ingress.listener import open_site
+from orchestrator.network.ingress.listener import listen_at
 from orchestrator.network.proxy.service_ports import SERVICE_LABEL, Endpoint
 
 PortRequestHandler = Callable[[int, web.BaseRequest], Awaitable[web.StreamResponse]]
@@ -71,15 +71,13 @@ class PortServer:
         tls = self._certificates.default_context if self._certificates is not None else None
         self._streams = None if config.http else StreamProxyServer(choose, passthrough=config.tls_passthrough, tls=tls)
         self._server = DualProtocolServer(handle)
-        self._runner = web.ServerRunner(self._server, handle_signals=False, shutdown_timeout=STOP_SECONDS)
 
     async def open(self, addresses: Sequence[str]) -> None:
         if self._streams is not None:
             self.local_ports = tuple([await self._streams.open(address) for address in addresses])
             return
-        await self._runner.setup()
         tls = self._certificates.default_context if self._certificates is not None else None
-        self.local_ports = tuple([await open_site(self._runner, address, 0, tls) for address in addresses])
+        self.local_ports = tuple([(await listen_at(self._server, address, 0, tls)).port for address in addresses])
 
     def set_certificates(self, hosts: Mapping[str, ssl.SSLContext]) -> None:
         """Serve these TLS certificates from now on."""
@@ -91,7 +89,7 @@ class PortServer:
         if self._streams is not None:
             await self._streams.close()
         else:
-            await self._runner.cleanup()
+            await self._server.close(STOP_SECONDS)
 
 
 class GatewayServers:

@@ -7,6 +7,8 @@ import ssl
 from collections.abc import Callable, Sequence
 from functools import lru_cache
 
+from orchestrator.http.limits.connections import ConnectionTable
+from orchestrator.http.limits.listener import Listener, bind_sockets, make_stream_factory
 from orchestrator.network.ingress.certificates import get_sni_host, record_sni_host
 from orchestrator.network.proxy.listening import build_listen_arguments
 from orchestrator.network.proxy.service_ports import Endpoint
@@ -30,19 +32,21 @@ class StreamProxyServer:
         self._choose = choose
         self._passthrough = passthrough
         self._tls = tls
-        self._servers: list[asyncio.Server] = []
+        self._listeners: list[Listener] = []
+        self._connection_table = ConnectionTable()
         self._connections: set[asyncio.Task[None]] = set()
 
     async def open(self, address: str) -> int:
         """Listen on a free port of ``address`` too, and return the port."""
-        self._servers.append(
-            await asyncio.start_server(self._on_connection, **build_listen_arguments(address, 0), ssl=self._tls)
+        sockets = await bind_sockets(**build_listen_arguments(address, 0))
+        self._listeners.append(
+            Listener(sockets, make_stream_factory(self._on_connection), self._connection_table, self._tls)
         )
-        return int(self._servers[-1].sockets[0].getsockname()[1])
+        return self._listeners[-1].port
 
     async def close(self) -> None:
-        for server in self._servers:
-            server.close()
+        for listener in self._listeners:
+            await listener.close()
         for connection in self._connections:
             connection.cancel()
         await asyncio.gather(*self._connections, return_exceptions=True)
@@ -58,7 +62,8 @@ class StreamProxyServer:
             if self._passthrough:
                 async with asyncio.timeout(HELLO_SECONDS):
                     hello_bytes, host = await _read_client_hello(reader)
-            upstream = await _connect_first_reachable(self._choose(host))
+            is_admitted = self._connection_table.identify(writer.transport)
+            upstream = await _connect_first_reachable(self._choose(host)) if is_admitted else None
             if upstream is None:
                 reset_connection(writer)
                 return

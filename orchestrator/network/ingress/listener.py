@@ -5,11 +5,10 @@ from __future__ import annotations
 import ssl
 from collections.abc import Collection, Sequence
 
-from aiohttp import web
-
+from orchestrator.http.limits.listener import Listener, bind_sockets
 from orchestrator.http.proxying import RequestHandler
 from orchestrator.http.server import DualProtocolServer
-from orchestrator.network.proxy.listening import create_site
+from orchestrator.network.proxy.listening import build_listen_arguments
 
 HTTP_PORTS, HTTPS_PORTS = (80, 8080, 0), (443, 8443, 0)
 """The ports to try, in order. 0 lets the kernel choose a free port."""
@@ -17,10 +16,9 @@ STOP_SECONDS = 5.0
 """How long open requests may still run when the router stops."""
 
 
-async def open_site(runner: web.ServerRunner, address: str, port: int, tls: ssl.SSLContext | None) -> int:
-    """Make ``runner`` listen at another address and return the port. Raises ``OSError`` if it is taken or forbidden."""
-    await create_site(runner, address, port, tls).start()
-    return int(runner.addresses[-1][1])
+async def listen_at(server: DualProtocolServer, address: str, port: int, tls: ssl.SSLContext | None) -> Listener:
+    """Make ``server`` listen at another address. Raises ``OSError`` if the port is taken or forbidden."""
+    return server.listen(await bind_sockets(**build_listen_arguments(address, port)), tls)
 
 
 class IngressListener:
@@ -28,7 +26,6 @@ class IngressListener:
 
     def __init__(self, handle: RequestHandler, addresses: Sequence[str], tls: ssl.SSLContext) -> None:
         self._server = DualProtocolServer(handle)
-        self._runner = web.ServerRunner(self._server, handle_signals=False, shutdown_timeout=STOP_SECONDS)
         self._addresses = addresses
         self._tls = tls
         self.http = 0
@@ -36,7 +33,6 @@ class IngressListener:
 
     async def open(self) -> None:
         """Start listening for HTTP and HTTPS. Raises ``OSError`` if an address does not belong to this machine."""
-        await self._runner.setup()
         self.http = await self._listen_on_first_free(HTTP_PORTS, None)
         self.https = await self._listen_on_first_free(HTTPS_PORTS, self._tls)
 
@@ -44,20 +40,20 @@ class IngressListener:
         for port in ports[:-1]:
             if await self._try_port(port, tls):
                 return port
-        port = await open_site(self._runner, self._addresses[0], ports[-1], tls)
+        port = (await listen_at(self._server, self._addresses[0], ports[-1], tls)).port
         for address in self._addresses[1:]:
-            await open_site(self._runner, address, port, tls)
+            await listen_at(self._server, address, port, tls)
         return port
 
     async def _try_port(self, port: int, tls: ssl.SSLContext | None) -> bool:
         """Listen on ``port`` at all addresses, or at none if one is taken or not permitted."""
-        existing_sites = self._runner.sites
+        listeners: list[Listener] = []
         for address in self._addresses:
             try:
-                await open_site(self._runner, address, port, tls)
+                listeners.append(await listen_at(self._server, address, port, tls))
             except OSError:
-                for new_site in self._runner.sites - existing_sites:
-                    await new_site.stop()
+                for listener in listeners:
+                    await self._server.stop_listening(listener)
                 return False
         return True
 
@@ -66,4 +62,4 @@ class IngressListener:
         self._server.drain_stale_tls_connections(certificates)
 
     async def close(self) -> None:
-        await self._runner.cleanup()
+        await self._server.close(STOP_SECONDS)

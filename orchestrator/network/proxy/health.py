@@ -11,10 +11,14 @@ from typing import NamedTuple
 from aiohttp import web
 
 from orchestrator.apimachinery.encoded import Object
+from orchestrator.http.limits.listener import Listener, bind_sockets
+from orchestrator.http.limits.web_server import LimitedWebServer
 from orchestrator.network.proxy import listening
 from orchestrator.network.proxy.candidates import list_candidates
 from orchestrator.network.proxy.topology import ProxyLocation, filter_by_node_address
 
+STOP_SECONDS = 1.0
+"""How long open requests may still run when the server closes."""
 ListenAddress = tuple[str, int]
 """Address and port."""
 
@@ -63,8 +67,8 @@ class HealthCheckServer:
 
     def __init__(self) -> None:
         self._checks: Mapping[ListenAddress, HealthCheck] = {}
-        self._listeners: dict[ListenAddress, web.BaseSite] = {}
-        self._runner = web.ServerRunner(web.Server(self._handle_request))
+        self._listeners: dict[ListenAddress, Listener] = {}
+        self._server = LimitedWebServer(self._handle_request)
 
     async def set_checks(self, wanted: Mapping[ListenAddress, HealthCheck]) -> dict[ListenAddress, str]:
         """Serve exactly the ``wanted`` checks.
@@ -73,25 +77,19 @@ class HealthCheckServer:
         """
         self._checks = dict(wanted)
         for site in self._listeners.keys() - wanted.keys():
-            await self._listeners.pop(site).stop()
-        if wanted and self._runner.server is None:
-            await self._runner.setup()
+            await self._server.stop_listening(self._listeners.pop(site))
         failures: dict[ListenAddress, str] = {}
         for site in wanted.keys() - self._listeners.keys():
-            listener: web.BaseSite | None = None
             try:
-                listener = listening.create_site(self._runner, *site)
-                await listener.start()
+                self._listeners[site] = self._server.listen(
+                    await bind_sockets(**listening.build_listen_arguments(*site))
+                )
             except OSError as error:
                 failures[site] = error.strerror or str(error)
-                if listener is not None:
-                    await listener.stop()
-            else:
-                self._listeners[site] = listener
         return failures
 
     async def close(self) -> None:
-        await self._runner.cleanup()
+        await self._server.close(STOP_SECONDS)
 
     async def _handle_request(self, request: web.BaseRequest) -> web.Response:
         address, port = (request.transport.get_extra_info("sockname") if request.transport else ("", 0))[:2]

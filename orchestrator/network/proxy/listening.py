@@ -6,10 +6,7 @@ Binding to such an IPv4 address just works. For IPv6 the socket needs the option
 from __future__ import annotations
 
 import socket
-import ssl
 from typing import Any
-
-from aiohttp import web
 
 IPV6_FREEBIND = 78
 """From linux/in6.h; the module ``socket`` does not have it."""
@@ -20,13 +17,6 @@ def build_listen_arguments(address: str, port: int) -> dict[str, Any]:
     if ":" in address:
         return {"sock": bind_ipv6_socket(address, port, socket.SOCK_STREAM)}
     return {"host": address, "port": port}
-
-
-def create_site(runner: web.BaseRunner, address: str, port: int, tls: ssl.SSLContext | None = None) -> web.BaseSite:
-    """An aiohttp site, not yet started, for this address and port. Raises ``OSError`` if the port is in use."""
-    if ":" in address:
-        return web.SockSite(runner, bind_ipv6_socket(address, port, socket.SOCK_STREAM), ssl_context=tls)
-    return web.TCPSite(runner, address, port, ssl_context=tls)
 
 
 def bind_ipv6_socket(address: str, port: int, kind: socket.SocketKind) -> socket.socket:

@@ -16,7 +16,7 @@ import msgspec
 import orjson
 
 from actors import Actor, Ask, Exit, Ref
-from orchestrator.http.http1_server import Http1Request, Http1ServerConnection
+from orchestrator.http.http1_server import BodyBudget, Http1Request, Http1ServerConnection
 from orchestrator.store.etcd_api.errors import HTTP_STATUS, NOT_FOUND, UNIMPLEMENTED, GatewayError, to_gateway_error
 from orchestrator.store.etcd_api.kv import MAX_PENDING_BATCHES, PutBatcher, RangeReader, error_for_result, put_to_change
 from orchestrator.store.etcd_api.leases import LeaseHandlers
@@ -52,6 +52,8 @@ from orchestrator.store.protocol import (
 
 MAX_CONNECTIONS = 20_000
 BACKLOG = 1_024
+STALL_CHECK_SECONDS = 2.0
+"""How often the open connections are checked for stalled clients."""
 MAX_SOCKET_PATH = 107
 """The longest path of a socket file in bytes (``sockaddr_un``)."""
 HEALTH_SECONDS = 5.0
@@ -74,6 +76,8 @@ class EtcdGateway(Actor):
         self._address = (host, port)
         self._path = path
         self._connections: set[Http1ServerConnection] = set()
+        self._body_budget = BodyBudget()
+        self._stall_timer: asyncio.TimerHandle | None = None
         self._server: asyncio.Server | None = None
         self.url = ""
 
@@ -114,6 +118,8 @@ class EtcdGateway(Actor):
     async def stop(self, exit: Exit) -> None:
         if self._server is not None:
             self._server.close()
+        if self._stall_timer is not None:
+            self._stall_timer.cancel()
         for connection in list(self._connections):
             connection.close()
         if self._path:
@@ -150,11 +156,19 @@ class EtcdGateway(Actor):
         }
 
     def _create_connection(self) -> Http1ServerConnection:
-        connection = Http1ServerConnection(self._dispatch_request, self._connections.discard)
+        connection = Http1ServerConnection(self._dispatch_request, self._connections.discard, self._body_budget)
         if len(self._connections) >= MAX_CONNECTIONS:
             asyncio.get_running_loop().call_soon(connection.close)
         self._connections.add(connection)
+        if self._stall_timer is None:
+            self._stall_timer = asyncio.get_running_loop().call_later(STALL_CHECK_SECONDS, self._check_for_stalls)
         return connection
+
+    def _check_for_stalls(self) -> None:
+        for connection in list(self._connections):
+            connection.count_elapsed_time(STALL_CHECK_SECONDS)
+        loop = asyncio.get_running_loop()
+        self._stall_timer = loop.call_later(STALL_CHECK_SECONDS, self._check_for_stalls) if self._connections else None
 
     # One request
 

@@ -3,7 +3,7 @@
 import { useEffect, useState } from "preact/hooks";
 import { forgetAccess } from "./api/access";
 import { closeFeeds, useConnectionLost, useFeed } from "./api/feed";
-import { currentSession, onSession, setSession } from "./api/http";
+import { currentSession, logout, onSession } from "./api/http";
 import { NAMESPACES, forgetKinds, pathOf } from "./api/kinds";
 import { Link } from "./parts/common";
 import { go, screen, usePlace, withQuery } from "./router";
@@ -62,7 +62,7 @@ function Frame({ user }: { user: string }) {
         <span class="user" title={`Logged in as ${user}`}>
           {user}
         </span>
-        <button type="button" onClick={() => setSession(null)}>
+        <button type="button" onClick={() => logout().catch(() => {})}>
           Log out
         </button>
       </header>

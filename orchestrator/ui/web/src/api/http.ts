@@ -68,6 +68,8 @@ export interface Call {
   signal?: AbortSignal;
   /** Whether sending it twice does no harm, as it is for every GET. */
   repeatable?: boolean;
+  /** A bearer token to send instead of the session's token. */
+  token?: string;
 }
 
 export const MERGE = "application/merge-patch+json";
@@ -92,7 +94,8 @@ async function fetched(path: string, init: RequestInit, repeatable: boolean): Pr
 
 async function send(path: string, call: Call): Promise<Response> {
   const headers: Record<string, string> = { Accept: call.accept ?? "application/json" };
-  if (session) headers["Authorization"] = `Bearer ${session.token}`;
+  const token = call.token ?? session?.token;
+  if (token) headers["Authorization"] = `Bearer ${token}`;
   const method = call.method ?? "GET";
   let body: string | undefined;
   if (call.body !== undefined) {
@@ -136,20 +139,17 @@ export async function login(code: string): Promise<void> {
   setSession(await request<Session>("/ui/session", { method: "POST", body: { code, tab }, repeatable: true }));
 }
 
-/** Log in with a bearer token, such as that of a ServiceAccount. */
+/** Log in with a bearer token, such as that of a ServiceAccount. The page keeps only the session, not the token. */
 export async function loginWithToken(token: string): Promise<void> {
-  const previous = session;
-  session = { token, user: "", expires: Date.now() / 1000 + 12 * 3600 };
+  const link = await request<{ path: string }>("/podium/v1/links", { method: "POST", token, repeatable: true });
+  await login(link.path.slice(link.path.indexOf("=") + 1));
+}
+
+/** End the session at the server, so that no copy of its token works any longer. */
+export async function logout(): Promise<void> {
   try {
-    const review = await request<{ status: { userInfo: { username: string } } }>(
-      "/apis/authentication.k8s.io/v1/selfsubjectreviews",
-      { method: "POST", body: { apiVersion: "authentication.k8s.io/v1", kind: "SelfSubjectReview" }, repeatable: true },
-    );
-    const user = review.status.userInfo.username;
-    if (user === "system:anonymous") throw new ApiError(401, "Unauthorized");
-    setSession({ ...session, user });
-  } catch (problem) {
-    session = previous;
-    throw problem;
+    await request("/podium/v1/logout", { method: "POST", repeatable: true });
+  } finally {
+    setSession(null);
   }
 }

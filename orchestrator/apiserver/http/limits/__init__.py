@@ -1,0 +1,8 @@
+"""What one user may hold in the HTTP server. The limits of connections are in ``orchestrator.http.limits``.
+
+| module, in reading order | contents |
+|---|---|
+| ``turns`` | lets a user's requests take turns at work that needs much memory |
+| ``bodies`` | authorizes a request before its body is read, and reads the body within limits |
+| ``slow_readers`` | disconnects clients that leave responses or watch events unread |
+"""

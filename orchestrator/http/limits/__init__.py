@@ -1,0 +1,9 @@
+"""The limits that all servers place on their clients' connections. ``docs/security.md`` lists the values.
+
+| module, in reading order | contents |
+|---|---|
+| ``timeouts`` | how long a client may take for each part of a request, and a cheap timer for these limits |
+| ``connections`` | counts the connections of a server by caller |
+| ``listener`` | accepts connections while the server has room for them |
+| ``web_server`` | an aiohttp server that enforces these limits and the size of request heads |
+"""

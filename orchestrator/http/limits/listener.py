@@ -1,0 +1,120 @@
+"""Accepts connections while the server has room for them.
+
+asyncio's own server accepts every connection and reveals it only after the TLS handshake. By then, a client that never
+completes its handshakes has already taken the memory and the file descriptors.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import os
+import socket
+import ssl
+from collections.abc import Awaitable, Callable, Sequence
+from contextlib import suppress
+from typing import Any
+
+from orchestrator.http.limits.connections import ConnectionTable
+from orchestrator.http.limits.timeouts import HEAD_SECONDS
+
+BACKLOG = 1_024
+ACCEPT_BATCH = 100
+"""The most connections that are accepted in one iteration of the event loop."""
+RETRY_SECONDS = 0.05
+"""How long accepting pauses when the server has no room or the process has no file descriptor."""
+
+ProtocolFactory = Callable[[], asyncio.BaseProtocol]
+StreamHandler = Callable[[asyncio.StreamReader, asyncio.StreamWriter], Awaitable[None] | None]
+
+
+async def bind_sockets(**arguments: Any) -> list[socket.socket]:
+    """The sockets that ``loop.create_server`` binds for these arguments. Raises ``OSError``."""
+    server = await asyncio.get_running_loop().create_server(asyncio.Protocol, start_serving=False, **arguments)
+    try:
+        return [socket.socket(fileno=os.dup(bound.fileno())) for bound in server.sockets]
+    finally:
+        server.close()
+
+
+def make_stream_factory(handle: StreamHandler) -> ProtocolFactory:
+    """A protocol factory that passes each connection to ``handle``, as ``asyncio.start_server`` does."""
+    return lambda: asyncio.StreamReaderProtocol(asyncio.StreamReader(), handle)
+
+
+class Listener:
+    """Listens on bound TCP ``sockets``, which it owns, until ``close``. Raises ``OSError`` if a port is in use."""
+
+    def __init__(
+        self,
+        sockets: Sequence[socket.socket],
+        make_protocol: ProtocolFactory,
+        connections: ConnectionTable,
+        tls: ssl.SSLContext | None = None,
+    ) -> None:
+        self._sockets = sockets
+        self._make_protocol = make_protocol
+        self._connections = connections
+        self._tls_options: dict[str, Any] = {} if tls is None else {"ssl": tls, "ssl_handshake_timeout": HEAD_SECONDS}
+        self._loop = asyncio.get_running_loop()
+        self._handshakes: set[asyncio.Task[None]] = set()
+        self._waiting_sockets: set[socket.socket] = set()
+        """The accepted sockets that no transport owns yet."""
+        self._retry_timer: asyncio.TimerHandle | None = None
+        try:
+            for listening in sockets:
+                listening.setblocking(False)
+                listening.listen(BACKLOG)
+        except OSError:
+            for listening in sockets:
+                listening.close()
+            raise
+        self.port: int = sockets[0].getsockname()[1]
+        self._resume_accepting()
+
+    async def close(self) -> None:
+        """Stop listening, and abort the TLS handshakes in progress. Established connections stay open."""
+        self._pause_accepting()
+        for unused_socket in (*self._sockets, *self._waiting_sockets):
+            unused_socket.close()
+        self._sockets = ()
+        for handshake in self._handshakes:
+            handshake.cancel()
+        await asyncio.gather(*self._handshakes, return_exceptions=True)
+
+    def _resume_accepting(self) -> None:
+        for listening in self._sockets:
+            self._loop.add_reader(listening.fileno(), self._accept_connections, listening)
+
+    def _pause_accepting(self) -> None:
+        if self._retry_timer is not None:
+            self._retry_timer.cancel()
+        for listening in self._sockets:
+            self._loop.remove_reader(listening.fileno())
+
+    def _accept_connections(self, listening: socket.socket) -> None:
+        for _ in range(ACCEPT_BATCH):
+            if not self._connections.has_room():
+                break
+            try:
+                accepted, peer = listening.accept()
+            except (BlockingIOError, ConnectionAbortedError):
+                return
+            except OSError:  # The process has run out of file descriptors or buffers.
+                break
+            self._start_handshake(self._connections.add(accepted, peer[0]))
+        else:
+            return
+        self._pause_accepting()
+        self._retry_timer = self._loop.call_later(RETRY_SECONDS, self._resume_accepting)
+
+    def _start_handshake(self, connection: socket.socket) -> None:
+        connection.setblocking(False)
+        self._waiting_sockets.add(connection)
+        handshake = self._loop.create_task(self._create_transport(connection), name="accept")
+        self._handshakes.add(handshake)
+        handshake.add_done_callback(self._handshakes.discard)
+
+    async def _create_transport(self, connection: socket.socket) -> None:
+        self._waiting_sockets.discard(connection)
+        with suppress(OSError):  # The handshake failed, and the transport has closed the socket.
+            await self._loop.connect_accepted_socket(self._make_protocol, connection, **self._tls_options)

@@ -1,0 +1,218 @@
+"""An aiohttp server that limits the connections, the size of request heads, and the time that a client may take.
+
+The server does not decompress request bodies: a proxy passes them on unchanged, and the API server decompresses a body
+only after it has authorized the request.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import logging
+import socket
+import ssl
+from collections.abc import Sequence
+from contextlib import suppress
+from typing import Any
+
+from aiohttp import EMPTY_PAYLOAD, StreamReader, web
+from aiohttp.abc import AbstractStreamWriter
+from aiohttp.http import HttpProcessingError, RawRequestMessage
+
+from orchestrator.http.limits.connections import ConnectionTable
+from orchestrator.http.limits.listener import Listener
+from orchestrator.http.limits.timeouts import HEAD_SECONDS, IDLE_SECONDS, STALL_SECONDS, Deadline
+from orchestrator.http.proxying import RequestHandler
+from orchestrator.http.tunnel import BUFFER_BYTES
+
+MAX_HEAD_BYTES = 1024 * 1024
+"""The most bytes of a request line and its headers that are buffered (Go's default). The command of an exec is in the
+request line."""
+MAX_HEADER_BYTES = 64 * 1024
+"""The maximum size of one header's value. A token with many groups has several kilobytes."""
+LARGE_HEAD_BYTES = 64 * 1024
+MAX_LARGE_HEADS = 32
+"""The most connections of one server that may buffer more than ``LARGE_HEAD_BYTES`` of a head at the same time."""
+
+
+class LimitedWebServer(web.Server):
+    """Calls ``handle`` with each request, and cancels the call when the client disconnects.
+
+    ``handle`` must pass each connection to ``connection_table.identify`` once it knows the caller. If
+    ``cuts_stalled_readers`` is false, a client may pause the reading of a streamed response, as a pager does with a
+    log.
+    """
+
+    def __init__(self, handle: RequestHandler, *, cuts_stalled_readers: bool = False) -> None:
+        super().__init__(handle, request_factory=self._create_request, handler_cancellation=True)
+        self.cuts_stalled_readers = cuts_stalled_readers
+        self.connection_table = ConnectionTable()
+        self.large_heads: set[LimitedConnection] = set()
+        self._listeners: list[Listener] = []
+
+    def __call__(self) -> Any:
+        return LimitedConnection(self)
+
+    def listen(self, sockets: Sequence[socket.socket], tls: ssl.SSLContext | None = None) -> Listener:
+        """Serve on bound sockets, which the server then owns. Raises ``OSError`` if a port is in use."""
+        self._listeners.append(Listener(sockets, self, self.connection_table, tls))
+        return self._listeners[-1]
+
+    async def stop_listening(self, listener: Listener | None = None) -> None:
+        """Close ``listener``, or all listeners."""
+        for closing in list(self._listeners) if listener is None else [listener]:
+            self._listeners.remove(closing)
+            await closing.close()
+
+    async def close(self, seconds: float) -> None:
+        """Stop listening, give the open requests ``seconds`` to end, and close all connections."""
+        await self.stop_listening()
+        await asyncio.sleep(0)  # Requests that have just arrived reach their handlers.
+        transports = [connection.transport for connection in self.connections if connection.transport is not None]
+        self.pre_shutdown()
+        await self.shutdown(seconds)
+        for transport in transports:  # asyncio would wait 30 s for a silent client to close TLS.
+            with suppress(AttributeError):  # asyncio's TLS transport has no connection left once it was closed twice.
+                if not transport.get_write_buffer_size():
+                    transport.abort()
+
+    def _create_request(
+        self,
+        message: RawRequestMessage,
+        body: StreamReader,
+        connection: web.RequestHandler,
+        writer: AbstractStreamWriter,
+        task: asyncio.Task[None],
+    ) -> web.BaseRequest:
+        assert isinstance(connection, LimitedConnection)
+        connection.begin_request(body)
+        return web.BaseRequest(message, body, connection, writer, task, self._loop)
+
+
+def _is_server_error(record: logging.LogRecord) -> bool:
+    """Whether a log record is about more than a malformed request, with which any client could fill the log."""
+    return not (record.exc_info and isinstance(record.exc_info[1], HttpProcessingError))
+
+
+_log = logging.getLogger("aiohttp.server.podium")
+_log.addFilter(_is_server_error)
+
+
+class LimitedConnection(web.RequestHandler):
+    """One HTTP/1.1 connection. After an upgrade to another protocol, the limits of that protocol apply instead."""
+
+    def __init__(self, server: LimitedWebServer) -> None:
+        super().__init__(
+            server,
+            loop=asyncio.get_running_loop(),
+            logger=_log,
+            access_log=None,
+            auto_decompress=False,
+            read_bufsize=BUFFER_BYTES,
+            max_line_size=MAX_HEAD_BYTES,
+            max_field_size=MAX_HEADER_BYTES,
+        )
+        self._server = server
+        self._read_deadline = Deadline(self._expire_read)
+        self._write_deadline = Deadline(self._abort)
+        self._body: StreamReader = EMPTY_PAYLOAD
+        self._head_bytes = 0
+        """The bytes that were received for requests whose handlers have not started."""
+        self._is_idle = False
+        self._is_serving = False
+        self._is_switched = False
+
+    def connection_made(self, transport: asyncio.BaseTransport) -> None:
+        super().connection_made(transport)
+        self._read_deadline.set(HEAD_SECONDS)
+
+    def connection_lost(self, exc: BaseException | None) -> None:
+        self._stop_limiting()
+        super().connection_lost(exc)
+
+    def set_parser(self, *args: Any, **options: Any) -> None:
+        """Called when the connection switches to another protocol."""
+        self._stop_limiting()
+        super().set_parser(*args, **options)
+
+    def data_received(self, data: bytes) -> None:
+        continues_body = not (self._messages[-1][1] if self._messages else self._body).is_eof()
+        awaited_head = not self._is_serving and not self._messages
+        super().data_received(data)
+        if self._is_switched or not data:
+            return
+        if continues_body:
+            if self._is_serving:
+                self._read_deadline.set(STALL_SECONDS)
+        elif not (awaited_head and self._messages):
+            self._count_head_bytes(len(data))
+
+    def pause_writing(self) -> None:
+        super().pause_writing()
+        if self._server.cuts_stalled_readers and not self._is_switched:
+            self._write_deadline.set(STALL_SECONDS)
+
+    def resume_writing(self) -> None:
+        super().resume_writing()
+        self._write_deadline.suspend()
+
+    def begin_request(self, body: StreamReader) -> None:
+        self._body, self._is_serving, self._is_idle = body, True, False
+        if self._head_bytes and not self._messages:
+            self._head_bytes = 0
+            self._server.large_heads.discard(self)
+        if body.is_eof():
+            self._read_deadline.suspend()
+        else:
+            self._read_deadline.set(STALL_SECONDS)
+
+    def log_access(self, *args: Any, **options: Any) -> None:
+        """Called when a response has been written."""
+        self._is_serving, self._is_idle = False, not self._head_bytes
+        if not self._is_switched:
+            self._read_deadline.set(IDLE_SECONDS if self._is_idle else HEAD_SECONDS)
+
+    def _count_head_bytes(self, size: int) -> None:
+        if self._is_idle:
+            self._is_idle = False
+            self._read_deadline.set(HEAD_SECONDS)
+        self._head_bytes += size
+        large_heads = self._server.large_heads
+        if self._head_bytes > MAX_HEAD_BYTES:
+            self._refuse(b"431 Request Header Fields Too Large", f"the request head exceeds {MAX_HEAD_BYTES} bytes")
+        elif self._head_bytes > LARGE_HEAD_BYTES and self not in large_heads:
+            if len(large_heads) < MAX_LARGE_HEADS:
+                large_heads.add(self)
+            else:
+                self._refuse(b"429 Too Many Requests", "too many large request heads are being received")
+
+    def _expire_read(self) -> None:
+        if self._is_idle or self.transport is None:
+            self.force_close()
+        elif not self._is_serving:
+            self._refuse(b"408 Request Timeout", f"the request head did not arrive within {HEAD_SECONDS:.0f} s")
+        elif self._body.is_eof():
+            return
+        elif self._reading_paused:  # The handler is slow, not the client.
+            self._read_deadline.set(STALL_SECONDS)
+        else:
+            self._abort()
+
+    def _refuse(self, status: bytes, reason: str) -> None:
+        if self._is_serving or self.transport is None:  # Another response may be half written.
+            self._abort()
+            return
+        text = f"{reason}\n".encode()
+        self.transport.write(
+            b"HTTP/1.1 %s\r\nConnection: close\r\nContent-Length: %d\r\n\r\n%s" % (status, len(text), text)
+        )
+        self._abort()
+
+    def _abort(self) -> None:
+        if self.transport is not None:
+            self.transport.abort()
+
+    def _stop_limiting(self) -> None:
+        self._is_switched = True
+        self._read_deadline.cancel()
+        self._write_deadline.cancel()
+        self._server.large_heads.discard(self)

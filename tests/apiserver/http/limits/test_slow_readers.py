@@ -1,0 +1,143 @@
+import asyncio
+from types import SimpleNamespace
+
+import aiohttp
+import pytest
+
+from orchestrator.apiserver.http.limits.slow_readers import (
+    CHECK_SECONDS,
+    COLLECTION_TURN_SECONDS,
+    MAX_UNREAD_BYTES,
+    MAX_USER_COLLECTION_READS,
+    MAX_USER_UNREAD_BYTES,
+    MonitoredStream,
+    SlowReaderMonitor,
+)
+from orchestrator.apiserver.http.websocket_streams import MAX_IGNORED_MESSAGE_BYTES
+from orchestrator.http.limits.timeouts import STALL_SECONDS
+from tests.apiserver.harness import config_map
+from tests.apiserver.http.secured_server import CONFIG_MAPS, start_secured_server
+from tests.http.limits.clients import run_until
+
+MEBIBYTE = 1 << 20
+WEBSOCKET = (
+    "Connection: Upgrade",
+    "Upgrade: websocket",
+    "Sec-WebSocket-Version: 13",
+    f"Sec-WebSocket-Key: {'A' * 22}==",
+)
+
+
+async def find_disconnected(responses, seconds):
+    """The positions of the blocked ``responses`` (user and size) that are disconnected within ``seconds``."""
+    monitor, disconnected, writes = SlowReaderMonitor(), [], []
+    blocked = SimpleNamespace(write=lambda data: asyncio.Event().wait())
+    for position, (user, size) in enumerate(responses):
+        transport = SimpleNamespace(abort=lambda at=position: disconnected.append(at), get_write_buffer_size=lambda: 0)
+        stream = MonitoredStream(monitor, blocked, SimpleNamespace(transport=transport), user, lambda size=size: size)
+        writes.append(asyncio.create_task(stream.write(b"")))
+    await asyncio.sleep(seconds)
+    for write in writes:
+        write.cancel()
+    await asyncio.sleep(2 * CHECK_SECONDS)
+    return disconnected
+
+
+FULL_USERS = [(f"user-{number}", MAX_UNREAD_BYTES // 4) for number in range(4)]
+
+
+@pytest.mark.parametrize(
+    ("responses", "seconds", "disconnected"),
+    [
+        ([("ann", MAX_USER_UNREAD_BYTES - 1), ("ann", 1)], 5, []),
+        ([("ann", MAX_USER_UNREAD_BYTES), ("ann", 1), ("bob", 1)], 5, [0]),
+        ([("ann", MAX_USER_UNREAD_BYTES), ("ann", 1)], 1.5 * CHECK_SECONDS, []),
+        (FULL_USERS, 5, []),
+        ([*FULL_USERS, ("ann", 1)], 5, [0]),
+        ([("ann", 2 * MAX_UNREAD_BYTES)], STALL_SECONDS - 1, []),
+        ([("ann", 1)], STALL_SECONDS + 1, [0]),
+    ],
+)
+async def test_stalled_responses_are_limited_in_size_and_time(responses, seconds, disconnected):
+    assert await find_disconnected(responses, seconds) == disconnected
+
+
+async def create_large_objects(server, count):
+    for number in range(count):
+        await server.api.create("configmaps", config_map(f"large-{number}", text="x" * (MEBIBYTE - 100)))
+
+
+async def read_to_end_or_marker(client, marker):
+    """Whether the response reaches ``marker`` before the server's disconnect."""
+    await run_until(lambda: client.is_closed or marker in client.received[-2 * MEBIBYTE :])
+    return marker in client.received
+
+
+@pytest.mark.slow
+@pytest.mark.real_loop
+@pytest.mark.parametrize(
+    ("query", "headers", "is_live"),
+    [
+        ("", (), False),
+        ("?watch=true", (), False),
+        ("?watch=true", WEBSOCKET, True),
+        ("?watch=true&labelSelector=!a", (), True),
+    ],
+    ids=["list", "initial events", "websocket", "filtered"],
+)
+async def test_clients_that_do_not_read_are_cut_to_the_budget(query, headers, is_live):
+    async with start_secured_server() as server:
+        token = await server.create_user("ann", "cluster-admin")
+        await create_large_objects(server, 0 if is_live else 16)
+        clients = [await server.send_head(token, "GET", CONFIG_MAPS + query, *headers) for _ in range(14)]
+        await create_large_objects(server, 16 if is_live else 0)
+        await server.api.create("configmaps", config_map("marker"))
+        for _ in range(2):
+            await server.time.advance(CHECK_SECONDS)
+        if is_live:  # A live watch holds only the frames for which it has credit.
+            await server.time.advance(STALL_SECONDS)
+            assert not await read_to_end_or_marker(clients[-1], b"large-15")
+        else:
+            assert not await read_to_end_or_marker(clients[0], b"large-9")
+            assert await read_to_end_or_marker(clients[-1], b"large-9")
+
+
+@pytest.mark.slow
+@pytest.mark.real_loop
+async def test_a_user_starts_few_large_reads_at_once():
+    async with start_secured_server() as server:
+        token = await server.create_user("ann", "cluster-admin")
+        await create_large_objects(server, 7)
+        path = f"{CONFIG_MAPS}?watch=true"
+        clients = [await server.send_head(token, "GET", path) for _ in range(MAX_USER_COLLECTION_READS + 1)]
+        assert clients[-1].read() == b""
+        assert (await server.call(token, f"{CONFIG_MAPS}/large-0"))[0] == 200
+        await server.time.advance(COLLECTION_TURN_SECONDS)
+        assert await clients[-1].read_status() == 200
+
+
+@pytest.mark.real_loop
+async def test_watches_that_have_started_hold_no_turn_and_receive_every_event():
+    async with start_secured_server() as server:
+        token = await server.create_user("ann", "cluster-admin")
+        path = f"{CONFIG_MAPS}?watch=true"
+        clients = [await server.send_head(token, "GET", path) for _ in range(MAX_USER_COLLECTION_READS + 1)]
+        for client in clients[:-1]:
+            client.close()
+        for number in range(40):  # Large frames shrink the credit, and small frames let it grow.
+            await server.api.create(
+                "configmaps", config_map(f"c{number}", text="x" * (300_000 if number // 10 % 2 else 1))
+            )
+        await run_until(lambda: clients[-1].read().count(b'"type":"ADDED"') == 40)
+
+
+@pytest.mark.real_loop
+@pytest.mark.parametrize("excess", [-1, 1])
+async def test_a_watch_over_websocket_accepts_only_small_messages(excess):
+    async with start_secured_server() as server:
+        headers = {"Authorization": f"Bearer {await server.create_user('ann', 'cluster-admin')}"}
+        async with server.session.ws_connect(f"{CONFIG_MAPS}?watch=true", headers=headers) as socket:
+            await socket.send_bytes(bytes(MAX_IGNORED_MESSAGE_BYTES + excess))
+            await server.time.advance(0)
+            await server.api.create("configmaps", config_map("a"))
+            assert ((await socket.receive()).type is aiohttp.WSMsgType.TEXT) == (excess < 0)

@@ -1,0 +1,158 @@
+"""Every route of the routing table is called by every kind of caller. A new route needs a row in ``RULES``."""
+
+import json
+import re
+from typing import NamedTuple
+
+import pytest
+
+from orchestrator.apiserver.audit.policy import read_policy
+from orchestrator.apiserver.audit.settings import AuditSettings, LogSettings
+from orchestrator.apiserver.config import ServerConfig
+from orchestrator.apiserver.http.routing import CORE_RESOURCES, GROUP_RESOURCES
+from orchestrator.apiserver.http.server import HttpServer
+from orchestrator.ui.routes import list_ui_routes
+from tests.apiserver.http.secured_server import start_secured_server
+
+pytestmark = pytest.mark.real_loop
+SECRET = "/api/v1/namespaces/default/secrets/vault"
+SECRET_VALUE = "c3dvcmRmaXNo"
+POD = "/api/v1/namespaces/{namespace}/pods/{name}"
+CALLERS = ("anonymous", "invalid", "ended session", "bootstrap", "no role", "impersonated", "session", "admin")
+"""``impersonated`` is an administrator who acts as a user without a role; ``session`` is an administrator's session."""
+AUTHENTICATED, ADMINS = CALLERS[3:], CALLERS[-2:]
+VALID = ("anonymous", *AUTHENTICATED)
+
+
+class Rule(NamedTuple):
+    """``allowed`` are the callers that get neither 401 nor 403. ``resource`` is the resource in the audit events."""
+
+    allowed: tuple[str, ...]
+    resource: str = ""
+    path: str = ""
+    method: str = "GET"
+    refusal: str = ""
+    """For a route that explains a missing permission with status 200: the text that marks such a response."""
+
+
+RULES = {
+    "/ui/session": Rule(CALLERS, method="POST"),
+    "/ui/{path...}": Rule(CALLERS),
+    "/podium/v1/cluster": Rule(CALLERS),
+    "/podium/v1/links": Rule(CALLERS[4:], method="POST"),
+    "/podium/v1/logout": Rule(VALID, method="POST"),
+    "/podium/v1/status": Rule(ADMINS),
+    "/podium/v1/timeline": Rule(AUTHENTICATED),
+    "/podium/v1/history": Rule(ADMINS, "secrets", f"/podium/v1/history?path={SECRET}"),
+    "/podium/v1/why": Rule(ADMINS, "secrets", f"/podium/v1/why?path={SECRET}", refusal="you may not read"),
+    "/podium/v1/chain": Rule(ADMINS, "secrets", f"/podium/v1/chain?path={SECRET}", refusal="'steps': []"),
+    "/podium/v1/at/{moment}/{path...}": Rule(ADMINS, "secrets", f"/podium/v1/at/0s{SECRET}"),
+    **{f"{POD}/{name}": Rule(ADMINS, "pods") for name in ("log", "exec", "attach", "portforward", "proxy/{path...}")},
+    "/api/v1/namespaces/{namespace}/services/{name}/proxy/{path...}": Rule(ADMINS, "services"),
+    "/api/v1/nodes/{name}/proxy/{path...}": Rule(ADMINS, "nodes"),
+    CORE_RESOURCES: Rule(ADMINS, "secrets", SECRET),
+    GROUP_RESOURCES: Rule(ADMINS, "deployments", "/apis/apps/v1/namespaces/default/deployments", "POST"),
+    **{f"/{name}/{{check...}}": Rule(VALID, path=f"/{name}") for name in ("healthz", "livez", "readyz")},
+    "/version": Rule(VALID),
+    **dict.fromkeys(("/metrics", "/metrics/slis", "/", "/{path...}"), Rule(ADMINS)),
+    **dict.fromkeys(("/openid/v1/jwks", "/.well-known/openid-configuration"), Rule(("no role", *ADMINS))),
+    **dict.fromkeys(
+        ("/api", "/api/{version}", "/apis", "/apis/{group}", "/apis/{group}/{version}"), Rule(AUTHENTICATED)
+    ),
+    "/openapi/v2": Rule(AUTHENTICATED, path="/openapi/v2", method="HEAD"),
+    "/openapi/v3/{path...}": Rule(AUTHENTICATED),
+}
+
+
+async def build_report():
+    return {}
+
+
+ROUTES = HttpServer(None, ServerConfig(), report=build_report, extra_routes=list_ui_routes()).list_routes()
+
+
+def make_audited_config(folder, rule):
+    (folder / "policy.yaml").write_text(
+        json.dumps({"apiVersion": "audit.k8s.io/v1", "kind": "Policy", "rules": [rule]})
+    )
+    return ServerConfig(
+        audit=AuditSettings(read_policy(folder / "policy.yaml"), LogSettings(str(folder / "audit.log")))
+    )
+
+
+def read_events(folder):
+    return [json.loads(line) for line in (folder / "audit.log").read_text().splitlines()]
+
+
+async def create_credentials(server, admin):
+    """The token and the headers of each caller."""
+    ended_session = await server.log_in(admin)
+    await server.call(ended_session, "/podium/v1/logout", "POST")
+    tokens = {
+        "anonymous": "",
+        "invalid": "guessed",
+        "ended session": ended_session,
+        "bootstrap": await server.create_bootstrap_token(),
+        "no role": await server.create_user("nobody"),
+        "admin": admin,
+    }
+    return {caller: (token, {}) for caller, token in tokens.items()} | {
+        "impersonated": (admin, {"Impersonate-User": "eve"})
+    }
+
+
+def test_every_route_has_a_rule():
+    assert {route.pattern for route in ROUTES} == RULES.keys()
+
+
+@pytest.mark.slow
+async def test_every_route_authorizes_and_audits_every_caller(tmp_path):
+    allowed = dict.fromkeys(RULES, ())
+    async with start_secured_server(
+        make_audited_config(tmp_path, {"level": "Metadata"}), report=build_report
+    ) as server:
+        await server.api.create("secrets", {"metadata": {"name": "vault"}, "data": {"password": SECRET_VALUE}})
+        admin = await server.create_user("admin", "cluster-admin")
+        credentials = await create_credentials(server, admin)
+        for route in ROUTES:
+            rule = RULES[route.pattern]
+            path = rule.path or re.sub(r"\{\w+(\.\.\.)?\}", "example", route.pattern)
+            credentials["session"] = await server.log_in(admin), {}
+            for caller in CALLERS:
+                token, headers = credentials[caller]
+                status, body = await server.call(
+                    token, path, rule.method, headers | {"Audit-Id": f"{caller} {route.pattern}"}
+                )
+                assert status != 500, (caller, path, body)
+                assert caller in ADMINS or not re.search(f"{SECRET_VALUE}|'name': 'vault', 'path'", str(body)), (
+                    caller,
+                    path,
+                )
+                is_refused = status in (401, 403) or (rule.refusal and rule.refusal in str(body))
+                allowed[route.pattern] += () if is_refused else (caller,)
+    assert allowed == {pattern: rule.allowed for pattern, rule in RULES.items()}
+    last_events = {event["auditID"]: event for event in read_events(tmp_path) if "responseStatus" in event}
+    for pattern, rule in RULES.items():
+        for caller in CALLERS:
+            event = last_events[f"{caller} {pattern}"]
+            if caller in VALID and rule.allowed != CALLERS:
+                assert event.get("objectRef", {}).get("resource", "") == rule.resource, (caller, pattern)
+                assert event["user"]["username"], (caller, pattern)
+                assert ("impersonatedUser" in event) == (caller == "impersonated"), (caller, pattern)
+
+
+async def test_a_policy_for_secrets_records_every_route_that_shows_a_secret(tmp_path):
+    config = make_audited_config(tmp_path, {"level": "Metadata", "resources": [{"resources": ["secrets"]}]})
+    paths = [*(rule.path for rule in RULES.values() if rule.resource == "secrets"), "/podium/v1/timeline"]
+    async with start_secured_server(config) as server:
+        await server.api.create("secrets", {"metadata": {"name": "vault"}, "data": {"password": SECRET_VALUE}})
+        session = await server.log_in(
+            await server.create_user("ann", "cluster-admin"),
+            {"Impersonate-User": "eve", "Impersonate-Group": "system:masters"},
+        )
+        for path in paths:
+            await server.call(session, path)
+    reads = [event for event in read_events(tmp_path) if event["verb"] in ("get", "list")]
+    assert {event["requestURI"] for event in reads} == set(paths)
+    users = {(event["user"]["username"], event["impersonatedUser"]["username"], *event["sourceIPs"]) for event in reads}
+    assert users == {("system:serviceaccount:default:ann", "eve", "127.0.0.1")}

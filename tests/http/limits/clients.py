@@ -1,0 +1,108 @@
+"""Clients on real sockets that misbehave, and a loop clock that moves only when the test advances it."""
+
+import asyncio
+import resource
+import socket
+from contextlib import suppress
+
+import pytest
+
+SETTLE_ITERATIONS = 40
+"""Enough iterations of the event loop for a request on the loopback interface to be served."""
+
+
+async def settle():
+    for _ in range(SETTLE_ITERATIONS):
+        await asyncio.sleep(0)
+
+
+async def run_until(condition):
+    """Run the event loop until ``condition()`` holds, without moving its clock."""
+    for _ in range(100_000):
+        if condition():
+            return
+        await asyncio.sleep(0)
+    raise AssertionError("the condition never held")
+
+
+class ManualTime:
+    """Stops the clock of the running loop. Create it before anything sets a timer."""
+
+    def __init__(self):
+        loop = asyncio.get_running_loop()
+        self._now = float(int(loop.time()))
+        loop.time = lambda: self._now
+
+    async def advance(self, seconds):
+        await settle()
+        self._now += seconds
+        await settle()
+
+
+def require_descriptors(count):
+    soft_limit, hard_limit = resource.getrlimit(resource.RLIMIT_NOFILE)
+    if hard_limit < count + 200:
+        pytest.skip(f"the test needs {count} file descriptors")
+    resource.setrlimit(resource.RLIMIT_NOFILE, (max(soft_limit, count + 200), hard_limit))
+
+
+class RawClient:
+    """A TCP connection that reads only when asked. Its small receive buffer makes the server's writes block early."""
+
+    def __init__(self, port, source="127.0.0.1"):
+        self._socket = socket.socket()
+        self._socket.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, 64 * 1024)
+        self._socket.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+        self._socket.bind((source, 0))
+        self._socket.connect(("127.0.0.1", port))
+        self._socket.setblocking(False)
+        self.received = bytearray()
+        self._is_closed = False
+
+    async def send(self, data):
+        with suppress(ConnectionError):
+            await asyncio.get_running_loop().sock_sendall(self._socket, data)
+        await settle()
+        return self
+
+    def read(self):
+        """Everything that has arrived so far."""
+        try:
+            while chunk := self._socket.recv(1 << 20):
+                self.received += chunk
+        except BlockingIOError:
+            return self.received
+        except ConnectionError:
+            pass
+        self._is_closed = True
+        return self.received
+
+    async def read_status(self):
+        await run_until(lambda: b"\r\n" in self.read())
+        return int(self.received.split(b" ", 2)[1])
+
+    @property
+    def is_closed(self):
+        self.read()
+        return self._is_closed
+
+    def close(self):
+        self._socket.close()
+
+
+class RawClients(list):
+    """Opens ``RawClient`` connections to one port, and closes them at the end of the ``with`` block."""
+
+    def __init__(self, port):
+        self.port = port
+
+    def connect(self, source="127.0.0.1"):
+        self.append(RawClient(self.port, source))
+        return self[-1]
+
+    def __enter__(self):
+        return self
+
+    def __exit__(self, *exit):
+        for client in self:
+            client.close()
