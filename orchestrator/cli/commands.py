@@ -28,6 +28,7 @@ COMMANDS: tuple[Command, ...] = (
     Command("ui", "ui", "open the web page, logged in", CLUSTER_GROUP),
     Command("kubeconfig", "kubeconfig", "print or merge the kubeconfig", CLUSTER_GROUP),
     Command("image", "image", "load, list and remove the images of the nodes", CLUSTER_GROUP),
+    Command("backup", "backup", "create, list and restore backups of the cluster", CLUSTER_GROUP),
     Command("reset", "reset", "delete the cluster's data", CLUSTER_GROUP),
     Command("version", "version", "print the versions of the command and the server", CLUSTER_GROUP),
     Command("store", "store", "manage the store: serve, check, repair, snapshots, members", CLUSTER_GROUP),

@@ -23,6 +23,9 @@ def extract_start_options(options: argparse.Namespace) -> StartOptions:
 
 
 def save_start_options(data_dir: Path, options: StartOptions) -> None:
+    """Store the options. A configuration file in ``data_dir`` gets a relative path, which survives a move."""
+    if "config" in options and Path(options["config"]).is_relative_to(data_dir):
+        options = options | {"config": str(Path(options["config"]).relative_to(data_dir))}
     if options != load_start_options(data_dir) or not (data_dir / FILE).exists():
         write_private_file(data_dir / FILE, json.dumps(options).encode(), mode=0o644)
 
@@ -38,7 +41,7 @@ def load_start_options(data_dir: Path) -> StartOptions:
 
 
 def apply_last_options(options: argparse.Namespace, last: StartOptions, data_dir: Path) -> argparse.Namespace:
-    paths = {"data_dir": data_dir, "config": Path(last["config"]) if "config" in last else None}
+    paths = {"data_dir": data_dir, "config": data_dir / last["config"] if "config" in last else None}
     return argparse.Namespace(**vars(options) | last | paths)
 
 

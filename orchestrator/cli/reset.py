@@ -9,6 +9,7 @@ from pathlib import Path
 from orchestrator.cli import last_start
 from orchestrator.cli.errors import CommandError
 from orchestrator.cli.hints import format_podium_command
+from orchestrator.cluster.membership import NODE_NAMES_FILE
 from orchestrator.daemon import datadir
 from orchestrator.daemon.log_file import LOG_FILES
 
@@ -17,6 +18,8 @@ CLUSTER_FILES = (
     *("store", "pki", "pods", "volumes", "claims", "nodes", "kubeconfig", "daemon.json", "identity"),
     *(*LOG_FILES, "kubeconfig-copies", "runtime", "shutdown"),
     *("service-range", "history", datadir.FOUNDERS_FILE, datadir.JOIN_FILE, last_start.FILE),
+    *(datadir.RESTORE_STAGING, datadir.RESTORE_MARKER, datadir.RESTORED_SETTINGS, datadir.LAST_BACKUP_FILE),
+    NODE_NAMES_FILE,
     "network",  # Deleted last: after a failed reset, this entry tells the next one that Docker can delete the rest.
 )
 """The files and folders that a cluster creates in its data directory."""

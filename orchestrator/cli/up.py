@@ -133,7 +133,9 @@ def check_data_dir(contents: datadir.DataDirContents, config: ClusterConfig, mem
     reset = format_podium_command("reset", path)
     if kind is DataDirKind.EMPTY or (member_count == 1 and contents.find_running_daemons()):
         return
-    if kind is DataDirKind.NODE:
+    if kind is DataDirKind.RESTORING:
+        remedy = "run `podium backup restore` again"
+    elif kind is DataDirKind.NODE:
         remedy = f"`{format_podium_command('join', path)}` starts it, `{reset}` makes it forget that"
     elif member_count != 1 and kind is not DataDirKind.GROUP:
         remedy = "start it without --members; `podium token create --control-plane` then adds members"

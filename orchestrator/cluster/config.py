@@ -3,11 +3,13 @@
 from __future__ import annotations
 
 import ipaddress
+import os
 from dataclasses import dataclass, field, fields, replace
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 from orchestrator.apimachinery.addresses import parse_address_pool, parse_networks
+from orchestrator.cluster.backup_policy import BackupPolicy, parse_backup_policy
 from orchestrator.cluster.errors import ConfigError
 from orchestrator.store.archive.retention import MIN_BYTES, MIN_SECONDS, ArchiveRetention
 
@@ -90,6 +92,8 @@ class ClusterConfig:
     """Whether routes and other kernel state may be changed. Only the daemon does this."""
     faults: bool | None = None
     """Whether the daemon accepts requests to inject faults. If None, it does so if its nodes are simulated."""
+    backup: BackupPolicy | None = None
+    """Where backups go, and the schedule on which the daemon creates them."""
 
     def __post_init__(self) -> None:
         if self.place:
@@ -199,11 +203,11 @@ def parse_listen(text: str) -> tuple[str, int]:
 def load(path: Path, base: ClusterConfig) -> ClusterConfig:
     """Return ``base`` with the settings of the YAML file at ``path``. Raises ConfigError, whose message names the
     file."""
-    document = _read_yaml_mapping("config", path)
+    document = read_yaml_mapping("config", path)
     return replace(base, **settings(document, path.parent))
 
 
-def _read_yaml_mapping(setting: str, path: Path) -> dict[str, Any]:
+def read_yaml_mapping(setting: str, path: Path) -> dict[str, Any]:
     import yaml
 
     try:
@@ -240,8 +244,12 @@ def parse_setting(name: str, value: Any, folder: Path) -> Any:
         return scheduler(value, folder)
     if name == "listen":
         return parse_listen(str(value))
-    if name in ("dataDir", "encryptionKeys"):
+    if name == "dataDir":
         return Path(expect_type(name, value, str)).expanduser()
+    if name == "encryptionKeys":
+        return resolve_key_file(expect_type(name, value, str), folder)
+    if name == "backup":
+        return parse_backup_policy(expect_type(name, value, dict), folder)
     if name == "place":
         return placement(value)
     if name == "images":
@@ -269,6 +277,13 @@ def parse_setting(name: str, value: Any, folder: Path) -> Any:
             int(number): expect_type(name, address, str) for number, address in expect_type(name, value, dict).items()
         }
     return expect_type(name, value, int if name in ("nodes", "member") else str)
+
+
+def resolve_key_file(text: str, folder: Path) -> Path:
+    """The path of ``encryptionKeys``. A relative path starts at the working directory, unless only ``folder`` has the
+    file."""
+    path = Path(text).expanduser()
+    return folder / path if not os.path.exists(path) and os.path.exists(folder / path) else path
 
 
 def parse_tls_names(value: Any) -> tuple[str, ...]:
@@ -311,7 +326,7 @@ def scheduler(value: Any, folder: Path) -> SchedulerConfiguration:
     from orchestrator.scheduler.errors import ConfigurationError
 
     if isinstance(value, str):
-        value = _read_yaml_mapping("scheduler", folder / Path(value).expanduser())
+        value = read_yaml_mapping("scheduler", folder / Path(value).expanduser())
     try:
         return configuration.read(expect_type("scheduler", value, dict))
     except ConfigurationError as error:
@@ -351,6 +366,7 @@ def document(config: ClusterConfig) -> dict[str, Any]:
         "apiserver": config.apiserver,
         "kubelet": config.kubelet,
         "encryptionKeys": config.encryption_keys and str(config.encryption_keys.absolute()),
+        "backup": config.backup and config.backup.to_document(),
         "history": config.history and {"age": f"{config.history.seconds}s", "size": config.history.bytes},
     }
     return {

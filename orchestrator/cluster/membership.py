@@ -7,6 +7,7 @@ named ``node-N-1``, ``node-N-2`` and so on: the name says which member runs the 
 
 from __future__ import annotations
 
+import os
 import re
 import ssl
 from pathlib import Path
@@ -42,6 +43,8 @@ DIAL_BACKOFF = Backoff(initial=0.05, maximum=0.5, factor=2.0, jitter=0.5)
 REWATCH_SECONDS = 0.2
 """The delay between two attempts to reach a lost member."""
 NODE_NAME_PATTERN = re.compile(r"node-(\d+)-\d+")
+NODE_NAMES_FILE = "node-names"
+"""The file with the names of the nodes of a cluster that was restored from the backup of members, one on each line."""
 
 
 class PeerTransportConfig(NamedTuple):
@@ -67,7 +70,17 @@ def list_node_names(config: ClusterConfig) -> list[str]:
     if config.node_name:
         return [config.node_name]
     prefix = f"node-{config.member}" if config.member else "node"
-    return [intern(f"{prefix}-{number + 1}") for number in range(config.nodes)]
+    names = [intern(f"{prefix}-{number + 1}") for number in range(config.nodes)]
+    if restored_names := read_restored_node_names(config.data_dir):
+        return list(dict.fromkeys((*restored_names, *names)))[: config.nodes]
+    return names
+
+
+def read_restored_node_names(data_dir: Path | None) -> list[str]:
+    """The names that a restored cluster keeps for its nodes, because volumes and pods refer to them."""
+    if data_dir is None or not os.path.exists(data_dir / NODE_NAMES_FILE):
+        return []
+    return (data_dir / NODE_NAMES_FILE).read_text().split()
 
 
 def get_kubelet_ref(system: System, config: ClusterConfig, name: str, home: str | None = None) -> Ref[KubeletRequest]:

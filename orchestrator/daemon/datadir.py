@@ -17,6 +17,14 @@ FOUNDERS_FILE = "members.json"
 """The file that lists the members which ``podium up --members`` founded."""
 JOIN_FILE = "join.json"
 """The file with the number of a member and the addresses of its peers."""
+RESTORE_STAGING = "restore.part"
+"""The directory into which ``podium backup restore`` extracts an archive."""
+RESTORE_MARKER = "restore.incomplete"
+"""The file that exists while ``podium backup restore`` moves the extracted files into place."""
+RESTORED_SETTINGS = "restored-settings"
+"""The directory with the configuration file of a restored cluster, and the files that the configuration names."""
+LAST_BACKUP_FILE = "last-backup"
+"""The file with the Unix time of the last scheduled backup."""
 
 
 def default_data_dir() -> Path:
@@ -109,6 +117,7 @@ class DataDirKind(Enum):
     GROUP = "a group of members"
     """Several members of one control plane, each in a subdirectory ``member-N``."""
     NODE = "a node of another machine's cluster"
+    RESTORING = "an incomplete restore"
 
 
 @dataclass(frozen=True, slots=True)
@@ -139,6 +148,8 @@ def inspect_data_dir(data_dir: Path) -> DataDirContents:
 
 def _classify_data_dir(data_dir: Path, *, has_member_dirs: bool) -> DataDirKind:
     # os.path.exists, unlike Path.exists, does not raise for a directory that this user may not enter.
+    if os.path.exists(data_dir / RESTORE_MARKER):
+        return DataDirKind.RESTORING
     if os.path.exists(data_dir / NODE_FILE):
         return DataDirKind.NODE
     if os.path.exists(data_dir / JOIN_FILE):

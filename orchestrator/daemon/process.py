@@ -167,6 +167,7 @@ async def serve_cluster(
         for name, controller in iter_installed_controllers():
             await cluster.run(controller, name)
         await cluster.system.spawn(build_component_spec(MemoryHousekeeper, "housekeeper"))
+        await _start_backup_scheduler(cluster, directory)
         record = _build_record(
             config, url, cluster.node_factory.runtime, cluster.node_factory.note, time.monotonic() - start_time
         )
@@ -187,6 +188,17 @@ async def serve_cluster(
     finally:
         await cluster.__aexit__(None, None, None)
         record_path(directory).unlink(missing_ok=True)
+
+
+async def _start_backup_scheduler(cluster: ClusterRuntime, directory: Path) -> None:
+    policy = cluster.config.backup
+    if policy is not None and policy.schedule:
+        from orchestrator.cluster.specs import build_component_spec
+        from orchestrator.daemon.backup_scheduler import BackupScheduler, run_podium_process
+
+        recorder = cluster.components.get_recorder("controllers")
+        factory = partial(BackupScheduler, policy, directory, recorder, run_podium_process)
+        await cluster.system.spawn(build_component_spec(factory, "backups"))
 
 
 def configure_logging(data_dir: Path | None = None) -> None:

@@ -29,6 +29,16 @@ def get_socket_path(data_dir: Path) -> Path:
     return daemon_dir / "store" / "gateway.sock"
 
 
+def is_store_running(data_dir: Path) -> bool:
+    """Whether a store accepts connections in ``data_dir``. A store that has crashed leaves its socket behind."""
+    with socket.socket(socket.AF_UNIX) as probe:
+        try:
+            probe.connect(str(get_socket_path(data_dir)))
+        except OSError:
+            return False
+    return True
+
+
 def send_request(options: argparse.Namespace, path: str, body: dict[str, Any] | None = None) -> dict[str, Any]:
     """Send a request and return the response. Raises ``CommandError`` when it fails."""
     for response in stream_response(options, path, body):

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import argparse
 import asyncio
+import sys
 from base64 import b64decode
 from collections.abc import Iterator
 from pathlib import Path
@@ -14,6 +15,11 @@ from orchestrator.daemon import datadir
 from orchestrator.store.errors import LogError
 from orchestrator.store.mvcc.snapshot import UnreadableSnapshot
 from orchestrator.store.snapshot_file import SnapshotDamaged
+
+SCOPE_NOTE = (
+    "A snapshot has only the store. It lacks the certificate authority and the other keys in pki/, which kubeconfigs, "
+    "tokens and joined nodes depend on, and the settings and volumes; `podium backup create` includes them."
+)
 
 
 def arguments(parser: argparse.ArgumentParser) -> None:
@@ -52,7 +58,7 @@ def save_snapshot(options: argparse.Namespace) -> int:
     from orchestrator.store.backup import save_offline
     from orchestrator.store.snapshot_file import verify_snapshot_file, write_snapshot_file
 
-    offline = not options.endpoint and not gateway.get_socket_path(options.data_dir).exists()
+    offline = not options.endpoint and not gateway.is_store_running(options.data_dir)
     if offline:
         from orchestrator.cli.store import find_log_path
 
@@ -60,6 +66,7 @@ def save_snapshot(options: argparse.Namespace) -> int:
     else:
         size = write_snapshot_file(options.file, stream_snapshot_chunks(options))
     print(f"{options.file}: {size:,} bytes, {verify_snapshot_file(options.file)} chunks, whole")
+    print(SCOPE_NOTE, file=sys.stderr)
     return 0
 
 
@@ -81,6 +88,7 @@ def restore_snapshot(options: argparse.Namespace) -> int:
         )
     state = asyncio.run(make(str(path), options.file, options.bump_revision))
     print(f"{path}: revision {state.revision}, {state.keys:,} keys")
+    print(SCOPE_NOTE, file=sys.stderr)
     return 0
 
 

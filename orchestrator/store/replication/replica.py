@@ -116,7 +116,7 @@ class Replica:
         if recovered.snapshot.index:
             await self._load_snapshot()
         entries = recovered.entries
-        if _has_stale_entries(recovered):
+        if has_stale_entries(recovered):
             entries = []
             await self._clear_log(recovered.state)
         stored = self.machine.config
@@ -257,7 +257,7 @@ class Replica:
         self.machine = loader.finish()
 
     async def _install_snapshot(self, ready: Ready, position: LogPosition) -> None:
-        """Saves the snapshot, then removes the entries. ``_has_stale_entries`` detects a power cut in between."""
+        """Saves the snapshot, then removes the entries. ``has_stale_entries`` detects a power cut in between."""
         received, self._received = self._received, None
         assert received is not None, f"the snapshot at {position.index} was received"
         assert received.position == position, (
@@ -340,7 +340,7 @@ class Replica:
                 self._received = ReceivedSnapshot(install.mark, machine, incoming.chunks)
 
 
-def _has_stale_entries(recovered: RecoveredLog) -> bool:
+def has_stale_entries(recovered: RecoveredLog) -> bool:
     """Whether the entries contradict the snapshot: the power failed between the two steps of ``_install_snapshot``."""
     position = recovered.snapshot
     return any(entry.index == position.index and entry.term != position.term for entry in recovered.entries)

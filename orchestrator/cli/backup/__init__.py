@@ -1,0 +1,114 @@
+"""``podium backup``: save everything that a cluster needs to come back in one archive, and restore it.
+
+In reading order:
+
+- ``create`` and ``restore`` (the two procedures), ``manifest`` (what an archive contains), ``errors``
+- ``state`` (a snapshot of the store, whether the cluster runs or not), ``settings`` (the options and their files)
+- ``packing`` and ``unpacking`` (the tar format), ``encryption`` (the age format)
+- ``locations`` (directories, names and retention), ``s3``, ``locking``
+
+``orchestrator.daemon.backup_scheduler`` runs ``podium backup create`` on a schedule.
+"""
+
+from __future__ import annotations
+
+import argparse
+from datetime import UTC, datetime
+from pathlib import Path
+
+from orchestrator.cli.backup.errors import BackupError
+from orchestrator.cli.errors import CommandError
+from orchestrator.cli.hints import format_podium_command
+from orchestrator.cluster.backup_policy import BackupPolicy
+from orchestrator.daemon import datadir
+
+DEFAULT_DIRECTORY = "backups"
+"""The directory in the data directory that receives backups if no destination is configured."""
+
+
+def arguments(parser: argparse.ArgumentParser) -> None:
+    actions = parser.add_subparsers(dest="action", required=True, metavar="ACTION")
+    default_help = "(default: the setting backup.destination, or backups/ in the data directory)"
+    create = actions.add_parser("create", help="back up a running or stopped cluster", allow_abbrev=False)
+    create.add_argument("location", nargs="?", help=f"a file, a directory or s3://BUCKET/PREFIX {default_help}")
+    create.add_argument("--volumes", action="store_true", help="include the local volumes of this machine")
+    create.add_argument("--keep", type=int, metavar="N", help="keep only the newest N backups made with this option")
+    key_help = "encrypt for the age keys in FILE, which is created if it is missing"
+    create.add_argument("--encryption-key", type=Path, metavar="FILE", help=key_help)
+    listing = actions.add_parser("list", help="list backups, oldest first", allow_abbrev=False)
+    listing.add_argument("location", nargs="?", help=f"a directory or s3://BUCKET/PREFIX {default_help}")
+    restore = actions.add_parser("restore", help="create a data directory from a backup", allow_abbrev=False)
+    restore.add_argument("location", help="a file or s3://BUCKET/KEY")
+    restore.add_argument("--encryption-key", type=Path, metavar="FILE", help="the age key of an encrypted backup")
+    restore.add_argument("--force", action="store_true", help="move the cluster in the data directory aside")
+    for action in (create, listing, restore):
+        action.add_argument("--s3-endpoint", metavar="URL", help="the S3 server (default: $AWS_ENDPOINT_URL, or AWS)")
+        action.add_argument("--data-dir", type=Path, help="data directory of the cluster (default ~/.podium)")
+
+
+def run(options: argparse.Namespace) -> int:
+    options.data_dir = (options.data_dir or datadir.default_data_dir()).expanduser().absolute()
+    try:
+        {"create": run_create, "list": run_list, "restore": run_restore}[options.action](options)
+    except BackupError as error:
+        raise CommandError(f"podium backup {options.action}: {error}") from error
+    return 0
+
+
+def run_create(options: argparse.Namespace) -> None:
+    from orchestrator.cli.backup.create import create_backup
+
+    if options.keep is not None and options.keep < 1:
+        raise CommandError(f"podium backup create: expected --keep to be at least 1, found {options.keep}", code=2)
+    policy = _load_policy(options.data_dir)
+    location, size = create_backup(
+        options.data_dir,
+        options.location or _get_destination(policy, options.data_dir),
+        volumes=options.volumes,
+        keep=options.keep,
+        key_file=options.encryption_key or policy.encryption_key,
+        s3_endpoint=options.s3_endpoint or policy.s3_endpoint,
+    )
+    contents = "state, keys, settings and local volumes" if options.volumes else "state, keys and settings"
+    print(f"{location}: {size:,} bytes with {contents}{'' if options.volumes else '; --volumes adds local volumes'}")
+
+
+def run_list(options: argparse.Namespace) -> None:
+    from orchestrator.cli.backup.locations import list_archives, open_folder
+
+    policy = _load_policy(options.data_dir)
+    location = options.location or _get_destination(policy, options.data_dir)
+    folder = open_folder(location, options.s3_endpoint or policy.s3_endpoint)
+    archives = list_archives(folder)
+    if not archives:
+        print(f"there are no backups in {location}")
+        return
+    print(f"{'CREATED':<20}  {'BYTES':>15}  LOCATION")
+    for archive in archives:
+        timestamp = datetime.fromtimestamp(archive.modified, UTC)
+        print(f"{timestamp:%Y-%m-%dT%H:%M:%SZ}  {archive.size:>15,}  {folder.format_location(archive.name)}")
+
+
+def run_restore(options: argparse.Namespace) -> None:
+    from orchestrator.cli.backup.restore import restore_backup
+
+    policy = _load_policy(options.data_dir)
+    notes = restore_backup(
+        options.data_dir,
+        options.location,
+        force=options.force,
+        key_file=options.encryption_key or policy.encryption_key,
+        s3_endpoint=options.s3_endpoint or policy.s3_endpoint,
+    )
+    print(*notes, f"next: {format_podium_command('up --detach', options.data_dir)}", sep="\n")
+
+
+def _load_policy(data_dir: Path) -> BackupPolicy:
+    """The cluster's setting ``backup``, which supplies the defaults of the options."""
+    from orchestrator.cli.backup.settings import load_settings
+
+    return load_settings(datadir.inspect_data_dir(data_dir)).read_backup_policy()
+
+
+def _get_destination(policy: BackupPolicy, data_dir: Path) -> str:
+    return f"{(policy.destination or str(data_dir / DEFAULT_DIRECTORY)).rstrip('/')}/"

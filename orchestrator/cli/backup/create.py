@@ -1,0 +1,132 @@
+"""Creates a backup. The state is saved before the volumes, so every volume that the state names already exists."""
+
+from __future__ import annotations
+
+import tempfile
+import time
+from collections.abc import Iterator
+from dataclasses import replace
+from pathlib import Path
+from typing import IO
+
+import msgspec
+
+from orchestrator.cli.backup.encryption import encrypt_chunks, load_or_create_keys
+from orchestrator.cli.backup.errors import BackupError, print_warning
+from orchestrator.cli.backup.locations import delete_old_archives, format_archive_name, open_folder, split_location
+from orchestrator.cli.backup.locking import lock_data_dir
+from orchestrator.cli.backup.manifest import CLUSTER_PATHS, KEYS_DIRECTORY, MANIFEST_FILE, SNAPSHOT_FILE, Manifest
+from orchestrator.cli.backup.packing import compress_archive, pack_bytes, pack_open_file, pack_volume
+from orchestrator.cli.backup.settings import ClusterSettings, FileContents, load_settings, read_tree
+from orchestrator.cli.backup.state import list_member_nodes, save_state
+from orchestrator.cluster.membership import NODE_NAMES_FILE
+from orchestrator.daemon.datadir import DataDirContents, DataDirKind, inspect_data_dir
+from orchestrator.kubelet.volumes.local import CLAIMS_DIRECTORY
+from orchestrator.pki.key_directory import KeyDirectory
+from orchestrator.version import __version__
+
+
+def create_backup(
+    data_dir: Path, location: str, *, volumes: bool, keep: int | None, key_file: Path | None, s3_endpoint: str
+) -> tuple[str, int]:
+    """Returns the location and the size of the new archive. Raises ``BackupError`` and ``OSError``."""
+    _inspect_cluster(data_dir)
+    folder_location, name = split_location(location)
+    if name and keep is not None:
+        raise BackupError(f"--keep needs a directory, but {location} names a file; end it with a slash")
+    folder = open_folder(folder_location, s3_endpoint)
+    keys = load_or_create_keys(key_file) if key_file is not None else None
+    with lock_data_dir(data_dir):
+        contents, now = _inspect_cluster(data_dir), time.time()
+        name = name or format_archive_name(data_dir, now, rotated=keep is not None, encrypted=keys is not None)
+        with folder.open_writer(name, data_dir) as file:
+            chunks = compress_archive(_pack_cluster(contents, now, volumes=volumes))
+            if keys is None:
+                file.writelines(chunks)
+            else:
+                encrypt_chunks(chunks, file, keys)
+            size = file.tell()
+        if keep is not None:
+            delete_old_archives(folder, data_dir, name, keep)
+    return folder.format_location(name), size
+
+
+def _inspect_cluster(data_dir: Path) -> DataDirContents:
+    contents = inspect_data_dir(data_dir)
+    if contents.kind is DataDirKind.NODE:
+        raise BackupError(f"{data_dir} holds {contents.kind.value}; back up the cluster on that machine")
+    if contents.kind in (DataDirKind.EMPTY, DataDirKind.RESTORING):
+        raise BackupError(f"{data_dir} holds {contents.kind.value}; --data-dir selects another directory")
+    return contents
+
+
+def _pack_cluster(contents: DataDirContents, now: float, *, volumes: bool) -> Iterator[bytes]:
+    settings = load_settings(contents)
+    notes = _describe_differences(contents, settings)
+    if settings.error:
+        print_warning(f"the backup lacks the configuration file ({settings.error})")
+    snapshot, node_names = _open_snapshot(contents, settings)
+    with snapshot:
+        manifest = Manifest(version=__version__, created=now, volumes=volumes, notes=notes)
+        yield from pack_bytes(MANIFEST_FILE, msgspec.json.encode(manifest))
+        yield from pack_open_file(SNAPSHOT_FILE, snapshot.fileno())
+    files = _read_cluster_files(contents)
+    if node_names:
+        files[NODE_NAMES_FILE] = "".join(f"{name}\n" for name in node_names).encode(), 0o644
+        settings = replace(settings, options=settings.options | {"nodes": len(node_names)})
+    for name, (data, mode) in sorted((files | settings.collect_files()).items()):
+        yield from pack_bytes(name, data, mode)
+    if volumes:
+        for name, directory in _list_volumes(contents).items():
+            yield from pack_volume(f"{CLAIMS_DIRECTORY}/{name}", directory)
+
+
+def _open_snapshot(contents: DataDirContents, settings: ClusterSettings) -> tuple[IO[bytes], list[str]]:
+    """A snapshot of the store, and the nodes that members run on this machine.
+
+    The file has no name any more, so that a crash during a long backup leaves no unencrypted Secrets behind.
+    """
+    with tempfile.TemporaryDirectory(prefix="podium-backup-") as scratch:
+        path = Path(scratch, SNAPSHOT_FILE)
+        save_state(contents, settings, path)
+        node_names = list_member_nodes(contents, path)
+        return path.open("rb"), node_names
+
+
+def _read_cluster_files(contents: DataDirContents) -> FileContents:
+    """The keys and the other small files. For a group, these are the files of its first member that has keys."""
+    folder = next((folder for folder in contents.daemon_dirs if (folder / KEYS_DIRECTORY).is_dir()), None)
+    if folder is None:
+        print_warning(f"{contents.path} has no keys, so the restored cluster will get new keys")
+        return {}
+    with KeyDirectory(folder / KEYS_DIRECTORY).lock():
+        return {key: file for name in CLUSTER_PATHS for key, file in read_tree(name, folder / name).items()}
+
+
+def _list_volumes(contents: DataDirContents) -> dict[str, Path]:
+    """The directory of each volume on this machine, by its name in the archive.
+
+    Earlier releases could give a volume a directory at several members. A directory with files then gets the volume's
+    name, and the other directories get the name of their member as a suffix.
+    """
+    roots = [folder / CLAIMS_DIRECTORY for folder in dict.fromkeys((contents.path, *contents.daemon_dirs))]
+    directories = [path for root in roots if root.exists() for path in sorted(root.iterdir()) if _is_volume(path)]
+    volumes: dict[str, Path] = {}
+    for path in sorted(directories, key=lambda directory: not any(directory.glob("*"))):
+        volumes[f"{path.name}.{path.parent.parent.name}" if path.name in volumes else path.name] = path
+    return volumes
+
+
+def _is_volume(path: Path) -> bool:
+    return path.is_dir() and not path.name.startswith(".") and path.name != "lost+found"
+
+
+def _describe_differences(contents: DataDirContents, settings: ClusterSettings) -> list[str]:
+    notes = []
+    if contents.kind in (DataDirKind.GROUP, DataDirKind.MEMBER):
+        notes.append("the control plane now has one member; `podium token create --control-plane` adds others")
+    if settings.store:
+        notes.append("the state is now in the data directory; the original's etcd is not used or changed")
+    if settings.error:
+        notes.append(f"the backup lacks the configuration file ({settings.error})")
+    return notes

@@ -1,0 +1,142 @@
+"""The places where archives are kept, their names, and their retention."""
+
+from __future__ import annotations
+
+import hashlib
+import os
+import socket
+from collections.abc import Iterator
+from contextlib import AbstractContextManager, contextmanager, suppress
+from datetime import UTC, datetime
+from pathlib import Path
+from typing import IO, NamedTuple, Protocol
+
+from orchestrator.cli.backup.errors import BackupError
+from orchestrator.cluster.backup_policy import S3_SCHEME
+
+SUFFIXES = (".tar.gz", ".tar.gz.age")
+ROTATED = "rotated"
+"""The mark in the names of the archives that retention may delete."""
+MACHINE_ID_FILE = Path("/etc/machine-id")
+
+
+class StoredArchive(NamedTuple):
+    modified: float
+    name: str
+    size: int
+
+
+class Folder(Protocol):
+    """A directory or a prefix in a bucket. Methods raise ``BackupError`` or ``OSError``."""
+
+    def format_location(self, name: str) -> str: ...
+
+    def list_files(self) -> list[StoredArchive]: ...
+
+    def open_reader(self, name: str, scratch: Path) -> AbstractContextManager[IO[bytes]]:
+        """Open a seekable file with the archive. A temporary copy, if one is needed, is in ``scratch``."""
+
+    def open_writer(self, name: str, data_dir: Path) -> AbstractContextManager[IO[bytes]]:
+        """Open a file for a backup of ``data_dir``. The archive appears only when the block ends without an error."""
+
+    def delete_file(self, name: str) -> None: ...
+
+
+class LocalFolder:
+    def __init__(self, path: Path) -> None:
+        self._path = path
+
+    def format_location(self, name: str) -> str:
+        return str(self._path / name)
+
+    def list_files(self) -> list[StoredArchive]:
+        files = []
+        for path in self._path.iterdir() if self._path.exists() else ():
+            with suppress(FileNotFoundError):  # Another cluster may be rotating its backups here.
+                status = path.stat()
+                files.append(StoredArchive(status.st_mtime, path.name, status.st_size))
+        return files
+
+    def open_reader(self, name: str, scratch: Path) -> AbstractContextManager[IO[bytes]]:
+        return (self._path / name).open("rb")
+
+    @contextmanager
+    def open_writer(self, name: str, data_dir: Path) -> Iterator[IO[bytes]]:
+        target = self._path / name
+        if target.exists() and not target.is_file():
+            raise BackupError(f"{target} is not a regular file")
+        self._path.mkdir(mode=0o700, parents=True, exist_ok=True)
+        # The name is the same for each backup of a cluster, so the next backup removes what a crash left.
+        draft = self._path / f".podium-{compute_source_id(data_dir)}.part"
+        draft.unlink(missing_ok=True)
+        try:
+            with open(os.open(draft, os.O_WRONLY | os.O_CREAT | os.O_EXCL, 0o600), "wb") as file:
+                yield file
+                file.flush()
+                os.fsync(file.fileno())
+            draft.replace(target)
+            sync_directory(self._path)
+        finally:
+            draft.unlink(missing_ok=True)
+
+    def delete_file(self, name: str) -> None:
+        (self._path / name).unlink(missing_ok=True)
+
+
+def open_folder(location: str, s3_endpoint: str) -> Folder:
+    if location.startswith(S3_SCHEME):
+        try:
+            from orchestrator.cli.backup.s3 import S3Folder
+        except ModuleNotFoundError as error:
+            raise BackupError("S3 needs further packages: pip install 'podium[s3]'") from error
+        return S3Folder(location, s3_endpoint)
+    if "://" in location:
+        raise BackupError(f"expected a path or {S3_SCHEME}BUCKET/PREFIX, found {location}")
+    return LocalFolder(Path(location).expanduser())
+
+
+def split_location(location: str) -> tuple[str, str]:
+    """The folder and the file name in ``location``. The name is empty if the location is a folder."""
+    if "://" in location:
+        folder, _, name = location.rpartition("/")
+        return (folder, name) if name.endswith(SUFFIXES) else (location, "")
+    path = Path(location).expanduser()
+    return (location, "") if location.endswith("/") or path.is_dir() else (str(path.parent), path.name)
+
+
+def compute_source_id(data_dir: Path) -> str:
+    """Identifies a data directory among all machines, so that a copy of a cluster never deletes the backups of the
+    original. It does not depend on the host name where the machine has an id."""
+    machine = MACHINE_ID_FILE.read_text().strip() if MACHINE_ID_FILE.exists() else ""
+    return hashlib.sha256(os.fsencode(f"{machine or socket.gethostname()}:{data_dir.resolve()}")).hexdigest()[:8]
+
+
+def format_archive_name(data_dir: Path, now: float, *, rotated: bool, encrypted: bool) -> str:
+    timestamp = f"{datetime.fromtimestamp(now, UTC):%Y%m%dT%H%M%S.%f}"[:-3]
+    prefix = _format_rotation_prefix(data_dir) if rotated else f"podium-{compute_source_id(data_dir)}-"
+    return f"{prefix}{timestamp}Z{SUFFIXES[encrypted]}"
+
+
+def list_archives(folder: Folder) -> list[StoredArchive]:
+    """The archives in ``folder``, oldest first."""
+    return sorted(archive for archive in folder.list_files() if archive.name.endswith(SUFFIXES))
+
+
+def delete_old_archives(folder: Folder, data_dir: Path, newest: str, keep: int) -> None:
+    """Reduce the rotated archives of ``data_dir`` to ``keep``. ``newest`` stays even if the clock has gone back."""
+    prefix = _format_rotation_prefix(data_dir)
+    names = {archive.name for archive in list_archives(folder) if archive.name.startswith(prefix)} - {newest}
+    for name in sorted(names, reverse=True)[keep - 1 :]:
+        folder.delete_file(name)
+
+
+def _format_rotation_prefix(data_dir: Path) -> str:
+    return f"podium-{compute_source_id(data_dir)}-{ROTATED}-"
+
+
+def sync_directory(path: Path) -> None:
+    descriptor = os.open(path, os.O_RDONLY | os.O_DIRECTORY)
+    try:
+        os.fsync(descriptor)
+    finally:
+        os.close(descriptor)

@@ -1,0 +1,186 @@
+"""Restores a backup into a data directory.
+
+The archive is first extracted and verified in a staging directory, which changes nothing else. Its entries are then
+renamed into place while a marker file keeps ``podium up`` from starting, so a crash never leaves half a cluster that
+looks whole. Nothing is deleted: the entries that are in the way are moved aside.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import os
+import shutil
+import tempfile
+import time
+from contextlib import ExitStack
+from datetime import UTC, datetime
+from pathlib import Path
+
+from orchestrator.cli.backup.encryption import decrypt_file, is_encrypted
+from orchestrator.cli.backup.errors import BackupError
+from orchestrator.cli.backup.locations import open_folder, split_location, sync_directory
+from orchestrator.cli.backup.locking import lock_data_dir
+from orchestrator.cli.backup.manifest import SNAPSHOT_FILE, Manifest
+from orchestrator.cli.backup.settings import load_settings
+from orchestrator.cli.backup.unpacking import unpack_archive
+from orchestrator.cli.hints import format_podium_command
+from orchestrator.cli.reset import CLUSTER_FILES
+from orchestrator.cli.store.gateway import is_store_running
+from orchestrator.cluster.cleanup import remove_orphaned_pods
+from orchestrator.daemon.datadir import (
+    LOG_FILE,
+    RESTORE_MARKER,
+    RESTORE_STAGING,
+    RESTORED_SETTINGS,
+    DataDirKind,
+    inspect_data_dir,
+)
+from orchestrator.daemon.log_file import LOG_FILES
+from orchestrator.kubelet.runtime.errors import RuntimeFailure
+from orchestrator.kubelet.volumes.local import CLAIMS_DIRECTORY
+from orchestrator.store.backup import restore_snapshot
+from orchestrator.store.errors import LogError
+from orchestrator.store.log.encryption import load_keys
+from orchestrator.store.mvcc.snapshot import UnreadableSnapshot
+from orchestrator.store.snapshot_file import SnapshotDamaged
+
+MIN_REVISION_BUMP = 1_000_000_000
+MAX_WRITES_PER_SECOND = 100_000
+"""More than a store can commit. A later restore of the same backup thus starts ahead of an earlier restore."""
+KEPT_ENTRIES = (RESTORE_MARKER, RESTORE_STAGING, CLAIMS_DIRECTORY, "kubeconfig-copies", *LOG_FILES)
+"""The entries of a data directory that stay in place, unless the archive has an entry of the same name."""
+
+
+def restore_backup(data_dir: Path, location: str, *, force: bool, key_file: Path | None, s3_endpoint: str) -> list[str]:
+    """Returns the lines that tell the user about the result. Raises ``BackupError`` and ``OSError``."""
+    staging, is_new = data_dir / RESTORE_STAGING, not data_dir.exists()
+    data_dir.mkdir(mode=0o700, parents=True, exist_ok=True)
+    with lock_data_dir(data_dir):
+        force = force or inspect_data_dir(data_dir).kind is DataDirKind.RESTORING
+        _check_target(data_dir, _list_obstacles(data_dir, []), force=force)
+        _remove_staging(staging)
+        staging.mkdir(0o700)
+        try:
+            manifest = _unpack_backup(location, staging, key_file, s3_endpoint)
+            summary = _create_store(staging, manifest)
+            obstacles = _list_obstacles(data_dir, os.listdir(staging))
+            _check_target(data_dir, obstacles, force=force)
+            notes = _install_entries(staging, data_dir, obstacles)
+        finally:
+            _remove_staging(staging)
+            if is_new and not any(data_dir.iterdir()):
+                data_dir.rmdir()
+    if not manifest.volumes:
+        notes.append(f"the backup has no volumes; a pod starts only if its volume is in {data_dir / CLAIMS_DIRECTORY}")
+    timestamp = datetime.fromtimestamp(manifest.created, UTC)
+    return [
+        f"restored the backup of {timestamp:%Y-%m-%dT%H:%M:%SZ} into {data_dir}: {summary}",
+        *manifest.notes,
+        *notes,
+    ]
+
+
+def compute_revision_bump(created: float, now: float) -> int:
+    """How far the restored store skips ahead, so that no client sees a revision again or sees revisions go back."""
+    return MIN_REVISION_BUMP + int(max(0.0, now - created) * MAX_WRITES_PER_SECOND)
+
+
+def _list_obstacles(data_dir: Path, restored_names: list[str]) -> list[Path]:
+    """The entries that belong to the cluster that is there now, or that a restored entry would replace."""
+    names = {*CLUSTER_FILES, *(folder.name for folder in inspect_data_dir(data_dir).daemon_dirs if folder != data_dir)}
+    paths = (data_dir / name for name in sorted(names.difference(KEPT_ENTRIES).union(restored_names)))
+    return [path for path in paths if os.path.lexists(path)]
+
+
+def _check_target(data_dir: Path, obstacles: list[Path], *, force: bool) -> None:
+    contents = inspect_data_dir(data_dir)
+    if contents.find_running_daemons() or any(map(is_store_running, contents.daemon_dirs)):
+        raise BackupError(f"Podium runs in {data_dir}; `{format_podium_command('down', data_dir)}` first")
+    if obstacles and not force:
+        content = f"has {obstacles[0].name}" if contents.kind is DataDirKind.EMPTY else f"holds {contents.kind.value}"
+        raise BackupError(f"{data_dir} already {content}; choose another --data-dir, or move that aside with --force")
+    if mount_point := next(filter(os.path.ismount, obstacles), None):
+        raise BackupError(f"{mount_point} is a mount point and cannot be replaced; unmount it first")
+
+
+def _unpack_backup(location: str, staging: Path, key_file: Path | None, s3_endpoint: str) -> Manifest:
+    folder_location, name = split_location(location)
+    if not name:
+        raise BackupError(
+            f"expected one archive, but {location} is a directory; `podium backup list` shows its backups"
+        )
+    with ExitStack() as stack:
+        file = stack.enter_context(open_folder(folder_location, s3_endpoint).open_reader(name, staging))
+        if is_encrypted(file):
+            encrypted, file = file, stack.enter_context(tempfile.TemporaryFile(dir=staging))
+            decrypt_file(encrypted, file, key_file)
+            file.seek(0)
+        return unpack_archive(file, staging)
+
+
+def _create_store(staging: Path, manifest: Manifest) -> str:
+    """Replace the extracted snapshot by a log, which is encrypted if the original was. Returns a summary."""
+    snapshot, key_file = staging / SNAPSHOT_FILE, load_settings(inspect_data_dir(staging)).store_key_file
+    if not snapshot.is_file() or (staging / LOG_FILE).exists():
+        raise BackupError(f"the archive is not a backup: expected the state in {SNAPSHOT_FILE}")
+    bump = compute_revision_bump(manifest.created, time.time())
+    try:
+        keys = load_keys(key_file) if key_file and key_file.is_relative_to(staging / RESTORED_SETTINGS) else None
+        summary = asyncio.run(restore_snapshot(str(staging / LOG_FILE), snapshot, bump, keys))
+    except (LogError, SnapshotDamaged, UnreadableSnapshot) as error:
+        raise BackupError(f"cannot restore the store: {error}") from error
+    snapshot.unlink()
+    return f"{summary.keys:,} keys, revision {summary.revision}"
+
+
+def _install_entries(staging: Path, data_dir: Path, obstacles: list[Path]) -> list[str]:
+    """Move ``obstacles`` aside and the entries of ``staging`` into place. Returns notes for the user."""
+    notes, marker = [], data_dir / RESTORE_MARKER
+    daemon_dirs = inspect_data_dir(data_dir).daemon_dirs
+    if obstacles:
+        _remove_pods(daemon_dirs)
+    marker.touch()
+    sync_directory(data_dir)
+    if not (staging / CLAIMS_DIRECTORY).exists():
+        _gather_member_volumes(data_dir, daemon_dirs)
+    if obstacles:
+        aside = Path(tempfile.mkdtemp(prefix=f"replaced-{datetime.now(UTC):%Y%m%dT%H%M%SZ}-", dir=data_dir))
+        for path in filter(os.path.lexists, obstacles):
+            path.rename(aside / path.name)
+        sync_directory(aside)
+        notes.append(f"the files that were there before are in {aside}; delete them when you no longer need them")
+    for path in sorted(staging.iterdir()):
+        path.rename(data_dir / path.name)
+    sync_directory(data_dir)
+    marker.unlink()
+    sync_directory(data_dir)
+    return notes
+
+
+def _remove_pods(daemon_dirs: tuple[Path, ...]) -> None:
+    """End the pods that a killed daemon left running, because they would go on writing to their volumes."""
+    try:
+        for folder in daemon_dirs:
+            asyncio.run(remove_orphaned_pods(folder))
+    except RuntimeFailure as failure:
+        raise BackupError(f"cannot end the pods of the present cluster: {failure.message}") from failure
+
+
+def _gather_member_volumes(data_dir: Path, daemon_dirs: tuple[Path, ...]) -> None:
+    """Keep the volumes of a group in use: the restored cluster has one member, which looks in ``data_dir``."""
+    target = data_dir / CLAIMS_DIRECTORY
+    volumes = [path for folder in daemon_dirs if folder != data_dir for path in folder.glob(f"{CLAIMS_DIRECTORY}/*")]
+    for path in sorted(volumes, key=lambda directory: not any(directory.glob("*"))):
+        target.mkdir(exist_ok=True)
+        if not (target / path.name).exists():
+            path.rename(target / path.name)
+
+
+def _remove_staging(staging: Path) -> None:
+    """Delete the staging directory, in which the directories of volumes may be read-only."""
+    if staging.exists():
+        for parent, directories, _ in os.walk(staging):
+            for path in (Path(parent, name) for name in directories):
+                if not path.is_symlink():
+                    path.chmod(0o700)
+        shutil.rmtree(staging)

@@ -1,0 +1,77 @@
+"""Keeps archives in S3-compatible storage. Credentials and region come from the AWS SDK's usual sources."""
+
+from __future__ import annotations
+
+import tempfile
+from collections.abc import Iterator
+from contextlib import contextmanager
+from pathlib import Path
+from typing import IO
+
+import boto3
+from boto3.exceptions import Boto3Error
+from botocore.config import Config
+from botocore.exceptions import BotoCoreError, ClientError
+
+from orchestrator.cli.backup.errors import BackupError
+from orchestrator.cli.backup.locations import StoredArchive
+from orchestrator.cluster.backup_policy import S3_SCHEME
+
+CLIENT_CONFIG = Config(
+    connect_timeout=10,
+    retries={"mode": "standard"},
+    # Many S3-compatible servers reject the optional checksums. An archive has a checksum of its own.
+    request_checksum_calculation="when_required",
+    response_checksum_validation="when_required",
+)
+
+
+class S3Folder:
+    """The objects directly below ``s3://BUCKET/PREFIX``."""
+
+    def __init__(self, url: str, endpoint: str) -> None:
+        self._bucket, _, prefix = url.removeprefix(S3_SCHEME).partition("/")
+        self._prefix = f"{prefix.strip('/')}/".lstrip("/")
+        try:
+            self._client = boto3.Session().client("s3", endpoint_url=endpoint or None, config=CLIENT_CONFIG)
+        except (ValueError, BotoCoreError) as error:
+            raise BackupError(f"cannot use {url}: {error}") from error
+
+    def format_location(self, name: str) -> str:
+        return f"{S3_SCHEME}{self._bucket}/{self._prefix}{name}"
+
+    def list_files(self) -> list[StoredArchive]:
+        paginator = self._client.get_paginator("list_objects_v2")
+        with self._translate_errors("list", ""):
+            return [
+                StoredArchive(entry["LastModified"].timestamp(), entry["Key"].removeprefix(self._prefix), entry["Size"])
+                for page in paginator.paginate(Bucket=self._bucket, Prefix=self._prefix, Delimiter="/")
+                for entry in page.get("Contents", ())
+            ]
+
+    @contextmanager
+    def open_reader(self, name: str, scratch: Path) -> Iterator[IO[bytes]]:
+        with tempfile.TemporaryFile(dir=scratch) as file:
+            with self._translate_errors("download", name):
+                self._client.download_fileobj(self._bucket, self._prefix + name, file)
+            file.seek(0)
+            yield file
+
+    @contextmanager
+    def open_writer(self, name: str, data_dir: Path) -> Iterator[IO[bytes]]:
+        with tempfile.TemporaryFile(dir=data_dir) as file:
+            yield file
+            file.seek(0)
+            with self._translate_errors("upload", name):
+                self._client.upload_fileobj(file, self._bucket, self._prefix + name)
+
+    def delete_file(self, name: str) -> None:
+        with self._translate_errors("delete", name):
+            self._client.delete_object(Bucket=self._bucket, Key=self._prefix + name)
+
+    @contextmanager
+    def _translate_errors(self, verb: str, name: str) -> Iterator[None]:
+        try:
+            yield
+        except (Boto3Error, BotoCoreError, ClientError) as error:
+            raise BackupError(f"cannot {verb} {self.format_location(name)}: {' '.join(str(error).split())}") from error

@@ -1,0 +1,129 @@
+"""The settings of a cluster as files for an archive, rewritten so that they work in any data directory."""
+
+from __future__ import annotations
+
+import copy
+import json
+from dataclasses import dataclass
+from pathlib import Path
+from typing import Any
+
+import yaml
+
+from orchestrator.apiserver.flags import FLAGS
+from orchestrator.cli import last_start
+from orchestrator.cli.backup.encryption import load_keys
+from orchestrator.cli.backup.errors import BackupError, print_warning
+from orchestrator.cluster.backup_policy import BackupPolicy, parse_backup_policy
+from orchestrator.cluster.config import expect_type, read_yaml_mapping, resolve_key_file
+from orchestrator.cluster.errors import ConfigError
+from orchestrator.daemon.datadir import RESTORED_SETTINGS, DataDirContents
+
+CONFIG_FILE = f"{RESTORED_SETTINGS}/config.yaml"
+LOCAL_SETTINGS = ("dataDir", "store", "member", "members", "joins")
+"""The settings that tie a daemon to the original's state. A restored cluster has its own log and one member."""
+
+Document = dict[str, Any]
+FileContents = dict[str, tuple[bytes, int]]
+"""The content and mode of files, by their path in the archive."""
+
+
+@dataclass(frozen=True, slots=True)
+class ClusterSettings:
+    """The command line of the last start, and the document of settings, whose relative paths start at ``folder``."""
+
+    options: last_start.StartOptions
+    document: Document
+    folder: Path
+    error: str = ""
+    """Why the configuration file could not be read."""
+
+    @property
+    def store(self) -> str:
+        return str(self.options.get("store") or self.document.get("store") or "")
+
+    @property
+    def store_key_file(self) -> Path | None:
+        name = self.document.get("encryptionKeys")
+        return resolve_key_file(str(name), self.folder) if name else None
+
+    def read_backup_policy(self) -> BackupPolicy:
+        try:
+            return parse_backup_policy(expect_type("backup", self.document.get("backup", {}), dict), self.folder)
+        except ConfigError as error:
+            raise BackupError(str(error)) from error
+
+    def collect_files(self) -> FileContents:
+        """The options, the configuration file, and the files that the configuration names."""
+        document = {name: value for name, value in copy.deepcopy(self.document).items() if name not in LOCAL_SETTINGS}
+        files: FileContents = {}
+        if self.store_key_file is not None:
+            document["encryptionKeys"] = str(self.store_key_file.absolute())
+        for number, (section, name) in enumerate(_list_path_settings(document), 1):
+            path = self.folder / Path(section[name]).expanduser()
+            if path.exists():
+                section[name] = f"{number}-{path.name}"
+                files |= read_tree(f"{RESTORED_SETTINGS}/{section[name]}", path)
+            else:
+                print_warning(f"{path}, which the setting {name} names, does not exist")
+        if "backup" in document:
+            document["backup"] = self._rewrite_backup_setting(files)
+        options = {name: value for name, value in self.options.items() if name not in ("config", "store")}
+        if document:
+            options["config"] = CONFIG_FILE
+            files[CONFIG_FILE] = yaml.safe_dump(document).encode(), 0o600
+        return files | {last_start.FILE: (json.dumps(options).encode(), 0o644)}
+
+    def _rewrite_backup_setting(self, files: FileContents) -> Document:
+        """Let the restored cluster continue its backups. Only the public part of their key is added to ``files``."""
+        policy = self.read_backup_policy()
+        section = policy.to_document()
+        if policy.encryption_key is not None and policy.encryption_key.exists():
+            section["encryptionKey"] = "backup-recipients"
+            recipients = "".join(f"{recipient}\n" for recipient in load_keys(policy.encryption_key).recipients)
+            files[f"{RESTORED_SETTINGS}/{section['encryptionKey']}"] = recipients.encode(), 0o600
+        return section
+
+
+def load_settings(contents: DataDirContents) -> ClusterSettings:
+    """The settings with which the cluster would start next; if their file is unusable, those with which it runs."""
+    options = last_start.load_start_options(contents.path)
+    running_settings = next((record.settings for record in contents.find_running_daemons().values()), {})
+    if "config" not in options:
+        return ClusterSettings(options, {} if options else running_settings, contents.path)
+    path = contents.path / options["config"]
+    try:
+        return ClusterSettings(options, read_yaml_mapping("config", path), path.parent)
+    except ConfigError as error:
+        return ClusterSettings(options, running_settings, contents.path, "" if running_settings else str(error))
+
+
+def read_tree(name: str, path: Path) -> FileContents:
+    """The small files at or below ``path``, through links. A file that is being replaced may be left out."""
+    try:
+        if path.is_dir():
+            return {
+                key: file for child in path.iterdir() for key, file in read_tree(f"{name}/{child.name}", child).items()
+            }
+        return {name: (path.read_bytes(), path.stat().st_mode & 0o777)} if path.is_file() else {}
+    except FileNotFoundError:
+        return {}
+
+
+def _list_path_settings(document: Document) -> list[tuple[Document, str]]:
+    """Each setting that names a file or directory that the daemon reads, as its section and its name."""
+    kubelet = _get_section(document, "kubelet")
+    nodes = _get_section(kubelet, "nodes")
+    input_flags = [name for name, flag in FLAGS.items() if flag.path and name != "audit-log-path"]
+    settings = [
+        (document, "encryptionKeys"),
+        (document, "scheduler"),
+        *((_get_section(document, "apiserver"), name) for name in input_flags),
+        *((section, "staticPodPath") for section in (kubelet, *(_get_section(nodes, node) for node in nodes))),
+    ]
+    return [(section, name) for section, name in settings if isinstance(section.get(name), str) and section[name]]
+
+
+def _get_section(document: Document, name: str) -> Document:
+    section = document.get(name)
+    return section if isinstance(section, dict) else {}

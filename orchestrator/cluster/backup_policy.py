@@ -1,0 +1,75 @@
+"""The setting ``backup``: where backups go, and when the daemon creates them."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+from pathlib import Path
+from typing import Any
+
+from orchestrator.cluster.errors import ConfigError
+
+S3_SCHEME = "s3://"
+FIELD_TYPES = {
+    "schedule": str,
+    "keep": int,
+    "destination": str,
+    "volumes": bool,
+    "encryptionKey": str,
+    "s3Endpoint": str,
+}
+
+
+@dataclass(frozen=True, slots=True)
+class BackupPolicy:
+    schedule: str = ""
+    """A schedule as in a CronJob, in UTC. Empty: the daemon creates no backups."""
+    keep: int = 7
+    """How many scheduled backups are kept."""
+    destination: str = ""
+    """A directory or ``s3://BUCKET/PREFIX``. Empty: a directory in the data directory."""
+    volumes: bool = False
+    encryption_key: Path | None = None
+    s3_endpoint: str = ""
+
+    def to_document(self) -> dict[str, Any]:
+        values = (self.schedule, self.keep, self.destination, self.volumes, str(self.encryption_key or ""))
+        return {name: value for name, value in zip(FIELD_TYPES, (*values, self.s3_endpoint), strict=True) if value}
+
+
+def parse_backup_policy(section: dict[str, Any], folder: Path) -> BackupPolicy:
+    """Read the setting, whose relative paths start at ``folder``. Raises ``ConfigError``."""
+    for name, value in section.items():
+        if name not in FIELD_TYPES:
+            raise ConfigError(f"backup.{name}", f"no such setting; there are {', '.join(sorted(FIELD_TYPES))}")
+        if type(value) is not FIELD_TYPES[name]:
+            raise ConfigError(f"backup.{name}", f"expected {FIELD_TYPES[name].__name__}, found {value!r}")
+    keep, key_file = section.get("keep", BackupPolicy().keep), section.get("encryptionKey")
+    if keep < 1:
+        raise ConfigError("backup.keep", f"expected at least 1, found {keep}")
+    return BackupPolicy(
+        _check_schedule(section.get("schedule", "")),
+        keep,
+        _resolve_destination(section.get("destination", ""), folder),
+        section.get("volumes", False),
+        (folder / Path(key_file).expanduser()).absolute() if key_file else None,
+        section.get("s3Endpoint", ""),
+    )
+
+
+def _check_schedule(text: str) -> str:
+    if text:
+        from orchestrator.controllers.jobs.schedule import CronSchedule, ScheduleError
+
+        try:
+            CronSchedule(text)
+        except ScheduleError as error:
+            raise ConfigError("backup.schedule", str(error)) from error
+    return text
+
+
+def _resolve_destination(text: str, folder: Path) -> str:
+    if not text or text.startswith(S3_SCHEME):
+        return text
+    if "://" in text:
+        raise ConfigError("backup.destination", f"expected a directory or {S3_SCHEME}BUCKET/PREFIX, found {text!r}")
+    return str((folder / Path(text).expanduser()).absolute())

@@ -1,0 +1,256 @@
+"""``podium backup`` on the data directories of stopped clusters."""
+
+import asyncio
+import json
+import shutil
+import socket
+import tarfile
+from pathlib import Path
+
+import pytest
+import yaml
+
+from orchestrator.cli import last_start
+from orchestrator.cli.backup.restore import compute_revision_bump
+from orchestrator.cli.main import main
+from orchestrator.cluster.config import ClusterConfig, load
+from orchestrator.cluster.membership import list_node_names
+from orchestrator.daemon.datadir import LOG_FILE, DataDirKind, inspect_data_dir
+from orchestrator.store.backup import read_snapshot_values, save_offline
+from orchestrator.store.commands import encode_command
+from orchestrator.store.log.encryption import EncryptedLog, load_keys
+from orchestrator.store.log.sqlite_log import SqliteLog
+from orchestrator.store.proposals import to_command
+from orchestrator.store.protocol import Batch, Change
+from orchestrator.store.raft.entry import HardState, LogEntry
+
+pytestmark = pytest.mark.slow
+
+SECRET = "core/secrets/default/password"
+
+
+def write_log(data_dir, keys, keyring=None):
+    """Write a log with one entry for each key, as a member leaves it that has crashed before it learned of a commit."""
+
+    async def append_entries():
+        log = EncryptedLog(SqliteLog(data_dir / LOG_FILE), keyring)
+        await log.open()
+        commands = [to_command(Batch([Change(key, (b"plain text",))]), 0) for key in keys]
+        entries = [LogEntry(index, 1, encode_command(command)) for index, command in enumerate(commands, 1)]
+        await log.append(HardState(1, 1, 0), entries)
+        await log.close()
+
+    asyncio.run(append_entries())
+
+
+def read_keys(data_dir, keyring=None):
+    snapshot = data_dir.with_name("snapshot")
+    asyncio.run(save_offline(str(data_dir / LOG_FILE), snapshot, keyring))
+    return sorted(value.key for value in read_snapshot_values(snapshot)[0])
+
+
+def write_file(path, text):
+    path.parent.mkdir(parents=True, exist_ok=True)
+    path.write_text(text)
+
+
+@pytest.fixture
+def podium(capsys):
+    def run_podium(*arguments, code=0):
+        assert main(list(map(str, arguments))) == code, capsys.readouterr()
+        output = capsys.readouterr()
+        return output.out + output.err
+
+    return run_podium
+
+
+@pytest.fixture
+def original(tmp_path):
+    data_dir = tmp_path / "original"
+    write_log(data_dir, [SECRET])
+    write_file(data_dir / "pki/ca.key", "authority")
+    (data_dir / "pki/ca.key").chmod(0o600)
+    write_file(data_dir / "claims/data/file", "precious")
+    return data_dir
+
+
+@pytest.fixture
+def archive(podium, original, tmp_path):
+    podium("backup", "create", tmp_path / "archive", "--volumes", "--data-dir", original)
+    return tmp_path / "archive"
+
+
+def test_a_crashed_cluster_is_restored_with_state_keys_and_volumes(podium, original, tmp_path, monkeypatch):
+    monkeypatch.chdir(original / "store")
+    with socket.socket(socket.AF_UNIX) as stale:
+        stale.bind("gateway.sock")
+    podium("backup", "create", "--volumes", "--data-dir", original)
+    archive, copy = Path(podium("backup", "list", "--data-dir", original).split()[-1]), tmp_path / "copy"
+    assert (archive.parent, archive.stat().st_mode & 0o777) == (original / "backups", 0o600)
+    podium("backup", "restore", archive, "--data-dir", copy)
+    assert read_keys(copy) == [SECRET]
+    assert ((copy / "pki/ca.key").read_text(), (copy / "pki/ca.key").stat().st_mode & 0o777) == ("authority", 0o600)
+    assert (copy / "claims/data/file").read_text() == "precious"
+    assert sorted(path.name for path in copy.iterdir()) == ["claims", "options.json", "pki", "store"]
+
+
+def test_settings_and_their_files_work_after_a_restore_and_a_move(podium, tmp_path):
+    etc, data_dir, moved = tmp_path / "etc", tmp_path / "original", tmp_path / "moved"
+    write_file(etc / "static/web.yaml", "kind: Pod")
+    settings = {
+        "dataDir": str(data_dir),
+        "clusterDomain": "example.test",
+        "encryptionKeys": str(etc / "store.keys"),
+        "kubelet": {"staticPodPath": "static"},
+        "backup": {"destination": "../saved", "encryptionKey": "backup.key"},
+    }
+    write_file(etc / "podium.yaml", yaml.safe_dump(settings))
+    write_log(data_dir, [SECRET], load_keys(etc / "store.keys"))
+    last_start.save_start_options(data_dir, {"nodes": 2, "config": str(etc / "podium.yaml")})
+    podium("backup", "create", "--data-dir", data_dir)
+    (etc / "backup.key").rename(tmp_path / "key")
+    shutil.rmtree(etc)
+    (archive,) = (tmp_path / "saved").iterdir()
+    podium("backup", "restore", archive, "--encryption-key", tmp_path / "key", "--data-dir", tmp_path / "copy")
+    (tmp_path / "copy").rename(moved)
+    options = last_start.load_start_options(moved)
+    config = load(moved / options["config"], ClusterConfig())
+    assert (options["nodes"], config.cluster_domain, config.data_dir) == (2, "example.test", None)
+    assert Path(config.kubelet["staticPodPath"], "web.yaml").read_text() == "kind: Pod"
+    assert config.backup.encryption_key.read_text().startswith("age1")
+    assert not any(b"plain text" in path.read_bytes() for path in moved.rglob("*") if path.is_file())
+    assert read_keys(moved, load_keys(config.encryption_keys)) == [SECRET]
+
+
+def test_a_stopped_group_is_restored_as_one_member_with_its_nodes_and_volumes(podium, tmp_path):
+    group, copy = tmp_path / "group", tmp_path / "copy"
+    keys = ["core/nodes/node-1-1", "core/nodes/node-2-1", "core/nodes/node-4-1", SECRET]
+    write_file(group / "members.json", "{}")
+    for number, count in ((1, 3), (2, 4)):
+        write_log(group / f"member-{number}", keys[:count])
+        write_file(group / f"member-{number}/claims/data-{number}/file", "precious")
+    write_file(group / "member-3" / LOG_FILE, "damaged")
+    assert "ignoring the log of one member" in podium(
+        "backup", "create", tmp_path / "a", "--volumes", "--data-dir", group
+    )
+    assert "now has one member" in podium("backup", "restore", tmp_path / "a", "--data-dir", copy)
+    assert (inspect_data_dir(copy).kind, read_keys(copy)) == (DataDirKind.SINGLE, keys)
+    config = ClusterConfig(data_dir=copy, nodes=json.loads((copy / "options.json").read_text())["nodes"])
+    assert list_node_names(config) == ["node-1-1", "node-2-1"]
+    assert sorted(path.name for path in (copy / "claims").iterdir()) == ["data-1", "data-2"]
+    podium("backup", "create", tmp_path / "b", "--data-dir", group)
+    podium("backup", "restore", tmp_path / "b", "--force", "--data-dir", group)
+    assert inspect_data_dir(group).kind is DataDirKind.SINGLE
+    assert sorted(path.name for path in (group / "claims").iterdir()) == ["data-1", "data-2"]
+
+
+def test_an_existing_cluster_is_only_moved_aside_and_only_on_request(podium, original, archive):
+    write_file(original / "claims/data/file", "newer")
+    write_file(original / "notes.txt", "not a file of the cluster")
+    assert "already holds a cluster of one member" in podium(
+        "backup", "restore", archive, "--data-dir", original, code=1
+    )
+    assert (original / "claims/data/file").read_text() == "newer"
+    podium("backup", "restore", archive, "--force", "--data-dir", original)
+    assert (original / "claims/data/file").read_text() == "precious"
+    assert [path.read_text() for path in original.glob("replaced-*/claims/data/file")] == ["newer"]
+    assert (original / "notes.txt").exists()
+
+
+def test_a_backup_without_volumes_leaves_the_existing_volumes_in_use(podium, original, tmp_path):
+    podium("backup", "create", tmp_path / "archive", "--data-dir", original)
+    with tarfile.open(tmp_path / "archive") as archive:
+        assert archive.getnames() == ["manifest.json", "store.snapshot", "options.json", "pki/ca.key"]
+    assert "has no volumes" in podium("backup", "restore", tmp_path / "archive", "--force", "--data-dir", original)
+    assert (original / "claims/data/file").read_text() == "precious"
+
+
+def test_a_truncated_archive_changes_nothing(podium, original, archive, tmp_path):
+    archive.write_bytes(archive.read_bytes()[:-1])
+    before = sorted(tmp_path.rglob("*"))
+    for data_dir in (original, tmp_path / "new"):
+        output = podium("backup", "restore", archive, "--force", "--data-dir", data_dir, code=1)
+        assert "the backup is damaged or incomplete" in output
+    assert sorted(tmp_path.rglob("*")) == before
+
+
+@pytest.mark.parametrize("renames", range(7))
+def test_an_interrupted_restore_blocks_the_start_until_it_is_repeated(podium, original, archive, monkeypatch, renames):
+    remaining, rename = iter(range(renames)), Path.rename
+
+    def rename_until_crash(path, target):
+        if next(remaining, None) is None:
+            raise KeyboardInterrupt
+        return rename(path, target)
+
+    with monkeypatch.context() as patch:
+        patch.setattr(Path, "rename", rename_until_crash)
+        podium("backup", "restore", archive, "--force", "--data-dir", original, code=130)
+    output = podium("up", "--detach", "--listen", "127.0.0.1:0", "--data-dir", original, code=1)
+    assert "run `podium backup restore` again" in output
+    podium("backup", "restore", archive, "--data-dir", original)
+    assert (read_keys(original), (original / "claims/data/file").read_text()) == ([SECRET], "precious")
+
+
+@pytest.mark.parametrize("encrypted", [False, True])
+def test_a_failed_backup_leaves_the_earlier_archive(podium, original, archive, tmp_path, encrypted):
+    before = archive.read_bytes()
+    (original / LOG_FILE).write_text("damaged")
+    options = ["--encryption-key", tmp_path / "key"] if encrypted else []
+    assert "cannot read the store" in podium("backup", "create", archive, *options, "--data-dir", original, code=1)
+    assert (archive.read_bytes(), list(tmp_path.glob(".*"))) == (before, [])
+
+
+def test_an_encrypted_backup_needs_its_private_key_and_must_be_whole(podium, original, tmp_path):
+    archive, key, other, public = (tmp_path / name for name in ("archive", "key", "other", "public"))
+    assert "keep a copy" in podium("backup", "create", archive, "--encryption-key", other, "--data-dir", original)
+    podium("backup", "create", archive, "--encryption-key", key, "--data-dir", original)
+    public.write_text(key.read_text().split()[3])
+    podium("backup", "create", archive, "--encryption-key", public, "--data-dir", original)
+    restore = ("backup", "restore", archive, "--data-dir", tmp_path / "copy")
+    assert "the backup is encrypted" in podium(*restore, code=1)
+    assert "only public keys" in podium(*restore, "--encryption-key", public, code=1)
+    assert "not encrypted for the key" in podium(*restore, "--encryption-key", other, code=1)
+    assert "line 1 of" in podium(*restore, "--encryption-key", original / "pki/ca.key", code=1)
+    podium(*restore, "--encryption-key", key)
+    assert (read_keys(tmp_path / "copy"), key.stat().st_mode & 0o777) == ([SECRET], 0o600)
+    archive.write_bytes(archive.read_bytes()[:-1])
+    assert "the backup is damaged" in podium(*restore, "--force", "--encryption-key", key, code=1)
+
+
+def test_retention_deletes_only_the_rotated_backups_of_the_same_data_directory(podium, original, tmp_path):
+    def create_backup(data_dir, *options):
+        return Path(podium("backup", "create", f"{tmp_path}/saved/", *options, "--data-dir", data_dir).split(":")[0])
+
+    shutil.copytree(original, tmp_path / "copy")
+    unrelated = [create_backup(original), create_backup(tmp_path / "copy", "--keep", 2)]
+    rotated = [create_backup(original, "--keep", 2) for _ in range(3)]
+    assert set((tmp_path / "saved").iterdir()) == {*unrelated, *rotated[1:]}
+    rotated[1].rename(rotated[1].with_name(rotated[1].name.replace("-rotated-2", "-rotated-9")))
+    newest = create_backup(original, "--keep", 1)
+    assert set((tmp_path / "saved").iterdir()) == {*unrelated, newest}, "the clock has gone back"
+
+
+def test_revisions_skip_further_the_later_the_restore_is():
+    assert 10**9 == compute_revision_bump(100, 0) < compute_revision_bump(100, 160) < compute_revision_bump(100, 220)
+
+
+@pytest.mark.parametrize(
+    ("arguments", "message"),
+    [
+        (["create"], "holds no cluster"),
+        (["restore", "."], "is a directory"),
+        (["restore", "absent"], "No such file"),
+        (["restore", __file__], "is not a backup"),
+        (["list", "ftp://host/path"], "expected a path or s3://"),
+    ],
+)
+def test_a_mistake_gets_one_sentence(podium, tmp_path, arguments, message):
+    output = podium("backup", *arguments, "--data-dir", tmp_path / "empty", code=1)
+    assert (message in output, output.count("\n"), list(tmp_path.iterdir())) == (True, 1, [])
+
+
+def test_a_snapshot_of_the_store_says_what_it_leaves_out(podium, original, tmp_path):
+    for action, data_dir in (("save", original), ("restore", tmp_path / "copy")):
+        output = podium("store", "snapshot", action, tmp_path / "file", "--data-dir", data_dir)
+        assert "lacks the certificate authority" in output

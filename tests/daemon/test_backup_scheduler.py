@@ -1,0 +1,91 @@
+"""When the daemon creates backups."""
+
+import asyncio
+
+import pytest
+
+from actors import System, child
+from orchestrator.cluster.backup_policy import BackupPolicy
+from orchestrator.cluster.config import ClusterConfig, document, settings
+from orchestrator.cluster.errors import ConfigError
+from orchestrator.daemon.backup_scheduler import CHECK_SECONDS, RETRY_SECONDS, BackupScheduler
+from orchestrator.daemon.datadir import LAST_BACKUP_FILE
+
+PERIOD = 600
+
+
+class Backups:
+    """Records the runs of ``podium`` and the Events of a scheduler."""
+
+    def __init__(self):
+        self.runs, self.events, self.code, self.seconds = [], [], 0, 0
+
+    async def run_podium(self, arguments):
+        self.runs.append(arguments)
+        await asyncio.sleep(self.seconds)
+        return self.code, "output\n"
+
+    def event(self, involved, kind, reason, message):
+        self.events.append(reason)
+
+    async def start(self, system, data_dir):
+        policy = BackupPolicy(f"@every {PERIOD}s", keep=3, destination="/saved", volumes=True)
+        await system.spawn(child(lambda: BackupScheduler(policy, data_dir, self, self.run_podium)), name="backups")
+
+
+@pytest.fixture
+async def system():
+    async with System() as system:
+        yield system
+
+
+async def test_a_backup_is_created_in_each_period(system, tmp_path):
+    backups = Backups()
+    await backups.start(system, tmp_path)
+    await asyncio.sleep(2.5 * PERIOD)
+    assert backups.runs == 2 * [["backup", "create", f"--data-dir={tmp_path}", "--keep=3", "/saved/", "--volumes"]]
+    assert backups.events == 2 * ["BackupCreated"]
+
+
+@pytest.mark.parametrize(("age", "runs"), [(100 * PERIOD, (1, 2)), (0, (0, 1)), (-100 * PERIOD, (0, 1))])
+async def test_a_missed_backup_is_made_up_once_and_a_clock_that_went_back_delays_none(system, tmp_path, age, runs):
+    (tmp_path / LAST_BACKUP_FILE).write_text(str(int(system.clock.time() - age)))
+    backups = Backups()
+    await backups.start(system, tmp_path)
+    await asyncio.sleep(3 * CHECK_SECONDS)
+    runs_after_start = len(backups.runs)
+    await asyncio.sleep(PERIOD)
+    assert (runs_after_start, len(backups.runs)) == runs
+
+
+async def test_a_failed_backup_is_reported_and_repeated(system, tmp_path):
+    backups = Backups()
+    backups.code = 1
+    await backups.start(system, tmp_path)
+    await asyncio.sleep(PERIOD + RETRY_SECONDS / 2)
+    backups.code = 0
+    await asyncio.sleep(RETRY_SECONDS)
+    assert backups.events == ["BackupFailed", "BackupCreated"]
+
+
+async def test_backups_do_not_overlap(system, tmp_path):
+    backups = Backups()
+    backups.seconds = 3 * PERIOD
+    await backups.start(system, tmp_path)
+    await asyncio.sleep(3.5 * PERIOD)
+    assert len(backups.runs) == 1
+
+
+def test_the_setting_reaches_the_daemon_unchanged(tmp_path):
+    section = {"schedule": "@daily", "destination": "saved", "encryptionKey": "key", "s3Endpoint": "http://s3"}
+    config = ClusterConfig(**settings({"backup": section}, tmp_path))
+    assert config.backup == BackupPolicy("@daily", 7, str(tmp_path / "saved"), False, tmp_path / "key", "http://s3")
+    assert settings(document(config))["backup"] == config.backup
+
+
+@pytest.mark.parametrize(
+    "section", [{"schedule": "nightly"}, {"keep": 0}, {"keep": True}, {"destination": "ftp://host"}, {"when": "now"}]
+)
+def test_an_invalid_setting_is_named(section):
+    with pytest.raises(ConfigError, match=f"backup.{next(iter(section))}"):
+        settings({"backup": section})
