@@ -84,6 +84,7 @@ from actors.supervision import (
     rest_for_one,
     temporary,
     transient,
+    unlimited,
 )
 from actors.system import System
 from actors.timer import ReceiveTimeout, Timer
@@ -190,6 +191,7 @@ __all__ = [
     "submit",
     "temporary",
     "transient",
+    "unlimited",
     "wait",
 ]
 

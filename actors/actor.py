@@ -21,9 +21,11 @@ class Actor:
     context: Context
     _starts = False
     """Whether the class defines ``start``; if not, the call is skipped. Set when a system first creates an instance."""
+    _keeps_hook_task = False
+    """Whether the class defines both ``start`` and ``stop``, which then run in one task. Set like ``_starts``."""
 
     async def start(self) -> None:
-        """Called once, before the first message is handled."""
+        """Called once, before the first message is handled. It runs in the same task as ``stop``."""
 
     async def receive(self, message: Any) -> Any:
         """Handle one message. The return value is the reply to an ``Ask``.
@@ -46,6 +48,10 @@ class Actor:
 
     def _has_work(self) -> bool:
         """Whether a drain has to wait for work that the actor keeps outside its mailbox."""
+        return False
+
+    def _keeps_key_active(self) -> bool:
+        """Whether the idle stop of a key would lose something that the actor keeps outside its mailbox."""
         return False
 
     def _overrides_hook(self, hook: str) -> bool:

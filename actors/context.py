@@ -5,13 +5,13 @@ from __future__ import annotations
 import asyncio
 import random
 from collections import deque
-from collections.abc import Awaitable, Callable, Coroutine
+from collections.abc import Awaitable, Callable, Coroutine, Mapping, Sequence
 from contextlib import AbstractAsyncContextManager
-from typing import TYPE_CHECKING, Any, TypeVar, Unpack, overload
+from typing import TYPE_CHECKING, Any, TypeVar, Unpack, cast, overload
 
 from actors._core import current, lifecycle
 from actors._core.abandon import Abandonable
-from actors._core.call import PLAIN, decode_call, read_call
+from actors._core.call import PLAIN, TickCall, decode_call, read_call
 from actors._core.cell import State
 from actors._core.links import link, unlink
 from actors._core.owned import ELSEWHERE, Later, call_when_asker_leaves, start_background
@@ -32,7 +32,7 @@ from actors.trace import Trace
 if TYPE_CHECKING:
     from actors._core.cell import Cell
     from actors.durable.saver import StateSaver
-    from actors.supervision import Args, ChildOptions, M, Receives, Tree
+    from actors.supervision import Args, ChildOptions, M, Params, Receives, Tree
     from actors.system import System
 
 T = TypeVar("T")
@@ -128,7 +128,19 @@ class Context:
     async def spawn(self, what: ChildSpec[M], *, name: str | None = None) -> Ref[M]: ...
     @overload
     async def spawn(
-        self, what: Callable[..., Receives[M]] | str, *args: Any, node: str | None, **options: Unpack[ChildOptions]
+        self,
+        what: Callable[..., Receives[M]] | Keyed[M] | str,
+        *args: Any,
+        node: str | Sequence[str] | None,
+        **options: Any,
+    ) -> Ref[M]: ...
+    @overload
+    async def spawn(
+        self, what: Callable[..., Receives[M]], *args: Any, kwargs: Mapping[str, Any], **options: Unpack[ChildOptions]
+    ) -> Ref[M]: ...
+    @overload
+    async def spawn(
+        self, what: Callable[Params, Receives[M]], *args: Params.args, **kwargs: Params.kwargs
     ) -> Ref[M]: ...
     async def spawn(  # type: ignore[misc]
         self,
@@ -139,20 +151,24 @@ class Context:
     ) -> Ref[Any]:
         """Start a child and wait until its ``start`` has returned. ``options`` are those of ``child``.
 
+        Other keyword arguments are passed to the constructor.
+
         Raises ``StartFailed`` and ``NameTaken``.
         """
         return await self._system.spawn_under(self._cell, what, args, name, options)
 
     def later(
-        self, reply: Coroutine[Any, Any, Any] | asyncio.Future[Any], name: str = "reply", *, while_asked: bool = False
-    ) -> Later:
+        self, reply: Coroutine[Any, Any, T] | asyncio.Future[T], name: str = "reply", *, while_asked: bool = False
+    ) -> T:
         """Reply later, as in ``return self.context.later(...)``; meanwhile the actor handles its next messages.
 
         ``reply`` is a coroutine, which runs as an owned task, or a future that other code completes; the end of the
         instance cancels either. An exception other than ``Refused`` is logged and reaches the asker as
         ``Refused("crashed")``. With ``while_asked`` it is also cancelled when the asker does not wait any more.
+
+        For type checkers the result has the type of the reply. At run time it is a marker that the handler must return.
         """
-        return Later(reply, name, None, while_asked)
+        return cast(T, Later(reply, name, None, while_asked))
 
     def while_asked(self) -> AbstractAsyncContextManager[None]:
         """Cancel a block when the asker stops waiting: ``async with self.context.while_asked():``.
@@ -225,7 +241,7 @@ class Context:
         """Send ``message`` to this actor, or to ``to``, after ``seconds``, unless the instance ends before.
 
         With ``activity=False`` the message does not reset the idle time of a receiver on this node, which
-        ``receive_timeout`` and ``Keyed`` measure.
+        ``receive_timeout`` and ``Keyed`` measure, and the pending timer does not prevent the idle stop of a key.
         """
         return Timer(self._cell, to or self._cell.ref, message, seconds, None, activity)
 
@@ -296,6 +312,8 @@ class Context:
         if len(cell.stash) >= STASH_CAPACITY:
             raise StashFull(cell.path, STASH_CAPACITY)
         cell.stash.append(frame)
+        if isinstance(frame[1], TickCall):
+            frame[1].timer._unsettle()
         return ELSEWHERE
 
     def _require_current_frame(self, purpose: str) -> Frame:

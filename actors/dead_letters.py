@@ -8,6 +8,7 @@ from collections.abc import Callable
 import msgspec
 
 from actors._core.asks import DOWN, FULL, PendingAsks
+from actors._core.call import TickCall
 from actors.clock import Clock
 from actors.codec import Codec, Frame, Header, frame_size
 from actors.exit import MISSING, SYSTEM_STOPS
@@ -22,7 +23,8 @@ class DeadLetter(msgspec.Struct, frozen=True):
     """A message that was not handled.
 
     ``reason`` is "missing", "stopped", "dropped", "full" (the mailbox had no room), "undecodable", "unknown type",
-    "expired" or "late". A message for another node can also have the reason "disconnected".
+    "expired", "late" or "idle" (the actor of a key was stopped before its timer with ``activity=False`` was due). A
+    message for another node can also have the reason "disconnected".
     """
 
     header: Header
@@ -55,6 +57,10 @@ class DeadLetters:
 
     def publish(self, path: str, frame: Frame, reason: str) -> None:
         """Report a frame that did not reach ``path``, and answer its asker, if any."""
+        if isinstance(frame[1], TickCall):
+            frame[1].timer._settle()
+            if frame[1].timer.cancelled:
+                return
         self.counts[reason] += 1
         header = self._codec.decode_header(path, frame)
         letter = DeadLetter(header, reason, frame_size(frame))

@@ -22,6 +22,8 @@ MOVED = "moved"
 """The actor of this key may now run on another node."""
 MISSING = "missing"
 """There was no such actor."""
+IDLE = "it was idle"
+"""The detail of ``NORMAL`` that watchers get when the actor of a key is stopped until its next message."""
 SYSTEM_STOPS = "its system stops"
 """The detail of ``MISSING`` when the message was not handled because the system stops."""
 

@@ -134,8 +134,8 @@ class Job(Generic[R]):
         self.id = id
         self.kind = kind
 
-    async def result(self, timeout: float = RESULT_SECONDS) -> R:
-        """Wait for the end of the job and return its result.
+    async def result(self, timeout: float | None = RESULT_SECONDS) -> R:
+        """Wait for the end of the job and return its result. A ``timeout`` of None waits without a limit.
 
         Raises the worker's ``Refused``, or ``Refused`` with the code "crashed", "cancelled" or "unknown job". Raises
         ``AskTimeout`` if it has not ended in time, and ``Down``; neither affects the job.

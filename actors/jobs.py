@@ -13,12 +13,13 @@ import msgspec
 from actors._core import current
 from actors._core.abandon import Abandonable
 from actors._core.asks import OK
-from actors._core.call import read_call
+from actors._core.call import PLAIN, read_call
 from actors._core.cell import State
 from actors._core.owned import ELSEWHERE, call_when_asker_leaves
 from actors.durable.journal import JournalEntry, wait_for_commit
 from actors.durable.key import state_key
 from actors.durable.store import Change
+from actors.durable.wakeups import WakeupMark
 from actors.errors import ActorError, Refused, StoreFailed
 from actors.exit import CRASHED, SHUTDOWN, Exit, describe_error
 from actors.job import Cancel, Inspect, JobRecord, JobRules, JobState, Result, Submit
@@ -81,6 +82,7 @@ class Jobs(Pool):
         self._ended: list[tuple[float, str]] = []  # a heap of (time, job ID) of submitted jobs that have ended
         self._jobs_by_worker: dict[str, ActiveJob] = {}  # the running jobs, by the path of their worker
         self._attempts: set[asyncio.Task[None]] = set()
+        self._unfinished_ids: set[str] = set()  # of the stored jobs
         self._last_number = 0
         self._next_start_time = 0.0
         self._begin_scheduled = self._forget_scheduled = False  # whether a ``Begin`` and a ``Forget`` are scheduled
@@ -90,8 +92,12 @@ class Jobs(Pool):
         journal = self.context.system.journal
         if journal is not None:
             self._prefix = f"{state_key(self.context._cell)}//"
+            self._wakeup_mark = WakeupMark(self.context._cell, journal)
+            await self._wakeup_mark.load()
             decode = self.context.system.codec.decode_as
             records = [decode(JobRecord, state) for _, state in await journal.scan(self._prefix)]
+            self._unfinished_ids = {record.id for record in records if not record.state.ended}
+            self._update_wakeup_mark()
             for record in sorted(records, key=lambda record: record.number):
                 self._restore_job(record)
         self._start_ready_jobs()
@@ -107,6 +113,17 @@ class Jobs(Pool):
         for job in self._jobs.values():
             for correlation in job.waiting_asks:
                 cell.system.answer_down(correlation, cell, exit)
+            if not job.record.state.ended and (job.message is not None or cell.system.journal is None):
+                self._report_lost_job(job)
+
+    def _report_lost_job(self, job: ActiveJob) -> None:
+        """Publish an unfinished job that is not stored as a dead letter."""
+        system = self.context.system
+        message_type = find_type(job.record.type) if job.message is None else type(job.message)
+        assert message_type is not None, "a job of an unknown type is refused"
+        body = job.record.body if job.message is None else system.codec.encode(job.message)
+        frame = (system.codec.encode_envelope(message_type, None), PLAIN, body)
+        system.dead_letters.publish(self.context.path, frame, "stopped")
 
     async def receive(self, message: Any) -> Any:
         match message:
@@ -399,9 +416,20 @@ class Jobs(Pool):
         if journal is None or job.message is not None:
             return None
         state = self.context.system.codec.encode_value(job.record)
+        if not job.record.state.ended:  # The mark is written before the first job, and deleted after the last job.
+            self._unfinished_ids.add(job.record.id)
+            self._update_wakeup_mark()
         entry = journal.write(Change(self._prefix + job.record.id, state))
         entry.callbacks.append(self._crash_on_store_failure)
+        if job.record.state.ended:
+            self._unfinished_ids.discard(job.record.id)
+            self._update_wakeup_mark()
         return entry
+
+    def _update_wakeup_mark(self) -> None:
+        entry = self._wakeup_mark.update(bool(self._unfinished_ids))
+        if entry is not None:
+            entry.callbacks.append(self._crash_on_store_failure)
 
     def _find_pending_write(self, job: ActiveJob) -> JournalEntry | None:
         journal = self.context.system.journal

@@ -11,6 +11,7 @@ from typing import Any, Final
 
 import msgspec
 
+from actors._core.call import TickCall, is_cancelled_tick
 from actors.codec import Frame
 from actors.message import Message
 
@@ -102,10 +103,27 @@ class MailboxQueue:
         if policy is Policy.DROP_NEWEST:
             return self._count_dropped(frame)
         if policy in (Policy.DROP_OLDEST, Policy.KEEP_LATEST):
-            oldest = queue.popleft()
+            oldest = _remove_oldest(queue)
             queue.append(frame)
             return self._count_dropped(oldest)
         return policy
+
+    def append_tick(self, frame: Frame) -> None:
+        """Enqueue the message of a timer, even beyond the capacity. Each timer has at most one queued message."""
+        if self.check is not None:
+            self.check(frame)
+        self._get_queue(False).append(frame)
+
+    def remove_cancelled_ticks(self) -> None:
+        """Remove the queued messages of cancelled timers."""
+        queue = self.normal
+        if isinstance(queue, KeyedQueue):
+            queue.remove_cancelled_ticks()
+        elif any(is_cancelled_tick(frame[1]) for frame in queue):
+            frames = [frame for frame in queue if not is_cancelled_tick(frame[1])]
+            queue.clear()
+            queue.extend(frames)
+        self.admit_waiting()
 
     def is_full(self, urgent: bool) -> bool:
         """Whether the next message would be dropped, refused or have to wait."""
@@ -201,6 +219,15 @@ class MailboxQueue:
                 yield frame
 
 
+def _remove_oldest(queue: deque[Frame]) -> Frame | None:
+    """Remove and return the oldest frame that is not from a timer."""
+    for index, frame in enumerate(queue):
+        if not isinstance(frame[1], TickCall):
+            del queue[index]
+            return frame
+    return None
+
+
 WaitingSender = tuple[Frame, "asyncio.Future[bool]", "asyncio.Future[Any] | None"]
 
 
@@ -220,6 +247,14 @@ class KeyedQueue(deque[Frame]):
     def popleft(self) -> Frame:
         return self._frames.popitem(last=False)[1]
 
+    def append(self, frame: Frame) -> None:
+        """Enqueue a frame without a key, so that no other frame replaces it."""
+        self._frames[object()] = frame
+
+    def remove_cancelled_ticks(self) -> None:
+        for key in [key for key, frame in self._frames.items() if is_cancelled_tick(frame[1])]:
+            del self._frames[key]
+
     def extendleft(self, frames: Iterable[Frame]) -> None:
         """Put stashed frames back in front; they have lost their keys and are not replaced any more."""
         for frame in frames:
@@ -233,6 +268,12 @@ class KeyedQueue(deque[Frame]):
             dropped = self._frames[key]
             self._frames[key] = frame
             return dropped
-        dropped_oldest = self.popleft() if len(self._frames) >= capacity else None
+        dropped_oldest = self._remove_oldest() if len(self._frames) >= capacity else None
         self._frames[key] = frame
         return dropped_oldest
+
+    def _remove_oldest(self) -> Frame | None:
+        for key, frame in self._frames.items():
+            if not isinstance(frame[1], TickCall):
+                return self._frames.pop(key)
+        return None

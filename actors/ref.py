@@ -11,7 +11,7 @@ from actors._core.asks import CYCLE, FULL, REFUSED, TIMEOUT, TOO_LARGE
 from actors._core.call import PLAIN, encode_call
 from actors.codec import Address
 from actors.errors import UNHANDLED, ActorError, AskCycle, AskTimeout, MailboxFull, Refused
-from actors.exit import MISSING, Exit
+from actors.exit import IDLE, MISSING, Exit
 from actors.message import AskOf, TellOf
 from actors.remoting.errors import UNREADABLE, FrameTooLarge
 
@@ -127,8 +127,10 @@ class Ref(Address, Generic[P]):
                 return False
         return cell.put(frame, message, False, False, None) is True
 
-    async def ask(self, message: AskOf[P, R], timeout: float = DEFAULT_ASK_SECONDS, *, urgent: bool = False) -> R:
-        """Send ``message`` and wait at most ``timeout`` seconds for the reply.
+    async def ask(
+        self, message: AskOf[P, R], timeout: float | None = DEFAULT_ASK_SECONDS, *, urgent: bool = False
+    ) -> R:
+        """Send ``message`` and wait at most ``timeout`` seconds for the reply, or without a limit if it is None.
 
         Raises ``AskTimeout``, ``Refused`` (by the handler), ``Down`` (no such actor, or it ended before replying),
         ``AskCycle``, ``MailboxFull`` and ``Unpackable``.
@@ -158,7 +160,8 @@ class Ref(Address, Generic[P]):
         except Exception as error:
             raise system.codec.build_unpackable_error(message, error) from error
         call = system.asks.open(timeout, trace)
-        correlation, header, future, _ = call
+        correlation, header, future, deadlines = call
+        in_task = False
         try:
             frame = (envelope, header, body)
             if cell is None:
@@ -173,8 +176,10 @@ class Ref(Address, Generic[P]):
                 cell.put(frame, message, urgent, True, future)
             if in_handler:
                 sender.asking, sender.asked = cell, correlation  # type: ignore[union-attr]
-                if chain_end is not cell:
+                if cell is not None and (chain_end is not cell or cell.task_asks):
                     system.follow(sender, cell)  # type: ignore[arg-type]
+            elif sender is not None and sender.worker is not None:
+                in_task = system._track_task_ask(sender, correlation, cell)
             if idle and system.workers.run(cell):  # type: ignore[arg-type]
                 await asyncio.sleep(0)
             status, body = await future
@@ -182,6 +187,8 @@ class Ref(Address, Generic[P]):
             system.asks.close(call)
             if in_handler:
                 sender.asking = None  # type: ignore[union-attr]
+            elif in_task:
+                system._untrack_task_ask(sender, correlation)  # type: ignore[arg-type]
         if status == 0:
             codec = system.codec
             decode = codec.reply_decoders.get(cls) or codec.get_reply_decoder(cls)
@@ -192,7 +199,7 @@ class Ref(Address, Generic[P]):
             return reply
         if idle:
             await asyncio.sleep(0)  # Let supervisors react first, because the caller may ask again at once.
-        raise self._build_ask_error(status, body, type(message).__qualname__, timeout)
+        raise self._build_ask_error(status, body, type(message).__qualname__, deadlines.seconds)
 
     def _send_tell(self, message: Any, urgent: bool, may_wait: bool) -> asyncio.Future[bool] | bool:
         cell = self._cell
@@ -423,7 +430,7 @@ class _FinalExitWatcher:
         if down.restarting:
             down.ref.watch(self)
         elif not self.exit.done():
-            self.exit.set_result(Exit(down.reason, down.message))
+            self.exit.set_result(Exit(down.reason, "" if down.message == IDLE else down.message))
 
 
 def check_cycle(sender: Cell, target: Cell | Ref[Any] | None) -> Cell | Ref[Any] | None:

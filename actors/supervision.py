@@ -4,14 +4,27 @@ from __future__ import annotations
 
 import inspect
 import random
-from collections.abc import Awaitable, Callable, Sequence
+from collections.abc import Awaitable, Callable, Mapping, Sequence
 from enum import Enum
-from typing import TYPE_CHECKING, Any, Final, Generic, Protocol, TypedDict, TypeVar, TypeVarTuple, Unpack, overload
+from typing import (
+    TYPE_CHECKING,
+    Any,
+    Final,
+    Generic,
+    ParamSpec,
+    Protocol,
+    TypedDict,
+    TypeVar,
+    TypeVarTuple,
+    Unpack,
+    overload,
+)
 
 import msgspec
 
 from actors.exit import Exit
 from actors.mailbox import Mailbox
+from actors.remoting.factories import import_name
 
 if TYPE_CHECKING:  # The default of ``M`` lets annotations use ``ChildSpec`` and ``Keyed`` without a type argument.
     import typing_extensions
@@ -20,6 +33,7 @@ if TYPE_CHECKING:  # The default of ``M`` lets annotations use ``ChildSpec`` and
 else:
     M = TypeVar("M", contravariant=True)
 Args = TypeVarTuple("Args")
+Params = ParamSpec("Params")
 
 
 class Receives(Protocol[M]):
@@ -88,6 +102,10 @@ class Intensity(msgspec.Struct, frozen=True):
         return sum(1 for timestamp in history if now - timestamp < self.within) >= self.restarts
 
 
+unlimited: Final = Intensity(1, 0.0)
+"""A restart limit that is never exceeded. Only the back-off slows the restarts down."""
+
+
 class ChildOptions(TypedDict, total=False):
     """For type checkers: the options of ``child``, which ``spawn`` takes as well."""
 
@@ -112,6 +130,10 @@ class ChildSpec(msgspec.Struct, Generic[M], frozen=True):
     """A handler that runs longer than this after a stop order is cancelled."""
     later: int = 256
     """Maximum number of pending ``context.later`` replies; at the limit the actor handles no further messages."""
+    kwargs: Mapping[str, Any] = {}
+    """The keyword arguments of the factory."""
+    nodes: tuple[str, ...] = ()
+    """The worker processes in which the actor may run; empty for this process."""
 
     def kind(self) -> str:
         """The name of the factory, normally the actor's class."""
@@ -119,6 +141,10 @@ class ChildSpec(msgspec.Struct, Generic[M], frozen=True):
 
     def check_arguments(self, *leading: Any) -> None:
         """Raise ``TypeError`` unless the factory can be called with ``leading`` and the arguments."""
+        if self.nodes:  # The setup function of a node may supply a further argument, so only the import is checked.
+            if not isinstance(self.factory, str):
+                import_name(self.factory)  # type: ignore[arg-type]
+            return
         if not callable(self.factory):
             if isinstance(self.factory, Supervisor | DynamicSupervisor | Keyed):
                 return
@@ -128,7 +154,7 @@ class ChildSpec(msgspec.Struct, Generic[M], frozen=True):
         except ValueError:  # A compiled function may have no signature.
             return
         try:
-            signature.bind(*leading, *self.args)
+            signature.bind(*leading, *self.args, **self.kwargs)
         except TypeError as error:
             key = "a key and " if leading else ""
             raise TypeError(f"{self.kind()} cannot be made of {key}{len(self.args)} arguments: {error}") from None
@@ -153,8 +179,8 @@ class Keyed(msgspec.Struct, Generic[M], frozen=True):
     """An actor for each key, addressed as ``ref.of(key)``. It is created by its first message.
 
     ``actor`` is its factory or spec; the key, a string, precedes the arguments. After ``idle_seconds`` without messages
-    it is stopped, and the next message creates another. Messages that arrive while the actor stops wait for the new
-    actor.
+    or other work it is stopped, and the next message creates another. Messages that arrive while the actor stops wait
+    for the new actor.
     """
 
     actor: Callable[[str], Receives[M]] | ChildSpec[M]
@@ -176,6 +202,16 @@ def child(factory: Keyed[M] | Tree, **options: Unpack[ChildOptions]) -> ChildSpe
 def child(
     factory: Callable[[str, *Args], Receives[M]], *args: *Args, **options: Unpack[ChildOptions]
 ) -> ChildSpec[M]: ...
+@overload
+def child(
+    factory: Callable[..., Receives[M]] | Keyed[M], *args: Any, node: str | Sequence[str] | None, **options: Any
+) -> ChildSpec[M]: ...
+@overload
+def child(
+    factory: Callable[..., Receives[M]], *args: Any, kwargs: Mapping[str, Any], **options: Unpack[ChildOptions]
+) -> ChildSpec[M]: ...
+@overload
+def child(factory: Callable[Params, Receives[M]], *args: Params.args, **kwargs: Params.kwargs) -> ChildSpec[M]: ...
 def child(  # type: ignore[misc]
     factory: Callable[..., Any] | Supervisor | DynamicSupervisor | Keyed,
     *args: Any,
@@ -185,9 +221,28 @@ def child(  # type: ignore[misc]
     backoff: Backoff | None = None,
     stop_seconds: float = 5.0,
     later: int = 256,
+    node: str | Sequence[str] | None = None,
+    kwargs: Mapping[str, Any] | None = None,
+    **keywords: Any,
 ) -> ChildSpec:
-    """The spec of a child; each start calls ``factory(*args)`` again."""
-    return ChildSpec(factory, args, name, restart, mailbox or Mailbox(), backoff or Backoff(), stop_seconds, later)
+    """The spec of a child; each start calls ``factory(*args, **keywords)`` again.
+
+    ``kwargs`` holds further keyword arguments of the factory, such as those that have the name of an option. ``node``
+    is the worker process in which the actor runs. The actors of a ``Keyed``, a ``Pool`` or ``Jobs`` can have several
+    nodes, among which they are distributed. Raises ``ValueError`` for an empty sequence of nodes.
+    """
+    nodes = () if node is None else (node,) if isinstance(node, str) else tuple(node)
+    if node is not None and not nodes:
+        raise ValueError("node: expected the name of at least one node, found none")
+    if kwargs:
+        keywords = dict(**kwargs, **keywords)
+    if nodes and isinstance(factory, Keyed):  # The ``Keyed`` stays in this process and places the actors of its keys.
+        actor = factory.actor if isinstance(factory.actor, ChildSpec) else ChildSpec(factory.actor)
+        factory, nodes = msgspec.structs.replace(factory, actor=msgspec.structs.replace(actor, nodes=nodes)), ()
+    if (keywords or nodes) and isinstance(factory, Supervisor | DynamicSupervisor | Keyed):
+        raise TypeError(f"a {type(factory).__name__} has no option {next(iter(keywords), 'node')!r}")
+    mailbox, backoff = mailbox or Mailbox(), backoff or Backoff()
+    return ChildSpec(factory, args, name, restart, mailbox, backoff, stop_seconds, later, keywords, nodes)
 
 
 def should_restart_after(restart: Restart, exit_: Exit) -> bool:

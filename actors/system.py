@@ -5,7 +5,7 @@ from __future__ import annotations
 import asyncio
 import contextlib
 import weakref
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from functools import partial
 from pathlib import Path
 from types import TracebackType
@@ -51,7 +51,7 @@ if TYPE_CHECKING:
     import signal
 
     from actors.durable.store import SharedStore, Store
-    from actors.supervision import Args, ChildOptions, M, Receives, Tree
+    from actors.supervision import Args, ChildOptions, M, Params, Receives, Tree
 
     class Options(ChildOptions, total=False):
         parent: Ref[Any] | None
@@ -88,10 +88,7 @@ class System(Runtime):
     """
 
     workers: Workers
-    # These inherited methods are repeated here so that the API reference lists them.
-    running = Runtime.running
-    random_for = Runtime.random_for
-    create_task = Runtime.create_task
+    running = Runtime.running  # Repeated here so that the API reference lists the property.
 
     def __init__(
         self,
@@ -181,9 +178,10 @@ class System(Runtime):
             await self._shutdown.run(self._drain_seconds if drain_seconds is None else drain_seconds)
 
     async def _stop_and_wait(self) -> None:
-        await self.stop()
-        if self._shutdown is not None:
-            await self._shutdown.wait_until_done()  # Another task may have begun the stop.
+        with anyio.CancelScope(shield=True):  # A cancelled anyio scope would otherwise cut the drain short.
+            await self.stop()
+            if self._shutdown is not None:
+                await self._shutdown.wait_until_done()  # Another task may have begun the stop.
 
     def _mark_closed(self) -> None:
         RUNNING.discard(self)
@@ -255,7 +253,19 @@ class System(Runtime):
     async def spawn(self, what: ChildSpec[M], *, name: str | None = None, parent: Ref[Any] | None = None) -> Ref[M]: ...
     @overload
     async def spawn(
-        self, what: Callable[..., Receives[M]] | str, *args: Any, node: str | None, **options: Unpack[Options]
+        self,
+        what: Callable[..., Receives[M]] | Keyed[M] | str,
+        *args: Any,
+        node: str | Sequence[str] | None,
+        **options: Any,
+    ) -> Ref[M]: ...
+    @overload
+    async def spawn(
+        self, what: Callable[..., Receives[M]], *args: Any, kwargs: Mapping[str, Any], **options: Unpack[Options]
+    ) -> Ref[M]: ...
+    @overload
+    async def spawn(
+        self, what: Callable[Params, Receives[M]], *args: Params.args, **kwargs: Params.kwargs
     ) -> Ref[M]: ...
     async def spawn(  # type: ignore[misc]
         self,
@@ -267,8 +277,9 @@ class System(Runtime):
     ) -> Ref[Any]:
         """Start an actor below ``parent`` (default: the root) and wait until its ``start`` has returned.
 
-        ``options`` are those of ``child``, and ``node`` to run the actor on that node: ``what`` is then imported there
-        by name, and the arguments are sent in a message. Raises ``StartFailed`` and ``NameTaken``.
+        ``options`` are those of ``child``; other keyword arguments are passed to the constructor. With ``node`` the
+        actor runs on that node: ``what`` is then imported there by name, and the arguments are sent in a message.
+        Raises ``StartFailed`` and ``NameTaken``.
 
         Type checkers compare ``args`` with the constructor, and give the ref the messages that ``receive`` takes.
         """
@@ -279,8 +290,8 @@ class System(Runtime):
         self, parent: Cell, what: Any, args: tuple[Any, ...], name: str | None, options: dict[str, Any]
     ) -> Ref[Any]:
         """Start a child of ``parent``; the common part of ``spawn`` and ``context.spawn``."""
-        if options and (node := options.pop("node", None)) is not None:
-            what, args = Placed, (node, what, *args)
+        if options and isinstance(options.get("node"), str) and not isinstance(what, Keyed):
+            what, args = Placed, (options.pop("node"), what, *args)
         if not self._running or parent.state not in MAY_SPAWN:
             raise SystemClosed(self.name)
         kind = ""
@@ -351,7 +362,10 @@ class System(Runtime):
         return cell.ref if cell is not None else Ref(self, path)
 
     def follow(self, asker: Cell, target: Cell) -> None:
-        chase.start_chase(self, self.remoting, self.name, asker.asked, asker.path, target)
+        self._chase_ask(asker, asker.asked, target)
+
+    def _chase_ask(self, asker: Cell, correlation: int, target: Cell) -> None:
+        chase.start_chase(self, self.remoting, self.name, correlation, asker.path, target)
 
     def forwarded(self, frame: Frame, by: Cell, to: Ref[Any]) -> None:
         """Record that the asker of ``frame``, if any, now waits for ``to``, to which ``by`` forwarded it."""

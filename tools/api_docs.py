@@ -1,4 +1,4 @@
-"""Generates ``docs/api/actors.md``: every public name of the actor library with its signature and docstring.
+"""Generates ``docs/api/actors.md``: the API of the actor library that is meant for users, with docstrings.
 
 Run by ``make api-docs``, or ``python tools/api_docs.py [FILE]``.
 """
@@ -20,6 +20,27 @@ PACKAGES = ("actors", "actors.metrics", "actors.spans", "actors.remoting", "acto
 """The documented packages. Missing ones are skipped."""
 ACTOR_CALLBACKS = ("start", "receive", "stop", "on_child_exit")
 """Callbacks of actors, which are documented only at ``Actor``."""
+INTERNAL_MEMBERS = {
+    "Backoff": {"seconds"},
+    "ChildSpec": {"kind", "check_arguments"},
+    "DeterministicLoop": {
+        *("advance", "call_soon_threadsafe", "choose", "close", "create_connection", "create_server", "getaddrinfo"),
+        *("run_in_executor", "subprocess_exec", "subprocess_shell"),
+    },
+    "Groups": {"monitor", "demonitor", "forget", "hear"},
+    "Intensity": {"exceeded"},
+    "MemoryNetwork": {"join", "gone", "carry"},
+    "MemoryStore": {"apply"},
+    "Probe": {"took"},
+    "Ref": {"deliver", "check_cycle", "watch", "unwatch"},
+    "SharedMemoryStore": {"delay", "expire"},
+    "StartFailed": {"trace"},
+    "System": {"spawn_under", "follow", "forwarded", "make", "create", "host", "gave_up"},
+    "Tls": {"context", "list_peer_names"},
+}
+"""Members that only the library calls, by class. They stay callable, but the reference leaves them out."""
+INTERNAL_CONSTRUCTORS = ("Context", "Groups", "Ref", "Stream", "Timer")
+"""Classes whose objects only the library creates."""
 
 
 def import_packages() -> list[ModuleType]:
@@ -39,7 +60,7 @@ def public_members(cls: type) -> Iterator[tuple[str, Any]]:
     """The public methods and properties that ``cls`` itself defines."""
     for name, value in vars(cls).items():
         inherited = name in ACTOR_CALLBACKS and cls.__name__ != "Actor"
-        if name.startswith("_") or inherited:
+        if name.startswith("_") or inherited or name in INTERNAL_MEMBERS.get(cls.__name__, ()):
             continue
         if isinstance(value, property):
             yield name, value.fget
@@ -79,7 +100,8 @@ def render_page() -> str:
 
 def _render_entry(name: str, value: Any) -> list[str]:
     if inspect.isclass(value):
-        lines = [f"### class `{format_signature(name, value)}`", "", own_doc(value), ""]
+        heading = name if name in INTERNAL_CONSTRUCTORS else format_signature(name, value)
+        lines = [f"### class `{heading}`", "", own_doc(value), ""]
         for member, function in public_members(value):
             heading = member if _is_property(value, member) else format_signature(member, function)
             lines += [f"- `{heading}`: {_indent_continuation(own_doc(function))}"]

@@ -7,11 +7,13 @@ share one timer.
 from __future__ import annotations
 
 import asyncio
+import math
 from collections.abc import Callable
 from itertools import takewhile
 from typing import Any
 
 from actors._core.call import encode_call
+from actors._core.task_asks import TaskAsk
 from actors.clock import Clock, Handle
 from actors.trace import Trace
 
@@ -52,12 +54,15 @@ class PendingAsks:
         self._last_correlation = 0
         self._max_shared_timers = MAX_SHARED_TIMERS
         self.waiting: dict[int, asyncio.Future[Reply]] = {}
+        self.task_asks: dict[int, TaskAsk] = {}
         self.withdraw: Callable[[int], object] = lambda correlation: None
         """Called when the asker stops waiting before the reply, to notify the node that received the ask."""
 
-    def open(self, seconds: float, trace: Trace | None, slot: Any = None) -> OpenAsk:
+    def open(self, seconds: float | None, trace: Trace | None, slot: Any = None) -> OpenAsk:
         """Reserve a reply slot: a new future, or ``slot`` for an ask from another node."""
         correlation = self._last_correlation = self._last_correlation + 1
+        if seconds is None:
+            seconds = math.inf
         deadline = self._clock.monotonic() + seconds
         deadlines = self._deadlines.get(seconds)
         if deadlines is None:
@@ -65,7 +70,7 @@ class PendingAsks:
         future: asyncio.Future[Reply] = slot or asyncio.Future(loop=self._loop)
         self.waiting[correlation] = future
         deadlines.by_ask[correlation] = deadline
-        if deadlines.timer is None:
+        if deadlines.timer is None and seconds != math.inf:
             deadlines.timer = self._clock.call_later(seconds, lambda: self._expire_asks(deadlines))
         return correlation, encode_call((correlation, deadline, trace)), future, deadlines
 
@@ -86,6 +91,11 @@ class PendingAsks:
             return False
         future.set_result((status, body))
         return True
+
+    def redirect(self, correlation: int, target: Any) -> None:
+        """Record whose handler the ask of a task waits for now; None if the reply depends on no handler."""
+        if correlation in self.task_asks:
+            self.task_asks[correlation].target = target
 
     def stop(self) -> None:
         for deadlines in self._deadlines.values():

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable
-from typing import Final
+from typing import Final, Protocol
 
 import msgspec
 
@@ -17,6 +17,28 @@ PLAIN: Final = msgspec.msgpack.encode(None)
 
 encode_call: Callable[[Call], bytes] = msgspec.msgpack.Encoder().encode
 decode_call: Callable[[bytes], Call] = msgspec.msgpack.Decoder(tuple[int, float, Trace | None]).decode
+
+
+class TickSource(Protocol):
+    """The timer that has sent a message."""
+
+    cancelled: bool
+
+    def _settle(self) -> None:
+        """Called when the message has left the mailbox, to be handled or as a dead letter."""
+
+    def _unsettle(self) -> None:
+        """Called when the receiver stashes the message."""
+
+
+class TickCall(bytes):
+    """The encoded call of a timer's message. It stays with the frame when the frame is stashed or forwarded locally."""
+
+    timer: TickSource
+
+
+def is_cancelled_tick(call: bytes) -> bool:
+    return isinstance(call, TickCall) and call.timer.cancelled
 
 
 def read_call(call: bytes) -> Call:

@@ -10,6 +10,7 @@ import asyncio
 import random
 from collections import deque
 from collections.abc import Callable
+from contextvars import Context
 from enum import Enum
 from typing import TYPE_CHECKING, Any, Protocol
 
@@ -26,8 +27,9 @@ from actors.supervision import ChildSpec
 from actors.trace import Trace
 
 if TYPE_CHECKING:
+    from actors._core.hook_task import HookTask
     from actors._core.runtime import Runtime
-    from actors.clock import Handle
+    from actors._core.task_asks import TaskAsks
 
 
 class State(Enum):
@@ -54,6 +56,15 @@ class Watcher(Protocol):
     def hear(self, down: Down) -> None: ...
 
 
+class OwnedTimer(Protocol):
+    """A timer of an instance. ``_counts_as_work`` tells whether the pending timer prevents the idle stop of a key."""
+
+    _counts_as_work: bool
+
+    def _expire(self) -> None:
+        """Called when the instance ends."""
+
+
 class IdleTimer(Protocol):
     """Measures how long an actor has been idle: ``timer.IdleTimeout``."""
 
@@ -70,6 +81,7 @@ class Instance(Protocol):
     async def on_child_exit(self, child: Ref[Any], exit: Exit) -> None: ...
 
     _starts: bool
+    _keeps_hook_task: bool
 
     def _overrides_hook(self, hook: str) -> bool: ...
 
@@ -79,6 +91,7 @@ class ChildManager(Protocol):
 
     children: dict[str, Cell]
     numbers: dict[str, int]
+    stops_in_order: bool
 
     def on_instance_ended(self, cell: Cell, exit_: Exit) -> None: ...
     def remove(self, cell: Cell) -> None: ...
@@ -103,6 +116,7 @@ class Cell:
         "frame",
         "handled",
         "handler_ended",
+        "hook_task",
         "idle_timer",
         "interrupted",
         "last_active",
@@ -126,9 +140,11 @@ class Cell:
         "state",
         "stop_ordered",
         "system",
+        "task_asks",
         "tasks",
         "timers",
         "trace",
+        "variables",
         "watchers",
         "worker",
     )
@@ -162,15 +178,18 @@ class Cell:
         self.asking: Cell | Ref[Any] | None = None  # the actor that the handler waits for; a Ref if remote
         self.paused_on: Ref[Any] | None = None  # the actor that this actor waits for while paused, see ``pause``
         self.asked = 0  # the correlation ID of the ask that the handler waits for
+        self.task_asks: TaskAsks | None = None  # the asks that other tasks made while a handler ran
         self.cancelled = False  # by the library
         # The instance and what it owns, written by the modules that manage them
         self.actor: Instance | None = None
         self.receive: Callable[[Any], Any] = _receive_without_instance
         self.routes: Routes  # how to decode each message type that the instance accepts
+        self.variables: Context  # the context variables of the instance
+        self.hook_task: HookTask | None = None
         self.restart_manager: ChildManager | None = None
         self.links: dict[Linked, None] | None = None
         self.tasks: dict[asyncio.Future[Any], bool] | None = None  # the value says whether a drain waits for the task
-        self.timers: dict[Handle, None] | None = None
+        self.timers: dict[OwnedTimer, None] | None = None
         self.idle_timer: IdleTimer | None = None
         self.random_source: random.Random | None = None
         self.stash: deque[Frame] | None = None
@@ -299,9 +318,12 @@ class Cell:
         return actor
 
     def cancel_timers(self) -> None:
-        for timer in list(self.timers or ()):
-            timer.cancel()
-        self.timers = self.idle_timer = None
+        """End the timers of the instance, and remove their messages from its mailbox."""
+        timers, self.timers, self.idle_timer = self.timers, None, None
+        if timers:
+            for timer in timers:
+                timer._expire()
+            self.box.remove_cancelled_ticks()
 
     def forget_tasks(self) -> None:
         """Abandon the remaining tasks, which ignore their cancellation: they no longer affect the actor."""
@@ -429,6 +451,17 @@ class Cell:
         if isinstance(verdict, tuple):
             system.dead_letters.publish(self.path, verdict, "dropped")
         return verdict is not frame
+
+    def put_tick(self, frame: Frame) -> asyncio.Future[bool] | bool:
+        """Enqueue the message of a timer, which no overflow policy drops. Returns a future if it waits for room."""
+        box = self.box
+        if box.overflow.policy is Policy.WAIT:
+            return self.put_checked(frame, None, False, True, None)
+        if self.system.tap is not None:
+            self.system.observe(self.path, frame)
+        box.append_tick(frame)
+        self.schedule()
+        return True
 
     def wait_for_room(self, frame: Frame, urgent: bool, room: Any, asker: Any) -> None:
         """Let a message from another node wait for room in the mailbox.

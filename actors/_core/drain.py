@@ -33,7 +33,7 @@ async def drain(root: Cell, seconds: float, has_other_work: Callable[[], bool] =
         if busy_cell is None or not has_work(busy_cell):
             busy_cell = next(filter(has_work, walk_subtree(root)), None)
         if busy_cell is None and not has_other_work():
-            counts = await _count_handled_remotely(root, max(POLL_SECONDS, deadline - clock.monotonic()))
+            counts = await count_handled_remotely(root, max(POLL_SECONDS, deadline - clock.monotonic()))
             if not counts:
                 return True
             if (
@@ -66,10 +66,18 @@ def has_work(cell: Cell) -> bool:
     return bool(cell.signals or (cell.tasks and any(cell.tasks.values())) or actor._has_work())
 
 
-def count_handled_if_idle(root: Cell) -> int | None:
+def has_work_or_timers(cell: Cell) -> bool:
+    """Whether the idle stop of a key would lose work of this actor. Unlike a drain, it also waits for timers."""
+    if has_work(cell) or any(timer._counts_as_work for timer in cell.timers or ()):
+        return True
+    actor: Any = cell.actor
+    return cell.state is State.RUNNING and bool(actor._keeps_key_active())
+
+
+def count_handled_if_idle(root: Cell, is_busy: Callable[[Cell], bool] = has_work) -> int | None:
     """The number of messages that ``root`` and the actors below it have handled; None if one of them has work."""
     cells = list(walk_subtree(root))
-    return None if any(map(has_work, cells)) else sum(cell.handled for cell in cells)
+    return None if any(map(is_busy, cells)) else sum(cell.handled for cell in cells)
 
 
 def walk_subtree(root: Cell) -> Iterator[Cell]:
@@ -80,10 +88,15 @@ def walk_subtree(root: Cell) -> Iterator[Cell]:
             yield from walk_subtree(cell)
 
 
-async def _count_handled_remotely(root: Cell, seconds: float) -> list[int | None]:
+def has_placed_actors(root: Cell) -> bool:
+    """Whether ``root`` or an actor below it runs on another node."""
+    return any(hasattr(cell.actor, "_count_handled_on_node") for cell in walk_subtree(root))
+
+
+async def count_handled_remotely(root: Cell, seconds: float, *, timers: bool = False) -> list[int | None]:
     """For each actor that was spawned on another node, ask that node for the actor's ``count_handled_if_idle``."""
     queries = [getattr(cell.actor, "_count_handled_on_node", None) for cell in walk_subtree(root)]
-    replies = [_await_remote_count(query(seconds)) for query in queries if query is not None]
+    replies = [_await_remote_count(query(seconds, timers)) for query in queries if query is not None]
     return await asyncio.gather(*replies) if replies else []
 
 

@@ -10,6 +10,7 @@ from actors._core.restart_manager import RestartManager
 from actors.actor import Actor
 from actors.context import Context
 from actors.exit import Exit
+from actors.remoting.placement import Placed
 from actors.supervision import DynamicSupervisor, Keyed, Supervisor
 
 if TYPE_CHECKING:
@@ -49,18 +50,21 @@ def _attach_restart_manager(cell: Cell, spec: Supervisor | DynamicSupervisor | K
         case DynamicSupervisor():
             RestartManager(cell, intensity=spec.intensity, shared=True)
         case Keyed():
-            KeyedRestartManager(cell, spec)
+            KeyedRestartManager(cell, spec).start_waking_keys()
 
 
 def create_instance(cell: Cell) -> Actor:
     """Create the next instance of ``cell``'s actor and its context."""
-    factory: Any = cell.spec.factory
+    spec = cell.spec
+    factory: Any = spec.factory
     actor: Any
     if type(factory) in SUPERVISORS:
         actor = SupervisorActor(factory)
         _attach_restart_manager(cell, factory)
+    elif spec.nodes:
+        actor = Placed(spec.nodes[0], factory, *spec.args, **spec.kwargs)
     else:
-        actor = factory(*cell.spec.args)
+        actor = factory(*spec.args, **spec.kwargs) if spec.kwargs else factory(*spec.args)
         if not isinstance(actor, Actor):
             raise TypeError(f"expected a factory of an Actor, found one of {type(actor).__qualname__}")
     actor.context = Context(cell)
@@ -72,6 +76,8 @@ def create_instance(cell: Cell) -> Actor:
             prepare_actor_class,  # Imported here, so that ``import actors`` does not load it.
         )
 
+        if "_keeps_hook_task" not in vars(cls):  # The hooks that durable fields add need no task.
+            cls._keeps_hook_task = cls.start is not Actor.start and cls.stop is not Actor.stop
         prepare_actor_class(cls, Actor)
         cls._starts = cls.start is not Actor.start
         cell.routes = codec.add_table(cls, find_accepted_types(cls, Actor))

@@ -2,22 +2,28 @@
 
 from __future__ import annotations
 
+import zlib
+from collections.abc import Awaitable
 from typing import Any
 
 import msgspec
 
 from actors._core import lifecycle
 from actors._core.cell import Cell, State
+from actors._core.drain import count_handled_remotely, has_placed_actors, has_work_or_timers, walk_subtree
+from actors._core.owned import start_background
 from actors._core.restart_manager import RestartManager
 from actors.errors import ActorError, StartFailed
-from actors.exit import CRASHED, MOVED, NORMAL, SHUTDOWN, Exit
+from actors.exit import CRASHED, IDLE, MOVED, NORMAL, SHUTDOWN, Exit
 from actors.log import log
 from actors.ref import key_of_name
 from actors.supervision import ChildSpec, Keyed, child, should_restart_after
-from actors.timer import IdleTimeout
+from actors.timer import IdleTimeout, Timer
 
 RETRY_SECONDS = 0.25
 """The delay between attempts to claim a key in a shared store, or to reach the node that holds the key."""
+REMOTE_IDLE_SECONDS = 1.0
+"""How long a key waits to hear whether its actor in a worker process is idle. Without a reply the key stays active."""
 
 
 class KeyedRestartManager(RestartManager):
@@ -27,6 +33,7 @@ class KeyedRestartManager(RestartManager):
 
     def __init__(self, cell: Cell, keyed: Keyed) -> None:
         super().__init__(cell, intensity=keyed.intensity)
+        self.stops_in_order = False
         self._idle_seconds = keyed.idle_seconds
         actor: Any = keyed.actor
         self._template = actor if isinstance(actor, ChildSpec) else child(actor)
@@ -36,6 +43,18 @@ class KeyedRestartManager(RestartManager):
         self._successors: dict[
             str, Cell
         ] = {}  # by name: actors that start once the previous actor of their key has stopped
+
+    def start_waking_keys(self) -> None:
+        """From now on, start the keys that have unfinished work in the store without waiting for a message."""
+        cell = self._cell
+        if cell.system.journal is not None:
+            from actors.durable.wakeups import wake_marked_keys  # needed only with a store
+
+            start_background(cell, wake_marked_keys(cell, cell.system.journal, self._wake_key), "wake keys")
+
+    def _wake_key(self, name: str) -> None:
+        if name not in self.children:
+            self.create(name)
 
     def create(self, name: str) -> Cell | None:
         """Create the actor called ``name``, which accepts messages at once. None if its parent is not running."""
@@ -51,7 +70,8 @@ class KeyedRestartManager(RestartManager):
 
     def _build_child_spec(self, name: str) -> ChildSpec:
         template = self._template
-        return msgspec.structs.replace(template, args=(key_of_name(name), *template.args), name=name)
+        nodes = template.nodes and (template.nodes[zlib.crc32(name.encode()) % len(template.nodes)],)
+        return msgspec.structs.replace(template, args=(key_of_name(name), *template.args), name=name, nodes=nodes)
 
     def remove(self, cell: Cell) -> None:
         """Forget a dead child. Messages that came while it was being stopped go to the next actor of its key."""
@@ -137,8 +157,36 @@ class KeyedRestartManager(RestartManager):
             cell.idle_timer = IdleTimeout(cell, self._idle_seconds, _end_if_idle)
 
 
-def _end_if_idle(cell: Cell) -> None:
-    if not len(cell.box):
-        cell.end(Exit(NORMAL))
-    elif isinstance(cell.idle_timer, IdleTimeout):
-        cell.idle_timer.postpone()
+def _end_if_idle(cell: Cell) -> Awaitable[None] | None:
+    """End the actor of a key unless it, or an actor below it, still has work. Runs as a signal of the actor."""
+    if len(cell.box):
+        if isinstance(cell.idle_timer, IdleTimeout):
+            cell.idle_timer.postpone()
+    elif not _has_local_work(cell):
+        if has_placed_actors(cell):
+            return _end_if_idle_remotely(cell)
+        _end_idle_actor(cell)
+    return None
+
+
+async def _end_if_idle_remotely(cell: Cell) -> None:
+    counts = await count_handled_remotely(cell, REMOTE_IDLE_SECONDS, timers=True)
+    if None not in counts and not len(cell.box) and not _has_local_work(cell):
+        _end_idle_actor(cell)
+
+
+def _has_local_work(cell: Cell) -> bool:
+    # ``has_work`` ignores the actor that calls it, so the actor's own work is checked here.
+    actor: Any = cell.actor
+    if cell.pending_replies or cell.signals or any((cell.tasks or {}).values()) or actor._has_work():
+        return True
+    return any(map(has_work_or_timers, walk_subtree(cell)))
+
+
+def _end_idle_actor(cell: Cell) -> None:
+    for member in walk_subtree(cell):
+        for timer in list(member.timers or ()):
+            if isinstance(timer, Timer):
+                timer._report_unsent("idle")
+    cell.notify_watchers(Exit(NORMAL, IDLE), False)
+    cell.end(Exit(NORMAL))

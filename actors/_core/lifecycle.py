@@ -3,14 +3,18 @@
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Awaitable, Iterable
+from collections.abc import Iterable
 from typing import TYPE_CHECKING, Any
+
+import anyio
 
 from actors._core import current
 from actors._core.cell import Cell, Instance, State
+from actors._core.hook_task import HookTask
 from actors._core.owned import get_task_name
+from actors._core.variables import run_in_context
 from actors.errors import StartFailed
-from actors.exit import CRASHED, KILLED, SHUTDOWN, Exit, describe_error
+from actors.exit import CANCELLED, CRASHED, KILLED, SHUTDOWN, Exit, describe_error
 from actors.log import log
 
 if TYPE_CHECKING:
@@ -21,21 +25,26 @@ CANCEL_GRACE_SECONDS = 1.0
 
 
 async def start(cell: Cell) -> None:
-    """Create and start an instance in the calling task. Raises ``StartFailed`` after cleaning up."""
+    """Create and start an instance with context variables of its own. Raises ``StartFailed`` after cleaning up."""
     cell.become_starting()
-    token = current.actor.set(cell)
+    variables = cell.variables = cell.system.context.copy()
     try:
-        actor = cell.actor = cell.system.make(cell)
-        cell.receive = actor.receive
+        actor = variables.run(_create_instance, cell)
         if actor._starts:
-            await actor.start()
+            cell.trace = current.cause.get()
+            if actor._keeps_hook_task:
+                await _start_in_hook_task(cell, actor)
+            else:
+                await run_in_context(variables, actor.start())
         early_exit = cell.exit
         if early_exit is not None:
             raise RuntimeError(f"it ended while it started: {early_exit.reason} {early_exit.error}")
+    except GeneratorExit:
+        raise
     except BaseException as error:
-        current.actor.reset(token)
         try:
-            await tear_down_instance(cell, Exit(CRASHED, describe_error(error)))
+            with anyio.CancelScope(shield=True):
+                await tear_down_instance(cell, Exit(CRASHED, describe_error(error)))
         finally:
             cell.release_worker()
         if isinstance(error, asyncio.CancelledError | KeyboardInterrupt):
@@ -43,8 +52,37 @@ async def start(cell: Cell) -> None:
         start_error = StartFailed(cell.path, describe_error(error))
         start_error.explained = getattr(error, "explained", False)
         raise start_error from error
-    current.actor.reset(token)
     cell.become_running()
+
+
+def _create_instance(cell: Cell) -> Instance:
+    current.actor.set(cell)
+    actor = cell.actor = cell.system.make(cell)
+    cell.receive = actor.receive
+    return actor
+
+
+def _create_hook_task(cell: Cell, actor: Instance, *, starts: bool) -> HookTask:
+    def end_instance() -> None:
+        if cell.actor is actor and cell.system.running:
+            cell.end(Exit(CANCELLED, "the task of its start and stop was cancelled, for example by a task group"))
+
+    start = actor.start if starts else None
+    return HookTask(f"{cell.path}: start and stop", cell.variables, start, actor.stop, end_instance)
+
+
+async def _start_in_hook_task(cell: Cell, actor: Instance) -> None:
+    """Run ``start`` in the task that later runs ``stop``. Cancelling the caller cancels ``start``."""
+    caller = cell.worker
+    hook_task = cell.hook_task = _create_hook_task(cell, actor, starts=True)
+    cell.worker = hook_task.task
+    try:
+        error = await hook_task.started
+    finally:
+        if cell.worker is hook_task.task:
+            cell.worker = caller
+    if error is not None:
+        raise error
 
 
 async def tear_down_instance(cell: Cell, exit_: Exit) -> None:
@@ -57,7 +95,11 @@ async def tear_down_instance(cell: Cell, exit_: Exit) -> None:
         await cell.restart_manager.stop_children()
     actor = cell.release_instance()
     if actor is not None and actor._overrides_hook("stop"):
-        await _run_stop_hook(cell, actor, exit_)
+        if cell.hook_task is None or cell.hook_task.task.done():
+            cell.hook_task = _create_hook_task(cell, actor, starts=False)
+        cell.hook_task.request_stop(exit_, cell.system.clock.monotonic() + cell.spec.stop_seconds)
+    if cell.hook_task is not None:
+        await _wait_for_stop_hook(cell, cell.hook_task)
     await _cancel_tasks(cell)  # Tasks started by the stop hook.
     cell.cancel_timers()
     cell.forget_tasks()
@@ -99,6 +141,8 @@ def mark_dead(cell: Cell, exit_: Exit) -> None:
     cell.become_dead(exit_)
     system = cell.system
     system.forget(cell)
+    if cell.hook_task is not None:
+        cell.hook_task.abort()
     for frame in cell.box.drain():
         system.dead_letters.publish(cell.path, frame, "stopped")
     cell.notify_watchers(exit_, False)
@@ -121,6 +165,8 @@ def abort(cell: Cell) -> list[asyncio.Future[Any]]:
     cell.cancel_timers()
     cell.unstash()
     mark_dead(cell, Exit(KILLED, "its system did not stop in time"))
+    if cell.hook_task is not None:
+        tasks.append(cell.hook_task.task)
     return tasks + [task for task in cell.tasks or () if task is not asyncio.current_task() and task.cancel()]
 
 
@@ -150,25 +196,18 @@ async def _cancel_tasks(cell: Cell) -> None:
         log.error("tasks ignore their cancellation and are abandoned", actor=cell.path, tasks=names)
 
 
-async def _run_stop_hook(cell: Cell, actor: Instance, exit_: Exit) -> None:
-    system = cell.system
-    context = system.context.copy()
-    context.run(current.actor.set, cell)
-    task = system.loop.create_task(_as_coroutine(actor.stop(exit_)), name=f"{cell.path}: stop", context=context)
-    try:
-        if not await wait_until_done(system.clock, cell.spec.stop_seconds, [task]):
-            log.error("stop took too long and is cancelled", actor=cell.path, after_seconds=cell.spec.stop_seconds)
-            task.cancel()
-            await wait_until_done(system.clock, CANCEL_GRACE_SECONDS, [task])
-    except asyncio.CancelledError:
+async def _wait_for_stop_hook(cell: Cell, hook_task: HookTask) -> None:
+    """Wait for ``stop`` and cancel it at its deadline. If the caller is cancelled, ``stop`` continues."""
+    clock, task = cell.system.clock, hook_task.task
+    assert hook_task.stop_deadline is not None, "an instance with a hook task has a stop hook"
+    if not await wait_until_done(clock, max(0.0, hook_task.stop_deadline - clock.monotonic()), [task]):
+        log.error("stop took too long and is cancelled", actor=cell.path, after_seconds=cell.spec.stop_seconds)
         task.cancel()
-        raise
+        await wait_until_done(clock, CANCEL_GRACE_SECONDS, [task])
+    if cell.hook_task is hook_task:
+        cell.hook_task = None
     if task.done() and not task.cancelled() and task.exception() is not None:
         log.error("stop crashed", actor=cell.path, exc_info=task.exception())
-
-
-async def _as_coroutine(awaitable: Awaitable[Any]) -> None:
-    await awaitable
 
 
 async def wait_until_done(clock: Clock, seconds: float, futures: Iterable[asyncio.Future[Any]]) -> bool:

@@ -49,8 +49,7 @@ class Later:
 
 def start_task(cell: Cell, coroutine: Coroutine[Any, Any, Any], name: str, trace: Trace | None) -> asyncio.Task[Any]:
     """Run ``coroutine`` as a task of the actor, with ``trace`` as its current trace, until the instance ends."""
-    context = cell.system.context.copy()
-    context.run(current.actor.set, cell)
+    context = cell.variables.copy()
     if trace is not None:
         context.run(current.cause.set, trace)
     task = cell.system.loop.create_task(coroutine, name=f"{cell.path}: {name}", context=context)
@@ -114,6 +113,7 @@ def call_when_asker_leaves(cell: Cell, function: Callable[[], object]) -> Callab
 def start_deferred_reply(cell: Cell, later: Later, correlation: int, frame: Frame) -> None:
     """Reply to ``frame`` later. At the limit of pending replies the actor handles no messages until one is sent."""
     cell.begin_reply()
+    cell.system.asks.redirect(correlation, None)
     work = later.reply
     if isinstance(work, asyncio.Future):
         _register_task(cell, work)

@@ -45,6 +45,7 @@ class RestartManager:
         "_strategy",
         "children",
         "numbers",
+        "stops_in_order",
     )
 
     def __init__(
@@ -61,6 +62,8 @@ class RestartManager:
         self.children: dict[str, Cell] = {}
         self.numbers: dict[str, int] = {}
         """The last number given to a child without a name, by kind."""
+        self.stops_in_order = True
+        """False if the children are independent of each other, so that they can all stop at the same time."""
         cell.restart_manager = self
 
     def remove(self, cell: Cell) -> None:
@@ -71,9 +74,17 @@ class RestartManager:
             del self.children[cell.name]
 
     async def stop_children(self) -> None:
-        """Stop all children one after the other, the youngest first."""
+        """Stop all children, the youngest first. They stop together if they are independent or time is running out."""
+        system = self._cell.system
+        stops = []
         for cell in reversed(list(self.children.values())):
-            await lifecycle.stop(cell)
+            in_order = self.stops_in_order and system.clock.monotonic() < system.ordered_stop_deadline
+            if in_order or _stops_at_once(cell) or cell.worker is asyncio.current_task():
+                await lifecycle.stop(cell)
+            else:
+                stops.append(system.create_task(lifecycle.stop(cell), f"{cell.path}: end"))
+        if stops:
+            await asyncio.wait(stops)
 
     def on_instance_ended(self, cell: Cell, exit_: Exit) -> None:
         """Handle a child's instance that ended without a stop order."""
@@ -247,3 +258,10 @@ class RestartManager:
         self._get_restart_state(cell).task = self._group_task
         await lifecycle.tear_down_instance(cell, exit_)
         self._failed.pop(cell, None)
+
+
+def _stops_at_once(cell: Cell) -> bool:
+    """Whether the stop of ``cell`` has nothing to wait for, and so needs no task."""
+    if cell.state is not State.RUNNING or cell.actor is None:
+        return False
+    return not (cell.worker or cell.tasks or cell.restart_manager or cell.actor._overrides_hook("stop"))

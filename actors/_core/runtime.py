@@ -7,15 +7,18 @@ from __future__ import annotations
 
 import asyncio
 import contextvars
+import math
 import random
 from abc import ABC, abstractmethod
 from collections.abc import Callable, Coroutine
+from functools import partial
 from threading import get_ident
 from typing import TYPE_CHECKING, Any, Protocol
 
 from actors._core import current
 from actors._core.asks import DOWN, OK, REFUSED, TOO_LARGE, PendingAsks
 from actors._core.call import PLAIN, read_call
+from actors._core.task_asks import TaskAsk, TaskAsks
 from actors.clock import Clock, LoopClock
 from actors.codec import Codec, Frame, Header, MessageNotAccepted, Route, TurnReached
 from actors.dead_letters import DeadLetters
@@ -79,6 +82,8 @@ class Runtime(ABC):
         self._ended_totals: dict[str, list[Any]] = {}  # the counts of dead actors by kind
         self._tasks: dict[asyncio.Task[Any], None] = {}
         self._running = False
+        self.ordered_stop_deadline = math.inf
+        """The time after which a stopping system stops all remaining siblings at once."""
 
     def _create_services(self, clock: Clock | None) -> None:
         """Create the services in the running event loop."""
@@ -142,7 +147,38 @@ class Runtime(ABC):
     def follow(self, asker: Cell, target: Cell) -> None:
         """Look for an ask cycle over several nodes, because ``target`` waits for an actor on another node."""
 
+    @abstractmethod
+    def _chase_ask(self, asker: Cell, correlation: int, target: Cell) -> None:
+        """Fail the ask with ``AskCycle`` if it closes a cycle."""
+
     # Services
+
+    def _track_task_ask(self, asker: Cell, correlation: int, target: Cell | Ref[Any] | None) -> bool:
+        """Record an ask that a task makes while a handler of ``asker`` runs. Returns whether it was recorded."""
+        task = asyncio.current_task()
+        if task is None or target is None or asker.system is not self:
+            return False
+        if asker.task_asks is None:
+            asker.task_asks = TaskAsks(self.clock, partial(self._recheck_task_asks, asker))
+        ask = self.asks.task_asks[correlation] = TaskAsk(task, target)
+        asker.task_asks.add(correlation, ask)
+        if not isinstance(target, Ref):
+            self._chase_ask(asker, correlation, target)
+        return True
+
+    def _untrack_task_ask(self, asker: Cell, correlation: int) -> None:
+        assert asker.task_asks is not None, "the ask was tracked"
+        asker.task_asks.remove(correlation)
+        del self.asks.task_asks[correlation]
+
+    def _recheck_task_asks(self, asker: Cell) -> bool:
+        """Look for cycles again. Returns whether a handler of ``asker`` still runs."""
+        if asker.worker is None:
+            return False
+        for correlation, ask in (asker.task_asks or {}).items():
+            if ask.target is not None and not isinstance(ask.target, Ref):
+                self._chase_ask(asker, correlation, ask.target)
+        return True
 
     def cell_of(self, ref: Ref[Any]) -> Cell | None:
         """The cell of the actor at ``ref``; None if there is none or it is on another node."""

@@ -5,6 +5,8 @@ from __future__ import annotations
 import asyncio
 from typing import TYPE_CHECKING
 
+import anyio
+
 from actors._core import current, lifecycle
 from actors._core.drain import drain
 from actors.exit import SHUTDOWN, SYSTEM_STOPS, Exit
@@ -45,12 +47,12 @@ class Shutdown:
     async def wait_until_done(self) -> None:
         """Wait for a stop that has begun."""
         if self._done is not None and not self._done.done():
-            await asyncio.shield(self._done)
+            await _wait_despite_cancellation(self._done)
 
     async def run(self, drain_seconds: float) -> None:
         """Drain and stop the system, unless a stop has already begun.
 
-        If the caller is cancelled during the drain, the system is still stopped.
+        Cancelling the caller ends the drain, but the cancellation is raised only when the system has stopped.
         """
         system = self._system
         if self._done is not None:
@@ -61,18 +63,22 @@ class Shutdown:
             context = system.context.copy()
             self._task = system.loop.create_task(self.run(drain_seconds), name="stop for an actor", context=context)
             return
-        done = self._done = system.loop.create_future()
+        self._done = system.loop.create_future()
         try:
-            try:
-                if drain_seconds > 0:
-                    await self._drain_actors(drain_seconds)
-            finally:
-                await self._stop_system()
+            if drain_seconds > 0:
+                await self._drain_actors(drain_seconds)
         finally:
-            done.set_result(None)
-            signals, self._signals = self._signals, None
-            if signals is not None:
-                signals.close()
+            system._mark_closed()
+            stopping = system.loop.create_task(self._stop_system(), name="shutdown", context=system.context.copy())
+            stopping.add_done_callback(self._on_system_stopped)
+            await _wait_despite_cancellation(stopping)
+
+    def _on_system_stopped(self, stopping: asyncio.Task[None]) -> None:
+        assert self._done is not None, "the stop has begun"
+        self._done.set_result(None)
+        signals, self._signals = self._signals, None
+        if signals is not None:
+            signals.close()
 
     async def _drain_actors(self, seconds: float) -> None:
         draining = self._draining = self._system.create_task(
@@ -87,7 +93,7 @@ class Shutdown:
 
     async def _stop_system(self) -> None:
         system, seconds = self._system, self._seconds
-        system._mark_closed()
+        system.ordered_stop_deadline = system.clock.monotonic() + seconds / 2
         stopping = system.create_task(lifecycle.stop(self._root), "stop the system")
         if not await lifecycle.wait_until_done(system.clock, seconds, [stopping]):
             log.error("the system did not stop in time", system=system.name, after_seconds=seconds)
@@ -106,3 +112,13 @@ class Shutdown:
         for correlation in list(system.asks.waiting):
             system.answer_down(correlation, self._root, Exit(SHUTDOWN, SYSTEM_STOPS))
         system.asks.stop()
+
+
+async def _wait_despite_cancellation(future: asyncio.Future[None]) -> None:
+    """Wait for ``future`` and raise a cancellation only afterwards. A second ``Task.cancel`` ends the wait."""
+    try:
+        await asyncio.shield(future)
+    except asyncio.CancelledError:
+        with anyio.CancelScope(shield=True):  # A cancelled anyio scope repeats its cancellation at every await.
+            await asyncio.wait([future])
+        raise

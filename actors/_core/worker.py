@@ -13,12 +13,12 @@ from collections.abc import Callable
 from threading import get_ident
 from typing import TYPE_CHECKING, Any
 
-from actors._core import current
 from actors._core.asks import OK
-from actors._core.call import PLAIN, read_call
+from actors._core.call import PLAIN, TickCall, read_call
 from actors._core.cell import RUNNING, Cell
 from actors._core.owned import ELSEWHERE, Later, start_deferred_reply, wait_for_room
 from actors._core.parked import ParkedWorker
+from actors._core.variables import FINISHED, resume_in_context
 from actors.codec import Frame
 from actors.errors import UNHANDLED, MailboxFull, Refused
 from actors.exit import CANCELLED, CRASHED, KILLED, Exit, describe_error
@@ -28,7 +28,6 @@ from actors.message import type_name
 if TYPE_CHECKING:
     from actors._core.runtime import Runtime
 
-_get_current_actor = current.actor.get
 BATCH = 64
 """The most messages that an actor handles before the next ready actor gets its turn."""
 BUDGET = 1024
@@ -215,14 +214,17 @@ class Workers:
 
     async def _run_actor_batch(self, cell: Cell, task: asyncio.Task[Any]) -> int:
         """Let ``cell`` handle a batch of messages. Returns the number handled, plus one."""
-        if _get_current_actor() is not cell:
-            current.actor.set(cell)
+        if cell.state is not RUNNING:  # The instance ended while the actor was in the ready queue.
+            return 1
         cell.worker = task
         started_at = self._monotonic()
         idle_since = cell.last_active
         handled_before = cell.handled
         try:
-            await self._handle_batch(cell)
+            steps = self._handle_batch(cell).__await__()  # ``run_in_context``, inlined for speed
+            awaited = cell.variables.run(next, steps, FINISHED)
+            if awaited is not FINISHED:
+                await resume_in_context(cell.variables, steps, awaited)
         except BaseException as error:
             if cell.worker is task:
                 self._clear_cancellation(cell, task)
@@ -262,6 +264,8 @@ class Workers:
                 frame = box.normal.popleft()
             else:
                 return
+            if box.waiting:
+                box.admit_waiting()
             cell.frame = frame
             envelope, call, body = frame
             if envelope is not last_envelope:
@@ -291,8 +295,13 @@ class Workers:
                 self._on_message_refused(cell, frame, 0, refused)
 
     async def _handle_call(self, cell: Cell, call: bytes, frame: Frame, message: Any) -> None:
-        """Handle a message that has a trace or expects a reply."""
+        """Handle a message that has a trace, expects a reply or comes from a timer."""
         system = self._system
+        if type(call) is TickCall:
+            call.timer._settle()
+            if call.timer.cancelled:
+                cell.handled -= 1
+                return
         correlation, deadline, trace = read_call(call)
         if correlation and (correlation not in system.asks.waiting or deadline <= self._monotonic()):
             system.dead_letters.publish(cell.path, frame, "expired")

@@ -5,7 +5,7 @@ Modules in reading order:
 - One actor: ``fields`` (finds the durable fields of a class), ``hooks`` (adds loading and saving to ``start`` and
   ``stop``), ``key`` (where the state is stored), ``saver`` (loads and saves the state of one instance).
 - One system: ``journal`` (commits the changes of all actors together), ``claims`` (the keys that it holds in a shared
-  database).
+  database), ``wakeups`` (starts the keys that have stored work).
 - Databases: ``store`` (their interface), ``sqlite``, ``etcd`` with ``etcd_client``, ``postgres``, and ``parent`` (a
   worker process uses the store of its parent).
 """

@@ -219,6 +219,7 @@ class StateSaver:
     def _release_asker(self, frame: Frame, correlation: int) -> None:
         """The asker waits for the disk and no longer for this actor, which may thus ask it something."""
         system = self._cell.system
+        system.asks.redirect(correlation, None)
         asker = system.cells.get(system.codec.decode_sender(frame[0]) or "")
         if asker is not None and asker.asked == correlation:
             asker.asking = None

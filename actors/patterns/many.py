@@ -15,7 +15,7 @@ R = TypeVar("R")
 
 
 async def ask_many(
-    refs: Iterable[Ref[Any]], message: Ask[R], timeout: float = DEFAULT_ASK_SECONDS
+    refs: Iterable[Ref[Any]], message: Ask[R], timeout: float | None = DEFAULT_ASK_SECONDS
 ) -> list[R | ActorError]:
     """Ask all ``refs`` concurrently. Returns the replies in the order of ``refs``, an ``ActorError`` for each failure.
 

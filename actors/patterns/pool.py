@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import asyncio
-from collections import deque
+from collections import Counter, deque
 from collections.abc import Callable
 from functools import partial
 from typing import Any, cast
@@ -11,15 +11,18 @@ from typing import Any, cast
 import msgspec
 
 from actors._core.abandon import Abandonable
+from actors._core.call import read_call
 from actors._core.cell import State
 from actors._core.drain import drain
 from actors._core.owned import ELSEWHERE, call_when_asker_leaves
+from actors._core.restart_manager import RestartManager
 from actors.actor import Actor
-from actors.errors import AskTimeout, Escalated, Refused
+from actors.codec import Frame
+from actors.errors import AskTimeout, Refused, StartFailed
 from actors.exit import Exit
 from actors.message import Ask, Message, Progress, Tell
-from actors.ref import Ref
-from actors.supervision import ChildSpec, Intensity, child, temporary
+from actors.ref import Down, Ref
+from actors.supervision import ChildSpec, Intensity, Keyed, child, temporary
 
 MIN_SECONDS = 0.001
 """The minimum delay of the timer that stops idle workers. A delay that rounds to zero would make it fire endlessly."""
@@ -34,7 +37,7 @@ class PoolSize(msgspec.Struct, frozen=True):
     job_seconds: float = 60.0
     """A worker that takes longer for a job is killed."""
     intensity: Intensity = Intensity()
-    """The pool crashes if idle workers end more often than this limit allows."""
+    """If idle workers end more often than this limit allows, they are replaced only after their back-off."""
 
     def __post_init__(self) -> None:
         if not 0 <= self.minimum <= self.maximum or self.maximum < 1:
@@ -66,7 +69,8 @@ class Pool(Actor):
     ``worker`` is the factory or spec of the workers, which are replaced instead of restarted. At most ``later`` jobs
     (an option of the pool's own spec, default 256) can be unfinished; beyond that the pool handles no further messages
     and its mailbox's policy applies. If a worker crashes, its job is refused ("crashed") and not retried. A job whose
-    asker has stopped waiting is not started; if it has begun, the worker's ``context.while_asked`` ends it.
+    asker has stopped waiting is not started; if it has begun, the worker's ``context.while_asked`` ends it. If a
+    worker cannot start, the pool tries again after the worker's back-off, and the jobs wait.
     """
 
     def __init__(self, worker: Callable[..., Any] | ChildSpec, size: PoolSize | None = None) -> None:
@@ -76,14 +80,22 @@ class Pool(Actor):
         self._size = size or PoolSize()
         self._idle: list[tuple[Ref[Any], float]] = []  # (worker, idle since); the last entry is used first
         self._pending_claims: deque[asyncio.Future[Ref[Any]]] = deque()
+        self._unstarted_tells: dict[asyncio.Future[Ref[Any]], Frame] = {}  # by claim
         self._idle_exit_times: deque[float] = deque()
         self._worker_count = self._done_count = 0
         self._shrink_scheduled = False
+        self._delayed_replacements = 0  # consecutive replacements beyond the intensity, for the back-off
 
     async def start(self) -> None:
+        cell = self.context._cell
+        (cell.restart_manager or RestartManager(cell)).stops_in_order = False
+        # Only the first start has a caller of ``spawn`` who can be told that the workers do not start.
+        if not cell.restarts and not (cell.parent and isinstance(cell.parent.spec.factory, Keyed)):
+            while self._worker_count < self._size.minimum:
+                self._worker_count += 1
+                self._release_worker(await self.context.spawn(self._build_worker_spec()))
         while self._worker_count < self._size.minimum:
-            self._worker_count += 1
-            self._release_worker(await self.context.spawn(self._spec))
+            self._add_worker()
 
     async def receive(self, message: Any) -> Any:
         match message:
@@ -96,29 +108,42 @@ class Pool(Actor):
                 return PoolStatistics(self._worker_count, len(self._idle), queued, self._done_count)
             case _:
                 claim, reply_wait = self._claim_worker(), Abandonable()
+                self._report_tell_if_never_started(claim)
                 has_asker_left = call_when_asker_leaves(self.context._cell, partial(_abandon_job, claim, reply_wait))
                 return self.context.later(self._run_job_when_claimed(message, claim, has_asker_left, reply_wait), "job")
         return None
 
     async def on_child_exit(self, child: Ref[Any], exit: Exit) -> None:
-        """Replace a worker that ended.
-
-
-        An idle worker's exit counts towards the restart limit, to prevent endless replacement.
-        """
+        """Replace a worker that ended."""
         self._worker_count -= 1
-        now = self.context.clock.monotonic()
+        delay_seconds = 0.0
         if any(ref == child for ref, _ in self._idle):
             self._idle = [(ref, since) for ref, since in self._idle if ref != child]
-            if self._size.intensity.exceeded(self._idle_exit_times, now):
-                raise Escalated(child.path, f"workers end without a job, the last by: {exit.error}")
-            self._idle_exit_times.append(now)
-            if len(self._idle_exit_times) > self._size.intensity.restarts:
-                self._idle_exit_times.popleft()
+            delay_seconds = self._record_idle_exit()
         while self._worker_count < self._size.minimum or (
             self._pending_claims and self._worker_count < self._size.maximum
         ):
-            self._add_worker()
+            self._add_worker(delay_seconds)
+
+    def _record_idle_exit(self) -> float:
+        """Count the end of a worker that had no job. Returns the delay before its replacement."""
+        now, intensity = self.context.clock.monotonic(), self._size.intensity
+        exceeded = intensity.exceeded(self._idle_exit_times, now)
+        self._idle_exit_times.append(now)
+        if len(self._idle_exit_times) > intensity.restarts:
+            self._idle_exit_times.popleft()
+        self._delayed_replacements = self._delayed_replacements + 1 if exceeded else 0
+        return self._spec.backoff.seconds(self._delayed_replacements - 1, self.context.random) if exceeded else 0.0
+
+    def _report_tell_if_never_started(self, claim: asyncio.Future[Ref[Any]]) -> None:
+        """Make the current message a dead letter if it is a tell and the pool ends before the job has a worker."""
+        frame = self.context._cell.frame
+        if frame is not None and not read_call(frame[1])[0]:
+            self._unstarted_tells[claim] = frame
+
+    async def stop(self, exit: Exit) -> None:
+        for frame in self._unstarted_tells.values():
+            self.context.system.dead_letters.publish(self.context.path, frame, "stopped")
 
     def _claim_worker(self) -> asyncio.Future[Ref[Any]]:
         """Reserve the next free worker, first come first served."""
@@ -131,12 +156,39 @@ class Pool(Actor):
                 self._add_worker()
         return claim
 
-    def _add_worker(self) -> None:
+    def _add_worker(self, delay_seconds: float = 0.0) -> None:
         self._worker_count += 1
-        self.context.task(self._spawn_worker(), "a worker starts")
+        self.context.task(self._spawn_worker(delay_seconds), "a worker starts")
 
-    async def _spawn_worker(self) -> None:
-        self._release_worker(await self.context.spawn(self._spec))
+    async def _spawn_worker(self, delay_seconds: float) -> None:
+        """Start a worker. If its start fails, try again with back-off for as long as the worker is needed."""
+        failures = 0
+        while True:
+            if delay_seconds > 0:
+                await self.context.clock.sleep(delay_seconds)
+                self._pending_claims = deque(claim for claim in self._pending_claims if not claim.done())
+                if self._worker_count > self._size.minimum and not self._pending_claims:
+                    self._worker_count -= 1
+                    return
+            if self.context._cell.state not in (State.RUNNING, State.STARTING):
+                return
+            try:
+                self._release_worker(await self.context.spawn(self._build_worker_spec()))
+                return
+            except StartFailed as failure:
+                self.context.log.error("a worker did not start", error=failure.error, exc_info=failure.trace)
+            delay_seconds = max(MIN_SECONDS, self._spec.backoff.seconds(failures, self.context.random))
+            failures += 1
+
+    def _build_worker_spec(self) -> ChildSpec:
+        """The spec of the next worker. Of several nodes it names the connected one with the fewest workers."""
+        manager, nodes = self.context._cell.restart_manager, self._spec.nodes
+        if len(nodes) < 2 or manager is None:
+            return self._spec
+        counts = Counter(node for cell in manager.children.values() for node in cell.spec.nodes)
+        peers = self.context.system.remoting.peers
+        node = min(nodes, key=lambda node: (node not in peers, counts[node]))
+        return msgspec.structs.replace(self._spec, nodes=(node,))
 
     async def _run_job_when_claimed(
         self,
@@ -146,6 +198,7 @@ class Pool(Actor):
         reply_wait: Abandonable,
     ) -> Any:
         worker = await claim
+        self._unstarted_tells.pop(claim, None)
         if has_asker_left():
             self._release_worker(worker)
             return ELSEWHERE
@@ -161,7 +214,7 @@ class Pool(Actor):
         try:
             async with reply_wait:
                 reply = await worker.ask(cast("Ask[Any]", message), self._size.job_seconds)
-        except AskTimeout:
+        except (AskTimeout, Down):  # The stand-in of a worker in another process may not know of its end yet.
             system.kill(worker.path)
             raise
         except Refused:

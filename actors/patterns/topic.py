@@ -6,17 +6,21 @@ topic, and eventually its publishers, slow down to its pace.
 
 from __future__ import annotations
 
+import contextlib
 from collections.abc import Callable
 from typing import Any
 
 import msgspec
 
+from actors._core.cell import State
 from actors.actor import Actor
-from actors.errors import Refused
+from actors.errors import ActorError, Refused
+from actors.exit import IDLE, MOVED
 from actors.mailbox import Overflow, Policy
-from actors.message import Ask, Message, Tell
-from actors.patterns.stream import CAPACITY, CREDIT, Stream
+from actors.message import Ask, Message, Tell, Turn
+from actors.patterns.stream import CAPACITY, CREDIT, HANDLING_SECONDS, Stream
 from actors.ref import Down, Ref
+from actors.supervision import Keyed
 
 MAX_SUBSCRIBERS = 4096
 """Maximum number of subscribers of a topic, since every publication is sent to each of them."""
@@ -66,11 +70,13 @@ class Subscriptions(Ask[list[Subscription]], wire_name="actors.topic.Subscriptio
 class Topic(Actor):
     """Sends every message to all its subscribers, in the order of publication.
 
-    The exceptions are ``Subscribe``, ``Unsubscribe`` and ``Subscriptions``, which it handles itself.
+    The exceptions are ``Subscribe``, ``Unsubscribe`` and ``Subscriptions``, which it handles itself. The actor of a
+    key stays subscribed when it is stopped as idle, and the next publication starts it again.
     """
 
     def __init__(self) -> None:
         self._streams: dict[Ref[Any], Stream] = {}
+        self._idle_keys: dict[Ref[Any], None] = {}  # subscribers without an instance, which cannot be watched
 
     async def receive(self, message: Any) -> Any:
         match message:
@@ -86,11 +92,16 @@ class Topic(Actor):
             case Down(ref):
                 if message.restarting:
                     self.context.watch(ref)
+                elif ref in self._streams and (message.message == IDLE or message.reason == MOVED):
+                    self._idle_keys[ref] = None
                 else:
                     self._streams.pop(ref, None)
             case _:
                 await self._publish_message(message)
         return None
+
+    def _keeps_key_active(self) -> bool:
+        return bool(self._streams)
 
     def _handle_subscribe(self, request: Subscribe) -> None:
         ref = request.subscriber
@@ -109,16 +120,38 @@ class Topic(Actor):
                 )
         except ValueError as error:
             raise Refused("invalid", str(error)) from error
-        self.context.watch(ref)
+        if self._is_inactive_key(ref):
+            self._idle_keys[ref] = None
+        else:
+            self._idle_keys.pop(ref, None)
+            self.context.watch(ref)
+
+    def _is_inactive_key(self, ref: Ref[Any]) -> bool:
+        """Whether ``ref`` is a key on this node whose actor only a message would start."""
+        system = self.context.system
+        parent = system.cell_of(system.ref(ref.path.rpartition("/")[0], ref.node))
+        if parent is None or not isinstance(parent.spec.factory, Keyed):
+            return False
+        cell = system.cell_of(ref)
+        return cell is None or cell.state not in (State.STARTING, State.RUNNING)
+
+    async def _wake_and_watch(self, ref: Ref[Any]) -> None:
+        with contextlib.suppress(ActorError):  # The watch reports a subscriber that did not start.
+            await ref.ask(Turn(), HANDLING_SECONDS)
+        if ref in self._streams:
+            self.context.watch(ref)
 
     def _remove_subscriber(self, subscriber: Ref[Any]) -> bool:
         self.context.unwatch(subscriber)
+        self._idle_keys.pop(subscriber, None)
         stream = self._streams.pop(subscriber, None)
         if stream is not None:
             stream.close()
         return stream is not None
 
     async def _publish_message(self, message: Message) -> None:
+        while self._idle_keys:
+            self.context.task(self._wake_and_watch(self._idle_keys.popitem()[0]), "wake a subscriber")
         slow = [(ref, stream) for ref, stream in self._streams.items() if not stream.offer(message)]
         for ref, stream in slow:
             if stream.ended is not None:

@@ -9,7 +9,8 @@ lists the guarantees. Modules in reading order:
   ``dialer`` (reconnects), ``remoting`` (all connections of a system), ``reloading`` (replaces TLS certificates).
 - Messages: ``ref`` (the address of a remote actor), ``peer`` (sends to and receives from one node), ``outbox``
   (messages waiting for credit), ``remote_ask``, ``watches``, ``chase`` (detects ask cycles over several nodes).
-- Worker processes: ``process`` (starts one), ``worker`` (its main program), ``placement`` (runs actors there).
+- Worker processes: ``process`` (starts one), ``worker`` (its main program), ``placement`` (runs actors there),
+  ``factories`` (the import names of their classes).
 - Shared stores: ``key_proxy`` (forwards to the node that holds a key).
 - ``errors`` and ``statistics``.
 """

@@ -11,7 +11,7 @@ asks of idle actors cost nothing.
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Iterator, Mapping
 from typing import TYPE_CHECKING, Any, Protocol
 
 import msgspec
@@ -19,6 +19,7 @@ import msgspec
 from actors._core.asks import CYCLE
 from actors._core.call import read_call
 from actors._core.cell import Cell
+from actors._core.task_asks import is_waiting_for
 from actors.remoting import wire
 from actors.remoting.errors import UNREADABLE, ConnectionViolation
 from actors.remoting.remote_ask import AskOrigin, RemoteAsk
@@ -80,7 +81,7 @@ def start_chase(
 
     ``asker`` is None for an ask from outside of actors, which cannot be part of a cycle.
     """
-    if asker is None or target.asking is None:
+    if asker is None or (target.asking is None and not target.task_asks):
         return False
     return _follow_wait_chain(system, nodes, Chase("", node, correlation, asker, [], 0), target)
 
@@ -97,6 +98,11 @@ def record_forward(system: Runtime, nodes: ChasePeers, frame: Frame, forwarder: 
         slot.peer.forwarded[slot.correlation] = to, correlation
         if target is not None:
             start_chase(system, nodes, slot.peer.node, slot.correlation, sender, target)
+        return
+    if correlation in system.asks.task_asks:
+        system.asks.redirect(correlation, target or to)
+        if target is not None:
+            start_chase(system, nodes, system.name, correlation, sender, target)
         return
     asker = system.cells.get(sender)
     if asker is not None and asker.asking is forwarder and asker.asked == correlation:
@@ -127,7 +133,8 @@ def handle_chase(system: Runtime, nodes: ChasePeers, peer: ChasePeer, data: byte
         chase = msgspec.structs.replace(chase, target=ref.address.decode(), held=awaited_correlation)
     cell = system.cell_of(ref)
     if cell is not None:
-        _follow_wait_chain(system, nodes, chase, cell)
+        if chase.passed.count(ref.address.decode()) < 2:  # Otherwise the chase circles in a cycle of other asks.
+            _follow_wait_chain(system, nodes, chase, cell)
     elif ref.node != system.name:
         _send_chase(nodes, chase, None)
 
@@ -141,21 +148,34 @@ def _translate_relayed_chase(chase: Chase, slot: RemoteAsk) -> Chase:
 
 def _follow_wait_chain(system: Runtime, nodes: ChasePeers, chase: Chase, cell: Cell) -> bool:
     """Follow the waiting actors on this node from ``cell`` on. Returns True if the chain ends at the asker."""
-    passed = list(chase.passed)
-    waiter: Any = cell
-    last = cell
-    while isinstance(waiter, Cell):
-        if waiter.asking is None:
-            return False
+    pending, visited = [(cell, chase.passed)], {cell}
+    while pending:
+        waiter, passed = pending.pop()
         if waiter.paused_on is None:  # The stand-in of a placed actor is no link of its own.
-            passed.append(f"{system.name}/{waiter.path}")
-        if chase.node == system.name and waiter.path == chase.asker and waiter.asked == chase.correlation:
-            system.asks.complete(chase.correlation, CYCLE, system.codec.encode_value([passed[-1], *passed]))
-            return True
-        last, waiter = waiter, waiter.asking
-    target = waiter.address.decode()
-    _send_chase(nodes, msgspec.structs.replace(chase, target=target, passed=passed, held=last.asked), None)
+            passed = [*passed, f"{system.name}/{waiter.path}"]
+        for correlation, target in _list_awaited_asks(system, waiter):
+            if chase.node == system.name and waiter.path == chase.asker and correlation == chase.correlation:
+                system.asks.complete(correlation, CYCLE, system.codec.encode_value([passed[-1], *passed]))
+                return True
+            if not isinstance(target, Cell):
+                address = target.address.decode()
+                _send_chase(
+                    nodes, msgspec.structs.replace(chase, target=address, passed=passed, held=correlation), None
+                )
+            elif target not in visited:
+                visited.add(target)
+                pending.append((target, passed))
     return False
+
+
+def _list_awaited_asks(system: Runtime, cell: Cell) -> Iterator[tuple[int, Cell | Ref[Any]]]:
+    """The correlation ID and receiver of each ask that the handler of ``cell`` waits for, itself or through a task."""
+    if cell.asking is not None:
+        yield cell.asked, cell.asking
+    if cell.task_asks and cell.worker is not None:
+        for correlation, ask in cell.task_asks.items():
+            if ask.target is not None and correlation in system.asks.waiting and is_waiting_for(cell.worker, ask.task):
+                yield correlation, ask.target
 
 
 def _send_chase(nodes: ChasePeers, chase: Chase, source: ChasePeer | None) -> None:

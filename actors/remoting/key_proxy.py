@@ -62,7 +62,7 @@ class KeyProxy(Actor):
 def build_proxy_spec(spec: ChildSpec, node: str) -> ChildSpec:
     """The spec of the proxy for an actor with ``spec`` on ``node``."""
     mailbox = Mailbox(spec.mailbox.capacity)  # The policy is that of the actor's own mailbox.
-    return msgspec.structs.replace(spec, factory=KeyProxy, args=(node,), mailbox=mailbox)
+    return msgspec.structs.replace(spec, factory=KeyProxy, args=(node,), kwargs={}, nodes=(), mailbox=mailbox)
 
 
 async def connect_to_holder(remoting: Remoting, holder: Holder) -> None:

@@ -275,7 +275,7 @@ class Peer:
                 system.too_large(ref.path, frame, error.size, error.limit)
             except UNREADABLE as error:  # A full mailbox with keys decodes the message.
                 system.undecodable(cell, frame, route, error)
-            if asker is not None and cell.asking is not None:
+            if asker is not None and (cell.asking is not None or cell.task_asks):
                 chase.start_chase(
                     system, self._nodes, self.node, asker.correlation, system.codec.decode_sender(frame[0]), cell
                 )

@@ -12,21 +12,26 @@ for its next instance.
 from __future__ import annotations
 
 import asyncio
-import importlib
+from collections import Counter
 from collections.abc import Callable, Coroutine
 from typing import TYPE_CHECKING, Any
 
+import msgspec
+
 from actors._core import lifecycle
 from actors._core.cell import State
-from actors._core.drain import count_handled_if_idle
+from actors._core.drain import count_handled_if_idle, has_work, has_work_or_timers
 from actors._core.restart_manager import RestartManager
 from actors.actor import Actor
 from actors.codec import Frame, frame_size
 from actors.errors import ActorError, AskTimeout, MailboxFull, NameTaken, Refused, StartFailed
-from actors.exit import CRASHED, MISSING, NORMAL, SHUTDOWN, Exit
-from actors.message import Ask, Turn, find_class_name
+from actors.exit import CRASHED, KILLED, MISSING, NORMAL, SHUTDOWN, Exit
+from actors.message import Ask, Progress, Turn, find_class_name
 from actors.ref import Down, Ref
 from actors.remoting.errors import FrameTooLarge
+from actors.remoting.factories import NotImportable as NotImportable
+from actors.remoting.factories import find_factory as find_factory
+from actors.remoting.factories import import_name as import_name
 from actors.remoting.wire import ASK_HEAD
 from actors.supervision import Restart, should_restart_after
 
@@ -48,18 +53,6 @@ TURN_SECONDS = 60.0
 """After this time without a sign the stand-in asks again whether the actor has taken its messages."""
 
 
-class NotImportable(ActorError, ValueError):
-    """A factory cannot be imported by name, so no other process can call it."""
-
-    def __init__(self, name: str, error: str) -> None:
-        super().__init__(name, error)
-        self.name = name
-        self.error = error
-
-    def __str__(self) -> str:
-        return f"expected a factory that can be imported by its name, found {self.name}: {self.error}"
-
-
 class Place(Ask[Ref[Any]], wire_name="actors.remoting.placement.Place"):
     """To a spawner: start the actor made by ``factory``, or its next instance. It ends with ``owner``."""
 
@@ -71,6 +64,7 @@ class Place(Ask[Ref[Any]], wire_name="actors.remoting.placement.Place"):
     later: int
     state: str
     """The key of its stored state; empty if the owner has no name of its own, or its system no store."""
+    kwargs: dict[str, Any] = msgspec.field(default_factory=dict)
 
 
 class Ready(Ask[None], wire_name="actors.remoting.placement.Ready"):
@@ -87,6 +81,8 @@ class HowBusy(Ask[int | None], wire_name="actors.remoting.placement.HowBusy"):
     """To a spawner: the number of messages that the actor of ``owner`` and its children have handled; None if busy."""
 
     owner: Ref[Any]
+    timers: bool = False
+    """Whether pending timers count as work, as they do for the idle stop of a key."""
 
 
 class Remove(Ask[None], wire_name="actors.remoting.placement.Remove"):
@@ -95,37 +91,13 @@ class Remove(Ask[None], wire_name="actors.remoting.placement.Remove"):
     owner: Ref[Any]
 
 
-def import_name(factory: Callable[..., Any]) -> str:
-    """The import name ``module:name`` of a function or class. Raises ``NotImportable``."""
-    if not hasattr(factory, "__qualname__"):
-        raise NotImportable(f"a {type(factory).__name__}", "pass the class or function, its arguments and the options")
-    name = f"{factory.__module__}:{factory.__qualname__}"
-    if factory.__module__ == "__main__":
-        raise NotImportable(name, "the program's main module has another name in other processes")
-    if find_factory(name) is not factory:
-        raise NotImportable(name, "it names something else")
-    return name
-
-
-def find_factory(name: str) -> Any:
-    """Import what ``module:name`` refers to. Raises ``NotImportable``."""
-    module, _, path = name.partition(":")
-    try:
-        target: Any = importlib.import_module(module)
-        for part in path.split("."):
-            target = getattr(target, part)
-    except (ImportError, AttributeError, ValueError) as error:
-        raise NotImportable(name, str(error)) from error
-    return target
-
-
 class Placed(Actor):
     """Stands in for the actor that ``factory(*args)`` creates on ``node``. ``args`` are sent in a message."""
 
-    def __init__(self, node: str, factory: Callable[..., Any] | str, *args: Any) -> None:
+    def __init__(self, node: str, factory: Callable[..., Any] | str, /, *args: Any, **kwargs: Any) -> None:
         self._node = node
         self._factory = factory if isinstance(factory, str) else import_name(factory)
-        self._args = args
+        self._args, self._kwargs = args, kwargs
         self._actor: Ref[Any] | None = None
         self._burst_size = self._burst_remaining = 1  # messages of this burst, in all and from now on
         self._bursts = 0  # sent, but not taken yet
@@ -143,6 +115,7 @@ class Placed(Actor):
             spec.stop_seconds,
             spec.later,
             _find_state_key(cell),
+            self._kwargs,
         )
         try:
             self._actor = await spawner.ask(place, timeout=PLACE_SECONDS)
@@ -186,12 +159,12 @@ class Placed(Actor):
         except ActorError as error:
             self.context.log.warning("a placed actor was not told to stop", node=self._node, error=str(error))
 
-    async def _count_handled_on_node(self, seconds: float) -> int | None:
+    async def _count_handled_on_node(self, seconds: float, timers: bool) -> int | None:
         """Ask the other node how many messages the actor has handled, for ``drain``; None if the actor is busy.
 
         The question arrives after the messages that were forwarded.
         """
-        return await self.context.system.ref(SPAWNER, self._node).ask(HowBusy(self.context.ref), seconds)
+        return await self.context.system.ref(SPAWNER, self._node).ask(HowBusy(self.context.ref, timers), seconds)
 
     async def _await_burst_and_resize(self, actor: Ref[Any]) -> None:
         """Wait until the actor has taken all messages so far, and decide how many to send in the next burst."""
@@ -282,7 +255,9 @@ class Spawner(Actor):
     def __init__(self, leading: asyncio.Future[tuple[Any, ...]]) -> None:
         self._leading_args = leading
         self._placed: dict[str, Ref[Any]] = {}  # by address of the stand-in
+        self._owners: dict[str, Ref[Any]] = {}  # the stand-ins, by path of the placed actor
         self._locks: dict[str, asyncio.Lock] = {}
+        self._lock_users: Counter[str] = Counter()
 
     async def start(self) -> None:
         self._placed_manager = PlacedActorManager(self.context._cell)
@@ -300,10 +275,20 @@ class Spawner(Actor):
                 cell = self._find_placed_cell(owner)
                 if self.context.system.remoting.has_queued_messages():
                     return None
-                return 0 if cell is None else count_handled_if_idle(cell)
+                return (
+                    0
+                    if cell is None
+                    else count_handled_if_idle(cell, has_work_or_timers if message.timers else has_work)
+                )
+            case Progress(worker, value) if worker in self._owners:
+                owner = self._owners[worker]
+                pool = self.context.system.ref(owner.path.rpartition("/")[0], owner.node)
+                pool.tell_nowait(Progress(owner.path, value))
             case Remove(owner):
                 return self.context.later(self._run_serialized(owner, self._suspend_placed_actor(owner)), "rest")
-            case Down(owner, _):
+            case Down(owner, reason):
+                if reason == KILLED and (cell := self._find_placed_cell(owner)) is not None:
+                    self.context.system.kill(cell.path)
                 if message.restarting:
                     self.context.watch(owner)
                 else:
@@ -318,8 +303,16 @@ class Spawner(Actor):
 
     async def _run_serialized(self, owner: Ref[Any], work: Coroutine[Any, Any, Any]) -> Any:
         """Do ``work`` after what was begun earlier for the same owner."""
-        async with self._locks.setdefault(owner.address.decode(), asyncio.Lock()):
-            return await work
+        address = owner.address.decode()
+        self._lock_users[address] += 1
+        try:
+            async with self._locks.setdefault(address, asyncio.Lock()):
+                return await work
+        finally:
+            work.close()
+            self._lock_users[address] -= 1
+            if not self._lock_users[address]:
+                del self._lock_users[address], self._locks[address]
 
     async def _place_actor(self, message: Place) -> Ref[Any]:
         leading_args = await asyncio.shield(self._leading_args)
@@ -352,21 +345,22 @@ class Spawner(Actor):
             restart=message.restart,
             stop_seconds=message.stop_seconds,
             later=message.later,
+            kwargs=message.kwargs,
         )
+        self._owners[ref.path] = owner
         return ref
 
     async def _suspend_placed_actor(self, owner: Ref[Any]) -> None:
         cell = self._find_placed_cell(owner)
         if cell is not None:
             await self._placed_manager.suspend_actor(cell)
-            journal = self.context.system.journal
-            if journal is not None:
-                await journal.flush()  # The parent may close the connection next.
+        journal = self.context.system.journal
+        if journal is not None:
+            await journal.flush()  # The parent may close the connection, or start the next instance elsewhere.
 
     async def _remove_placed_actor(self, owner: Ref[Any]) -> None:
-        address = owner.address.decode()
-        self._locks.pop(address, None)
-        ref = self._placed.pop(address, None)
+        ref = self._placed.pop(owner.address.decode(), None)
         if ref is not None:
             await self.context.stop_child(ref)
             self.context.system.state_keys.pop(ref.path, None)
+            del self._owners[ref.path]

@@ -26,6 +26,9 @@ if TYPE_CHECKING:
 P = TypeVar("P")
 R = TypeVar("R")
 
+MAX_WIRE_SECONDS = 9e8
+"""The timeout, 28 years, that another node is told for an ask without one. The protocol allows less than 1e9."""
+
 
 class RemoteRef(Ref[P]):
     """The address of an actor on another node. Each message uses the connection that exists when it is sent."""
@@ -59,7 +62,9 @@ class RemoteRef(Ref[P]):
         """Like ``tell_nowait``: a message to another node is copied in any case."""
         return self.tell_nowait(message)
 
-    async def ask(self, message: AskOf[P, R], timeout: float = DEFAULT_ASK_SECONDS, *, urgent: bool = False) -> R:
+    async def ask(
+        self, message: AskOf[P, R], timeout: float | None = DEFAULT_ASK_SECONDS, *, urgent: bool = False
+    ) -> R:
         """Ask as on the same node. Raises ``Down(reason="disconnected")`` without a connection or when it is lost.
 
         ``AskCycle`` is also raised for cycles over several nodes, when the ask that closes the cycle arrives.
@@ -79,20 +84,25 @@ class RemoteRef(Ref[P]):
             self._report_undelivered((envelope, PLAIN, body))
             raise Down(self, DISCONNECTED, f"there is no connection to {self._node}")
         call = system.asks.open(timeout, None)
-        correlation, _, future, _ = call
+        correlation, _, future, deadlines = call
+        seconds, in_task = min(deadlines.seconds, MAX_WIRE_SECONDS), False
         in_handler = sender is not None and current.is_in_handler(sender)
         try:
             encoded_trace = b"" if trace is None else codec.encode_raw(trace)
-            data = wire.encode_ask(urgent, self._encoded_path, envelope, encoded_trace, body, correlation, timeout)
+            data = wire.encode_ask(urgent, self._encoded_path, envelope, encoded_trace, body, correlation, seconds)
             self._check_size(peer, message, data)
             peer.asked[correlation] = self
             if in_handler:
                 sender.asking, sender.asked = self, correlation  # type: ignore[union-attr]
+            elif sender is not None and sender.worker is not None:
+                in_task = system._track_task_ask(sender, correlation, self)
             peer.send(data, urgent, True, future)
             status, reply_body = await future
         finally:
             if in_handler:
                 sender.asking = None  # type: ignore[union-attr]
+            elif in_task:
+                system._untrack_task_ask(sender, correlation)  # type: ignore[arg-type]
             system.asks.close(call)
             peer.asked.pop(correlation, None)
         try:
@@ -103,7 +113,7 @@ class RemoteRef(Ref[P]):
                 except UNREADABLE as decode_error:
                     raise self._build_reply_mismatch_error(cls, reply_body, decode_error) from None
                 return reply
-            error = self._build_ask_error(status, reply_body, type(message).__qualname__, timeout)
+            error = self._build_ask_error(status, reply_body, type(message).__qualname__, seconds)
         except UNREADABLE as mismatch:
             error = Refused("undecodable", f"{self._node} answered something else than expected: {mismatch}")
         raise error
@@ -120,7 +130,7 @@ class RemoteRef(Ref[P]):
         body = contiguous_body(frame)
         encoded_trace = b"" if trace is None else self._system.codec.encode_raw(trace)
         if correlation:
-            seconds = max(0.0, deadline - self._system.clock.monotonic())
+            seconds = min(max(0.0, deadline - self._system.clock.monotonic()), MAX_WIRE_SECONDS)
             data = wire.encode_ask(urgent, self._encoded_path, frame[0], encoded_trace, body, correlation, seconds)
         else:
             data = wire.encode_tell(urgent, self._encoded_path, frame[0], encoded_trace, body)

@@ -12,7 +12,7 @@ from collections.abc import AsyncIterator, Callable
 from aiohttp import web
 from aiohttp.typedefs import Handler
 
-from actors import Actor, Ask, AskTimeout, Down, Exit, Keyed, Ref, System, Tell, child
+from actors import Actor, Ask, AskTimeout, Down, Exit, Keyed, Ref, System, Tell, child, unlimited
 
 UPLOAD_SECONDS = 10.0
 IDLE_SECONDS = 300.0
@@ -103,7 +103,7 @@ async def wait(request: web.Request) -> web.Response:
 
 def application(upload: Upload) -> web.Application:
     async def actors(app: web.Application) -> AsyncIterator[None]:
-        async with System("devices", drain_seconds=10.0) as system:
+        async with System("devices", drain_seconds=10.0, intensity=unlimited) as system:
             app[DEVICES] = await start(system, upload)
             yield
 

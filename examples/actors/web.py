@@ -17,7 +17,7 @@ from pathlib import Path
 import httpx
 from fastapi import FastAPI, HTTPException, Request, WebSocket, WebSocketDisconnect
 
-from actors import Actor, Ask, Durable, Keyed, Mailbox, Ref, Refused, System, Tell, drop_oldest, temporary
+from actors import Actor, Ask, Durable, Keyed, Mailbox, Ref, Refused, System, Tell, drop_oldest, temporary, unlimited
 
 IDLE_SECONDS = 600.0
 MOST = 5
@@ -67,7 +67,7 @@ class Screen(Actor):
 
 @asynccontextmanager
 async def lifespan(app: FastAPI) -> AsyncIterator[None]:
-    async with System("shop", store=app.state.file, drain_seconds=10.0) as system:
+    async with System("shop", store=app.state.file, drain_seconds=10.0, intensity=unlimited) as system:
         app.state.system = system
         app.state.carts = await system.spawn(Keyed(Cart, IDLE_SECONDS), name="carts")
         yield

@@ -4,7 +4,7 @@
 supervisor with three workers, which crash, fail to start, and own timers and children. Several scenarios run
 concurrently: messages into small mailboxes, late replies, watched actors being killed, a stream whose consumer crashes,
 restart limits, failing starts, registered names, a monitored group, a pool, a topic, stored state under power cuts, a
-lossy link and a second node.
+lossy link, a second node, and a service with idle keys, timers and jobs that is drained or stopped.
 """
 
 from __future__ import annotations
@@ -96,7 +96,7 @@ def _check_idle_state(scene: Scene) -> None:
     tasks = [
         name
         for name in _list_other_task_names()
-        if not name.startswith("actors worker") and not name.endswith(": chore")
+        if not name.startswith("actors worker") and not name.endswith((": chore", ": start and stop", ": wake keys"))
     ]
     scene.ledger.objects(not tasks, f"tasks at rest: {tasks}")
 

@@ -8,7 +8,6 @@ from dataclasses import dataclass, field
 from actors.dead_letters import DeadLetter
 
 UNDELIVERABLE = {
-    ("Tick", "full"),  # timers do not wait for room
     ("Receipt", "missing"),  # for a duplicate of the last parcel
     ("Remark", "disconnected"),
     ("Question", "disconnected"),

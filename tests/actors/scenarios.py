@@ -30,6 +30,7 @@ from actors import (
 from tests.actors.power_cut_scenarios import check_jobs_survive_power_cuts, check_state_survives_power_cuts
 from tests.actors.remote_scenario import run_remote_scenario
 from tests.actors.scene import FAST, Scene
+from tests.actors.service_scenario import check_nothing_is_lost
 from tests.actors.shared_key_scenario import check_key_ownership
 from tests.actors.workload import (
     GROUP,
@@ -350,4 +351,5 @@ SCENARIOS = (
     check_key_ownership,
     check_jobs_survive_power_cuts,
     check_remote_messaging,
+    check_nothing_is_lost,
 )

@@ -63,3 +63,14 @@ def test_the_page_has_an_entry_for_each_name() -> None:
     for module in MODULES:
         for name in api_docs.public_names(module):
             assert re.search(rf"^### (class )?`(async )?{name}\b", page, re.MULTILINE), name
+
+
+def test_the_page_leaves_out_internals_which_stay_callable() -> None:
+    page = api_docs.render_page()
+    for name in ("spawn_under", "follow", "host", "create_task"):
+        assert callable(getattr(actors.System, name))
+        assert not re.search(rf"^- `(async )?{name}\(", page.partition("## actors.metrics")[0], re.MULTILINE)
+    assert not re.search(
+        r"\b(Cell|Runtime|Frame|Later)\b[,) `]",
+        "\n".join(re.findall(r"^(?:- |### (?:class )?)`.*?`", page, re.MULTILINE)),
+    )

@@ -295,3 +295,14 @@ async def test_an_actor_that_seldom_has_mail_keeps_no_queue_and_loses_nothing() 
         await asyncio.sleep(2.0)
     assert seen == [first + number for first in (10, 20, 30) for number in (-1, 0, 1, 2, 3, 5)]
     assert not EMPTY_QUEUE
+
+
+async def test_a_waiting_sender_continues_when_a_message_is_taken() -> None:
+    """SEMANTICS 2.2"""
+    async with System() as system:
+        slow = await system.spawn(Counter, mailbox=Mailbox(1))
+        times = []
+        for _ in range(4):
+            await slow.tell(Sleep(2.0))
+            times.append(system.clock.monotonic())
+        assert times == [0.0, 0.0, 2.0, 4.0]

@@ -13,6 +13,7 @@ from actors import (
     AskTimeout,
     Backoff,
     Intensity,
+    Jobs,
     Mailbox,
     MailboxFull,
     Pool,
@@ -161,17 +162,49 @@ async def test_a_worker_that_is_not_done_in_time_is_killed() -> None:
             await pool.ask(Square(1, 4.0), timeout=1.0)
 
 
-async def test_workers_that_die_without_a_job_take_the_pool_with_them_past_the_intensity() -> None:
+async def test_workers_that_die_without_a_job_are_replaced_with_back_off_past_the_intensity() -> None:
     """SEMANTICS 16.5"""
     async with System() as system:
-        size = PoolSize(1, 1, intensity=Intensity(3, 10.0))
-        await spawn_pool(system, size, None, 1.0, backoff=Backoff(100.0))
-        await asyncio.sleep(3.5)
+        worker = child(Worker, None, 1.0, backoff=Backoff(10.0, jitter=0.0))
+        pool = await system.spawn(Pool, worker, PoolSize(1, 1, intensity=Intensity(3, 10.0)))
+        await asyncio.sleep(13.5)
+        assert system.crashes == 4
+        assert await pool.ask(Square(3, 0.1)) == 9
+        assert system.clock.monotonic() == pytest.approx(14.1)
         assert system.restarts == 0
-        assert system.crashes == 3
-        await asyncio.sleep(1.0)
-        tree = next(node for node in system.tree().children if node.path == "pool")
-        assert tree.state == "ended", "the fourth was one too many: it waits for its own restart"
+
+
+@pytest.mark.parametrize("kind", [Pool, Jobs])
+@pytest.mark.parametrize("minimum", [0, 1])
+async def test_jobs_wait_while_workers_cannot_start(kind: type[Pool], minimum: int) -> None:
+    """SEMANTICS 16.5"""
+
+    class Connecting(Worker):
+        async def start(self) -> None:
+            if 1.0 < self.context.clock.monotonic() < 100.0:
+                raise ConnectionError("the database is down")
+
+    async with System() as system:
+        pool = await system.spawn(kind, Connecting, PoolSize(minimum, 2))
+        await asyncio.sleep(2.0)
+        for worker in system.tree().children[0].children:
+            system.kill(worker.path)
+        await system.idle()
+        assert await asyncio.gather(*(pool.ask(Square(number), None) for number in range(4))) == [0, 1, 4, 9]
+        assert system.restarts == 0
+
+
+@pytest.mark.parametrize("kind", [Pool, Jobs])
+async def test_jobs_that_a_stop_leaves_undone_become_dead_letters(kind: type[Pool]) -> None:
+    """SEMANTICS 16.8"""
+    notes: list[int] = []
+    async with System() as system:
+        pool = await system.spawn(kind, child(Worker, notes), PoolSize(1, 1))
+        for number in range(5):
+            await pool.tell(Note(number))
+        await asyncio.sleep(1.5)
+    assert notes == [0, 1]
+    assert system.statistics().dead_letters["stopped"] == 3
 
 
 async def test_the_queue_has_a_bound_and_the_mailbox_decides_past_it() -> None:

@@ -28,6 +28,7 @@ from actors import (
     rest_for_one,
     temporary,
     transient,
+    unlimited,
 )
 from tests.actors.cast import Add, Counter, Crash, Total, Witness
 
@@ -321,3 +322,13 @@ async def test_a_failed_child_can_be_stopped_while_its_siblings_restart() -> Non
             assert [node.path for node in system.tree().children[0].children] == ["top/younger"]
             assert await system.ref("top/younger").ask(Total()) == 0
     assert not [entry for entry in logs if entry["log_level"] == "critical"]
+
+
+async def test_an_actor_with_unlimited_restarts_never_ends_its_system() -> None:
+    """SEMANTICS 6.14"""
+    async with System(intensity=unlimited) as system:
+        counter = await system.spawn(Counter, backoff=Backoff(0.0))
+        for _ in range(20):
+            await counter.tell(Crash())
+        assert await counter.ask(Total()) == 0
+        assert system.restarts == 20

@@ -117,3 +117,15 @@ class Relay(Actor):
         to: Ref[Total] = self.context.system.ref("counter")
         self.context.send_after(1.0, Add(1))
         return self.context.forward(to)
+
+
+class Patient(Actor):
+    async def receive(self, message: Total) -> int:
+        return self.context.later(self.context.system.ref("counter").ask(message, timeout=None))
+
+
+async def spawned_with_keywords(system: System) -> None:
+    assert_type(await system.spawn(Meter, "hall", factor=2), Sums)
+    assert_type(await system.spawn(child(Meter, room="hall"), name="meter"), Sums)
+    assert_type(await system.spawn(Meter, kwargs={"room": "hall"}, name="meter"), Sums)
+    assert_type(await system.spawn(Keyed(Meter), node=["one", "two"]), Sums)

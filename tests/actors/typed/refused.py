@@ -5,7 +5,7 @@ This file is never run.
 
 from __future__ import annotations
 
-from actors import Ask, Context, Keyed, Ref, System, child
+from actors import Actor, Ask, Context, Keyed, Ref, System, child
 from tests.actors.typed.accepted import Add, Counter, Meter, Names, Other, Sums, Total
 
 
@@ -71,3 +71,8 @@ async def never_awaited(counter: Sums) -> None:
 
 class AskForNothing(Ask):  # refused: type-arg
     pass
+
+
+class WrongLater(Actor):
+    async def receive(self, message: Total) -> int:
+        return self.context.later(self.context.ref.ask(Names("a")))  # refused: arg-type
