@@ -89,6 +89,7 @@ async def take_sample(cluster: ClusterRuntime, data_dir: Path) -> Sample:
         "writes": status.revision,
         "cpu_seconds": round(time.process_time()),
         "resident_bytes": resident_bytes(),
+        "allocated_blocks": sys.getallocatedblocks(),
         "data_bytes": measure_folder(data_dir),
         "history_bytes": measure_folder(data_dir / "history"),
         "log_bytes": status.log_bytes,

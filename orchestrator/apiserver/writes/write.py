@@ -246,6 +246,8 @@ class Write(msgspec.Struct, gc=False, eq=False):
         self.collector.put(self.position, response)
 
     def reject(self, error: errors.StatusError) -> None:
+        # A frame that refers to its own error would keep the whole batch alive until a garbage collection.
+        error.__traceback__ = None
         self.respond(error_response(error, self.call.warnings))
 
 

@@ -6,6 +6,7 @@ import time
 from collections.abc import Callable
 
 from actors import Actor, Tell
+from orchestrator.daemon.memory.collector import FullPassScheduler
 from orchestrator.daemon.memory.policy import DEDICATED, DedicatedMemoryPolicy, ThreadRunner
 
 CHECK_SECONDS = 5.0
@@ -37,6 +38,7 @@ class MemoryHousekeeper(Actor):
         self._cpu_time = cpu
         self._in_thread = in_thread or self._run_in_thread
         self._policy = policy
+        self._full_passes = FullPassScheduler()
         self._cpu_seconds = 0.0
         self._cpu_share = 0.0
         """The CPU use in the last interval, as a share of one core."""
@@ -58,6 +60,7 @@ class MemoryHousekeeper(Actor):
                 self._after_burst = False
                 self._cpu_share = 0.0
             await self._policy.release_memory(self._in_thread, after_burst=after_burst)
+        self._full_passes.collect_if_grown(self._policy.skipper, self.context.clock.monotonic())
         await self._policy.merge_large_pages(self._in_thread)
 
     async def _run_in_thread(self, work: Callable[[], object]) -> None:

@@ -7,7 +7,13 @@ import weakref
 
 import pytest
 
-from orchestrator.daemon.memory.collector import SKIPPED_PASSES, WORTHWHILE_OBJECTS, GcPassSkipper
+from orchestrator.daemon.memory.collector import (
+    FULL_PASS_SECONDS,
+    SKIPPED_PASSES,
+    WORTHWHILE_OBJECTS,
+    FullPassScheduler,
+    GcPassSkipper,
+)
 
 
 class FakeCollector:
@@ -98,3 +104,20 @@ def test_cyclic_garbage_of_a_burst_is_freed_by_a_full_collection_after_it() -> N
     finally:
         gc.callbacks.remove(skipper.on_gc_pass)
         gc.set_threshold(*before)
+
+
+def test_garbage_stays_bounded_during_a_burst_that_never_ends() -> None:
+    live_blocks, garbage_blocks, events = 1_000_000, 0, []
+
+    def collect() -> None:
+        nonlocal garbage_blocks
+        garbage_blocks = 0
+        events.append("collect")
+
+    scheduler = FullPassScheduler(lambda: live_blocks + garbage_blocks, collect)
+    skipper = GcPassSkipper(lambda: None, lambda: events.append("unfreeze"))
+    for second in range(3000):
+        scheduler.collect_if_grown(skipper, second)
+        garbage_blocks += 1000
+        assert garbage_blocks <= live_blocks / 4 + 1000 * (FULL_PASS_SECONDS + 2)
+    assert events == ["unfreeze", "collect"] * 9
