@@ -79,6 +79,20 @@ async def test_a_running_container_survives_the_daemon_and_is_adopted(kit: Runti
     await other.runtime.remove_pod(UID)
 
 
+@pytest.mark.parametrize("name", ["pod.json", "container.json"])
+async def test_a_pod_whose_files_a_power_cut_has_emptied_is_created_again(
+    kit: RuntimeKit, tmp_path: Path, name: str
+) -> None:
+    await kit.runtime.start(lambda uid: None)
+    await create_sandbox(kit)
+    await run_container(kit)
+    await asyncio.to_thread(lambda: next(tmp_path.rglob(name)).write_bytes(b""))
+    other = await restart_runtime(kit, tmp_path)
+    await create_sandbox(other)
+    assert (await find_container(other, await run_container(other))).state is RunState.RUNNING
+    await other.runtime.remove_pod(UID)
+
+
 async def test_an_exit_while_the_daemon_is_down_is_known_afterwards(kit: RuntimeKit, tmp_path: Path) -> None:
     await kit.runtime.start(lambda uid: None)
     await create_sandbox(kit)

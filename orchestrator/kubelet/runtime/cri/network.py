@@ -15,6 +15,7 @@ from typing import Any, NamedTuple
 
 from orchestrator.kubelet.runtime.errors import RuntimeFailure
 from orchestrator.kubelet.runtime.process.firewall import allow_service_clients
+from orchestrator.pki.certificates import write_private_file
 
 CONFIG_FILE = "99-podium.conflist"
 SUFFIXES = (".conf", ".conflist", ".json")
@@ -60,9 +61,8 @@ def write_configuration(folders: CniFolders, ipv6: ipaddress.IPv6Network | None 
         network = _read_subnet(existing[0].read_text()) if existing else _find_free_network(str(folder))
         extra = [name for name in OPTIONAL_PLUGINS if _is_installed(folders, name)]
         folder.mkdir(parents=True, exist_ok=True)
-        temp_path = folder / f".{CONFIG_FILE}"  # Runtimes watch the directory, and must not read half a file.
-        temp_path.write_text(json.dumps(build_configuration(str(folder), network, extra, ipv6), indent=2) + "\n")
-        temp_path.rename(folder / CONFIG_FILE)
+        text = json.dumps(build_configuration(str(folder), network, extra, ipv6), indent=2) + "\n"
+        write_private_file(folder / CONFIG_FILE, text.encode(), mode=0o644)  # Runtimes must not read half a file.
     except OSError as failure:
         raise RuntimeFailure("NetworkNotReady", f"cannot write a CNI configuration: {failure}") from failure
     return True

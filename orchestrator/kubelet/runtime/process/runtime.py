@@ -122,7 +122,12 @@ class ProcessRuntime:
     async def start(self, notify: Notify) -> None:
         self._notify = notify
         for folder in await asyncio.to_thread(self._list_pod_folders):
-            await self._adopt_pod(folder)
+            try:
+                await self._adopt_pod(folder)
+            except msgspec.DecodeError:
+                # A power cut has ended the pod before its files reached the disk. The kubelet creates the pod again.
+                await asyncio.to_thread(end_shim, folder)
+                await asyncio.to_thread(shutil.rmtree, folder, True)
 
     def _list_pod_folders(self) -> list[Path]:
         self._root.mkdir(parents=True, exist_ok=True, mode=0o700)
