@@ -57,10 +57,11 @@ async def _end_processes(directory: Path) -> None:
 
 
 async def release_network(directory: Path) -> None:
-    """Remove a cluster's bridge, its routes to pods and nodes, and its firewall rules. Raises ``OSError``."""
+    """Remove a cluster's bridge, its routes and its firewall rules. Raises ``OSError``."""
     from orchestrator.cluster.network.node_addresses import NodeAddresses
     from orchestrator.kubelet.runtime.process.bridge import BridgeNetwork
     from orchestrator.kubelet.runtime.process.firewall import disallow_services
+    from orchestrator.network.proxy.addresses import RoutedAddresses
     from orchestrator.network.routes.kernel import KernelRoutes
 
     bridge = BridgeNetwork(str(directory))
@@ -70,6 +71,7 @@ async def release_network(directory: Path) -> None:
     if os.geteuid() == 0:
         await asyncio.to_thread(KernelRoutes(str(directory)).replace, {})
         await release_rules(directory)
+        await RoutedAddresses(owner=str(directory)).release()
         await NodeAddresses(str(directory)).release()
 
 

@@ -34,6 +34,7 @@ from orchestrator.cluster.network.nftables_rules import (
     SERVICE_RULES,
     LazyRulesWriter,
     RulesWriter,
+    has_service_rules,
     release_rules,
 )
 from orchestrator.cluster.network.service_range import uses_network_container
@@ -204,9 +205,13 @@ class ClusterNetwork:
         self.node_ipv6_network = ipaddress.IPv6Network(node_ipv6_network) if node_ipv6_network else None
 
     async def release(self, *, keep: bool = False) -> None:
-        """Undo the changes to the machine's network. ``keep`` leaves the NetworkPolicy rules for running pods."""
+        """Undo the changes to the machine's network. ``keep`` leaves the rules for the pods that still run,
+        and the addresses at which the rules of Services apply."""
         if self._config.kernel and self._config.data_dir is not None:
-            await release_rules(self._config.data_dir, keep=keep)
+            if not keep:
+                await release_rules(self._config.data_dir)
+            elif has_service_rules(self._config.data_dir):
+                return
         if self._reachable:
             await self._addresses.release()
         if self.node_network is not None:

@@ -76,12 +76,10 @@ async def remove_orphaned_networks(folder: Path = MARKER_DIRECTORY) -> None:
 async def _release_cluster_network(data_dir: Path) -> None:
     """Remove the routes, bridges and rules of the cluster in ``data_dir``. Raises ``OSError``."""
     from orchestrator.cluster.cleanup import release_network
-    from orchestrator.network.proxy.addresses import RoutedAddresses
     from orchestrator.network.proxy.errors import RulesError
     from orchestrator.network.proxy.nftables.kernel import load_commands
     from orchestrator.network.proxy.nftables.ruleset import Ruleset, build_replace_commands
 
-    await RoutedAddresses(owner=str(data_dir)).release()
     await release_network(data_dir)
     tables = (f"inet {prefix}{compute_owner_hash(data_dir)}" for prefix in (POLICY_RULES, SERVICE_RULES))
     try:

@@ -4,9 +4,12 @@ from __future__ import annotations
 
 from collections.abc import Callable
 from pathlib import Path
-from typing import Any, Protocol
+from typing import TYPE_CHECKING, Any, Protocol, cast
 
 from actors.log import Log
+
+if TYPE_CHECKING:
+    from orchestrator.network.proxy.actor import DnatInstaller
 
 RULES_DIRECTORY = "nftables"
 """A subdirectory of the data directory. If it exists, the cluster may have nftables tables in the kernel."""
@@ -39,15 +42,24 @@ class LazyRulesWriter:
             self._writer = self._create_writer()
         await self._writer.install_rules(wanted, pods)
 
+    async def set_listening(self, is_listening: bool) -> None:
+        """Pass the state of the proxy's listeners on to the writer of the rules of Services."""
+        if self._writer is not None:
+            await cast("DnatInstaller", self._writer).set_listening(is_listening)
 
-async def release_rules(data_dir: Path, *, keep: bool = False) -> None:
-    """Remove the cluster's nftables tables, if it has any. With ``keep``, the NetworkPolicy rules remain."""
+
+def has_service_rules(data_dir: Path) -> bool:
+    return any((data_dir / RULES_DIRECTORY).glob(f"{SERVICE_RULES}*"))
+
+
+async def release_rules(data_dir: Path) -> None:
+    """Remove the cluster's nftables tables, if it has any."""
     if not (data_dir / RULES_DIRECTORY).exists():
         return
     from orchestrator.network.proxy.errors import RulesError
     from orchestrator.network.proxy.nftables.kernel import remove_tables
 
     try:
-        await remove_tables(data_dir, keep_prefix=POLICY_RULES if keep else "")
+        await remove_tables(data_dir)
     except RulesError as error:
         log.warning("rules remain in the kernel", reason=str(error))

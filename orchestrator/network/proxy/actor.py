@@ -60,6 +60,9 @@ class DnatInstaller(Protocol):
         self, service_ports: Sequence[ServicePort], pods: Mapping[str, Collection[str]]
     ) -> None: ...
 
+    async def set_listening(self, is_listening: bool) -> None:
+        """Without listeners, the rules must also serve the programs of this machine."""
+
 
 class RetryListeners(Tell, wire_name="orchestrator.proxy.actor.Retry"):
     """Try again to open the service ports that failed."""
@@ -115,6 +118,7 @@ class ServiceProxy(Actor):
         self._health_checks: dict[str, dict[ListenAddress, HealthCheck]] = {}
         """The ``healthCheckNodePort`` checks that each Service needs, by ``namespace/name``."""
         self._health_server: HealthCheckServer | None = None
+        self._has_synced = False
         self._retrying = False
         self._reported_failures: dict[Frontend, str] = {}
         """The failures for which an Event was already recorded, so that retries do not record it again."""
@@ -138,7 +142,10 @@ class ServiceProxy(Actor):
     async def receive(self, message: Enqueue | RetryListeners | ReopenListeners | GetProxyStatistics) -> Any:
         match message:
             case Enqueue():
-                for key in message.keys:
+                # The first rules replace those of the previous daemon, so they must cover all Services.
+                keys = message.keys if self._has_synced else [view.key for view in self._services.list()]
+                self._has_synced = True
+                for key in keys:
                     await self._update_service_ports(key)
                 await self._sync_dataplane()
             case RetryListeners():
@@ -160,6 +167,7 @@ class ServiceProxy(Actor):
         return None
 
     async def stop(self, exit: Exit) -> None:
+        await self._set_listening(False)
         await self._dataplane.close()
         if self._health_server is not None:
             await self._health_server.close()
@@ -239,9 +247,18 @@ class ServiceProxy(Actor):
             for frontend, service_port in desired.items()
             if frontend.protocol in FORWARDED_PROTOCOLS
         }
-        change = plan_dataplane(forwarded, self._dataplane.list_open_ports())
-        if not change:
-            return
+        if change := plan_dataplane(forwarded, self._dataplane.list_open_ports()):
+            await self._apply_plan(change)
+        await self._set_listening(True)
+
+    async def _set_listening(self, is_listening: bool) -> None:
+        if self._dnat_installer is not None and not self._last_rules_error:
+            try:
+                await self._dnat_installer.set_listening(is_listening)
+            except RulesError as error:
+                log.warning("the rules for programs of this machine were not changed", reason=str(error))
+
+    async def _apply_plan(self, change: DataplanePlan) -> None:
         failures = await self._dataplane.apply(change)
         for failure in failures:
             self._record_failure(failure)

@@ -1,4 +1,8 @@
-"""Loads the DNAT rules of Services into the kernel."""
+"""Loads the DNAT rules of Services into the kernel.
+
+Programs of this machine normally connect to the proxy's listeners. While there are none, because the daemon has stopped
+or was killed, the chain ``LOCAL_CHAIN`` applies the rules to these programs too.
+"""
 
 from __future__ import annotations
 
@@ -9,9 +13,12 @@ from orchestrator.network.proxy.dnat_rules import build_dnat_ruleset
 from orchestrator.network.proxy.nftables.bridges import BridgeNetfilter
 from orchestrator.network.proxy.nftables.flows import end_flows
 from orchestrator.network.proxy.nftables.kernel import NftablesTable
+from orchestrator.network.proxy.nftables.ruleset import ChainHook, Ruleset
 from orchestrator.network.proxy.service_ports import Endpoint, Frontend, ServicePort
 
 log = Log(name="orchestrator.proxy")
+
+LOCAL_CHAIN, LOCAL_HOOK = "local", ChainHook("nat", "output", -100)
 
 EndFlows = Callable[[Iterable[tuple[Frontend, Endpoint]]], Awaitable[None]]
 
@@ -23,6 +30,22 @@ class NftablesDnatInstaller:
         self._end_flows = end_stale_flows
         self._flows: set[tuple[Frontend, Endpoint]] = set()
         """The endpoints of all UDP service ports."""
+        self._ruleset = Ruleset()
+        self._is_listening = False
+
+    async def set_listening(self, is_listening: bool) -> None:
+        """Say whether the listeners serve the programs of this machine. Raises ``RulesError``."""
+        self._is_listening = is_listening
+        if self._ruleset:
+            await self._load_ruleset()
+            await self._table.add_chain_on_exit(LOCAL_CHAIN, LOCAL_HOOK, self._ruleset.chains["services"])
+
+    async def _load_ruleset(self) -> None:
+        ruleset = self._ruleset
+        if ruleset and not self._is_listening:
+            chains = {**ruleset.chains, LOCAL_CHAIN: ruleset.chains["services"]}
+            ruleset = Ruleset({**ruleset.hooks, LOCAL_CHAIN: LOCAL_HOOK}, chains, ruleset.lookups)
+        await self._table.set_rules(ruleset)
 
     async def install_rules(self, service_ports: Sequence[ServicePort], pods: Mapping[str, Collection[str]]) -> None:
         """Install DNAT rules for exactly these service ports.
@@ -36,7 +59,8 @@ class NftablesDnatInstaller:
         self._bridges.enable_for_pods(
             endpoint.address for service_port in service_ports for endpoint in service_port.endpoints if endpoint.pod
         )
-        await self._table.set_rules(build_dnat_ruleset(service_ports, pods))
+        self._ruleset = build_dnat_ruleset(service_ports, pods)
+        await self._load_ruleset()
         flows = {
             (service_port.frontend, endpoint)
             for service_port in service_ports

@@ -54,6 +54,9 @@ class FakeDnatInstaller:
         self.pods = pods
         self.frontends = [service_port.frontend for service_port in service_ports]
 
+    async def set_listening(self, is_listening: bool) -> None:
+        self.is_listening = is_listening
+
 
 @asynccontextmanager
 async def start_proxy(

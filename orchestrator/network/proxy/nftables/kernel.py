@@ -10,7 +10,8 @@ from pathlib import Path
 
 from orchestrator.network.proxy.errors import RulesError
 from orchestrator.network.proxy.nftables.loader import NftWorkerClient
-from orchestrator.network.proxy.nftables.ruleset import Ruleset, build_diff_commands, build_replace_commands
+from orchestrator.network.proxy.nftables.ruleset import ChainHook, Ruleset, build_diff_commands, build_replace_commands
+from orchestrator.network.proxy.nftables.worker import ON_EXIT
 
 PROGRAM = "nft"
 MARKER_DIR = "nftables"
@@ -25,7 +26,7 @@ _loader = cache(NftWorkerClient)
 
 async def load_commands(commands: str) -> None:
     error = await asyncio.to_thread(_loader().execute, commands)
-    if error is None:
+    if error is None and not commands.startswith(ON_EXIT):
         await _run_nft(commands)
     elif error:
         raise RulesError(f"{PROGRAM}: {error}")
@@ -64,13 +65,23 @@ class NftablesTable:
         self._load = load
         self._current: Ruleset | None = None
         """The content of the table. None if unknown: an earlier daemon may have left content in it."""
+        self._exit_commands = ""
+
+    async def add_chain_on_exit(self, name: str, hook: ChainHook, rules: tuple[str, ...]) -> None:
+        """Have a base chain added when this process ends, if the table exists then. This needs libnftables."""
+        commands = build_diff_commands(self.name, Ruleset(), Ruleset({name: hook}, {name: ()}))
+        commands += f"flush chain {self.name} {name}\n"
+        commands += "".join(f"add rule {self.name} {name} {rule}\n" for rule in rules)
+        if commands != self._exit_commands:
+            await self._load(ON_EXIT + commands)
+            self._exit_commands = commands
 
     async def set_rules(self, wanted: Ruleset) -> None:
         """Make ``wanted`` the content; an empty one removes the table. Raises ``RulesError``, and then the content is
         what it was before."""
         if self._current is None and not wanted and not self._marker_file.exists():
             self._current = wanted
-        if self._current == wanted:
+        if self._current is wanted or self._current == wanted:
             return
         if wanted:
             self._marker_file.parent.mkdir(exist_ok=True)
@@ -90,10 +101,8 @@ class NftablesTable:
         await self._load(build_replace_commands(self.name, wanted))
 
 
-async def remove_tables(data_dir: Path, keep_prefix: str = "") -> None:
-    """Remove the tables of a data directory, except those whose names begin with ``keep_prefix``. Raises
-    ``RulesError``."""
+async def remove_tables(data_dir: Path) -> None:
+    """Remove the tables of a data directory. Raises ``RulesError``."""
     for marker in sorted((data_dir / MARKER_DIR).glob("podium-*")):
-        if not keep_prefix or not marker.name.startswith(keep_prefix):
-            await load_commands(build_replace_commands(f"inet {marker.name}", Ruleset()))
-            marker.unlink(missing_ok=True)
+        await load_commands(build_replace_commands(f"inet {marker.name}", Ruleset()))
+        marker.unlink(missing_ok=True)

@@ -2,7 +2,8 @@
 
 The library applies a change in 1 ms, whereas the ``nft`` program takes 20 ms to start. The library needs its own
 process, because it terminates a process that has more than 1,024 open files. Each message is a four-byte length and a
-text. A request contains commands; the reply contains the error, or is empty on success.
+text. A request contains commands; the reply contains the error, or is empty on success. Commands after
+``ON_EXIT`` are not executed until the input ends, which happens also when the daemon is killed.
 """
 
 from __future__ import annotations
@@ -12,6 +13,7 @@ import os
 
 LIBRARY_NAME = "libnftables.so.1"
 HEADER_BYTES = 4
+ON_EXIT = "# on exit\n"
 
 
 def open_library() -> ctypes.CDLL:
@@ -66,8 +68,17 @@ def _read_exactly(descriptor: int, size: int) -> bytes | None:
 
 def main() -> None:
     library = open_library()
-    while (commands := receive_message(0)) is not None:
-        send_message(1, execute_commands(library, commands))
+    exit_commands = b""
+    try:
+        while (commands := receive_message(0)) is not None:
+            if commands.startswith(ON_EXIT.encode()):
+                exit_commands = commands
+                send_message(1, b"")
+            else:
+                send_message(1, execute_commands(library, commands))
+    finally:
+        if exit_commands:
+            execute_commands(library, exit_commands)
 
 
 if __name__ == "__main__":
