@@ -11,7 +11,9 @@ from typing import TYPE_CHECKING, Any
 from orchestrator.apimachinery.addresses import parse_address_pool, parse_networks
 from orchestrator.cluster.backup_policy import BackupPolicy, parse_backup_policy
 from orchestrator.cluster.errors import ConfigError
+from orchestrator.cluster.etcd_settings import format_etcd_settings, parse_etcd_settings
 from orchestrator.store.archive.retention import MIN_BYTES, MIN_SECONDS, ArchiveRetention
+from orchestrator.store.etcd_backend.settings import EtcdSettings
 
 if TYPE_CHECKING:
     from orchestrator.scheduler.configuration import SchedulerConfiguration
@@ -61,6 +63,8 @@ class ClusterConfig:
     """The addresses (``tcp://host:port``) at which the founding members reach each other, including this one."""
     store: str = ""
     """``etcd://HOST:PORT[,HOST:PORT...]``: use an etcd for storage. Empty: use the log in ``data_dir``."""
+    etcd: EtcdSettings = field(default_factory=EtcdSettings, kw_only=True)
+    """TLS, authentication and compaction of the etcd in ``store``."""
     encryption_keys: Path | None = None
     """A file of keys, created if missing; the first one encrypts Secrets in the log. None: no encryption."""
     place: dict[str, str] = field(default_factory=dict)
@@ -100,6 +104,8 @@ class ClusterConfig:
             object.__setattr__(self, "place", placement(self.place))
         if self.runtime not in RUNTIMES:
             raise ConfigError("runtime", f"expected one of {', '.join(RUNTIMES)}, found {self.runtime!r}")
+        if "@" in self.store:
+            raise ConfigError("store", "expected no credentials in the URL; set etcd.user and etcd.passwordFile")
         if self.store and not self.etcd_endpoints:
             raise ConfigError("store", f"expected etcd://HOST:PORT[,HOST:PORT...], found {self.store!r}")
         if self.store and self.member:
@@ -260,6 +266,8 @@ def parse_setting(name: str, value: Any, folder: Path) -> Any:
         return [check_behaviour_rule(number, rule) for number, rule in enumerate(expect_type(name, value, list))]
     if name == "apiserver":
         return parse_apiserver_flags(expect_type(name, value, dict), folder)
+    if name == "etcd":
+        return parse_etcd_settings(expect_type(name, value, dict), folder)
     if name == "kubelet":
         from orchestrator.cluster.kubelet_settings import validate_section
 
@@ -362,6 +370,7 @@ def document(config: ClusterConfig) -> dict[str, Any]:
         "containerRuntimeEndpoint": config.container_runtime_endpoint,
         "scheduler": config.scheduler and config.scheduler.document,
         "store": config.store,
+        "etcd": format_etcd_settings(config.etcd),
         "tlsSAN": list(config.tls_names),
         "apiserver": config.apiserver,
         "kubelet": config.kubelet,

@@ -274,7 +274,7 @@ class ClusterRuntime:
         if self.config.etcd_endpoints:
             from orchestrator.store.etcd_backend.store import EtcdStore  # imported late: it loads an HTTP client
 
-            return EtcdStore(self.config.etcd_endpoints)
+            return EtcdStore(self.config.etcd_endpoints, settings=self.config.etcd)
         name, member_group = (
             membership.format_store_name(self.config),
             membership.build_raft_group(self.system, self.config, self._peering),

@@ -313,11 +313,14 @@ def _url_host(host: str) -> str:
 def explain_start_failure(error: BaseException, directory: Path) -> str:
     """The reason of a failed start. It names the data directory and the remedy, unless the error already does."""
     from orchestrator.kubelet.runtime.errors import RuntimeFailure
+    from orchestrator.store.etcd_backend.client import EtcdUnavailable
 
     cause: BaseException | None = error
     while cause is not None:
         if isinstance(cause, RuntimeFailure):
             return cause.message  # This message is more useful than that of the socket error which caused it.
+        if isinstance(cause, EtcdUnavailable):
+            return str(cause)
         cause = cause.__cause__
     reason = _describe_root_cause(error)
     if not isinstance(error, ConfigError) and is_disk_full(directory, 2 * RESERVE_BYTES):

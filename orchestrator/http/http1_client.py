@@ -6,6 +6,8 @@ Every write to etcd is one request, and aiohttp's client needs as much CPU time 
 from __future__ import annotations
 
 import asyncio
+import ssl
+from collections.abc import Callable
 from typing import cast
 from urllib.parse import urlsplit
 
@@ -16,7 +18,7 @@ MAX_CONNECTIONS = 64
 """The most concurrent requests to one endpoint. Others wait."""
 IDLE_SECONDS = 15.0
 """The longest idle time after which a connection is still reused. A firewall may have dropped an older one."""
-REQUEST_TEMPLATE = b"POST %s%s HTTP/1.1\r\nHost: %s\r\nContent-Type: application/json\r\nContent-Length: %d\r\n\r\n%s"
+REQUEST_TEMPLATE = b"POST %s%s HTTP/1.1\r\nHost: %s\r\n%sContent-Type: application/json\r\nContent-Length: %d\r\n\r\n%s"
 
 
 class RequestNotSent(Exception):
@@ -24,9 +26,10 @@ class RequestNotSent(Exception):
 
 
 class ConnectionPool:
-    """The connections to the server at ``url``."""
+    """The connections to the server at ``url``. ``get_tls_context`` is called for each new HTTPS connection."""
 
-    def __init__(self, url: str) -> None:
+    def __init__(self, url: str, get_tls_context: Callable[[], ssl.SSLContext] = ssl.create_default_context) -> None:
+        self._get_tls_context = get_tls_context
         self.url = url
         self._address = urlsplit(url)
         self._root, self._host = self._address.path.encode(), self._address.netloc.encode()
@@ -34,15 +37,16 @@ class ConnectionPool:
         self._idle: list[tuple[Http1ClientConnection, float]] = []
         self._closed = False
 
-    async def post(self, path: str, body: bytes, seconds: float) -> bytes:
+    async def post(self, path: str, body: bytes, seconds: float, authorization: str = "") -> bytes:
         """The body of the response, whatever its status. Raises ``RequestNotSent``, or ``OSError`` if no response
         came."""
         now = asyncio.get_running_loop().time
+        headers = f"Authorization: {authorization}\r\n".encode() if authorization else b""
         async with asyncio.timeout(seconds), self._slots:
             connection = self._take_idle_connection(now()) or await self._open_connection()
             try:
                 response = await connection.send(
-                    REQUEST_TEMPLATE % (self._root, path.encode(), self._host, len(body), body)
+                    REQUEST_TEMPLATE % (self._root, path.encode(), self._host, headers, len(body), body)
                 )
             except BaseException:
                 connection.close()  # A late response would be taken for that of the next request.
@@ -71,8 +75,9 @@ class ConnectionPool:
         loop, secure = asyncio.get_running_loop(), self._address.scheme == "https"
         try:
             host, port = self._address.hostname or "", self._address.port or (443 if secure else 80)
+            tls = self._get_tls_context() if secure else None
             async with asyncio.timeout(CONNECT_SECONDS):
-                return (await loop.create_connection(Http1ClientConnection, host, port, ssl=secure or None))[1]
+                return (await loop.create_connection(Http1ClientConnection, host, port, ssl=tls))[1]
         except (OSError, ValueError) as error:
             raise RequestNotSent(f"cannot connect to {self.url}: {error!r}") from error
 
@@ -114,7 +119,7 @@ class Http1ClientConnection(asyncio.Protocol):
             self.close(f"expected an HTTP response: {error}")
 
     def connection_lost(self, exc: Exception | None) -> None:
-        self.close()
+        self.close(f"the connection was closed: {exc}" if exc else "the connection was closed")
 
     # Called by the parser
 

@@ -31,26 +31,41 @@ def free_ports(count: int) -> list[int]:
 
 
 @contextmanager
-def run_etcd(folder: Path) -> Iterator[str]:
+def run_etcd(folder: Path, *options: str) -> Iterator[str]:
     """Run etcd for as long as the context lasts, and yield its URL."""
+    with run_etcd_cluster([folder], *options) as processes:
+        yield next(iter(processes))
+
+
+@contextmanager
+def run_etcd_cluster(folders: list[Path], *options: str) -> Iterator[dict[str, subprocess.Popen[bytes]]]:
+    """Run a member in each folder, and yield the processes by their URLs. ``--cert-file`` turns TLS on."""
     program = find_etcd_binary()
     if program is None:
         skip_unavailable("etcd is not installed")
-    client, peer = (f"http://127.0.0.1:{port}" for port in free_ports(2))
-    command = [
-        program,
-        *("--name", "one", "--data-dir", str(folder), "--logger", "zap", "--log-level", "error"),
-        *("--listen-client-urls", client, "--advertise-client-urls", client),
-        *("--listen-peer-urls", peer, "--initial-advertise-peer-urls", peer, "--initial-cluster", f"one={peer}"),
-    ]
-    with open(folder.with_suffix(".log"), "wb") as log:
-        process = subprocess.Popen(command, stdout=log, stderr=log)
+    ports, scheme = iter(free_ports(3 * len(folders))), "https" if "--cert-file" in options else "http"
+    peers = {folder.name: f"http://127.0.0.1:{next(ports)}" for folder in folders}
+    processes, health_urls = {}, []
     try:
-        _wait_until_healthy(process, client)
-        yield client
+        for folder in folders:
+            client, peer = f"{scheme}://127.0.0.1:{next(ports)}", peers[folder.name]
+            health_urls.append(f"http://127.0.0.1:{next(ports)}")
+            command = [
+                *(program, *options, "--name", folder.name, "--data-dir", str(folder)),
+                *("--logger", "zap", "--log-level", "error", "--listen-metrics-urls", health_urls[-1]),
+                *("--listen-client-urls", client, "--advertise-client-urls", client),
+                *("--listen-peer-urls", peer, "--initial-advertise-peer-urls", peer),
+                *("--initial-cluster", ",".join(f"{name}={url}" for name, url in peers.items())),
+            ]
+            with open(folder.with_suffix(".log"), "wb") as log:
+                processes[client] = subprocess.Popen(command, stdout=log, stderr=log)
+        for process, url in zip(processes.values(), health_urls, strict=True):
+            _wait_until_healthy(process, url)
+        yield processes
     finally:
-        process.terminate()
-        process.wait()
+        for process in processes.values():
+            process.kill()
+            process.wait()
 
 
 def _wait_until_healthy(process: subprocess.Popen[bytes], url: str) -> None:

@@ -6,8 +6,10 @@ until the mirror has reached it, which keeps it linearizable. Writes are etcd tr
 order:
 
 - ``store``: the actor
+- ``settings``: TLS, authentication and compaction
 - ``mirror``: the state machine that follows etcd
 - ``txn_building``, ``batches``, ``transactions``: from changes to etcd's transactions
+- ``leases``: leases, which etcd manages
 - ``encoding``: the encoding of keys and values in etcd
 - ``client``: the client of etcd's JSON gateway, on top of ``orchestrator.http.http1_client``
 """

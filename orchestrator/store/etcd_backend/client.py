@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import ssl
 from collections.abc import AsyncIterator
 from typing import Any
 
@@ -10,6 +11,7 @@ import aiohttp
 import orjson
 
 from orchestrator.http.http1_client import CONNECT_SECONDS, ConnectionPool, RequestNotSent
+from orchestrator.store.etcd_backend.settings import EtcdSettings
 
 CALL_SECONDS = 10.0
 INDETERMINATE_CODES = frozenset((1, 4, 14))
@@ -21,6 +23,9 @@ COMPACTED = "etcdserver: mvcc: required revision has been compacted"
 NO_SPACE = "etcdserver: mvcc: database space exceeded"
 NO_LEASE = "etcdserver: requested lease not found"
 LEASE_EXISTS = "etcdserver: lease already exists"
+TOKEN_ERRORS = ("etcdserver: invalid auth token", "etcdserver: revision of auth store is old")
+"""The errors for a token that has expired, or that was issued before a restart of etcd or a change of its users."""
+ALL_KEYS = {"key": "AA==", "range_end": "AA=="}
 
 Json = dict[str, Any]
 
@@ -52,10 +57,19 @@ class EtcdCompacted(Exception):
 class EtcdClient:
     """Uses the first of ``endpoints`` that answers, and switches to the next only when that one fails."""
 
-    def __init__(self, endpoints: list[str]) -> None:
+    def __init__(self, endpoints: list[str], settings: EtcdSettings | None = None) -> None:
+        self._settings = settings or EtcdSettings()
+        scheme = "https" if self._settings.list_tls_files() else "http"
         self._endpoints = [
-            ConnectionPool(endpoint if "://" in endpoint else f"http://{endpoint}") for endpoint in endpoints
+            ConnectionPool(endpoint if "://" in endpoint else f"{scheme}://{endpoint}", self._load_tls_context)
+            for endpoint in endpoints
         ]
+        self._tls_cache: tuple[list[int], ssl.SSLContext] | None = None
+        """The TLS context, with the modification times of its files."""
+        self._token = ""
+        self._login_lock = asyncio.Lock()
+        self.last_failure = ""
+        """Why an endpoint failed most recently."""
         self._session: aiohttp.ClientSession | None = None
         self._watching: aiohttp.ClientResponse | None = None
 
@@ -82,25 +96,73 @@ class EtcdClient:
         for _ in range(2 * len(self._endpoints)):
             endpoint = self._endpoints[0]
             try:
-                return _parse_response(await endpoint.post(f"/v3/{path}", data, CALL_SECONDS))
-            except RequestNotSent:
-                self._switch_endpoint(endpoint)
+                return await self._post_as_user(endpoint, path, data)
+            except RequestNotSent as error:
+                self._switch_endpoint(endpoint, error)
             except (OSError, EtcdOutcomeUnknown) as error:
-                self._switch_endpoint(endpoint)
+                self._switch_endpoint(endpoint, error)
                 if not safe:
                     raise EtcdOutcomeUnknown(f"{path} at {endpoint.url}: {error!r}") from error
-        raise EtcdUnavailable(f"none of {self.endpoints} answers")
+        raise EtcdUnavailable(f"none of {self.endpoints} answers: {self.last_failure}")
+
+    async def _post_as_user(self, endpoint: ConnectionPool, path: str, data: bytes) -> Json:
+        """Sends a request, and repeats it with a new token if etcd no longer accepts the current token."""
+        token = self._token or await self._renew_token(endpoint, "")
+        try:
+            return _parse_response(await endpoint.post(f"/v3/{path}", data, CALL_SECONDS, token))
+        except EtcdRefused as error:
+            if not token or error.message not in TOKEN_ERRORS:
+                raise
+        token = await self._renew_token(endpoint, token)
+        return _parse_response(await endpoint.post(f"/v3/{path}", data, CALL_SECONDS, token))
+
+    async def _renew_token(self, endpoint: ConnectionPool, stale_token: str) -> str:
+        """Logs in, unless another call has replaced ``stale_token`` already. Returns "" if there is no user.
+
+        Raises ``EtcdRefused``, or ``RequestNotSent`` because the caller's own request has not been made.
+        """
+        if not self._settings.user:
+            return ""
+        async with self._login_lock:
+            if self._token != stale_token:
+                return self._token
+            if endpoint is not self._endpoints[0]:
+                raise RequestNotSent(f"{endpoint.url} has failed")
+            try:
+                body = orjson.dumps({"name": self._settings.user, "password": self._settings.read_password()})
+                response = _parse_response(await endpoint.post("/v3/auth/authenticate", body, CALL_SECONDS))
+            except (OSError, EtcdOutcomeUnknown) as error:
+                self._switch_endpoint(endpoint, error)
+                raise RequestNotSent(f"cannot log in at {endpoint.url}: {error!r}") from error
+            self._token = response["token"]
+            return self._token
+
+    def _load_tls_context(self) -> ssl.SSLContext:
+        """The context for a new connection, rebuilt if a file has changed. Raises ``OSError``."""
+        versions = [path.stat().st_mtime_ns for path in self._settings.list_tls_files()]
+        if self._tls_cache is None or self._tls_cache[0] != versions:
+            self._tls_cache = versions, self._settings.build_tls_context()
+        return self._tls_cache[1]
 
     async def watch(self, start_revision: int) -> AsyncIterator[Json]:
-        """The responses to a watch of all keys. Ends by raising ``EtcdCompacted`` or ``EtcdUnavailable``."""
+        """The responses to a watch of all keys.
+
+        Ends by raising ``EtcdCompacted``, ``EtcdRefused`` or ``EtcdUnavailable``.
+        """
         assert self._session is not None, "the client is open"
-        body = {"create_request": {"key": "AA==", "range_end": "AA==", "start_revision": start_revision}}
+        body = {"create_request": {**ALL_KEYS, "start_revision": start_revision}}
         timeout = aiohttp.ClientTimeout(total=None, sock_connect=CONNECT_SECONDS)
         endpoint = self._endpoints[0]
         url = f"{endpoint.url}/v3/watch"
         try:
+            # etcd 3.4 reports a stale token of a watch as a missing permission, so each watch gets a new token.
+            token = await self._renew_token(endpoint, self._token)
+            headers = {"Authorization": token} if token else {}
+            tls = self._load_tls_context() if url.startswith("https:") else True
             async with asyncio.timeout(CALL_SECONDS):
-                response = await self._session.post(url, data=orjson.dumps(body), timeout=timeout)
+                response = await self._session.post(
+                    url, data=orjson.dumps(body), headers=headers, ssl=tls, timeout=timeout
+                )
             async with response:
                 self._watching = response
                 rest = b""
@@ -108,27 +170,31 @@ class EtcdClient:
                     *lines, rest = (rest + chunk).split(b"\n")
                     for line in lines:
                         yield _parse_watch_line(line)
-        except (aiohttp.ClientError, TimeoutError, EtcdOutcomeUnknown) as error:
-            self._switch_endpoint(endpoint)
+        except (aiohttp.ClientError, OSError, RequestNotSent, EtcdOutcomeUnknown) as error:
+            self._switch_endpoint(endpoint, error)
             raise EtcdUnavailable(f"watching {url}: {error!r}") from error
         raise EtcdUnavailable(f"{url} ended the watch")
 
-    def _switch_endpoint(self, failed: ConnectionPool) -> None:
+    def close_watch(self) -> None:
+        if self._watching is not None:
+            self._watching.close()
+
+    def _switch_endpoint(self, failed: ConnectionPool, error: Exception) -> None:
         """Go on with the next endpoint, unless another call has done so already.
 
         The watch is ended too: a member that hangs or is cut off from the others would keep it open without events.
         """
         if self._endpoints[0] is failed:
             self._endpoints.append(self._endpoints.pop(0))
-            if self._watching is not None:
-                self._watching.close()
+            self.last_failure = str(error) or f"{failed.url} does not answer"
+            self.close_watch()
 
 
 def _parse_response(body: bytes) -> Json:
     try:
         response: Json = orjson.loads(body)
     except orjson.JSONDecodeError as error:
-        raise EtcdRefused(f"expected JSON, found {body[:80]!r}") from error
+        raise EtcdRefused(f"expected JSON, found {body[:120]!r}") from error
     if "error" not in response and not ("code" in response and "message" in response):
         return response
     # "error" is an object in streams. In other responses it is text, and missing since etcd 3.6.

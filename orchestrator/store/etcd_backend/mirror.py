@@ -43,6 +43,11 @@ class EtcdMirror:
         self._wake_waiters()
         return records
 
+    @property
+    def is_behind(self) -> bool:
+        """Whether somebody waits for a revision that etcd is known to have."""
+        return bool(self._waiting)
+
     def wait_for_revision(self, revision: int) -> asyncio.Future[None]:
         """Completes when the mirror has reached ``revision``."""
         future: asyncio.Future[None] = asyncio.get_running_loop().create_future()

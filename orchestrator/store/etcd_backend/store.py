@@ -8,13 +8,14 @@ whose connection is lost is refused with code "unknown"; with a ``request_id`` i
 from __future__ import annotations
 
 import asyncio
-import math
 from collections.abc import Awaitable
 from typing import Any, TypeVar, assert_never
 
 from actors import Actor, Down, Exit, Refused, Tell
 from orchestrator.store.etcd_backend.batches import EtcdBatchWriter
 from orchestrator.store.etcd_backend.client import (
+    ALL_KEYS,
+    CALL_SECONDS,
     COMPACTED,
     LEASE_EXISTS,
     NO_LEASE,
@@ -33,7 +34,9 @@ from orchestrator.store.etcd_backend.encoding import (
     to_store_revision,
     to_store_value,
 )
+from orchestrator.store.etcd_backend.leases import REQUEST_LEASE_SECONDS, EtcdLeases
 from orchestrator.store.etcd_backend.mirror import EtcdMirror
+from orchestrator.store.etcd_backend.settings import EtcdSettings
 from orchestrator.store.etcd_backend.transactions import EtcdTxnRunner
 from orchestrator.store.mvcc.causes import list_recent_values, trace_causes
 from orchestrator.store.mvcc.changes_since import read_changes_since
@@ -60,10 +63,8 @@ from orchestrator.store.protocol import (
     LeaseGrant,
     LeaseKeepAlive,
     LeaseList,
-    LeaseReply,
     LeaseRevoke,
     LeaseStatus,
-    LeaseStatusReply,
     Range,
     RangeReply,
     Refusal,
@@ -84,11 +85,12 @@ from orchestrator.store.snapshot_file import frame_chunks, write_snapshot_file
 from orchestrator.store.store import PROGRESS_SECONDS
 
 START_SECONDS = 10.0
-"""How long to wait for the first response of etcd before the start fails."""
+"""How long to wait for the first response of etcd before the start fails, besides the time of hung endpoints."""
+FIRST_LEASE_SECONDS = 2.0
+"""How long the start waits for a lease. A full etcd grants none, but can be read."""
+RETRY_SECONDS = 0.2
 PAGE_SIZE = 1_000
 """The number of keys read from etcd at a time while the mirror is filled."""
-REQUEST_LEASE_SECONDS = 60
-"""How long the replies to requests that may be retried are stored. A new lease is taken after half of it."""
 MAX_DEFERRED_EVENTS = 1_024
 """The most watch events that may be held back until the writes that caused them are answered."""
 
@@ -121,9 +123,15 @@ class EtcdStore(Actor):
     """
 
     def __init__(
-        self, endpoints: list[str], prefix: str = DEFAULT_PREFIX, retention: Retention = DEFAULT_RETENTION
+        self,
+        endpoints: list[str],
+        prefix: str = DEFAULT_PREFIX,
+        retention: Retention = DEFAULT_RETENTION,
+        settings: EtcdSettings | None = None,
     ) -> None:
-        self._client = EtcdClient(endpoints)
+        self._settings = settings or EtcdSettings()
+        self._client = EtcdClient(endpoints, self._settings)
+        self._start_seconds = START_SECONDS + CALL_SECONDS * (len(endpoints) - 1)
         self._prefix = prefix
         self._retention = retention
         self._mirror = EtcdMirror(prefix)
@@ -138,17 +146,11 @@ class EtcdStore(Actor):
 
     async def start(self) -> None:
         await self._client.open()
-        filled: asyncio.Future[None] = asyncio.get_running_loop().create_future()
-        self.context.task(self._follow_etcd(filled), "follow")
-        self.context.task(self._run_barrier_loop(), "barriers")
-        try:
-            await asyncio.wait_for(filled, START_SECONDS)
-        except TimeoutError:
-            raise EtcdUnavailable(f"no etcd answers at {self._client.endpoints}: is it up?") from None
-        if not await self._renew_request_lease(START_SECONDS):
-            raise EtcdUnavailable(f"the etcd at {self._client.endpoints} grants no lease")
-        self._batches = EtcdBatchWriter(self._client, self._mirror, self._prefix, lambda: self._request_lease)
-        self._transactions = EtcdTxnRunner(self._client, self._mirror, self._prefix, lambda: self._request_lease)
+        self._leases = leases = EtcdLeases(self._client, self._mirror, self._await_read_barrier)
+        self._batches = EtcdBatchWriter(self._client, self._mirror, self._prefix, lambda: leases.request_lease)
+        self._transactions = EtcdTxnRunner(self._client, self._mirror, self._prefix, lambda: leases.request_lease)
+        await self._start_mirror()
+        await leases.renew_request_lease(FIRST_LEASE_SECONDS)
         await self._await_read_barrier()
         self._started = True
         self.context.send_every(PROGRESS_SECONDS, _SendProgress())
@@ -181,15 +183,15 @@ class EtcdStore(Actor):
                 return self._reply_later(self._compact_to(revision))
             case LeaseGrant():
                 to_command(message, 0)
-                return self._reply_later(self._grant_lease(message))
+                return self._reply_later(self._leases.grant_lease(message))
             case LeaseKeepAlive(lease=lease):
-                return self._reply_later(self._keep_lease_alive(lease))
+                return self._reply_later(self._leases.keep_lease_alive(lease))
             case LeaseRevoke(lease=lease):
-                return self._reply_later(self._revoke_lease(lease))
+                return self._reply_later(self._leases.revoke_lease(lease))
             case LeaseStatus(lease=lease):
-                return self._reply_later(self._get_lease_status(lease))
+                return self._reply_later(self._leases.get_lease_status(lease))
             case LeaseList():
-                return self._reply_later(self._list_leases())
+                return self._reply_later(self._leases.list_leases())
             case SetQuota():
                 raise Refused("invalid", "the quota of an etcd is its own flag, --quota-backend-bytes")
             case SaveSnapshot(path=path):
@@ -205,7 +207,7 @@ class EtcdStore(Actor):
             case _CheckCompaction():
                 self.context.task(self._compact_by_retention(), "compact")
             case _RenewLease():
-                self.context.task(self._renew_request_lease(REQUEST_LEASE_SECONDS / 2), "lease")
+                self.context.task(self._leases.renew_request_lease(REQUEST_LEASE_SECONDS / 2), "lease")
             case _:
                 assert_never(message)
         return None
@@ -222,32 +224,63 @@ class EtcdStore(Actor):
 
     # The mirror
 
-    async def _follow_etcd(self, filled: asyncio.Future[None]) -> None:
-        """Watches etcd from the mirror's revision on. If that was compacted, the actor crashes and begins anew."""
-        attempt = 0
-        start = FIRST_REVISION
+    async def _start_mirror(self) -> None:
+        """Begins to follow etcd. Raises ``EtcdUnavailable`` with the reason if etcd cannot be used."""
+        try:
+            async with asyncio.timeout(self._start_seconds):
+                # An etcd that nobody compacts may have far more history than the mirror keeps.
+                start = max(FIRST_REVISION, await self._await_first_response() - self._retention.records)
+        except TimeoutError:
+            reason = self._client.last_failure or "is it up?"
+            raise EtcdUnavailable(f"no etcd answers at {self._client.endpoints}: {reason}") from None
+        except EtcdRefused as error:
+            raise EtcdUnavailable(f"the etcd at {self._client.endpoints} refuses Podium: {error}") from None
+        self.context.task(self._follow_etcd(start), "follow")
+        self.context.task(self._run_barrier_loop(), "barriers")
+        self.context.task(self._restart_silent_watches(), "silent watches")
+
+    async def _await_first_response(self) -> int:
+        """Returns etcd's revision as soon as an endpoint answers, which also proves that all keys may be read."""
         while True:
             try:
+                response = await self._client.call("kv/range", {**ALL_KEYS, "count_only": True}, safe=True)
+                return int(response["header"]["revision"])
+            except EtcdUnavailable:
+                await self.context.clock.sleep(RETRY_SECONDS)
+
+    async def _restart_silent_watches(self) -> None:
+        """Opens a new watch if the mirror stays behind etcd, as after a firewall has dropped the connection."""
+        while True:
+            revision, was_behind = self._mirror.machine.revision, self._mirror.is_behind
+            await self.context.clock.sleep(CALL_SECONDS)
+            if was_behind and self._mirror.machine.revision == revision:
+                self._client.close_watch()
+
+    async def _follow_etcd(self, start: int) -> None:
+        """Watches etcd from the mirror's revision on. If that was compacted, the actor crashes and begins anew."""
+        attempt = 0
+        while True:
+            try:
+                skips_revisions = start > self._mirror.machine.revision + FIRST_REVISION + 1
+                if skips_revisions and not await self._fill_mirror(start - 1):
+                    start = FIRST_REVISION  # The watch then fails, and reports the oldest revision of etcd.
                 async for response in self._client.watch(start):
-                    if not filled.done():
-                        filled.set_result(None)
                     attempt = 0
                     self._on_watch_response(response)
                     start = self._mirror.machine.revision + FIRST_REVISION + 1
             except EtcdCompacted as compacted:
                 if self._started:
                     raise
-                await self._fill_mirror(compacted.revision)
                 start = compacted.revision + 1
-            except EtcdUnavailable as error:
+            except (EtcdUnavailable, EtcdRefused) as error:
                 self.context.log.warning("etcd is not there", error=str(error))
                 await sleep_with_backoff(attempt)
                 attempt += 1
 
-    async def _fill_mirror(self, revision: int) -> None:
-        """Fills the mirror with etcd's state at its oldest revision.
+    async def _fill_mirror(self, revision: int) -> bool:
+        """Fills the mirror with etcd's state at ``revision``.
 
-        Gives up if etcd compacts that revision meanwhile.
+        Returns False if etcd has compacted that revision.
         """
         values: list[Value] = []
         key = self._prefix
@@ -262,13 +295,14 @@ class EtcdStore(Actor):
                 response = await self._client.call("kv/range", body, safe=True)
             except EtcdRefused as error:
                 if error.message == COMPACTED:
-                    return  # The watch then fails too, and reports the oldest revision that etcd still has.
+                    return False
                 raise
             values += [to_store_value(kv, self._prefix) for kv in response.get("kvs", [])]
             if not response.get("more"):
                 break
             key = self._prefix + values[-1].key + "\x00"
         self._mirror.reset(revision - FIRST_REVISION, values)
+        return True
 
     def _on_watch_response(self, response: dict[str, Any]) -> None:
         records = self._mirror.apply(response, self._now_milliseconds())
@@ -347,7 +381,8 @@ class EtcdStore(Actor):
         await self._await_read_barrier()
         check_revision(self._mirror.machine, revision)
         try:
-            await self._client.call("kv/compaction", {"revision": str(revision + FIRST_REVISION)})
+            if self._settings.compact:
+                await self._client.call("kv/compaction", {"revision": str(revision + FIRST_REVISION)})
         except EtcdRefused as error:
             if error.message != COMPACTED:  # COMPACTED means that another control plane has compacted first.
                 raise
@@ -363,57 +398,8 @@ class EtcdStore(Actor):
         try:
             await self._compact_to(revision)
         except (EtcdRefused, EtcdUnavailable, EtcdOutcomeUnknown, RevisionUnavailable) as error:
-            self.context.log.warning("compaction", error=str(error))
-
-    # Leases
-
-    async def _grant_lease(self, grant: LeaseGrant) -> LeaseReply:
-        body = {"TTL": str(max(1, math.ceil(grant.ttl_seconds))), "ID": str(grant.lease)}
-        response = await self._client.call("lease/grant", body)
-        return LeaseReply(int(response["ID"]), float(response["TTL"]))
-
-    async def _keep_lease_alive(self, lease: int) -> LeaseReply:
-        response = (await self._client.call("lease/keepalive", {"ID": str(lease)}, safe=True))["result"]
-        ttl = float(response.get("TTL", 0))
-        if ttl <= 0:
-            raise EtcdRefused(NO_LEASE)
-        return LeaseReply(lease, ttl)
-
-    async def _revoke_lease(self, lease: int) -> None:
-        response = await self._client.call("lease/revoke", {"ID": str(lease)})
-        await self._mirror.wait_for_revision(to_store_revision(response["header"]["revision"]))
-
-    async def _get_lease_status(self, lease: int) -> LeaseStatusReply:
-        response = await self._client.call("lease/timetolive", {"ID": str(lease), "keys": True}, safe=True)
-        remaining = float(response.get("TTL", 0))
-        if remaining < 0:
-            raise EtcdRefused(NO_LEASE)
-        await self._await_read_barrier()
-        keys = sorted(key for key, value in self._mirror.machine.live.items() if value.lease == lease)
-        return LeaseStatusReply(lease, float(response.get("grantedTTL", 0)), remaining, keys)
-
-    async def _list_leases(self) -> list[int]:
-        response = await self._client.call("lease/leases", {}, safe=True)
-        return [int(lease["ID"]) for lease in response.get("leases", []) if int(lease["ID"]) != self._request_lease]
-
-    async def _renew_request_lease(self, timeout_seconds: float) -> bool:
-        """Takes a new lease for stored replies, with retries. Returns whether etcd granted a lease in time."""
-        try:
-            self._request_lease = await asyncio.wait_for(self._grant_request_lease(), timeout_seconds)
-        except TimeoutError:
-            return False
-        return True
-
-    async def _grant_request_lease(self) -> int:
-        attempt = 0
-        while True:
-            try:
-                response = await self._client.call("lease/grant", {"TTL": str(REQUEST_LEASE_SECONDS)})
-                return int(response["ID"])
-            except (EtcdUnavailable, EtcdOutcomeUnknown) as error:
-                self.context.log.warning("a lease for retried requests", error=str(error))
-                await sleep_with_backoff(attempt)
-                attempt += 1
+            self.context.log.warning("etcd was not compacted", error=str(error))
+            history.compact(revision)  # The mirror must not grow because etcd does.
 
     # The rest
 

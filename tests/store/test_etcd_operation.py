@@ -1,0 +1,185 @@
+"""The store on a real etcd with TLS, with users, without space, without compaction, and with failing members."""
+
+from __future__ import annotations
+
+import asyncio
+import signal
+from collections.abc import AsyncIterator
+from contextlib import asynccontextmanager, suppress
+from dataclasses import replace
+from datetime import UTC, datetime
+from pathlib import Path
+from typing import Any
+
+import pytest
+
+from actors import Ref, Refused, System, child
+from orchestrator.daemon.process import explain_start_failure
+from orchestrator.pki import certificates
+from orchestrator.store.etcd_backend import client as client_module
+from orchestrator.store.etcd_backend import store as store_module
+from orchestrator.store.etcd_backend.client import ALL_KEYS, EtcdClient, EtcdRefused
+from orchestrator.store.etcd_backend.encoding import encode_key
+from orchestrator.store.etcd_backend.settings import EtcdSettings
+from orchestrator.store.etcd_backend.store import EtcdStore
+from orchestrator.store.mvcc.retention import Retention
+from orchestrator.store.protocol import Batch, Change, ChangeOutcome, Compact, Range, StoreStatus, Txn
+from tests.polling import wait_until
+from tests.store.etcd import run_etcd, run_etcd_cluster
+
+pytestmark = [pytest.mark.e2e, pytest.mark.real_loop]
+
+
+@pytest.fixture(autouse=True)
+def short_start(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(store_module, "START_SECONDS", 3.0)
+
+
+@asynccontextmanager
+async def start_store(*urls: str, **options: Any) -> AsyncIterator[Ref[Any]]:
+    async with System() as system:
+        yield await system.spawn(child(lambda: EtcdStore(list(urls), **options), name="store"))
+
+
+async def read_start_failure(url: str, settings: EtcdSettings) -> str:
+    with pytest.raises(Exception, match="etcd") as failure:
+        async with start_store(url, settings=settings):
+            pass
+    return explain_start_failure(failure.value, Path("/data"))
+
+
+async def call_etcd(url: str, path: str, body: dict[str, Any], settings: EtcdSettings | None = None) -> Any:
+    client = EtcdClient([url], settings)
+    try:
+        return await client.call(path, body)
+    finally:
+        await client.close()
+
+
+async def put(store: Ref[Any], key: str, value: bytes = b"value") -> ChangeOutcome:
+    return (await store.ask(Batch([Change(key, (value,))]), 60)).results[0].outcome
+
+
+async def list_keys(store: Ref[Any]) -> list[str]:
+    return [value.key for value in (await store.ask(Range(""), 60)).values]
+
+
+async def test_tls_verifies_both_sides(tmp_path: Path) -> None:
+    now = datetime.now(UTC)
+    authority, other_authority = certificates.make_ca(now), certificates.make_ca(now, "other")
+    authority.save(tmp_path, "ca")
+    other_authority.save(tmp_path, "other")
+    # etcd's gateway connects to etcd with the server's certificate, which must therefore be valid for clients too.
+    certificates.make_member_cert(authority, now, "localhost").save(tmp_path, "server")
+    certificates.make_client_cert(authority, now, "podium").save(tmp_path, "client")
+    options = ("--cert-file", f"{tmp_path}/server.crt", "--key-file", f"{tmp_path}/server.key", "--client-cert-auth")
+    settings = EtcdSettings(tmp_path / "ca.crt", tmp_path / "client.crt", tmp_path / "client.key")
+    with run_etcd(tmp_path / "etcd", *options, "--trusted-ca-file", f"{tmp_path}/ca.crt") as url:
+        address = url.replace("https://127.0.0.1", "localhost")
+        async with start_store(address, settings=settings) as store:
+            await put(store, "a/1")
+            assert await list_keys(store) == ["a/1"]
+        unknown_server, unknown_client = await asyncio.gather(
+            read_start_failure(address, replace(settings, ca_file=tmp_path / "other.crt")),
+            read_start_failure(address, EtcdSettings(tmp_path / "ca.crt")),
+        )
+    assert "certificate verify failed" in unknown_server
+    assert unknown_client.startswith(f"no etcd answers at https://{address}: the connection was closed")
+
+
+async def enable_authentication(url: str) -> None:
+    """Create root, and the user podium with the permissions that the documentation lists."""
+    own_keys = {"permType": "WRITE", "key": encode_key("podium"), "range_end": encode_key("podiun")}
+    for name in ("root", "podium"):
+        await call_etcd(url, "auth/user/add", {"name": name, "password": "first"})
+        await call_etcd(url, "auth/role/add", {"name": name})
+        await call_etcd(url, "auth/user/grant", {"user": name, "role": name})
+    for permission in ({"permType": "READ", **ALL_KEYS}, own_keys):
+        await call_etcd(url, "auth/role/grant", {"name": "podium", "perm": permission})
+    await call_etcd(url, "auth/enable", {})
+
+
+async def test_a_user_logs_in_again_when_its_password_has_changed(tmp_path: Path) -> None:
+    for password in ("first", "second"):
+        (tmp_path / password).write_text(f"{password}\n")
+    (tmp_path / "current").write_text("first\n")
+    settings = EtcdSettings(user="podium", password_file=tmp_path / "current")
+    with run_etcd(tmp_path / "etcd", "--bcrypt-cost", "4") as url:
+        await enable_authentication(url)
+        wrong_password = replace(settings, password_file=tmp_path / "second")
+        assert "invalid user ID or password" in await read_start_failure(url, wrong_password)
+        assert "refuses Podium" in await read_start_failure(url, EtcdSettings())
+        async with start_store(url, settings=settings) as store:
+            await put(store, "a/1")
+            root = EtcdSettings(user="root", password_file=tmp_path / "first")
+            await call_etcd(url, "auth/user/changepw", {"name": "podium", "password": "second"}, root)
+            (tmp_path / "current").write_text("second\n")
+            await store.ask(Txn([], [Change("a/2", (b"value",))], request_id="retried"))
+            assert await list_keys(store) == ["a/1", "a/2"]
+
+
+async def test_a_full_etcd_is_read_also_after_a_restart_and_written_once_it_has_room(tmp_path: Path) -> None:
+    with run_etcd(tmp_path / "etcd", "--quota-backend-bytes", "2000000", "--backend-batch-limit", "1") as url:
+        async with start_store(url) as store:
+            outcomes = [await put(store, "a/1", bytes(500_000)) for _ in range(10)]
+            assert outcomes[-1] is ChangeOutcome.NO_SPACE
+        async with start_store(url) as store:
+            assert await list_keys(store) == ["a/1"]
+            status = await store.ask(StoreStatus())
+            assert status.full
+            await call_etcd(url, "kv/compaction", {"revision": str(status.revision + 1), "physical": True})
+            await call_etcd(url, "maintenance/defragment", {})
+            alarm = {"action": "DEACTIVATE", "memberID": status.member, "alarm": "NOSPACE"}
+            await call_etcd(url, "maintenance/alarm", alarm)
+            assert await put(store, "a/2") is ChangeOutcome.DONE
+
+
+async def test_without_compaction_only_the_mirror_forgets(tmp_path: Path) -> None:
+    old_revision = {"key": encode_key("other"), "revision": "2"}
+    with run_etcd(tmp_path / "etcd") as url:
+        await call_etcd(url, "kv/put", {"key": encode_key("other")})
+        async with start_store(url, settings=EtcdSettings(compact=False)) as store:
+            for number in range(8):
+                await put(store, f"a/{number}")
+            assert (await store.ask(Compact(8))).revision == 8
+            assert (await call_etcd(url, "kv/range", old_revision))["count"] == "1"
+        async with start_store(url, retention=Retention(records=3)) as store:
+            assert await list_keys(store) == [f"a/{number}" for number in range(8)]
+            assert (await store.ask(StoreStatus())).compacted == 5, "the start does not replay all history"
+            await store.ask(Compact(8))
+            with pytest.raises(EtcdRefused, match="compacted"):
+                await call_etcd(url, "kv/range", old_revision)
+
+
+@pytest.mark.parametrize("fault", [signal.SIGKILL, signal.SIGSTOP], ids=["killed", "hung"])
+async def test_the_store_runs_and_starts_without_the_first_member(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, fault: signal.Signals
+) -> None:
+    for module in (client_module, store_module):
+        monkeypatch.setattr(module, "CALL_SECONDS", 3.0)
+    with run_etcd_cluster([tmp_path / name for name in ("one", "two", "three")]) as members:
+        async with start_store(*members) as store:
+
+            async def try_put() -> bool:
+                with suppress(Refused):
+                    return await put(store, "a/2") is ChangeOutcome.DONE
+                return False
+
+            await put(store, "a/1")
+            next(iter(members.values())).send_signal(fault)
+            await wait_until(try_put, timeout_seconds=60)
+            assert await list_keys(store) == ["a/1", "a/2"]
+        async with start_store(*members) as store:
+            assert await list_keys(store) == ["a/1", "a/2"]
+
+
+async def test_a_watch_that_has_gone_silent_is_replaced(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(store_module, "CALL_SECONDS", 0.5)
+    with run_etcd(tmp_path / "etcd") as url:
+        actor = EtcdStore([url])
+        async with System() as system:
+            store = await system.spawn(child(lambda: actor, name="store"))
+            await put(store, "a/1")
+            actor._client._watching.connection.transport.pause_reading()
+            await put(store, "a/2")
+            assert await list_keys(store) == ["a/1", "a/2"]
