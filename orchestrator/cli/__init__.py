@@ -11,7 +11,7 @@ A command for the cluster on this machine is a module in this folder and a line 
 In reading order:
 
 - ``main`` (runs one command), ``commands`` (lists the commands), ``errors``, ``hints`` (commands that messages suggest)
-- ``up`` with ``background``, ``last_start``, ``members`` and ``demo``; ``status`` with ``status_view``; ``down``,
+- ``up`` with ``background``, ``last_start``, ``members/`` and ``demo``; ``status`` with ``status_view``; ``down``,
   ``reset``, ``service/``
 - ``token`` with ``joining_roles``, ``join``, ``joined_status`` (nodes on other machines)
 - ``kubeconfig``, ``ui``, ``version``, ``controller``, ``test``, ``fork``, ``simulate``, ``bench``, ``image/``,

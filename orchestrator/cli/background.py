@@ -7,6 +7,7 @@ import os
 import select
 import subprocess
 import sys
+import time
 from pathlib import Path
 from typing import Any
 
@@ -16,17 +17,24 @@ from orchestrator.daemon import datadir
 
 START_SECONDS = 60.0
 """How long a daemon may take until its API answers. Replaying a large log takes far less."""
+POLL_SECONDS = 0.1
 
 
-def start_detached_daemon(config: ClusterConfig) -> datadir.DaemonRecord:
+class MemberNotReady(CommandError):
+    """A member has not become ready in time. It keeps running, because the other members may start later."""
+
+
+def start_detached_daemon(config: ClusterConfig, wait_seconds: float = START_SECONDS) -> datadir.DaemonRecord:
     """Start the daemon in a session of its own and wait until its API answers. Raises ``CommandError`` if it fails."""
     assert config.data_dir is not None
     return launch_daemon(
-        "podium up", config.data_dir, ["orchestrator.daemon", "--settings", json.dumps(document(config))]
+        "podium up", config.data_dir, ["orchestrator.daemon", "--settings", json.dumps(document(config))], wait_seconds
     )
 
 
-def launch_daemon(command: str, data_dir: Path, module_arguments: list[str]) -> datadir.DaemonRecord:
+def launch_daemon(
+    command: str, data_dir: Path, module_arguments: list[str], wait_seconds: float = START_SECONDS
+) -> datadir.DaemonRecord:
     """Run the module and arguments in ``module_arguments`` in a session of its own, and wait until it reports that it
     is up.
 
@@ -51,13 +59,31 @@ def launch_daemon(command: str, data_dir: Path, module_arguments: list[str]) -> 
             cwd="/",
         )
     os.close(write_fd)
-    report = read_startup_report(read_fd, START_SECONDS)
+    report = read_startup_report(read_fd, wait_seconds)
     if report.get("error"):
         raise CommandError(f"{command}: {report['error']}")
     record = datadir.read_record(data_dir)
+    if (
+        record is None
+        and process.poll() is None
+        and datadir.inspect_data_dir(data_dir).kind is datadir.DataDirKind.MEMBER
+    ):
+        raise MemberNotReady(
+            f"{command}: the member in {data_dir} runs, and serves as soon as it has caught up with a majority"
+        )
     if record is None:
         process.kill()
         raise CommandError(f"{command}: the daemon did not come up; {data_dir / 'daemon.log'} says why")
+    return record
+
+
+def wait_for_starting_daemon(data_dir: Path) -> datadir.DaemonRecord | None:
+    """The record of the daemon that runs or is starting; None if there is no daemon. Raises ``MemberNotReady``."""
+    deadline = time.monotonic() + START_SECONDS
+    while (record := datadir.read_record(data_dir)) is None and datadir.read_process_id(data_dir) is not None:
+        if time.monotonic() > deadline:
+            raise MemberNotReady(f"podium up: the daemon in {data_dir} runs, but is not ready yet")
+        time.sleep(POLL_SECONDS)
     return record
 
 

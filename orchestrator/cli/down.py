@@ -7,6 +7,7 @@ import os
 import signal
 import time
 from concurrent.futures import ThreadPoolExecutor
+from contextlib import suppress
 from pathlib import Path
 
 from orchestrator.cli.errors import CommandError
@@ -69,6 +70,8 @@ def stop_daemon(options: argparse.Namespace, data_dir: Path) -> int:
     record = datadir.read_record(data_dir)
     up, reset = format_podium_command("up", options.data_dir), format_podium_command("reset", options.data_dir)
     orphans_hint = f"pods of a killed daemon go on: `{up}` adopts them, `{reset}` ends them"
+    if record is None and (pid := datadir.read_process_id(data_dir)) is not None:
+        return stop_starting_daemon(options, data_dir, pid)
     if record is None:
         hint = f"; {orphans_hint}" if was_killed(data_dir) else ""
         print(f"Podium is not running in {data_dir}{hint}")
@@ -90,6 +93,21 @@ def stop_daemon(options: argparse.Namespace, data_dir: Path) -> int:
         f"Podium is down after {format_duration(time.monotonic() - began)}{containers_note} · "
         f"data in {data_dir} ({format_podium_command('reset', options.data_dir)} deletes it)"
     )
+    return 0
+
+
+def stop_starting_daemon(options: argparse.Namespace, data_dir: Path, pid: int) -> int:
+    """Stop a daemon that has not become ready, such as a member that waits for a majority."""
+    with suppress(ProcessLookupError):
+        os.kill(pid, signal.SIGTERM)
+    deadline = time.monotonic() + SILENT_SECONDS
+    while datadir.read_process_id(data_dir) == pid:
+        if time.monotonic() > deadline:
+            raise CommandError(f"podium down: process {pid} does not stop; `kill -9 {pid}` loses no data")
+        time.sleep(POLL_SECONDS)
+    if not options.keep_containers:
+        end_pods_of_former_nodes(data_dir, 0)
+    print(f"Podium is down before it became ready · data in {data_dir}")
     return 0
 
 

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import argparse
 import asyncio
-import re
 import socket
 import time
 from collections.abc import Sequence
@@ -19,15 +18,15 @@ from orchestrator.cli.background import launch_daemon
 from orchestrator.cli.errors import CommandError
 from orchestrator.cli.hints import format_podium_command
 from orchestrator.cli.token import parse_token
-from orchestrator.client.nodes.joining import CA_HASH_PATTERN
+from orchestrator.client.nodes.joining import CA_HASH_PATTERN, NODE_NAME_SYNTAX
 from orchestrator.cluster.config import DEFAULT_PORT, RUNTIMES, ClusterConfig, document, load
 from orchestrator.cluster.errors import ConfigError
+from orchestrator.cluster.host.addresses import resolve_local_address
 from orchestrator.daemon import datadir
 
 if TYPE_CHECKING:
     from orchestrator.daemon.joining.membership_file import Membership
 
-NODE_NAME_PATTERN = re.compile(r"[a-z0-9]([-a-z0-9.]{0,251}[a-z0-9])?")
 TAINT_EFFECTS = ("NoSchedule", "PreferNoSchedule", "NoExecute")
 
 
@@ -40,6 +39,8 @@ def arguments(parser: argparse.ArgumentParser) -> None:
     )
     parser.add_argument("--token", type=parse_token, help="from `podium token create` on the server")
     parser.add_argument("--ca-hash", "--discovery-token-ca-cert-hash", type=parse_ca_hash, metavar="sha256:HEX")
+    parser.add_argument("--control-plane", action="store_true", help="also become a member of the control plane")
+    parser.add_argument("--listen", help=f"HOST:PORT of a member's API (default 0.0.0.0:{DEFAULT_PORT})")
     parser.add_argument("--detach", "-d", action="store_true", help="run in the background")
     parser.add_argument("--runtime", choices=RUNTIMES, help="what runs containers (default auto)")
     parser.add_argument("--node-name", type=parse_node_name, metavar="NAME", help="default: the host name")
@@ -74,7 +75,7 @@ def parse_ca_hash(text: str) -> str:
 
 
 def parse_node_name(text: str) -> str:
-    if NODE_NAME_PATTERN.fullmatch(text) is None:
+    if NODE_NAME_SYNTAX.fullmatch(text) is None:
         raise argparse.ArgumentTypeError(f"expected lower-case letters, digits, '-' and '.', found {text!r}")
     return text
 
@@ -106,28 +107,31 @@ def run(options: argparse.Namespace) -> int:
     from orchestrator.daemon.joining.process import run_joined_node as run_node
 
     data_dir: Path = options.data_dir.expanduser().absolute()
+    contents = datadir.inspect_data_dir(data_dir)
+    if options.control_plane:
+        from orchestrator.cli.members.join import join_control_plane
+
+        return join_control_plane(options, contents)
+    if options.listen:
+        raise CommandError("podium join: only a member of the control plane listens: add --control-plane", code=2)
     running = datadir.read_record(data_dir)
-    if running is not None:
+    is_readdressing = contents.kind is datadir.DataDirKind.NODE and (options.server or options.node_ip)
+    if running is not None and (options.token or options.config or not is_readdressing):
         stop_command = format_podium_command("down", data_dir)
         raise CommandError(f"podium join: Podium runs in {data_dir} · {running.url}; `{stop_command}` stops it")
-    if datadir.inspect_data_dir(data_dir).kind not in (datadir.DataDirKind.EMPTY, datadir.DataDirKind.NODE):
+    if contents.kind not in (datadir.DataDirKind.EMPTY, datadir.DataDirKind.NODE):
         raise CommandError(f"podium join: {data_dir} has a cluster of its own; choose another with --data-dir")
     stored_membership = membership_file.read_membership(data_dir)
     try:
         if stored_membership is None or options.token:
             join_with_token(options, data_dir)
-        elif options.server or options.config:
-            stored_membership = (
-                replace_server_urls(stored_membership, options.server, data_dir)
-                if options.server
-                else stored_membership
-            )
-            membership_file.write_membership(
-                data_dir,
-                reload_node_settings(stored_membership, options, data_dir) if options.config else stored_membership,
-            )
+        elif is_readdressing or options.config:
+            membership_file.write_membership(data_dir, update_membership(stored_membership, options, data_dir))
     except JoinError as error:
         raise CommandError(f"podium join: {error}") from error
+    if running is not None:
+        print("The node takes the new addresses within seconds · its pods keep running")
+        return 0
     if not options.detach:
         return run_node(data_dir)
     began = time.monotonic()
@@ -138,16 +142,41 @@ def run(options: argparse.Namespace) -> int:
     return 0
 
 
-def replace_server_urls(membership: Membership, urls: Sequence[str], data_dir: Path) -> Membership:
-    """The node's join state with ``urls`` as its API servers. Raises ``JoinError`` if it knew none of them."""
+def update_membership(membership: Membership, options: argparse.Namespace, data_dir: Path) -> Membership:
+    """The node's join state with the servers, the address and the settings of the command. Raises ``JoinError``."""
+    from orchestrator.daemon.joining.discovery import confirm_server
     from orchestrator.daemon.joining.errors import JoinError
 
-    if not {membership.url, *membership.others}.intersection(urls):
+    if options.server:
+        confirmed_url = ""
+        if set(membership.server_urls).isdisjoint(options.server):
+            try:
+                confirmed_url = confirm_server(options.server, membership.cluster.authority)
+            except JoinError as error:
+                raise JoinError(f"{data_dir} belongs to a node of {membership.url}, and {error}") from error
+        membership = replace_server_urls(membership, options.server, data_dir, confirmed_url)
+    if options.node_ip:
+        if not resolve_local_address(options.node_ip):
+            raise JoinError(f"{options.node_ip!r} is not an address of this machine")
+        membership = msgspec.structs.replace(membership, address=resolve_local_address(options.node_ip))
+    return reload_node_settings(membership, options, data_dir) if options.config else membership
+
+
+def replace_server_urls(
+    membership: Membership, urls: Sequence[str], data_dir: Path, confirmed_url: str = ""
+) -> Membership:
+    """The node's join state with ``urls`` as its API servers.
+
+    Raises ``JoinError`` unless the node knows one of them, or ``confirmed_url`` has proved to be of the same cluster.
+    """
+    from orchestrator.daemon.joining.errors import JoinError
+
+    if {*membership.server_urls, confirmed_url}.isdisjoint(urls):
         raise JoinError(
             f"{data_dir} belongs to a node of {membership.url}; "
             f"`{format_podium_command('reset', data_dir)}` makes it forget that"
         )
-    return msgspec.structs.replace(membership, url=urls[0], others=tuple(urls[1:]))
+    return msgspec.structs.replace(membership, url=urls[0], others=tuple(urls[1:]), discovered=())
 
 
 def reload_node_settings(membership: Membership, options: argparse.Namespace, data_dir: Path) -> Membership:
@@ -156,17 +185,28 @@ def reload_node_settings(membership: Membership, options: argparse.Namespace, da
     return msgspec.structs.replace(membership, settings=document(load_node_config(options, data_dir)) | runtime_setting)
 
 
-def join_with_token(options: argparse.Namespace, data_dir: Path) -> None:
-    """Join with a token. Raises ``JoinError``."""
-    from orchestrator.daemon.joining.bootstrap import join_cluster
-    from orchestrator.daemon.joining.discovery import discover_first_reachable_server
-
+def require_token(options: argparse.Namespace) -> None:
     if not (options.server and options.token and options.ca_hash):
         raise CommandError(
             "podium join: expected the server, --token and --ca-hash: `podium token create` on the server prints "
             "the whole command",
             code=2,
         )
+
+
+def choose_node_name(options: argparse.Namespace) -> str:
+    name = options.node_name or socket.gethostname().lower()
+    if NODE_NAME_SYNTAX.fullmatch(name) is None:
+        raise CommandError(f"podium join: the host name {name!r} cannot name a node: choose one with --node-name", 2)
+    return name
+
+
+def join_with_token(options: argparse.Namespace, data_dir: Path) -> None:
+    """Join with a token. Raises ``JoinError``."""
+    from orchestrator.daemon.joining.bootstrap import join_cluster
+    from orchestrator.daemon.joining.discovery import discover_first_reachable_server
+
+    require_token(options)
     url, cluster = discover_first_reachable_server(options.server, options.ca_hash)
     membership = build_membership(options, data_dir, url, cluster)
     try:
@@ -196,9 +236,7 @@ def build_membership(options: argparse.Namespace, data_dir: Path, url: str, clus
     from orchestrator.kubelet.node.objects import merge_taints
 
     config = load_node_config(options, data_dir)
-    name = options.node_name or socket.gethostname().lower()
-    if NODE_NAME_PATTERN.fullmatch(name) is None:
-        raise CommandError(f"podium join: the host name {name!r} cannot name a node: choose one with --node-name", 2)
+    name = choose_node_name(options)
     local_address, server_address = resolve_route_addresses(url)
     return Membership(
         url=url,

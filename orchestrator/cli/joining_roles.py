@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import Any
 
-from orchestrator.client.nodes.joining import JOINING_GROUP
+from orchestrator.client.nodes.joining import CONTROL_PLANE_GROUP, JOINING_GROUP, MEMBERS_PATH
 
 Object = dict[str, Any]
 RBAC = "rbac.authorization.k8s.io"
@@ -35,6 +35,18 @@ def build_joining_rbac_objects() -> list[tuple[str, Object]]:
     cluster_roles = _build_cluster_role("podium:node-names", names), _build_cluster_role("podium:node-network", network)
     roles = [(f"{RBAC_PATH}/clusterroles", role) for role in cluster_roles]
     return [*roles, *((f"{RBAC_PATH}/clusterrolebindings", _build_role_binding(*binding)) for binding in BINDINGS)]
+
+
+def build_member_rbac_objects() -> list[tuple[str, Object]]:
+    """The RBAC objects that let the holders of a control plane token become members."""
+    name = "podium:joining-members"
+    return [
+        (
+            f"{RBAC_PATH}/clusterroles",
+            _build_cluster_role(name, [{"nonResourceURLs": [MEMBERS_PATH], "verbs": ["post"]}]),
+        ),
+        (f"{RBAC_PATH}/clusterrolebindings", _build_role_binding(name, name, CONTROL_PLANE_GROUP)),
+    ]
 
 
 def _build_cluster_role(name: str, rules: list[Object]) -> Object:

@@ -20,6 +20,7 @@ CLUSTER_FILES = (
     *("service-range", "history", datadir.FOUNDERS_FILE, datadir.JOIN_FILE, last_start.FILE),
     *(datadir.RESTORE_STAGING, datadir.RESTORE_MARKER, datadir.RESTORED_SETTINGS, datadir.LAST_BACKUP_FILE),
     NODE_NAMES_FILE,
+    *(datadir.MEMBER_FILE, datadir.PROCESS_FILE, datadir.REMOVED_STORE),
     "network",  # Deleted last: after a failed reset, this entry tells the next one that Docker can delete the rest.
 )
 """The files and folders that a cluster creates in its data directory."""
@@ -41,7 +42,7 @@ def run(options: argparse.Namespace) -> int:
     directory: Path = options.data_dir.expanduser().absolute()
     directories = [*datadir.list_member_directories(directory), directory]
     for data_dir in directories:
-        if datadir.read_record(data_dir) is not None:
+        if datadir.read_record(data_dir) or datadir.read_process_id(data_dir):
             raise CommandError(
                 f"podium reset: Podium runs in {data_dir}; `{format_podium_command('down', directory)}` first"
             )

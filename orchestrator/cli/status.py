@@ -63,5 +63,9 @@ def find_running_daemon(contents: datadir.DataDirContents) -> tuple[Path, datadi
     """The data directory and the record of the first daemon that runs. Raises ``CommandError`` if none runs."""
     for daemon in contents.find_running_daemons().items():
         return daemon
+    if any(map(datadir.read_process_id, contents.daemon_dirs)):
+        is_member = contents.kind in (datadir.DataDirKind.MEMBER, datadir.DataDirKind.GROUP)
+        reason = ": it waits for a majority of the members, or catches up with them" if is_member else ""
+        raise CommandError(f"Podium is starting in {contents.path}{reason}")
     start = format_podium_command("join" if contents.kind is datadir.DataDirKind.NODE else "up", contents.path)
     raise CommandError(f"Podium is not running in {contents.path}; `{start}` starts it")

@@ -25,6 +25,7 @@ def render_status(status: Object, width: int) -> list[str]:
     lines = [
         format_summary(status),
         *format_components(status),
+        *format_member_problems(status),
         *unready,
         "",
         *format_actor_tree(status["tree"], width),
@@ -34,16 +35,28 @@ def render_status(status: Object, width: int) -> list[str]:
 
 def format_summary(status: Object) -> str:
     store, nodes = status.get("store") or {}, status.get("nodes") or {}
-    members = store.get("members", 1)
+    members = len(status.get("members") or ()) or store.get("members", 1)
     parts = [
         f"podium {status['version']}",
         f"up {format_duration(status['uptimeSeconds'])}",
-        f"{members} members, leader {store.get('leader', '?')}" if members > 1 else "1 member",
+        f"{members} members, leader {store.get('leader') or 'none'}" if members > 1 else "1 member",
         f"revision {format_thousands(status['revision'])}",
         format_count(nodes.get("total", 0), "node"),
         format_count(status.get("pods", 0), "pod"),
     ]
     return " · ".join(parts)
+
+
+def format_member_problems(status: Object) -> Iterator[str]:
+    """A line for each member that is unreachable or has no vote, and a line if there is no majority."""
+    members = status.get("members") or ()
+    for member in members:
+        if not member["connected"]:
+            yield f"{DOWN} member {member['member']} is not reachable"
+        elif not member["voter"]:
+            yield f"{DEGRADED} member {member['member']} is a learner and has no vote yet"
+    if members and not status["store"].get("leader"):
+        yield f"{DOWN} no majority: pods keep running, but objects cannot be read or changed"
 
 
 def format_components(status: Object) -> Iterator[str]:

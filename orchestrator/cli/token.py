@@ -12,13 +12,15 @@ import secrets
 import string
 import sys
 from collections.abc import Iterable
+from contextlib import suppress
 from typing import Any
 
 import msgspec
 
+from orchestrator.apimachinery.addresses import format_url_host
 from orchestrator.apimachinery.timestamps import parse_time, rfc3339
 from orchestrator.cli.errors import CommandError
-from orchestrator.cli.joining_roles import build_joining_rbac_objects
+from orchestrator.cli.joining_roles import build_joining_rbac_objects, build_member_rbac_objects
 from orchestrator.cli.remote import session
 from orchestrator.cli.remote.connection import ApiError
 from orchestrator.cli.remote.durations import parse_duration_argument
@@ -26,6 +28,7 @@ from orchestrator.cli.remote.session import CommandSession
 from orchestrator.cli.show.table import format_table
 from orchestrator.client.nodes.joining import (
     CLUSTER_INFO_PATH,
+    CONTROL_PLANE_GROUP,
     JOINING_GROUP,
     TOKEN_PATTERN,
     ClusterInfo,
@@ -40,6 +43,9 @@ SECRET_TYPE = "bootstrap.kubernetes.io/token"
 SECRETS_PATH = "/api/v1/namespaces/kube-system/secrets"
 SECRET_NAME_PREFIX = "bootstrap-token-"
 DAY = 86400.0
+MEMBER_TOKEN_SECONDS = 7200.0
+"""The default lifetime of a token that admits members. It is short, because such a token opens the whole cluster."""
+ENDPOINTS_PATH = "/api/v1/namespaces/default/endpoints/kubernetes"
 
 
 def arguments(parser: argparse.ArgumentParser) -> None:
@@ -49,7 +55,10 @@ def arguments(parser: argparse.ArgumentParser) -> None:
         "token", nargs="?", type=parse_token, help="six and sixteen characters: abcdef.0123456789abcdef"
     )
     create.add_argument(
-        "--ttl", type=parse_duration_argument, default=DAY, metavar="TIME", help="default 24h; 0 never ends it"
+        "--control-plane", action="store_true", help="the machine becomes a member, and gets all keys of the cluster"
+    )
+    create.add_argument(
+        "--ttl", type=parse_duration_argument, metavar="TIME", help="default 24h, for a member 2h; 0 never ends it"
     )
     create.add_argument("--description", default="", metavar="TEXT")
     create.add_argument("-q", "--quiet", action="store_true", help="print the token alone")
@@ -74,13 +83,13 @@ def run(options: argparse.Namespace) -> int:
 def create_token(api_session: CommandSession, options: argparse.Namespace) -> int:
     cluster = fetch_cluster_info(api_session)
     new_token = options.token or f"{generate_random_string(6)}.{generate_random_string(16)}"
-    for path, obj in build_joining_rbac_objects():
+    for path, obj in build_member_rbac_objects() if options.control_plane else build_joining_rbac_objects():
         create_if_absent(api_session, path, obj)
-    expires_at = api_session.now + options.ttl if options.ttl else None
+    default_ttl, group = (MEMBER_TOKEN_SECONDS, CONTROL_PLANE_GROUP) if options.control_plane else (DAY, JOINING_GROUP)
+    ttl = default_ttl if options.ttl is None else options.ttl
+    secret = build_token_secret(new_token, api_session.now + ttl if ttl else None, options.description, group)
     try:
-        api_session.connection.request(
-            "POST", SECRETS_PATH, None, build_token_secret(new_token, expires_at, options.description)
-        )
+        api_session.connection.request("POST", SECRETS_PATH, None, secret)
     except ApiError as error:
         if error.reason == "AlreadyExists":
             raise CommandError(f"podium token: there is a token {new_token[:6]} already") from error
@@ -88,10 +97,11 @@ def create_token(api_session: CommandSession, options: argparse.Namespace) -> in
     if options.quiet:
         print(new_token)
         return 0
-    access = api_session.connection.access
-    members = [url for url in (access.server, *access.others) if is_loopback_url(url) == is_loopback_url(cluster.url)]
-    servers = ",".join(dict.fromkeys((cluster.url, *members))) if access.others else cluster.url
-    print(f"podium join {servers} --token {new_token} --ca-hash {compute_ca_hash(cluster.authority)}")
+    servers, role = (
+        ",".join(list_server_urls(api_session, cluster)),
+        " --control-plane" if options.control_plane else "",
+    )
+    print(f"podium join {servers}{role} --token {new_token} --ca-hash {compute_ca_hash(cluster.authority)}")
     if is_loopback_url(cluster.url):
         print(
             "note: this cluster listens on its own machine only; "
@@ -99,6 +109,18 @@ def create_token(api_session: CommandSession, options: argparse.Namespace) -> in
             file=sys.stderr,
         )
     return 0
+
+
+def list_server_urls(api_session: CommandSession, cluster: ClusterInfo) -> list[str]:
+    """The URLs of the API servers that a joining machine can reach, beginning with the server that has answered."""
+    access = api_session.connection.access
+    urls = [access.server, *access.others] if access.others else []
+    with suppress(ApiError):
+        for subset in api_session.connection.get(ENDPOINTS_PATH).get("subsets") or ():
+            port = subset["ports"][0]["port"]
+            urls += [f"https://{format_url_host(entry['ip'])}:{port}" for entry in subset.get("addresses") or ()]
+    reachable = (url for url in urls if is_loopback_url(url) == is_loopback_url(cluster.url))
+    return list(dict.fromkeys((cluster.url, *reachable)))
 
 
 def fetch_cluster_info(api_session: CommandSession) -> ClusterInfo:
@@ -117,14 +139,16 @@ def generate_random_string(length: int) -> str:
     return "".join(secrets.choice(ALPHABET) for _ in range(length))
 
 
-def build_token_secret(bootstrap_token: str, expires_at: float | None, description: str) -> Object:
+def build_token_secret(
+    bootstrap_token: str, expires_at: float | None, description: str, group: str = JOINING_GROUP
+) -> Object:
     """The Secret of a token."""
     name, _, token_secret = bootstrap_token.partition(".")
     fields = {
         "token-id": name,
         "token-secret": token_secret,
         "usage-bootstrap-authentication": "true",
-        "auth-extra-groups": JOINING_GROUP,
+        "auth-extra-groups": group,
         "expiration": "" if expires_at is None else rfc3339(expires_at),
         "description": description,
     }

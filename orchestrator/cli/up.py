@@ -12,7 +12,7 @@ from pathlib import Path
 from typing import Any
 
 from orchestrator.cli import last_start
-from orchestrator.cli.background import start_detached_daemon
+from orchestrator.cli.background import MemberNotReady, start_detached_daemon, wait_for_starting_daemon
 from orchestrator.cli.errors import CommandError
 from orchestrator.cli.hints import format_kubeconfig_export, format_podium_command
 from orchestrator.cluster.config import (
@@ -25,7 +25,7 @@ from orchestrator.cluster.config import (
     parse_tls_names,
     placement,
 )
-from orchestrator.cluster.errors import ConfigError
+from orchestrator.cluster.errors import ConfigError, StartError
 from orchestrator.cluster.host.privileges import may_change_network
 from orchestrator.daemon import datadir
 from orchestrator.daemon.datadir import DataDirKind
@@ -73,6 +73,14 @@ def arguments(parser: argparse.ArgumentParser) -> None:
 
 def run(options: argparse.Namespace) -> int:
     try:
+        return start_cluster(options)
+    except StartError as error:
+        raise CommandError(f"podium up: {error}") from error
+
+
+def start_cluster(options: argparse.Namespace) -> int:
+    options.data_dir = options.join or options.data_dir
+    try:
         options, config = resolve_start_options(options)
     except ConfigError as error:
         raise CommandError(f"podium up: {error}", code=2) from error
@@ -88,6 +96,7 @@ def run(options: argparse.Namespace) -> int:
     if contents.kind is DataDirKind.MEMBER:
         from orchestrator.cli import members
 
+        members.start_added_members(config)
         config = members.load_joining_config(config, contents.path)
         assert config.data_dir is not None
     if config.kubelet.get("nodes") and (foreign_nodes := find_foreign_nodes(config)):
@@ -95,7 +104,17 @@ def run(options: argparse.Namespace) -> int:
             f"podium up: kubelet.nodes names {', '.join(foreign_nodes)}, which this machine does not run",
             file=sys.stderr,
         )
-    running = datadir.read_record(config.data_dir)
+    try:
+        return start_daemon(options, config)
+    except MemberNotReady as notice:
+        print(notice)
+        return 0
+
+
+def start_daemon(options: argparse.Namespace, config: ClusterConfig) -> int:
+    """Start the daemon of ``config`` unless it runs, and say how to use it. Raises ``CommandError``."""
+    assert config.data_dir is not None
+    running = wait_for_starting_daemon(config.data_dir)
     if running is not None and running.stopping:
         down_command = format_podium_command("down", config.data_dir)
         raise CommandError(f"podium up: Podium is stopping in {config.data_dir}; `{down_command}` waits until it has")
@@ -155,7 +174,7 @@ def resolve_start_options(options: argparse.Namespace) -> tuple[argparse.Namespa
     """
     config = build_cluster_config(options)
     assert config.data_dir is not None
-    if options.join or datadir.read_record(config.data_dir) is not None:
+    if datadir.read_record(config.data_dir) is not None:
         return options, config
     last, current = last_start.load_start_options(config.data_dir), last_start.extract_start_options(options)
     if last and not current:

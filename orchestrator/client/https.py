@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import asyncio
 import ssl
-from collections.abc import AsyncIterator, Awaitable, Callable
+from collections.abc import AsyncIterator, Awaitable, Callable, Sequence
 from typing import TypeVar
 from urllib.parse import urlencode
 
@@ -81,6 +81,8 @@ class HttpTransport:
         self._session: aiohttp.ClientSession | None = None
         self._tls: ssl.SSLContext | None = None
         self._watches: dict[int, asyncio.Task[None]] = {}
+        self._streams: dict[aiohttp.ClientResponse, str] = {}
+        """The server of each open watch."""
         self._last_watch_id = 0
 
     @property
@@ -126,9 +128,19 @@ class HttpTransport:
         raise AssertionError("the last server's failure was raised")
 
     def _switch_server(self, access: ClusterAccess) -> None:
-        """Switch to the next server, unless a concurrent request already did."""
-        if self._access is access:
-            self._access = access.rotate_servers()
+        """Switch to the next server, unless a concurrent request already did.
+
+        The watches at the failed server end, because a dead machine or a member without a majority sends no events.
+        """
+        if self._access.server == access.server and self._access.others:
+            self._access = self._access.rotate_servers()
+            for response in [response for response, server in self._streams.items() if server == access.server]:
+                response.close()
+
+    def replace_fallback_servers(self, urls: Sequence[str]) -> None:
+        """Replace the servers that are tried, in this order, when the current server fails."""
+        others = tuple(url for url in dict.fromkeys(urls) if url != self._access.server)
+        self._access = msgspec.structs.replace(self._access, others=others)
 
     async def batch(self, requests: list[Request]) -> list[Response]:
         """Send each request separately, starting them in order. If one gets no reply, the whole batch raises."""
@@ -141,9 +153,13 @@ class HttpTransport:
         return list(await asyncio.gather(*(send_with_limit(request) for request in requests)))
 
     async def watch(self, request: Request, subscriber: Ref[WatchFrame], tag: str) -> HttpSubscription:
-        response = await self._call_with_failover(
-            "watch", True, lambda access: self._open_watch_stream(access, request)
-        )
+        async def open_stream(access: ClusterAccess) -> tuple[aiohttp.ClientResponse, ClusterAccess]:
+            async with asyncio.timeout(self._timeout.total if access.others else None):
+                return await self._open_watch_stream(access, request), access
+
+        response, access = await self._call_with_failover("watch", True, open_stream)
+        if response.status == UNAVAILABLE:
+            self._switch_server(access)
         if response.status >= 400:
             status = _decode_json_body(await response.read(), response.status)
             response.release()
@@ -153,7 +169,8 @@ class HttpTransport:
         task = asyncio.create_task(
             self._forward_watch_events(response, request.target, subscriber, number, tag), name=f"watch {number}"
         )
-        self._watches[number] = task
+        self._watches[number], self._streams[response] = task, access.server
+        task.add_done_callback(lambda _: self._streams.pop(response))
         task.add_done_callback(lambda _: self._watches.pop(number, None))
         return HttpSubscription(number, task)
 

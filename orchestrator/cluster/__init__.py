@@ -9,7 +9,8 @@ In reading order:
   need custom kinds), ``host/`` (this machine and process)
 - ``keys`` (certificates), ``renewal`` (renews and distributes them),
   ``early_listener`` (the port and keys of a cluster that starts later)
-- ``placement`` (assigns components to worker processes), ``membership`` (joins processes to one control plane)
+- ``placement`` (assigns components to worker processes), ``membership`` (joins processes to one control
+  plane), ``members/`` (members that come, go and move)
 - ``status_report`` (for ``podium status``), ``metrics`` (for ``kubectl top``)
 - ``cleanup``, ``owner_labels`` (find and remove what a killed daemon left behind)
 

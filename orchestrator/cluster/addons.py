@@ -23,11 +23,11 @@ class AddonStarter(Actor):
     """Calls each factory in ``waiting`` when a custom kind is defined, and starts the actors that it returns.
 
     A factory that has returned actors is removed from ``waiting``. The list survives a restart of this actor, because
-    the started actors keep running.
+    the started actors keep running. Without ``spawn``, the actors are children of this actor and stop with it.
     """
 
     def __init__(
-        self, informers: Informers, spawn: Callable[[ChildSpec], Awaitable[object]], waiting: list[AddonFactory]
+        self, informers: Informers, spawn: Callable[[ChildSpec], Awaitable[object]] | None, waiting: list[AddonFactory]
     ) -> None:
         self._informers = informers
         self._spawn = spawn
@@ -47,7 +47,7 @@ class AddonStarter(Actor):
             if specs:
                 self._pending_factories.remove(factory)
             for spec in specs:
-                await self._spawn(spec)
+                await (self._spawn or self.context.spawn)(spec)
 
 
 def _keys_if_newly_established(old: View | None, new: View | None) -> Iterable[str]:

@@ -30,6 +30,7 @@ from orchestrator.client.view import View
 from orchestrator.cluster.config import ClusterConfig
 from orchestrator.cluster.identities import ADMIN_IDENTITY, build_component_identity, build_node_identity
 from orchestrator.cluster.keys import Pki
+from orchestrator.cluster.members.admission_route import ADMISSION_ACTOR, build_admission_route
 from orchestrator.cluster.membership import get_kubelet_ref
 from orchestrator.cluster.metrics import MeasureNow
 from orchestrator.cluster.network.builder import ClusterNetwork, get_advertise_address
@@ -249,7 +250,10 @@ class ComponentFactory:
             port=port,
             tls=self._pki.tls if self._pki else None,
             report=self._request_status_report,
-            extra_routes=list_ui_routes(self.explain_placement),
+            extra_routes=[
+                *list_ui_routes(self.explain_placement),
+                build_admission_route(self._system.ref(ADMISSION_ACTOR, self._home)),
+            ],
         )
 
     async def explain_placement(self, key: str, node: str, objects: Mapping[str, Sequence[EncodedObject]]) -> Object:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import ipaddress
 import os
+import re
 from dataclasses import dataclass, field, fields, replace
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
@@ -98,6 +99,10 @@ class ClusterConfig:
     """Whether the daemon accepts requests to inject faults. If None, it does so if its nodes are simulated."""
     backup: BackupPolicy | None = None
     """Where backups go, and the schedule on which the daemon creates them."""
+    node_prefix: str = ""
+    """The names of this process's nodes are this prefix and a number. Empty: ``node``, or ``node-N`` for member N."""
+    machine_address: str = ""
+    """The IP address at which other machines reach this member. The daemon finds it at every start."""
 
     def __post_init__(self) -> None:
         if self.place:
@@ -114,6 +119,8 @@ class ClusterConfig:
             raise ConfigError("nodes", f"expected 0 to {MAX_NODES}, found {self.nodes}")
         if bool(self.member) != bool(self.members) or (self.member and self.member not in self.members):
             raise ConfigError("members", f"expected them to name member {self.member}, found {sorted(self.members)}")
+        if self.node_prefix and not re.fullmatch(r"[a-z0-9][-a-z0-9]{0,50}", self.node_prefix):
+            raise ConfigError("nodePrefix", f"expected lower-case letters, digits and '-', found {self.node_prefix!r}")
         if self.history and self.data_dir is None:
             raise ConfigError("history", "expected a data directory to record it in")
         services = _parse_networks("serviceCIDR", self.service_cidr, "10.96.0.0/12", any_order=not self.nodes)
@@ -192,6 +199,7 @@ FIELDS_BY_YAML_NAME = {
     "registryMirrors": "registry_mirrors",
     "containerRuntimeEndpoint": "container_runtime_endpoint",
     "tlsSAN": "tls_names",
+    "nodePrefix": "node_prefix",
 }
 """Settings whose name in the YAML file differs from the field's."""
 
@@ -235,7 +243,7 @@ def settings(document: dict[str, Any], folder: Path = Path()) -> dict[str, Any]:
     fields_by_name = {
         name: name for name in (f.name for f in fields(ClusterConfig)) if name not in FIELDS_BY_YAML_NAME.values()
     } | FIELDS_BY_YAML_NAME
-    for internal_field in ("kernel", "node_name", "node_address"):
+    for internal_field in ("kernel", "node_name", "node_address", "machine_address"):
         fields_by_name.pop(internal_field)
     arguments: dict[str, Any] = {}
     for name, value in document.items():
@@ -371,6 +379,7 @@ def document(config: ClusterConfig) -> dict[str, Any]:
         "scheduler": config.scheduler and config.scheduler.document,
         "store": config.store,
         "etcd": format_etcd_settings(config.etcd),
+        "nodePrefix": config.node_prefix,
         "tlsSAN": list(config.tls_names),
         "apiserver": config.apiserver,
         "kubelet": config.kubelet,

@@ -184,6 +184,13 @@ def list_shared_files(folder: Path) -> list[str]:
     return [*([KEYRING_FILE] if (folder / KEYRING_FILE).exists() else []), *SHARED_FILES]
 
 
+def read_shared_files(config: ClusterConfig) -> dict[str, str]:
+    """The text of each file that a new member needs, by its name. Blocking."""
+    directory = open_key_directory(config)
+    with directory.lock():
+        return {name: (directory.path / name).read_text() for name in list_shared_files(directory.path)}
+
+
 def copy_shared_keys(source: Path, target: Path, now: float) -> None:
     """Copy the keys that all members share to the data directory of a new member, and create missing ones."""
     source_keys, target_keys = KeyDirectory(source / "pki"), KeyDirectory(target / "pki")

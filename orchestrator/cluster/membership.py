@@ -2,7 +2,8 @@
 
 Member N of the store is the actor node ``podium-N``. Every member runs an API server over its own replica of the store.
 The scheduler and the controllers run at one member at a time, elected by a Lease. The Kubernetes nodes of member N are
-named ``node-N-1``, ``node-N-2`` and so on: the name says which member runs the kubelet.
+named ``node-N-1``, ``node-N-2`` and so on: the name says which member runs the kubelet. ``members.node_proxies`` covers
+the nodes with other names.
 """
 
 from __future__ import annotations
@@ -10,11 +11,12 @@ from __future__ import annotations
 import os
 import re
 import ssl
+from itertools import count
 from pathlib import Path
 from sys import intern
-from typing import NamedTuple, assert_never
+from typing import NamedTuple
 
-from actors import Actor, AskTimeout, Backoff, Down, Ref, Refused, System, Tell, Unpackable
+from actors import Actor, AskTimeout, Down, Ref, Refused, System, Unpackable
 from actors.remoting.errors import FrameTooLarge
 from actors.remoting.network import Network
 from actors.remoting.security import Security, Tls
@@ -28,20 +30,15 @@ from orchestrator.store.replication.group import (
     HEARTBEAT_TICKS,
     TICK_SECONDS,
     FromMember,
-    MemberLost,
     RaftGroup,
 )
 
 STORE_PATH = "server/store"
-QUORUM_SECONDS = 300.0
-"""How long a starting member waits for a majority."""
+MAX_MEMBERS = 7
+"""The maximum number of members. More voters make every write slower; seven survive the loss of three."""
 ASK_SECONDS = 5.0
 FORWARD_SECONDS = 12.0
 """How long the leader may take for a forwarded change of the members. It gives up after 10 s itself."""
-DIAL_BACKOFF = Backoff(initial=0.05, maximum=0.5, factor=2.0, jitter=0.5)
-"""The back-off for reconnecting. It is short, because while a member is missing another loss may cost the quorum."""
-REWATCH_SECONDS = 0.2
-"""The delay between two attempts to reach a lost member."""
 NODE_NAME_PATTERN = re.compile(r"node-(\d+)-\d+")
 NODE_NAMES_FILE = "node-names"
 """The file with the names of the nodes of a cluster that was restored from the backup of members, one on each line."""
@@ -69,7 +66,7 @@ def list_node_names(config: ClusterConfig) -> list[str]:
     """The Kubernetes nodes that this process runs."""
     if config.node_name:
         return [config.node_name]
-    prefix = f"node-{config.member}" if config.member else "node"
+    prefix = config.node_prefix or (f"node-{config.member}" if config.member else "node")
     names = [intern(f"{prefix}-{number + 1}") for number in range(config.nodes)]
     if restored_names := read_restored_node_names(config.data_dir):
         return list(dict.fromkeys((*restored_names, *names)))[: config.nodes]
@@ -89,8 +86,10 @@ def get_kubelet_ref(system: System, config: ClusterConfig, name: str, home: str 
     return system.ref(f"nodes/{name}", node=format_system_name(int(match[1])) if match else home)
 
 
-class _WatchPeer(Tell, wire_name="orchestrator.composition.membership._Look"):
-    member: int
+def is_member_connected(system: System, member: int) -> bool:
+    """Whether ``member`` is this member, or has a connection to this member."""
+    name = format_system_name(member)
+    return name == system.name or name in system.remoting.peers
 
 
 class QuorumGate(Actor):
@@ -100,46 +99,15 @@ class QuorumGate(Actor):
         self._store = store
 
     async def start(self) -> None:
-        """Wait until the store responds. Raises ``Refused`` if no majority of the members starts in time."""
-        deadline = self.context.clock.monotonic() + QUORUM_SECONDS
-        while True:
+        """Wait until the store responds, however long the machines of a majority take to start."""
+        for attempt in count():
             try:
                 await self._store.ask(Get([]), ASK_SECONDS)
                 return
             except (Refused, AskTimeout, Down):
-                if self.context.clock.monotonic() > deadline:
-                    raise
+                if attempt.bit_count() == 1:
+                    self.context.log.warning("waiting for a majority of the members")
                 await self.context.clock.sleep(0.2)
-
-
-class PeerMonitor(Actor):
-    """Tells the store as soon as another member's process or store has died, long before a timeout would."""
-
-    def __init__(self, store: Ref[MemberLost], config: ClusterConfig) -> None:
-        self._store = store
-        self._others = [member for member in config.members if member != config.member]
-        self._members: dict[bytes, int] = {}
-
-    async def start(self) -> None:
-        for member in self._others:
-            self._watch_peer(member)
-
-    async def receive(self, message: Down | _WatchPeer) -> None:
-        match message:
-            case Down(ref=ref):
-                member = self._members[ref.address]
-                self._store.tell_nowait(MemberLost(member))
-                self.context.send_after(REWATCH_SECONDS, _WatchPeer(member))
-            case _WatchPeer(member=member):
-                self._watch_peer(member)
-            case _:
-                assert_never(message)
-
-    def _watch_peer(self, member: int) -> None:
-        """Watch the member's store. If the member is not connected, ``Down`` arrives at once."""
-        ref = self.context.system.ref(STORE_PATH, node=format_system_name(member))
-        self._members[ref.address] = member
-        self.context.watch(ref)
 
 
 class RaftPeerSender:
@@ -160,7 +128,7 @@ class RaftPeerSender:
             return
 
     def is_connected(self, member: int) -> bool:
-        return format_system_name(member) in self._system.remoting.peers
+        return is_member_connected(self._system, member)
 
     async def forward_request(self, member: int, request: MembershipRequest) -> None:
         try:
@@ -182,19 +150,12 @@ def build_raft_group(
     return RaftGroup(settings, sender, peering.tick_seconds if peering else TICK_SECONDS, sender)
 
 
-async def connect_to_members(system: System, config: ClusterConfig, peering: PeerTransportConfig | None = None) -> None:
-    """Listen for the other members and connect to them, retrying until each is reached."""
-    if not config.member:
-        return
-    if peering is None:
-        assert config.data_dir is not None, "a member keeps its log on a disk"
-        security: Security = load_member_tls(config.data_dir / "pki", config.member)
-    else:
-        security = peering.security
-    await system.listen(config.members[config.member], security)
-    for member, address in sorted(config.members.items()):
-        if member < config.member:
-            await system.connect(address, security, timeout=None, backoff=DIAL_BACKOFF)
+def load_member_security(config: ClusterConfig, peering: PeerTransportConfig | None = None) -> Security:
+    """The credentials with which this member connects to the other members."""
+    if peering is not None:
+        return peering.security
+    assert config.data_dir is not None, "a member keeps its log on a disk"
+    return load_member_tls(config.data_dir / "pki", config.member)
 
 
 class MemberTls(Tls, frozen=True):

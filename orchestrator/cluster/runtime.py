@@ -40,6 +40,7 @@ from orchestrator.client.client import Client
 from orchestrator.client.election import LeaderElector
 from orchestrator.client.kinds import NODES, STORAGECLASSES
 from orchestrator.client.messages import InformerRequest
+from orchestrator.client.nodes.joining import MACHINE_ADDRESS_ANNOTATION, NETWORKS_ANNOTATION
 from orchestrator.client.protocol import Identity
 from orchestrator.client.recorder import EventWriter
 from orchestrator.cluster import membership, renewal
@@ -50,6 +51,9 @@ from orchestrator.cluster.disk_policy import build_disk_policy
 from orchestrator.cluster.identities import ADMIN_IDENTITY, build_node_identity
 from orchestrator.cluster.keys import Pki
 from orchestrator.cluster.mailboxes import MailboxTransportFactory
+from orchestrator.cluster.members import ranges
+from orchestrator.cluster.members.connector import CONNECTOR_NAME, PeerConnector, PeerSettings
+from orchestrator.cluster.members.node_proxies import MemberNodeProxies
 from orchestrator.cluster.metrics import UsageCollector
 from orchestrator.cluster.nodes.fleet import SimulatedNodeManager
 from orchestrator.cluster.nodes.kwok_stages import build_stage_controller_specs
@@ -120,6 +124,14 @@ class ClusterRuntime:
             given_up=lambda ref, exit: None,  # A component that crashes too often is logged; the others go on.
             network=peering.network if peering else None,
         )
+        self.peers: PeerSettings | None = None
+        """How a member reaches the other members; None in a cluster of one. It may be changed before the start."""
+        if self.config.member:
+            self.peers = PeerSettings.from_config(self.config, membership.load_member_security(self.config, peering))
+        self.member_nodes = MemberNodeProxies(self.system)
+        self.node_overrides: dict[str, Any] = {}
+        """Fields of ``NodeConfig`` for all nodes of this process. They may be set before the start."""
+        self._has_router = False
         self.memory = MemoryLog() if self.config.data_dir is None else None
         self._local_nodes = dict.fromkeys(membership.list_node_names(self.config), "")
         """The nodes of this process by name, each with the uid of its Node object if ``SimulatedNodeManager`` started
@@ -169,7 +181,7 @@ class ClusterRuntime:
         await self.system.stop()
         if self._ports is not None:
             self._ports.release()
-        if self._joined_nodes:
+        if self._has_router:
             from orchestrator.cluster.network.routes import release_routes
 
             await release_routes(self.components, self.config)
@@ -185,7 +197,8 @@ class ClusterRuntime:
         """Start the store and the API server first, then the informers, then the components that act."""
         system = self.system
         self.client, self.informers = self.components.client, self.components.informers
-        await membership.connect_to_members(system, self.config, self._peering)
+        if self.peers is not None:
+            await self.peers.listen(system)
         await system.spawn(self._build_server_supervisor(), name="server")
         await system.spawn(Supervisor(one_for_one, RESTARTS, self._informer_specs), name="informers")
         await system.spawn(self._build_events_supervisor(), name="events")
@@ -195,6 +208,8 @@ class ClusterRuntime:
             await system.spawn(spec)
         await self._start_http_server(placed=False)
         await self._ensure_default_storage_class()
+        await self._allocate_address_ranges()
+        self.node_factory.update_shared_config(**self.node_overrides)
         await self.network.prepare()
         await self.node_factory.prepare()
         self._bind_kubelet_ports()
@@ -208,6 +223,8 @@ class ClusterRuntime:
             await system.spawn(self._build_kubelet_servers_supervisor(self._ports), name="kubelet-ports")
         for spec in (*self._build_fleet_specs(), *self._build_joined_node_specs(), *self._build_addon_specs()):
             await system.spawn(spec)
+        if self.config.machine_address:
+            await self._start_router()
         await system.spawn(self._build_metrics_supervisor(), name="metrics")
         if self.config.data_dir is not None:
             await system.spawn(self._build_etcd_gateway_spec(self.config.data_dir))
@@ -232,6 +249,14 @@ class ClusterRuntime:
                 if error.code != 409:  # 409: another member created the StorageClass first
                     raise
 
+    async def _allocate_address_ranges(self) -> None:
+        """Let a member take ranges for its pods and nodes that no other machine of the cluster has."""
+        if ranges.needs_ranges(self.config):
+            record = await ranges.allocate_ranges(self.store, self.client, self.config)
+            self.config = replace(self.config, pod_cidr=",".join(record.pod_ranges))
+            self.network.adopt_ranges(self.config.pod_cidr, record.node_ranges)
+            self.node_factory.adopt_pod_ranges(self.config.pod_cidr)
+
     # The supervision tree
 
     def _build_server_supervisor(self) -> Supervisor:
@@ -255,9 +280,11 @@ class ClusterRuntime:
                 later=SERVER_LATER,
             ),
         ]
-        if self.config.member:
-            parts.insert(1, child(lambda: membership.QuorumGate(self.store), name="quorum", backoff=RESTART_BACKOFF))
-            parts.append(build_component_spec(lambda: membership.PeerMonitor(self.store, self.config), "lookout"))
+        if (peers := self.peers) is not None:
+            parts[1:1] = [
+                build_component_spec(lambda: PeerConnector(self.store, peers), CONNECTOR_NAME),
+                child(lambda: membership.QuorumGate(self.store), name="quorum", backoff=RESTART_BACKOFF),
+            ]
         if self.config.history:
             parts.append(child(self._make_recorder, name="recorder", mailbox=SERVER_MAILBOX, backoff=RESTART_BACKOFF))
         return build_supervisor(rest_for_one, *parts)
@@ -351,26 +378,33 @@ class ClusterRuntime:
             return []
         from orchestrator.cluster.nodes.joined_nodes import JoinedNodeManager
 
-        parts = (self.informers, self.client, self._local_nodes, self._format_local_networks, self._joined_nodes)
+        parts = (self.informers, self.client, self._local_nodes, self._build_routing_annotations(), self._joined_nodes)
         return [
             build_component_spec(
                 lambda: JoinedNodeManager(*parts, self._add_remote_node, self._remove_remote_node), "machines"
             )
         ]
 
-    def _format_local_networks(self) -> str:
-        """The address ranges that other machines reach through this one."""
+    def _build_routing_annotations(self) -> dict[str, str]:
+        """The annotations that tell other machines which address ranges they reach through this machine."""
         ipv6_networks = self.node_factory.pod_ipv6_network, self.network.node_ipv6_network
         networks = (*self.node_factory.pod_networks, self.network.node_network, *ipv6_networks)
-        return ",".join(str(network) for network in networks if network is not None)
+        address = {MACHINE_ADDRESS_ANNOTATION: self.config.machine_address} if self.config.machine_address else {}
+        return {NETWORKS_ANNOTATION: ",".join(str(network) for network in networks if network is not None), **address}
+
+    async def _start_router(self) -> None:
+        """Start the actor that keeps the routes to other machines, unless it runs."""
+        from orchestrator.cluster.network.routes import build_router_specs
+
+        if not self._has_router:
+            self._has_router = True
+            for spec in build_router_specs(self.components, self.config, self._local_nodes, ""):
+                await self.system.spawn(spec)
 
     async def _add_remote_node(self, name: str) -> None:
-        from orchestrator.cluster.network.routes import build_router_specs
         from orchestrator.cluster.nodes.remote_nodes import create_remote_kubelet
 
-        if not self._joined_nodes:
-            for router_spec in build_router_specs(self.components, self.config, self._local_nodes, ""):
-                await self.system.spawn(router_spec)
+        await self._start_router()
         assert self.pki is not None
         assert self.pki.authority is not None
         nodes = await self.informers.synced(NODES)
@@ -387,9 +421,11 @@ class ClusterRuntime:
 
     def _build_addon_specs(self) -> list[ChildSpec]:
         """The actor that waits for CRDs: KWOK's Stage in a simulated cluster, those of Gateway API otherwise."""
-        if self.config.member:
-            return []
         factory: AddonFactory = self.components.build_gateway_specs
+        if self.config.member:  # A Gateway has one address, so one member at a time serves all Gateways.
+            spec = build_component_spec(lambda: AddonStarter(self.informers, None, [factory]), "addons")
+            is_simulated = self.node_factory.runtime == "simulated"
+            return [] if is_simulated else [self._wrap_in_leader_election("podium-gateways", spec)]
         if self.node_factory.runtime == "simulated":
             client, recorder = self.client_for(ADMIN_IDENTITY), self.components.get_recorder("controllers")
             factory = partial(build_stage_controller_specs, client, self.informers, recorder, self.node_factory)
@@ -476,8 +512,10 @@ class ClusterRuntime:
 
     def _build_metrics_supervisor(self) -> Supervisor:
         names, joined, find = self._local_nodes, self._joined_nodes, self._kubelet_ref_lookup
+        of_members = self.member_nodes.members_by_node
         return build_supervisor(
-            one_for_one, build_component_spec(lambda: UsageCollector(lambda: (*names, *joined), find), "collector")
+            one_for_one,
+            build_component_spec(lambda: UsageCollector(lambda: (*names, *joined, *of_members), find), "collector"),
         )
 
     @cached_property

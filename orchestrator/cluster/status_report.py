@@ -15,8 +15,9 @@ from orchestrator.client.client import Client
 from orchestrator.client.kinds import NODES, PODS
 from orchestrator.client.protocol import Options
 from orchestrator.client.requests import list_
+from orchestrator.cluster.membership import format_system_name, is_member_connected
 from orchestrator.cluster.renewal import ReportKeys
-from orchestrator.store.protocol import StoreRequest, StoreStatus
+from orchestrator.store.protocol import MemberList, MembershipRequest, StoreRequest, StoreStatus
 from orchestrator.version import __version__
 
 API_SERVER_PATH = "server/apiserver"
@@ -46,7 +47,7 @@ class StatusReportBuilder:
     def __init__(
         self,
         system: System,
-        store: Ref[StoreRequest],
+        store: Ref[StoreRequest | MembershipRequest],
         client: Client,
         clock: Clock,
         renewer: Ref[ReportKeys] | None = None,
@@ -68,22 +69,37 @@ class StatusReportBuilder:
         requests = (handled.get(API_SERVER_PATH, 0) - self._handled.get(API_SERVER_PATH, 0)) / seconds
         self._last_report_at, self._handled = now, handled
         store = await self._store.ask(StoreStatus())
-        nodes = (await self._client.list(NODES)).objects()
+        members = await self._describe_members()
+        has_majority = not members or bool(store.leader)  # Without a majority, objects cannot be read.
+        nodes = (await self._client.list(NODES)).objects() if has_majority else []
         unready = find_unready_nodes(nodes)
-        pods = await self._client.request(list_(PODS, "", Options(limit=1)))
         return {
             "version": __version__,
             "uptimeSeconds": round(now - self._started_at, 3),
             "revision": store.revision,
             "nodes": {"ready": len(nodes) - len(unready), "total": len(nodes)},
             "unready": [*unready, *find_nodes_under_pressure(nodes)][:MAX_UNREADY],
-            "pods": len(pods.items or ()) + (pods.remaining or 0),
+            "pods": await self._count_pods() if has_majority else 0,
+            "members": members,
             "store": msgspec.structs.asdict(store),
             "requestsPerSecond": round(requests, 1),
             "watches": store.watches,
             "certificates": None if self._renewer is None else await self._renewer.ask(ReportKeys()),
             "tree": tree_document,
         }
+
+    async def _count_pods(self) -> int:
+        pods = await self._client.request(list_(PODS, "", Options(limit=1)))
+        return len(pods.items or ()) + (pods.remaining or 0)
+
+    async def _describe_members(self) -> list[Object]:
+        """The members of the control plane; empty for a cluster that is not a group."""
+        if self._system.name == format_system_name(0):
+            return []
+        return [
+            {"member": entry.member, "voter": entry.voter, "connected": is_member_connected(self._system, entry.member)}
+            for entry in await self._store.ask(MemberList())
+        ]
 
     def _describe_actor_tree(self, node: Node, seconds: float) -> Object:
         stats = node.statistics

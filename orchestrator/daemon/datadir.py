@@ -4,6 +4,8 @@ from __future__ import annotations
 
 import json
 import os
+from collections.abc import Iterator
+from contextlib import contextmanager, suppress
 from dataclasses import asdict, dataclass, field
 from enum import Enum
 from pathlib import Path
@@ -12,11 +14,13 @@ from typing import Any
 from orchestrator.daemon.progress import format_duration
 
 LOG_FILE = "store/log.sqlite"
+REMOVED_STORE = "store.removed"
+"""Where the store of a former member is kept when its machine joins again."""
 NODE_FILE = "joined/node.json"
 FOUNDERS_FILE = "members.json"
 """The file that lists the members which ``podium up --members`` founded."""
 JOIN_FILE = "join.json"
-"""The file with the number of a member and the addresses of its peers."""
+"""The file in which earlier releases told an added member its number and the addresses of its peers."""
 RESTORE_STAGING = "restore.part"
 """The directory into which ``podium backup restore`` extracts an archive."""
 RESTORE_MARKER = "restore.incomplete"
@@ -25,6 +29,10 @@ RESTORED_SETTINGS = "restored-settings"
 """The directory with the configuration file of a restored cluster, and the files that the configuration names."""
 LAST_BACKUP_FILE = "last-backup"
 """The file with the Unix time of the last scheduled backup."""
+MEMBER_FILE = "member.json"
+"""The file in which a member remembers its group (``cluster.members.state_file``)."""
+PROCESS_FILE = "process.json"
+"""The file that identifies a daemon's process from its first moment, long before ``daemon.json`` is written."""
 
 
 def default_data_dir() -> Path:
@@ -96,6 +104,29 @@ def read_record(data_dir: Path) -> DaemonRecord | None:
     return record if record.is_alive() else None
 
 
+def read_process_id(data_dir: Path) -> int | None:
+    """The pid of the daemon of ``data_dir``, whether it is starting or running; None if there is no such process."""
+    try:
+        pid, start_ticks = json.loads((data_dir / PROCESS_FILE).read_text())
+    except (OSError, ValueError, TypeError):
+        return None
+    return int(pid) if process_start_ticks(pid) == start_ticks else None
+
+
+@contextmanager
+def register_process(data_dir: Path) -> Iterator[None]:
+    """Let ``read_process_id`` find this process, unless another daemon already uses the directory."""
+    path, is_first = data_dir / PROCESS_FILE, read_process_id(data_dir) is None
+    if is_first:
+        with suppress(OSError):  # A full disk must not prevent the start.
+            path.write_text(json.dumps([os.getpid(), process_start_ticks(os.getpid())]))
+    try:
+        yield
+    finally:
+        if is_first:
+            path.unlink(missing_ok=True)
+
+
 def process_start_ticks(pid: int) -> int | None:
     """The start time of a process in clock ticks since boot (field 22 of /proc/PID/stat); None if it has ended."""
     try:
@@ -152,7 +183,7 @@ def _classify_data_dir(data_dir: Path, *, has_member_dirs: bool) -> DataDirKind:
         return DataDirKind.RESTORING
     if os.path.exists(data_dir / NODE_FILE):
         return DataDirKind.NODE
-    if os.path.exists(data_dir / JOIN_FILE):
+    if os.path.exists(data_dir / MEMBER_FILE) or os.path.exists(data_dir / JOIN_FILE):
         return DataDirKind.MEMBER
     if os.path.exists(data_dir / FOUNDERS_FILE):
         return DataDirKind.GROUP
@@ -160,7 +191,12 @@ def _classify_data_dir(data_dir: Path, *, has_member_dirs: bool) -> DataDirKind:
         return DataDirKind.SINGLE
     if has_member_dirs:
         return DataDirKind.GROUP
-    return DataDirKind.EXTERNAL if os.path.exists(data_dir / "kubeconfig") else DataDirKind.EMPTY
+    return DataDirKind.EXTERNAL if has_lost_log(data_dir) else DataDirKind.EMPTY
+
+
+def has_lost_log(data_dir: Path) -> bool:
+    """Whether a daemon has served from ``data_dir``, but there is no log."""
+    return os.path.exists(data_dir / "kubeconfig") and not os.path.exists(data_dir / LOG_FILE)
 
 
 def list_member_directories(data_dir: Path) -> list[Path]:

@@ -19,7 +19,6 @@ import time
 from collections.abc import Callable
 from contextlib import suppress
 from dataclasses import replace
-from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
@@ -37,13 +36,16 @@ from orchestrator.daemon.datadir import (
     process_start_ticks,
     read_record,
     record_path,
+    register_process,
     write_record,
 )
 from orchestrator.daemon.lifecycle import announce_start, prepare_start
 from orchestrator.daemon.log_file import DaemonLogFile
 from orchestrator.daemon.logger import BestEffortLogger
+from orchestrator.daemon.member import resolve_member_config, spawn_member_actors, start_cluster
 from orchestrator.daemon.memory.policy import DEDICATED
 from orchestrator.daemon.progress import ProgressPrinter
+from orchestrator.daemon.restarts import RunControl
 from orchestrator.daemon.systemd import ServiceNotifier
 from orchestrator.version import __version__
 
@@ -70,14 +72,12 @@ def run_daemon(
     tune_process()
     configure_logging(config.data_dir)
     notifier = ServiceNotifier()
-    from orchestrator.cluster.keys import create_keys_in_subprocess
-
     try:
         config = _prepare_dir_and_port(config)
-        config = assign_service_range(prepare_start(config, notifier, detached=ready_fd is not None))
-        wait_for_keys = create_keys_in_subprocess(config, _server_url(config), time.time())
-        with asyncio.Runner(loop_factory=create_event_loop) as runner:
-            runner.run(serve_cluster(config, ready_fd, start_time, wait_for_keys, on_started, notifier))
+        assert config.data_dir is not None
+        with register_process(config.data_dir):
+            config = prepare_start(config, notifier, detached=ready_fd is not None)
+            _run_until_stopped(config, ready_fd, start_time, on_started, notifier)
     except (StartError, OSError) as error:
         assert config.data_dir is not None
         report_start_failure("podium up", error, config.data_dir, ready_fd)
@@ -85,11 +85,29 @@ def run_daemon(
     return 0
 
 
+def _run_until_stopped(
+    config: ClusterConfig,
+    ready_fd: int | None,
+    start_time: float,
+    on_started: Callable[[], None],
+    notifier: ServiceNotifier,
+) -> None:
+    """Run the cluster, and run it again after it has become a member or its machine has changed its address."""
+    from orchestrator.cluster.keys import create_keys_in_subprocess
+
+    control, resolved = RunControl(), assign_service_range(resolve_member_config(config))
+    wait_for_keys = create_keys_in_subprocess(resolved, _server_url(config), time.time())
+    with asyncio.Runner(loop_factory=create_event_loop) as runner:
+        runner.run(serve_cluster(resolved, ready_fd, start_time, wait_for_keys, on_started, notifier, control))
+        while not control.stop_signal:
+            resolved = assign_service_range(resolve_member_config(config))
+            runner.run(serve_cluster(resolved, ready_fd, time.monotonic(), lambda: None, on_started, notifier, control))
+
+
 def report_start_failure(command: str, error: Exception, data_dir: Path, ready_fd: int | None) -> None:
     """Tell the waiting command, the terminal and the log why the daemon cannot run."""
     reason = explain_start_failure(error, data_dir) if isinstance(error, OSError) else str(error)
-    with suppress(OSError):  # The descriptor is closed if the daemon has failed after its start.
-        report_start_outcome(ready_fd, {"error": reason})
+    report_start_outcome(ready_fd, {"error": reason})
     BestEffortLogger(sys.stderr.fileno(), DaemonLogFile(data_dir, STANDARD_STREAMS)).error(f"{command}: {reason}")
 
 
@@ -135,14 +153,17 @@ async def serve_cluster(
     wait_for_keys: Callable[[], object],
     on_started: Callable[[], None],
     notifier: ServiceNotifier,
+    control: RunControl,
 ) -> None:
-    """Run one daemon. ``wait_for_keys`` waits for the keys that a child process creates. Raises StartError."""
+    """Run the cluster until ``control`` ends the run. Raises StartError.
+
+    ``wait_for_keys`` waits for the keys that a child process creates.
+    """
     from orchestrator.cluster.keys import load_or_create_pki
     from orchestrator.daemon.kubeconfig_files import publish_kubeconfig
     from orchestrator.pki.errors import PkiError
 
-    stopped: asyncio.Future[int] = asyncio.get_running_loop().create_future()
-    handle_signals(partial(record_stop_signal, stopped))
+    handle_signals(control.request_stop)
     directory = config.data_dir
     assert directory is not None
     url = _server_url(config)
@@ -156,7 +177,10 @@ async def serve_cluster(
     cluster_class = _choose_cluster_class(config)
     cluster = cluster_class(config, pki=pki, opening=lambda: publish_kubeconfig(directory, pki.kubeconfig))
     try:
-        await cluster.__aenter__()
+        if not await start_cluster(cluster, control):
+            return
+    except StartError:
+        raise
     except Exception as error:
         raise StartError(explain_start_failure(error, directory)) from error
     try:
@@ -168,6 +192,7 @@ async def serve_cluster(
             await cluster.run(controller, name)
         await cluster.system.spawn(build_component_spec(MemoryHousekeeper, "housekeeper"))
         await _start_backup_scheduler(cluster, directory)
+        await spawn_member_actors(cluster, control)
         record = _build_record(
             config, url, cluster.node_factory.runtime, cluster.node_factory.note, time.monotonic() - start_time
         )
@@ -177,7 +202,10 @@ async def serve_cluster(
         report_start_outcome(ready_fd, {"url": url})
         if ready_fd is None:
             print(f"{record.startup_message(record.startup_seconds)}\nCtrl-C stops it", flush=True)
-        cluster.node_factory.keep_containers = await stopped == signal.SIGTERM
+        await control.wait_for_request()
+        cluster.node_factory.keep_containers = control.keeps_pods
+        if not control.stop_signal:
+            return
         notifier.notify("STOPPING=1")
         progress = StopProgressReporter(directory, record, foreground=ready_fd is None)
         begin_graceful_stop(cluster.node_factory.stopping, progress)
@@ -229,11 +257,6 @@ def configure_logging(data_dir: Path | None = None) -> None:
 def handle_signals(handle: Callable[[int], None]) -> None:
     for number in (signal.SIGTERM, signal.SIGINT):
         asyncio.get_running_loop().add_signal_handler(number, handle, number)
-
-
-def record_stop_signal(stopped: asyncio.Future[int], signal_number: int) -> None:
-    if not stopped.done():
-        stopped.set_result(signal_number)
 
 
 def begin_graceful_stop(stopping: PodStopOptions, report: Callable[[str], None]) -> None:
@@ -355,9 +378,12 @@ def _build_record(config: ClusterConfig, url: str, runtime: str, note: str, seco
 
 
 def report_start_outcome(ready_fd: int | None, message: dict[str, Any]) -> None:
+    """Tell the command that has started the daemon, if it still waits. Later reports go to the null device."""
     if ready_fd is not None:
-        with os.fdopen(ready_fd, "w", closefd=True) as sink:
-            sink.write(json.dumps(message) + "\n")
+        with suppress(OSError):
+            os.write(ready_fd, json.dumps(message).encode() + b"\n")
+        with Path(os.devnull).open("wb") as null_device:
+            os.dup2(null_device.fileno(), ready_fd, inheritable=False)
 
 
 def main() -> int:

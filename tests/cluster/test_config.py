@@ -135,10 +135,10 @@ def test_another_process_gets_every_setting() -> None:
         "clusterDomain": "example", "member": 1, "members": {1: "tcp://127.0.0.1:1"}, "encryptionKeys": "/keys",
         "place": {"door": "edge"}, "apiserver": {"anonymous-auth": False}, "kubeletPorts": False, "tlsSAN": ["a"],
         "faults": True, "kubelet": {"nodes": {"a": {"staticPodPath": "pods"}}},
-        "joins": True, "history": {"age": "1h"},
+        "joins": True, "nodePrefix": "n", "history": {"age": "1h"},
     }  # fmt: skip
     config = ClusterConfig(**settings(all_settings))
     assert ClusterConfig(**settings(document(config))) == config
     defaults = ClusterConfig()
     unset = [field.name for field in fields(config) if getattr(config, field.name) == getattr(defaults, field.name)]
-    assert unset == ["scheduler", "store", "node_name", "node_address", "kernel"]
+    assert unset == ["scheduler", "store", "node_name", "node_address", "kernel", "machine_address"]

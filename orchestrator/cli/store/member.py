@@ -3,20 +3,17 @@
 from __future__ import annotations
 
 import argparse
-import time
-from pathlib import Path
 from shlex import quote
 from typing import Any
 
-from orchestrator.cli import members
 from orchestrator.cli.errors import CommandError
 from orchestrator.cli.hints import format_podium_command
-from orchestrator.cli.store import add_data_dir_argument, gateway
+from orchestrator.cli.store import add_data_dir_argument, add_keys_argument, gateway
 from orchestrator.daemon import datadir
 
 MEMBER_ACTIONS = {
     "promote": ("cluster/member/promote", "ID", "turn a learner that has caught up into a voter"),
-    "remove": ("cluster/member/remove", "ID", "remove a member from the group; stop its process afterwards"),
+    "remove": ("cluster/member/remove", "ID", "remove a member from the group; its daemon stops with its pods"),
     "move-leader": ("maintenance/transfer-leadership", "targetID", "transfer the leadership to this voter"),
 }
 """Actions on one member: the gateway's path, the request field for the member's ID, and the help text."""
@@ -27,6 +24,16 @@ def arguments(parser: argparse.ArgumentParser) -> None:
     list_parser = actions.add_parser("list", help="list the members")
     add_parser = actions.add_parser("add", help="add a learner and create its data directory and keys")
     add_parser.add_argument("address", metavar="HOST:PORT", help="address at which the other members reach it")
+    update_parser = actions.add_parser("update", help="tell a stopped member the new address of another member")
+    update_parser.add_argument("member", type=int)
+    update_parser.add_argument("address", metavar="HOST:PORT")
+    recover_parser = actions.add_parser(
+        "recover", help="continue with this stopped member alone, after losing a majority"
+    )
+    recover_parser.add_argument("--yes", action="store_true", help="recover, although acknowledged writes may be lost")
+    add_keys_argument(recover_parser)
+    for subparser in (update_parser, recover_parser):
+        add_data_dir_argument(subparser)
     parsers = [list_parser, add_parser]
     for name, (_, _, help_text) in MEMBER_ACTIONS.items():
         subparser = actions.add_parser(name, help=help_text)
@@ -42,10 +49,14 @@ def run(options: argparse.Namespace) -> int:
         print_members(request_from_any_member(options, "cluster/member/list"))
     elif options.action == "add":
         add_member(options)
+    elif options.action in ("update", "recover"):
+        from orchestrator.cli.members.repair import recover_member, update_member_address
+
+        (recover_member if options.action == "recover" else update_member_address)(options)
     else:
         path, name, _ = MEMBER_ACTIONS[options.action]
-        request_from_any_member(options, path, {name: str(options.member)})
-        print_members(request_from_any_member(options, "cluster/member/list"))
+        response = request_from_any_member(options, path, {name: str(options.member)})
+        print_members(response if "members" in response else request_from_any_member(options, "cluster/member/list"))
     return 0
 
 
@@ -57,42 +68,52 @@ def print_members(response: dict[str, Any]) -> None:
 
 
 def add_member(options: argparse.Namespace) -> None:
-    if not datadir.list_member_directories(options.data_dir):
-        raise CommandError(
-            f"podium store: {options.data_dir} holds no group of members; "
-            f"{format_podium_command('up --detach --members 3', options.data_dir)} creates one"
-        )
-    response = request_from_any_member(options, "cluster/member/add", {"peerURLs": [f"tcp://{options.address}"]})
-    number = int(response["member"]["ID"])
-    directory = members.create_member_directory(options.data_dir, number, f"tcp://{options.address}", time.time())
-    print_members(response)
+    """Add a learner. For a cluster, as opposed to a store at ``--endpoint``, also create the learner's directory."""
+    from orchestrator.cli.members import admission
+    from orchestrator.client.kubeconfig import load_kubeconfig
+    from orchestrator.client.nodes.joining import AdmissionRequest
+
+    address = f"tcp://{options.address}"
+    if options.endpoint:
+        print_members(gateway.send_request(options, "cluster/member/add", {"peerURLs": [address]}))
+        return
+    contents = datadir.inspect_data_dir(options.data_dir)
+    daemon_dir = next(iter(contents.find_running_daemons()), None)
+    if daemon_dir is None or contents.kind is datadir.DataDirKind.NODE:
+        raise CommandError(f"podium store: no member runs in {contents.path}, which holds {contents.kind.value}")
+    access = load_kubeconfig(daemon_dir / "kubeconfig")
+    admitted = admission.request_admission("podium store", access, AdmissionRequest(address))
+    directory = options.data_dir / f"member-{admitted.member}"
+    try:
+        admission.prepare_member_directory(directory, admitted, admission.build_member_state(admitted))
+    except OSError as error:
+        raise CommandError(f"podium store: cannot create {directory}: {error.strerror}") from error
+    print_members(request_from_any_member(options, "cluster/member/list"))
     join = f"podium up --detach --join {quote(str(directory))}"
     print(f"next: {join} (move the directory first if it is to run on another machine)")
-    print(f"then: podium store member promote {number}")
+    print(f"then: {format_podium_command(f'store member promote {admitted.member}', options.data_dir)}")
 
 
 def request_from_any_member(
     options: argparse.Namespace, path: str, body: dict[str, Any] | None = None
 ) -> dict[str, Any]:
-    """Ask the members on this machine in turn until one answers; only the leader accepts a change.
+    """Ask the members on this machine in turn, until a member answers that knows a leader. Raises ``CommandError``.
 
-    Raises ``CommandError`` when none answers.
+    A member of an earlier release accepts a change only if it leads.
     """
-    member_directories = datadir.list_member_directories(options.data_dir)
-    if options.endpoint or not member_directories:
+    daemon_dirs = datadir.inspect_data_dir(options.data_dir).daemon_dirs
+    if options.endpoint or len(daemon_dirs) == 1:
         return gateway.send_request(options, path, body)
     last_error = CommandError("podium store: no member runs here")
-    for directory in member_directories:
-        if not gateway.get_socket_path(directory).exists():
-            continue
+    for directory in filter(datadir.read_record, daemon_dirs):
         try:
-            response = gateway.send_request(argparse.Namespace(endpoint=None, data_dir=Path(directory)), path, body)
-            if response.get("members") and not any(member.get("leader") for member in response["members"]):
+            response = gateway.send_request(argparse.Namespace(endpoint=None, data_dir=directory), path, body)
+            if path.endswith("/list") and not any(member.get("leader") for member in response["members"]):
                 last_error = CommandError(f"podium store: {directory} knows no leader")
                 continue  # This member is partitioned, or was removed from the group.
             return response
         except CommandError as error:
             last_error = error
-            if "does not lead" not in str(error) and "cannot ask" not in str(error):
+            if not any(text in str(error) for text in ("does not lead", "knows no leader", "cannot ask")):
                 raise
     raise last_error

@@ -89,6 +89,7 @@ async def serve_store(config: ClusterConfig, quota_bytes: int | None) -> None:
     configure_logging()
     from actors import Mailbox, System, child, rest_for_one
     from orchestrator.cluster import membership
+    from orchestrator.cluster.members.connector import CONNECTOR_NAME, PeerConnector, PeerSettings
     from orchestrator.cluster.specs import RESTART_BACKOFF, build_component_spec, build_supervisor
     from orchestrator.store.etcd_api.server import EtcdGateway, GetGatewayUrl
     from orchestrator.store.log.connection import connect_inline
@@ -103,7 +104,6 @@ async def serve_store(config: ClusterConfig, quota_bytes: int | None) -> None:
     assert config.listen is not None
     path = str(config.data_dir / "store" / "log.sqlite")
     async with System(membership.format_system_name(config.member) if config.member else "store") as system:
-        await membership.connect_to_members(system, config)
         log = SqliteLog(path, reserved_bytes=RESERVED_BYTES, connect=connect_inline)
         name, member_group = membership.format_store_name(config), membership.build_raft_group(system, config)
         store = child(
@@ -114,8 +114,12 @@ async def serve_store(config: ClusterConfig, quota_bytes: int | None) -> None:
             backoff=RESTART_BACKOFF,
         )
         ref = system.ref(membership.STORE_PATH)
-        peer_monitor = build_component_spec(lambda: membership.PeerMonitor(ref, config), "lookout")
-        await system.spawn(build_supervisor(rest_for_one, store, peer_monitor), name="server")
+        parts = [store]
+        if config.member:
+            peers = PeerSettings.from_config(config, membership.load_member_security(config))
+            await peers.listen(system)
+            parts.append(build_component_spec(lambda: PeerConnector(ref, peers), CONNECTOR_NAME))
+        await system.spawn(build_supervisor(rest_for_one, *parts), name="server")
         await system.spawn(build_component_spec(MemoryHousekeeper, "housekeeper"))
         if quota_bytes is not None:
             await ref.ask(SetQuota(quota_bytes))

@@ -13,6 +13,11 @@ CLUSTER_INFO_PATH = "/podium/v1/cluster"
 """The URL path at which the API server publishes ``ClusterInfo``."""
 JOINING_GROUP = "system:bootstrappers:podium:nodes"
 """The user group of callers that authenticate with a join token."""
+MEMBERS_PATH = "/podium/v1/members"
+"""The URL path at which a machine asks to become a member of the control plane."""
+CONTROL_PLANE_GROUP = "system:bootstrappers:podium:control-plane"
+"""The user group of callers that authenticate with a token of ``podium token create --control-plane``."""
+NODE_NAME_SYNTAX = re.compile(r"[a-z0-9]([-a-z0-9.]{0,251}[a-z0-9])?")
 TOKEN_PATTERN = re.compile(r"([a-z0-9]{6})\.([a-z0-9]{16})")
 CA_HASH_PATTERN = re.compile(r"sha256:[0-9a-f]{64}")
 
@@ -24,6 +29,8 @@ NODE_REMOVED_MESSAGE = "was removed from the cluster"
 
 NETWORKS_ANNOTATION = "podium.dev/networks"
 """Annotation of a Node: the address ranges that are reached through its machine, separated by commas."""
+MACHINE_ADDRESS_ANNOTATION = "podium.dev/machine-address"
+"""Annotation of a member's Node: the address of the machine behind which the networks are. Nodes cannot set it."""
 POD_POOL = "10.240.0.0/12"
 POD_PREFIX = 20
 """The prefix length of the pod network that each machine gets from the pod address range."""
@@ -48,6 +55,32 @@ class ClusterInfo(msgspec.Struct, frozen=True, rename="camel"):
     def to_document(self) -> dict[str, Any]:
         fields: dict[str, Any] = msgspec.to_builtins(self)
         return fields
+
+
+class AdmissionRequest(msgspec.Struct, frozen=True, rename="camel"):
+    """The body of a request to ``MEMBERS_PATH``. ``address`` is the new member's ``tcp://HOST:PORT``."""
+
+    address: str
+    node_name: str = ""
+
+
+class Admission(msgspec.Struct, frozen=True, kw_only=True, rename="camel"):
+    """The response to an ``AdmissionRequest``: all that the new member needs for its first start."""
+
+    member: int
+    members: dict[int, str]
+    key_files: dict[str, str]
+    """The text of each file in ``pki/`` that all members share, including the key of the certificate authority."""
+    settings: dict[str, Any]
+    replaced_members: list[int] = []
+    lost_members: list[int] = []
+    """The members that the admitting member cannot reach."""
+
+
+def list_ca_hashes(authorities: str) -> list[str]:
+    """The hash of each certificate in a PEM bundle. Raises ``ValueError``."""
+    end = "-----END CERTIFICATE-----"
+    return [compute_ca_hash(text + end) for text in authorities.split(end)[:-1]]
 
 
 def compute_ca_hash(authority: str) -> str:

@@ -10,6 +10,8 @@ from pathlib import Path
 
 SIOCGIFADDR = 0x8915
 """The request for the IPv4 address of an interface (netdevice(7))."""
+DISCARD_PORT = 9
+"""Any port serves to look up a route with a UDP socket."""
 IPV6_ADDRESSES_PATH = Path("/proc/net/if_inet6")
 INTERNAL_INTERFACE_PREFIXES = ("br-", "docker", "lo", "pd", "veth", "virbr")
 """Name prefixes of loopback, container and VM interfaces. Container addresses change as containers come and go."""
@@ -31,6 +33,47 @@ def find_external_ipv6_address() -> str:
     """An IPv6 address at which other machines may reach this one, preferably a global one; "" if there is none."""
     stable = [ipaddress.IPv6Address(address) for address in _list_ipv6_addresses(include_transient=False)]
     return str(min(stable, key=lambda candidate: not candidate.is_global)) if stable else ""
+
+
+def resolve_host(host: str) -> str:
+    """The first IP address for which ``host`` stands; "" if it has none."""
+    try:
+        return str(socket.getaddrinfo(host, 0, type=socket.SOCK_DGRAM)[0][4][0])
+    except (OSError, UnicodeError):
+        return ""
+
+
+def resolve_local_address(host: str) -> str:
+    """The IP address for which ``host`` stands, if this machine has that address now; else ""."""
+    try:
+        [(family, _, _, _, socket_address), *_] = socket.getaddrinfo(host, 0, type=socket.SOCK_DGRAM)
+        with socket.socket(family, socket.SOCK_DGRAM) as probe:
+            probe.bind(socket_address)
+            if ipaddress.ip_address(socket_address[0]).is_unspecified:
+                return ""
+            # With the sysctl ip_nonlocal_bind, any address can be bound, but only an own address can be a source.
+            probe.connect((socket_address[0], DISCARD_PORT, *socket_address[2:]))
+    except (OSError, UnicodeError):
+        return ""
+    return str(socket_address[0])
+
+
+def find_source_address(host: str) -> str:
+    """The address from which this machine reaches ``host``; "" if it has no route. Sends no packet to the host."""
+    try:
+        [(family, _, _, _, socket_address), *_] = socket.getaddrinfo(host, DISCARD_PORT, type=socket.SOCK_DGRAM)
+        with socket.socket(family, socket.SOCK_DGRAM) as probe:
+            probe.connect(socket_address)
+            return str(probe.getsockname()[0])
+    except (OSError, UnicodeError):
+        return ""
+
+
+def is_loopback_host(host: str) -> bool:
+    try:
+        return ipaddress.ip_address(host).is_loopback
+    except ValueError:
+        return host == "localhost"
 
 
 def _list_ipv4_addresses() -> list[str]:

@@ -21,7 +21,7 @@ def find_free_port(host: str = "127.0.0.1") -> int:
 def find_free_ports(count: int, host: str = "127.0.0.1", exclude: Collection[int] = ()) -> list[int]:
     """Find ``count`` distinct ports that are free now, outside the ephemeral range, and not in ``exclude``."""
     candidates = random.SystemRandom().sample(PORTS, MAX_CANDIDATES)
-    ports = list(islice((port for port in candidates if port not in exclude and _is_port_free(host, port)), count))
+    ports = list(islice((port for port in candidates if port not in exclude and is_port_free(host, port)), count))
     if len(ports) < count:
         raise OSError(errno.EADDRINUSE, f"no port of {PORTS.start} to {PORTS.stop - 1} is free on {host}")
     return ports
@@ -34,7 +34,7 @@ def open_listener(host: str, port: int) -> socket.socket:
     return socket.create_server((host, port), family=socket.AF_INET6, dualstack_ipv6=host == "::")
 
 
-def _is_port_free(host: str, port: int) -> bool:
+def is_port_free(host: str, port: int) -> bool:
     try:
         with open_listener(host, port):
             return True

@@ -2,5 +2,6 @@
 
 In reading order: ``builder`` (creates the proxy, DNS and routers), ``service_range``, ``dual_stack`` and
 ``node_addresses`` (choose addresses), ``network_container`` and ``engine_range`` (Docker without root), ``routes`` (to
-other machines), ``nftables_rules``, ``cleanup`` (after killed clusters).
+other machines), ``machine_ranges`` (the ranges that this machine uses),
+``nftables_rules``, ``cleanup`` (after killed clusters).
 """

@@ -12,6 +12,7 @@ import os
 import shutil
 from collections.abc import Callable, Sequence
 from contextlib import suppress
+from dataclasses import replace
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
@@ -27,7 +28,6 @@ from orchestrator.cluster.network.cleanup import DaemonMarker, remove_orphaned_n
 from orchestrator.cluster.network.dual_stack import (
     check_dual_stack_support,
     enable_ipv6_forwarding,
-    get_node_ipv6_range,
 )
 from orchestrator.cluster.network.nftables_rules import (
     POLICY_RULES,
@@ -103,6 +103,7 @@ class ClusterNetwork:
         """The range of this machine's node addresses, or None if all nodes use 127.0.0.1. ``prepare`` sets it."""
         self.node_ipv6_network: ipaddress.IPv6Network | None = None
         """The IPv6 addresses of this machine's nodes, in dual-stack clusters."""
+        self._node_ranges: Sequence[str] = ()
         self.pod_interfaces = True
         """Whether each pod has a network interface of its own. Known once the nodes are prepared."""
 
@@ -116,6 +117,10 @@ class ClusterNetwork:
     @property
     def _is_root(self) -> bool:
         return os.geteuid() == 0
+
+    def adopt_ranges(self, pod_cidr: str, node_ranges: Sequence[str]) -> None:
+        """Use the address ranges that the cluster has allocated to this member. Call it before ``prepare``."""
+        self._config, self._node_ranges = replace(self._config, pod_cidr=pod_cidr), node_ranges
 
     async def prepare(self) -> None:
         if self._marker is not None:
@@ -146,10 +151,10 @@ class ClusterNetwork:
         from orchestrator.cluster.network.node_addresses import NodeAddresses
 
         try:
-            node_addresses = NodeAddresses(str(self._config.data_dir))
+            node_addresses = NodeAddresses(str(self._config.data_dir), self._node_ranges)
             self.node_network = await node_addresses.prepare()
-            ipv6_range = get_node_ipv6_range(self._config)
-            if ipv6_range is not None:
+            if self._config.service_ipv6 is not None:
+                ipv6_range = node_addresses.ipv6
                 await node_addresses.prepare_ipv6(
                     [str(ipv6_range[index + 1]) for index in range(len(list_node_names(self._config)))]
                 )
@@ -217,7 +222,7 @@ class ClusterNetwork:
         if self.node_network is not None:
             from orchestrator.cluster.network.node_addresses import NodeAddresses
 
-            await NodeAddresses(str(self._config.data_dir)).release()
+            await NodeAddresses(str(self._config.data_dir), self._node_ranges).release()
         if self._marker is not None and not keep:
             self._marker.remove()
 
@@ -374,11 +379,14 @@ def _warn_of_missing_container(config: ClusterConfig, *, reachable: bool) -> Non
 def get_advertise_address(config: ClusterConfig) -> str:
     """The address that other programs use for the API server.
 
-    This is its listening address. If it listens on all addresses, it is the machine's first external address.
+    This is its listening address. If it listens on all addresses, it is the address at which other members
+    reach the machine, or else the machine's first external address.
     """
     with suppress(ValueError):
         address = ipaddress.ip_address(config.listen[0] if config.listen else "")
-        return str(address) if not address.is_unspecified else addresses.external_address() or LOOPBACK
+        if not address.is_unspecified:
+            return str(address)
+        return config.machine_address or addresses.external_address() or LOOPBACK
     return LOOPBACK
 
 

@@ -69,10 +69,6 @@ def get_pod_ipv6_range(config: ClusterConfig) -> IPv6Network | None:
     )
 
 
-def get_node_ipv6_range(config: ClusterConfig) -> IPv6Network | None:
-    return None if config.service_ipv6 is None else derive_ipv6_subnet(str(config.data_dir), NODES_SUBNET)
-
-
 def derive_ipv6_subnet(owner: str, number: int) -> IPv6Network:
     """The /64 subnet ``number`` of a unique local prefix (RFC 4193) derived from the data directory ``owner``."""
     site = int.from_bytes(hashlib.sha256(owner.encode()).digest()[:5], "big")

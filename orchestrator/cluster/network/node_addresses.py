@@ -11,7 +11,7 @@ import asyncio
 import hashlib
 import ipaddress
 import socket
-from collections.abc import Callable, Collection
+from collections.abc import Callable, Collection, Sequence
 from typing import Any
 
 from orchestrator.cluster.network.dual_stack import NODES_SUBNET, derive_ipv6_subnet
@@ -31,9 +31,11 @@ class NodeAddresses:
     The route's metric is derived from a hash of ``owner``, so that a later daemon finds the route again.
     """
 
-    def __init__(self, owner: str) -> None:
+    def __init__(self, owner: str, ranges: Sequence[str] = ()) -> None:
+        """``ranges`` are the IPv4 and the IPv6 range that the cluster has allocated to this machine, if any."""
         self._route_metric = int.from_bytes(hashlib.sha256(owner.encode()).digest()[:4], "big")
-        self._ipv6 = derive_ipv6_subnet(owner, NODES_SUBNET)
+        self._allocated = ipaddress.IPv4Network(ranges[0]) if ranges else None
+        self.ipv6 = ipaddress.IPv6Network(ranges[1]) if ranges[1:] else derive_ipv6_subnet(owner, NODES_SUBNET)
 
     async def prepare(self) -> ipaddress.IPv4Network:
         """Add a local route for a free network of ``POOL``, or reuse an earlier daemon's. Raises ``OSError``."""
@@ -47,10 +49,13 @@ class NodeAddresses:
         await asyncio.to_thread(_with_netlink, self._remove_local_route)
         await self.prepare_ipv6(())
 
+    def find_network(self, netlink: Any) -> ipaddress.IPv4Network | None:
+        """The network of the route that an earlier daemon has left."""
+        return next(map(ipaddress.IPv4Network, list_own_routes(netlink, ROUTE_PROTOCOL, self._route_metric)), None)
+
     def _add_local_route(self, netlink: Any) -> ipaddress.IPv4Network:
-        for existing in list_own_routes(netlink, ROUTE_PROTOCOL, self._route_metric):
-            return ipaddress.IPv4Network(existing)
-        network = find_free_network(netlink, POOL, PREFIX_LENGTH, self._route_metric)
+        network = self._allocated or self.find_network(netlink)
+        network = network or find_free_network(netlink, POOL, PREFIX_LENGTH, self._route_metric)
         replace_routes(netlink, ROUTE_PROTOCOL, self._route_metric, str(network))
         return network
 
@@ -62,7 +67,7 @@ class NodeAddresses:
         all_addresses = [
             entry.get_attr("IFA_ADDRESS") for entry in netlink.get_addr(family=socket.AF_INET6, index=index)
         ]
-        current = {text for text in all_addresses if ":" in text and ipaddress.IPv6Address(text) in self._ipv6}
+        current = {text for text in all_addresses if ":" in text and ipaddress.IPv6Address(text) in self.ipv6}
         for address in current.difference(wanted):
             netlink.addr("del", index=index, address=address, prefixlen=128)
         for address in set(wanted) - current:

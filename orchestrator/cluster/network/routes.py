@@ -25,7 +25,10 @@ def build_router_specs(
     if kernel is None:
         return []
     return [
-        build_component_spec(partial(NodeRouter, components.informers, own_nodes, server, kernel.replace), "routes")
+        build_component_spec(
+            partial(NodeRouter, components.informers, own_nodes, server, kernel.replace, config.machine_address),
+            "routes",
+        )
     ]
 
 

@@ -7,6 +7,7 @@ import hashlib
 import ipaddress
 import random
 from collections.abc import Awaitable, Callable, Sequence
+from dataclasses import replace
 from functools import partial
 from pathlib import Path
 from sys import intern
@@ -147,6 +148,10 @@ class NodeFactory:
         """Change settings that all nodes share, named as in ``NodeConfig``. Call it before creating any node."""
         self._shared_config = msgspec.structs.replace(self._shared_config, **settings)
 
+    def adopt_pod_ranges(self, pod_cidr: str) -> None:
+        """Use the address ranges that the cluster has allocated to this member. Call it before ``prepare``."""
+        self._config = replace(self._config, pod_cidr=pod_cidr)
+
     def use_docker(self, engine: DockerEngine, network: DockerNetwork) -> None:
         """Put the pods into a Docker network that the caller creates. ``release`` removes it after the pods."""
         self._engine, self._docker_network = engine, network
@@ -187,7 +192,7 @@ class NodeFactory:
         """Whether other machines can join the cluster or reach its Services, or pods have two addresses."""
         config = self._config
         is_exposed = is_externally_reachable(config) or bool(config.load_balancer_addresses)
-        return bool(config.node_name) or is_exposed or config.service_ipv6 is not None
+        return bool(config.node_name or config.machine_address) or is_exposed or config.service_ipv6 is not None
 
     async def _open_docker_network(self) -> DockerNetwork | None:
         """Open the Docker network of the pods. Returns None if the engine runs on another machine."""

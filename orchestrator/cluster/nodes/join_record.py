@@ -6,8 +6,13 @@ from collections.abc import Collection
 
 from orchestrator.apimachinery.errors import StatusError
 from orchestrator.client.client import Client
-from orchestrator.client.kinds import CONFIGMAPS
-from orchestrator.client.nodes.joining import JOINED_NODES_CONFIGMAP, format_join_entry, parse_removal_time
+from orchestrator.client.kinds import CONFIGMAPS, NODES
+from orchestrator.client.nodes.joining import (
+    JOINED_NODES_CONFIGMAP,
+    KUBELET_AUTHORITY_ANNOTATION,
+    format_join_entry,
+    parse_removal_time,
+)
 
 NAMESPACE = "kube-system"
 
@@ -26,9 +31,20 @@ async def write_join_record(client: Client, nodes: Collection[str], now: float) 
                 NAMESPACE,
             )
         return
-    desired = update_join_entries(current, nodes, now)
+    # Another member may have recorded a node that the caller's cache does not have yet.
+    missing = [name for name, entry in current.items() if entry.startswith("joined") and name not in nodes]
+    desired = update_join_entries(current, [*nodes, *[name for name in missing if await _is_joined(client, name)]], now)
     if desired != current:
         await client.patch(CONFIGMAPS, JOINED_NODES_CONFIGMAP, NAMESPACE, {"data": desired})
+
+
+async def _is_joined(client: Client, name: str) -> bool:
+    try:
+        return KUBELET_AUTHORITY_ANNOTATION in ((await client.get(NODES, name))["metadata"].get("annotations") or {})
+    except StatusError as error:
+        if error.code != 404:
+            raise
+        return False
 
 
 def update_join_entries(current: dict[str, str], nodes: Collection[str], now: float) -> dict[str, str]:

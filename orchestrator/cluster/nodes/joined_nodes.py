@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Awaitable, Callable, Collection, Iterable
+from collections.abc import Awaitable, Callable, Collection, Iterable, Mapping
 from typing import assert_never
 
 from actors import Actor, Tell
@@ -13,7 +13,7 @@ from orchestrator.client.errors import TransportError
 from orchestrator.client.informers import Informers
 from orchestrator.client.kinds import NODES
 from orchestrator.client.messages import Enqueue
-from orchestrator.client.nodes.joining import KUBELET_AUTHORITY_ANNOTATION, NETWORKS_ANNOTATION
+from orchestrator.client.nodes.joining import KUBELET_AUTHORITY_ANNOTATION, MACHINE_ADDRESS_ANNOTATION
 from orchestrator.client.view import View
 from orchestrator.cluster.nodes.join_record import write_join_record
 
@@ -30,8 +30,8 @@ class JoinedNodeManager(Actor):
     ``joined`` are the nodes that have such an actor. ``add_node`` and ``remove_node`` start and stop one, and update
     ``joined``.
 
-    ``networks`` returns the address ranges of this machine. As soon as another machine joins, they are written to this
-    machine's nodes (``own_nodes``).
+    ``annotations`` tell other machines how to reach the pods of this machine. They are kept on this machine's nodes
+    (``own_nodes``) if they include a member's address, and otherwise as soon as another machine joins.
     """
 
     def __init__(
@@ -39,7 +39,7 @@ class JoinedNodeManager(Actor):
         informers: Informers,
         client: Client,
         own_nodes: Collection[str],
-        networks: Callable[[], str],
+        annotations: Mapping[str, str],
         joined: Collection[str],
         add_node: Callable[[str], Awaitable[None]],
         remove_node: Callable[[str], Awaitable[None]],
@@ -47,11 +47,10 @@ class JoinedNodeManager(Actor):
         self._informers = informers
         self._client = client
         self._local_nodes = own_nodes
-        self._get_networks = networks
+        self._annotations = annotations
         self._joined = joined
         self._start_proxy = add_node
         self._stop_proxy = remove_node
-        self._networks_published = False
         self._cache: Cache
 
     async def start(self) -> None:
@@ -60,11 +59,9 @@ class JoinedNodeManager(Actor):
         def select_changed_nodes(old: View | None, new: View | None) -> Iterable[str]:
             if new is None:
                 return (old.name,) if old is not None and old.name in joined else ()
-            return (
-                (new.name,)
-                if new.name not in own and new.name not in joined and KUBELET_AUTHORITY_ANNOTATION in new.annotations
-                else ()
-            )
+            if new.name in own:
+                return (new.name,) if self._lacks_annotations(new) else ()
+            return (new.name,) if new.name not in joined and KUBELET_AUTHORITY_ANNOTATION in new.annotations else ()
 
         self._cache = await self._informers.subscribe(NODES, self.context.ref, select_changed_nodes)
         self.context.ref.tell_nowait(
@@ -86,7 +83,7 @@ class JoinedNodeManager(Actor):
         if self._cache.get_key(name) is None:
             if name in self._joined:
                 await self._stop_proxy(name)
-        elif name not in self._joined:
+        elif name not in self._joined and name not in self._local_nodes:
             await self._start_proxy(name)
 
     async def _sync_join_record(self) -> None:
@@ -94,15 +91,18 @@ class JoinedNodeManager(Actor):
             await self._informers.synced(NODES)
             nodes = {view.name for view in self._cache.list() if KUBELET_AUTHORITY_ANNOTATION in view.annotations}
             await write_join_record(self._client, nodes, self.context.clock.time())
-            if nodes and not self._networks_published:
-                await self._publish_networks()
+            await self._publish_annotations()
         except (StatusError, TransportError) as failure:
             self.context.log.warning("the record of other machines is not current", reason=str(failure))
             self.context.send_after(RETRY_SECONDS, SyncJoinRecord())
 
-    async def _publish_networks(self) -> None:
+    def _lacks_annotations(self, node: View) -> bool:
+        is_needed = bool(self._joined) or MACHINE_ADDRESS_ANNOTATION in self._annotations
+        return is_needed and any(node.annotations.get(name) != value for name, value in self._annotations.items())
+
+    async def _publish_annotations(self) -> None:
         """Annotate this machine's Nodes with its address ranges, so that other machines can add routes to them."""
-        change = {"metadata": {"annotations": {NETWORKS_ANNOTATION: self._get_networks()}}}
         for name in list(self._local_nodes):
-            await self._client.patch(NODES, name, document=change)
-        self._networks_published = True
+            node = self._cache.get_key(name)
+            if node is not None and self._lacks_annotations(node):
+                await self._client.patch(NODES, name, document={"metadata": {"annotations": dict(self._annotations)}})

@@ -3,6 +3,6 @@
 ``bootstrap`` joins with a token: ``discovery`` verifies the cluster, ``certificates`` requests the node's certificate,
 and ``membership_file`` stores both in the data directory. ``registration`` creates the Node object. ``process`` then
 runs ``node``: the kubelet, the proxy and DNS, which ``orchestrator.cluster`` creates and which reach the API server
-through ``relay``. ``renewal`` renews the certificate, and ``removal_watcher`` stops a node that was deleted. ``errors``
-has the errors of a join.
+through ``relay``. ``renewal`` renews the certificate, ``servers`` follows the API servers, and ``removal_watcher``
+stops a node that was deleted. ``errors`` has the errors of a join.
 """

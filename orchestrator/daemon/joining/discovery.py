@@ -50,6 +50,21 @@ def discover_cluster(url: str, ca_hash: str) -> ClusterInfo:
     return _fetch_cluster_info(url, ssl.create_default_context(cadata=cluster.authority))[0]
 
 
+def confirm_server(urls: Sequence[str], authority: str) -> str:
+    """The first server that proves with its certificate that it belongs to the cluster of ``authority``.
+
+    Raises ``JoinError``.
+    """
+    errors = []
+    for url in urls:
+        try:
+            _fetch_cluster_info(url, ssl.create_default_context(cadata=authority))
+            return url
+        except JoinError as error:
+            errors.append(str(error))
+    raise JoinError("; ".join(errors))
+
+
 def check_clock_skew(ahead: float) -> None:
     """Raise ``JoinError`` if the clocks differ too much. The server's clock is ``ahead`` seconds ahead of ours."""
     if abs(ahead) > MAX_SKEW_SECONDS:

@@ -25,16 +25,23 @@ class Membership(msgspec.Struct, frozen=True, kw_only=True):
     url: str
     others: tuple[str, ...] = ()
     """The URLs of the cluster's other API servers, used if the server at ``url`` is unreachable."""
+    discovered: tuple[str, ...] = ()
+    """The URLs of the API servers that the cluster has announced, most recent first."""
     cluster: ClusterInfo
     name: str
     address: str
     server_address: str = ""
-    """The address of the API server's machine, as it was when the node joined."""
+    """The address of the API server's machine, as it was at the last start."""
     labels: dict[str, str] = {}
     taints: list[dict[str, str]] = []
     pod_cidr: str = ""
     """The node's pod CIDR; empty until the cluster has assigned it."""
     settings: dict[str, Any] = {}
+
+    @property
+    def server_urls(self) -> list[str]:
+        """The URLs of all API servers that the node knows, beginning with ``url``."""
+        return list(dict.fromkeys((self.url, *self.others, *self.discovered)))
 
 
 def read_membership(data_dir: Path) -> Membership | None:
@@ -60,7 +67,11 @@ def load_node_access(data_dir: Path, membership: Membership) -> ClusterAccess:
     assert pair is not None, "it is written before the record"
     authority = membership.cluster.authority.encode()
     return ClusterAccess(
-        membership.url, authority=authority, certificate=pair.certificate, key=pair.key, others=membership.others
+        membership.url,
+        authority=authority,
+        certificate=pair.certificate,
+        key=pair.key,
+        others=tuple(membership.server_urls[1:]),
     )
 
 

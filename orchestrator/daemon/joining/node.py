@@ -20,6 +20,7 @@ from orchestrator.client.nodes.joining import KUBELET_AUTHORITY_ANNOTATION
 from orchestrator.client.recorder import WARNING, EventWriter, InvolvedObject
 from orchestrator.cluster.components import ComponentFactory
 from orchestrator.cluster.config import ClusterConfig
+from orchestrator.cluster.host.addresses import is_loopback_host
 from orchestrator.cluster.network.routes import build_router_specs, release_routes
 from orchestrator.cluster.nodes.kubelet_ports import KubeletPorts
 from orchestrator.cluster.placement import KUBELET_PREFIX
@@ -31,6 +32,8 @@ from orchestrator.daemon.joining.registration import register_and_await_cidr
 from orchestrator.daemon.joining.relay import ApiRelay
 from orchestrator.daemon.joining.removal_watcher import NodeRemovalWatcher
 from orchestrator.daemon.joining.renewal import CertificateRenewer
+from orchestrator.daemon.joining.servers import ServerFollower
+from orchestrator.daemon.restarts import AddressWatcher
 from orchestrator.pki import certificates
 
 REQUEST_SECONDS = 15.0
@@ -137,6 +140,18 @@ class JoinedNode:
         await system.spawn(
             build_component_spec(partial(NodeRemovalWatcher, self._client, name, self._leave), "presence")
         )
+
+    async def follow_addresses(self, restart: Callable[[], None]) -> None:
+        """Follow the API servers from now on. ``restart`` is called when the node has to start with new addresses."""
+        membership = self._membership
+        follower = partial(
+            ServerFollower, self.components.informers, self._transport, self._data_dir, membership, restart
+        )
+        await self.system.spawn(build_component_spec(follower, "servers"))
+        if not is_loopback_host(membership.address):
+            await self.system.spawn(
+                build_component_spec(partial(AddressWatcher, membership.address, restart), "address")
+            )
 
     async def _stop_components(self) -> None:
         components = getattr(self, "components", None)

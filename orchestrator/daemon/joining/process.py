@@ -6,15 +6,15 @@ import asyncio
 import os
 import signal
 import time
-from functools import partial
 from pathlib import Path
 
 from orchestrator.cluster.config import ClusterConfig, settings
 from orchestrator.cluster.errors import StartError
 from orchestrator.cluster.host.loop import create_event_loop
-from orchestrator.daemon.datadir import DaemonRecord, process_start_ticks, record_path, write_record
+from orchestrator.daemon.datadir import DaemonRecord, process_start_ticks, record_path, register_process, write_record
 from orchestrator.daemon.joining import membership_file
 from orchestrator.daemon.joining.errors import JoinError
+from orchestrator.daemon.joining.servers import refresh_addresses
 from orchestrator.daemon.lifecycle import announce_start, prepare_start
 from orchestrator.daemon.process import (
     StopProgressReporter,
@@ -22,12 +22,12 @@ from orchestrator.daemon.process import (
     configure_logging,
     explain_start_failure,
     handle_signals,
-    record_stop_signal,
     report_start_failure,
     report_start_outcome,
     tune_process,
 )
 from orchestrator.daemon.progress import format_duration
+from orchestrator.daemon.restarts import RunControl
 from orchestrator.daemon.systemd import ServiceNotifier
 from orchestrator.version import __version__
 
@@ -39,16 +39,33 @@ def run_joined_node(data_dir: Path, ready_fd: int | None = None) -> int:
     notifier = ServiceNotifier()
     start_time = time.monotonic()
     try:
-        membership = membership_file.read_membership(data_dir)
-        assert membership is not None, "the command has written it"
-        config = ClusterConfig(**{**settings(membership.settings), "data_dir": data_dir, "kernel": os.geteuid() == 0})
-        config = prepare_start(config, notifier, detached=ready_fd is not None)
-        with asyncio.Runner(loop_factory=create_event_loop) as runner:
-            runner.run(serve_node(config, membership, ready_fd, start_time, notifier))
+        config = ClusterConfig(
+            **{**settings(_load_membership(data_dir).settings), "data_dir": data_dir, "kernel": os.geteuid() == 0}
+        )
+        with register_process(data_dir):
+            config, control = prepare_start(config, notifier, detached=ready_fd is not None), RunControl()
+            with asyncio.Runner(loop_factory=create_event_loop) as runner:
+                while not control.stop_signal:
+                    membership = _refresh_membership(data_dir)
+                    runner.run(serve_node(config, membership, ready_fd, start_time, notifier, control))
+                    start_time = time.monotonic()
     except (JoinError, StartError, OSError) as error:
         report_start_failure("podium join", error, data_dir, ready_fd)
         return 1
     return 0
+
+
+def _load_membership(data_dir: Path) -> membership_file.Membership:
+    membership = membership_file.read_membership(data_dir)
+    assert membership is not None, "the command has written it"
+    return membership
+
+
+def _refresh_membership(data_dir: Path) -> membership_file.Membership:
+    stored = _load_membership(data_dir)
+    if (refreshed := refresh_addresses(stored)) != stored:
+        membership_file.write_membership(data_dir, refreshed)
+    return refreshed
 
 
 async def serve_node(
@@ -57,20 +74,20 @@ async def serve_node(
     ready_fd: int | None,
     start_time: float,
     notifier: ServiceNotifier,
+    control: RunControl,
 ) -> None:
-    """Run the node. Raises ``JoinError``."""
+    """Run the node until ``control`` ends the run. Raises ``JoinError``."""
     from orchestrator.cluster.specs import build_component_spec
     from orchestrator.daemon.joining.node import JoinedNode
     from orchestrator.daemon.memory.housekeeper import MemoryHousekeeper
 
-    stopped: asyncio.Future[int] = asyncio.get_running_loop().create_future()
-    handle_signals(partial(record_stop_signal, stopped))
+    handle_signals(control.request_stop)
     data_dir = config.data_dir
     assert data_dir is not None
 
     def leave_cluster() -> None:
         membership_file.delete_membership(data_dir)
-        record_stop_signal(stopped, signal.SIGINT)
+        control.request_stop(signal.SIGINT)
 
     node = JoinedNode(data_dir, config, membership, leave_cluster)
     try:
@@ -81,6 +98,7 @@ async def serve_node(
         raise JoinError(explain_start_failure(error, data_dir)) from error
     try:
         await node.system.spawn(build_component_spec(MemoryHousekeeper, "housekeeper"))
+        await node.follow_addresses(control.request_restart)
         factory, seconds = node.components.nodes, time.monotonic() - start_time
         ticks = process_start_ticks(os.getpid())
         assert ticks is not None
@@ -92,7 +110,10 @@ async def serve_node(
         report_start_outcome(ready_fd, {"url": membership.url})
         if ready_fd is None:
             print(f"{format_joined_message(daemon_record, membership.name, seconds)}\nCtrl-C stops it", flush=True)
-        factory.keep_containers = await stopped == signal.SIGTERM
+        await control.wait_for_request()
+        factory.keep_containers = control.keeps_pods
+        if not control.stop_signal:
+            return
         notifier.notify("STOPPING=1")
         begin_graceful_stop(
             factory.stopping, StopProgressReporter(data_dir, daemon_record, foreground=ready_fd is None)

@@ -28,7 +28,10 @@ class NodeRouter(Actor):
     ``own`` are the nodes of this machine. ``server`` is the API server's address; "" on the API server's machine.
     """
 
-    def __init__(self, informers: Informers, own: Collection[str], server: str, replace: ReplaceRoutes) -> None:
+    def __init__(
+        self, informers: Informers, own: Collection[str], server: str, replace: ReplaceRoutes, own_address: str = ""
+    ) -> None:
+        self._own_address = own_address
         self._informers = informers
         self._local_nodes = own
         self._server = server
@@ -45,7 +48,9 @@ class NodeRouter(Actor):
         self._installed = None
 
     async def _sync_routes(self) -> None:
-        wanted = plan_routes((await self._informers.synced(NODES)).list(), self._local_nodes, self._server)
+        wanted = plan_routes(
+            (await self._informers.synced(NODES)).list(), self._local_nodes, self._server, self._own_address
+        )
         if wanted == self._installed:
             return
         try:

@@ -6,7 +6,12 @@ import ipaddress
 from collections.abc import Collection, Iterable
 from typing import NamedTuple
 
-from orchestrator.client.nodes.joining import KUBELET_AUTHORITY_ANNOTATION, NETWORKS_ANNOTATION, POD_POOL
+from orchestrator.client.nodes.joining import (
+    KUBELET_AUTHORITY_ANNOTATION,
+    MACHINE_ADDRESS_ANNOTATION,
+    NETWORKS_ANNOTATION,
+    POD_POOL,
+)
 from orchestrator.client.view import View
 
 Network = ipaddress.IPv4Network | ipaddress.IPv6Network
@@ -25,22 +30,32 @@ Routes = dict[str, Machine]
 """The machine of each address range."""
 
 
-def plan_routes(nodes: Iterable[View], own_nodes: Collection[str], server: str) -> Routes:
+def plan_routes(nodes: Iterable[View], own_nodes: Collection[str], server: str, own_address: str = "") -> Routes:
     """The routes of the machine that runs the nodes ``own_nodes``.
 
-    ``server`` is the API server's address; "" on its own machine. If several nodes claim the same range, the oldest
-    node gets it.
+    ``server`` is the API server's address; "" on its own machine. ``own_address`` is that of this machine, on which
+    other members may run too. If several nodes claim the same range, the oldest node gets it.
     """
     routes: Routes = {}
     taken: list[Network] = []
     for node in sorted(nodes, key=lambda node: (str(node.metadata.get("creationTimestamp")), node.name)):
         ranges = [network for network in _read_node_ranges(node) if not any(network.overlaps(other) for other in taken)]
         taken += ranges
-        address = _internal_ip(node) if KUBELET_AUTHORITY_ANNOTATION in node.annotations else server
-        if ranges and ranges[0].version == 4 and address and node.name not in own_nodes:
+        address = _find_machine_address(node, server)
+        if ranges and ranges[0].version == 4 and address not in ("", own_address) and node.name not in own_nodes:
             machine = Machine(address, str(ranges[0]))
             routes.update(dict.fromkeys(map(str, ranges), machine))
     return routes
+
+
+def _find_machine_address(node: View, server: str) -> str:
+    """The IPv4 address of the machine that runs the node; "" if it has none."""
+    if KUBELET_AUTHORITY_ANNOTATION in node.annotations:
+        return _internal_ip(node)
+    try:
+        return str(ipaddress.IPv4Address(node.annotations.get(MACHINE_ADDRESS_ANNOTATION, "")))
+    except ValueError:
+        return server
 
 
 def _internal_ip(node: View) -> str:

@@ -12,7 +12,7 @@ import pytest
 from orchestrator.cluster.config import ClusterConfig
 from orchestrator.cluster.host import addresses
 from orchestrator.cluster.network.builder import ClusterNetwork, get_advertise_address
-from orchestrator.cluster.network.dual_stack import get_node_ipv6_range
+from orchestrator.cluster.network.dual_stack import NODES_SUBNET, derive_ipv6_subnet
 from orchestrator.cluster.network.node_addresses import POOL, NodeAddresses
 from orchestrator.network.proxy.addresses import ROUTE_PROTOCOL, replace_routes
 
@@ -128,7 +128,7 @@ class FakeLoopback(FakeNetlink):
 
 def test_a_node_gets_an_ipv6_address_that_programs_can_listen_at(tmp_path: Path) -> None:
     config = ClusterConfig(data_dir=tmp_path, service_cidr="10.96.0.0/12,fd00:10:96::/112")
-    node_range, kernel = get_node_ipv6_range(config), FakeLoopback("::1", "fd00::7")
+    node_range, kernel = derive_ipv6_subnet(str(config.data_dir), NODES_SUBNET), FakeLoopback("::1", "fd00::7")
     assert node_range is not None
     nodes = NodeAddresses(str(tmp_path))
     for wanted in ([str(node_range[1]), str(node_range[2])], [str(node_range[1])], []):

@@ -13,11 +13,15 @@ from orchestrator.cluster.network.builder import ClusterNetwork
 from orchestrator.cluster.network.dual_stack import (
     check_dual_stack_support,
     enable_ipv6_forwarding,
-    get_node_ipv6_range,
     get_pod_ipv6_range,
 )
+from orchestrator.cluster.network.node_addresses import NodeAddresses
 
 DUAL_STACK_CIDR = "10.96.0.0/12,fd00:10:96::/112"
+
+
+def get_node_ipv6_range(config):
+    return NodeAddresses(str(config.data_dir)).ipv6
 
 
 def make_config(folder: Path, **settings: str) -> ClusterConfig:

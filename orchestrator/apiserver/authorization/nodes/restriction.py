@@ -18,6 +18,7 @@ from orchestrator.apiserver.authorization.rbac import RequestAttributes
 from orchestrator.apiserver.keys import object_key
 from orchestrator.apiserver.storage import StoreClient, to_encoded_object
 from orchestrator.apiserver.writes.write import Operation, Write
+from orchestrator.client.nodes.joining import MACHINE_ADDRESS_ANNOTATION
 from orchestrator.pki.signing import KUBELET_CLIENT, KUBELET_SERVING, common_name, parse_signing_request
 
 KUBELET_LABELS = frozenset(
@@ -133,6 +134,8 @@ class NodeRestriction:
             raise write.forbidden(f"node {quote(node)} is not allowed to modify node {quote(write.name)}")
         if new is None or write.action.operation is Operation.DELETE:
             return
+        if _get_machine_address(new) != _get_machine_address(old or {}):
+            raise write.forbidden(f"node {quote(node)} is not allowed to modify {MACHINE_ADDRESS_ANNOTATION}")
         if old is None:
             if (new.get("spec") or {}).get("configSource"):
                 raise write.forbidden(f"node {quote(node)} is not allowed to create pods with a non-nil configSource")
@@ -364,3 +367,9 @@ def _is_forbidden_label(label: str) -> bool:
 
 def _is_within_domain(domain: str, parent: str) -> bool:
     return domain == parent or domain.endswith(f".{parent}")
+
+
+def _get_machine_address(node: Object) -> str | None:
+    """The annotation that tells all machines where to send packets."""
+    annotations: dict[str, str] = (node.get("metadata") or {}).get("annotations") or {}
+    return annotations.get(MACHINE_ADDRESS_ANNOTATION)

@@ -54,10 +54,10 @@ def network_for_service_range(owner: str, services: ipaddress.IPv4Network) -> Do
     """Pure: a network of which Services have one half and pods the other."""
     supernet = services.supernet()
     [pods] = supernet.address_exclude(services)
-    return DockerNetwork(network_name(owner), _bridge_name(owner), supernet, pods=pods)
+    return DockerNetwork(network_name(owner), format_docker_bridge_name(owner), supernet, pods=pods)
 
 
-def _bridge_name(owner: str) -> str:
+def format_docker_bridge_name(owner: str) -> str:
     return f"pd{owner[:10]}"
 
 
@@ -95,7 +95,7 @@ async def open_network(
                 network = None
             if network is None:
                 address_range = await asyncio.to_thread(_find_free_range, owner) if wanted is None else wanted
-                network = DockerNetwork(name, _bridge_name(owner), address_range, ipv6)
+                network = DockerNetwork(name, format_docker_bridge_name(owner), address_range, ipv6)
                 await _create_network(docker, network)
     finally:
         await disconnect(docker)

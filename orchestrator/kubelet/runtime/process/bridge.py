@@ -50,6 +50,11 @@ ENTER_SCRIPT = (
 log = Log(name="orchestrator.network")
 
 
+def format_bridge_name(owner: str) -> str:
+    """The name of the bridge of the data directory ``owner``."""
+    return f"pd{hashlib.sha256(owner.encode()).hexdigest()[:8]}"
+
+
 class BridgeNetwork:
     """The pod network of one data directory: a bridge, and a network namespace for each pod.
 
@@ -63,7 +68,7 @@ class BridgeNetwork:
         self, owner: str, network: ipaddress.IPv4Network | None = None, ipv6: ipaddress.IPv6Network | None = None
     ) -> None:
         digest = hashlib.sha256(owner.encode()).hexdigest()
-        self.name = f"pd{digest[:8]}"
+        self.name = format_bridge_name(owner)
         self._wanted = network
         self.ipv6 = ipv6
         self._number = int(digest[:8], 16)

@@ -1,27 +1,31 @@
-"""The data directories of several daemons that form one control plane.
+"""The members of a control plane that run on this machine, and the commands' part in adding a member.
 
-Each member has a directory ``member-N`` in the data directory. ``members.json`` lists the founding members for later
-starts. A member that was added has a ``join.json`` in its directory, which can be moved to another machine.
+This module starts the members in the subdirectories ``member-N`` of a data directory. ``members.json`` lists the
+founding members for later starts. The directory of a member that was added can be moved to another machine.
+
+``admission`` asks a cluster to admit a member, ``join`` is ``podium join --control-plane``, and ``repair`` brings back
+a control plane that has no majority.
 """
 
 from __future__ import annotations
 
 import json
 import time
+from collections.abc import Collection
 from concurrent.futures import ThreadPoolExecutor
+from contextlib import suppress
 from dataclasses import replace
 from pathlib import Path
 
-from orchestrator.cli.background import start_detached_daemon
+from orchestrator.cli.background import MemberNotReady, start_detached_daemon, wait_for_starting_daemon
 from orchestrator.cli.errors import CommandError
 from orchestrator.client.kubeconfig import SERVERS_EXTENSION
 from orchestrator.cluster.config import ClusterConfig
 from orchestrator.cluster.host.ports import find_free_ports
+from orchestrator.cluster.members.state_file import read_member_state
+from orchestrator.cluster.membership import MAX_MEMBERS
 from orchestrator.daemon import datadir
 from orchestrator.daemon.datadir import FOUNDERS_FILE, JOIN_FILE, list_member_directories
-
-MAX_MEMBERS = 7
-"""The maximum number of members. More voters make every write slower; seven survive the loss of three."""
 
 
 def build_member_configs(config: ClusterConfig, count: int) -> list[ClusterConfig]:
@@ -32,9 +36,8 @@ def build_member_configs(config: ClusterConfig, count: int) -> list[ClusterConfi
         raise CommandError(f"podium up: expected 2 to {MAX_MEMBERS} members (3 or 5 are best), found {count}", code=2)
     members = _load_or_create_founders(config.data_dir, count)
     host, port = config.listen
-    added = [directory for directory in list_member_directories(config.data_dir) if (directory / JOIN_FILE).exists()]
     used_ports = {int(address.rpartition(":")[2]) for address in members.values()}
-    ports = iter(find_free_ports(count + len(added), host, used_ports))
+    ports = iter(find_free_ports(count, host, used_ports))
     founder_configs = [
         replace(
             config,
@@ -46,10 +49,44 @@ def build_member_configs(config: ClusterConfig, count: int) -> list[ClusterConfi
         )
         for number in sorted(members)
     ]
-    return founder_configs + [
-        load_joining_config(replace(config, listen=(host, next(ports)), nodes=0), member_directory)
-        for member_directory in added
+    used_ports |= {founder.listen[1] for founder in founder_configs if founder.listen}
+    added_configs = build_added_member_configs(config, members, used_ports)
+    return [founder for founder in founder_configs if not was_removed(founder.data_dir)] + added_configs
+
+
+def build_added_member_configs(
+    config: ClusterConfig, founders: Collection[int] = (), used_ports: Collection[int] = ()
+) -> list[ClusterConfig]:
+    """The configurations of the members that were added on this machine and were not removed. They run no nodes."""
+    assert config.data_dir is not None
+    assert config.listen is not None
+    directories = [
+        directory
+        for directory in list_member_directories(config.data_dir)
+        if int(directory.name.removeprefix("member-")) not in founders
+        and datadir.inspect_data_dir(directory).kind is datadir.DataDirKind.MEMBER
+        and not was_removed(directory)
     ]
+    host = config.listen[0]
+    ports = find_free_ports(len(directories), host, used_ports)
+    return [
+        load_joining_config(replace(config, listen=(host, port), nodes=0), directory)
+        for directory, port in zip(directories, ports, strict=True)
+    ]
+
+
+def start_added_members(config: ClusterConfig) -> None:
+    """Start the members in the subdirectories of a member. Does not wait, because they may need that member."""
+    for added in build_added_member_configs(config):
+        assert added.data_dir is not None
+        if datadir.read_process_id(added.data_dir) is None:
+            with suppress(MemberNotReady):
+                start_detached_daemon(added, wait_seconds=0.0)
+
+
+def was_removed(data_dir: Path | None) -> bool:
+    state = read_member_state(data_dir) if data_dir else None
+    return state is not None and state.removed
 
 
 def count_founders(data_dir: Path) -> int:
@@ -79,29 +116,10 @@ def _load_or_create_founders(data_dir: Path, count: int) -> dict[int, str]:
     return members
 
 
-def create_member_directory(data_dir: Path, number: int, address: str, now: float) -> Path:
-    """Create the directory of a new control plane member, with its keys and the addresses of all members."""
-    from orchestrator.cluster.keys import copy_shared_keys
-
-    members = {
-        int(other): member_address
-        for other, member_address in json.loads((data_dir / FOUNDERS_FILE).read_text()).items()
-    }
-    for other in list_member_directories(data_dir):
-        if (other / JOIN_FILE).exists():
-            members |= {
-                int(member_number): member_address
-                for member_number, member_address in json.loads((other / JOIN_FILE).read_text())["members"].items()
-            }
-    members[number] = address
-    directory = data_dir / f"member-{number}"
-    copy_shared_keys(data_dir, directory, now)
-    (directory / JOIN_FILE).write_text(json.dumps({"member": number, "members": members}))
-    return directory
-
-
 def load_joining_config(config: ClusterConfig, directory: Path) -> ClusterConfig:
     """The configuration of the member in ``directory``. Raises ``CommandError``."""
+    if (directory / datadir.MEMBER_FILE).exists():
+        return replace(config, data_dir=directory.absolute())  # The daemon reads the file.
     try:
         join_state = json.loads((directory / JOIN_FILE).read_text())
     except (OSError, ValueError) as error:
@@ -118,13 +136,15 @@ def start_all_members(configs: list[ClusterConfig], data_dir: Path) -> list[data
     """Start all members that do not run, at the same time: none of them serves requests before a majority runs."""
     from orchestrator.cluster.keys import copy_shared_keys
 
+    if not configs:
+        raise CommandError(f"podium up: all members in {data_dir} were removed from their control plane")
     for config in configs:
         assert config.data_dir is not None
         copy_shared_keys(data_dir, config.data_dir, time.time())
 
     def start_member(config: ClusterConfig) -> datadir.DaemonRecord:
         assert config.data_dir is not None
-        return datadir.read_record(config.data_dir) or start_detached_daemon(config)
+        return wait_for_starting_daemon(config.data_dir) or start_detached_daemon(config)
 
     with ThreadPoolExecutor(len(configs)) as pool:
         records = list(pool.map(start_member, configs))

@@ -1,0 +1,76 @@
+"""Asks a cluster to admit a new member, and prepares the data directory of that member."""
+
+from __future__ import annotations
+
+import shutil
+import time
+from pathlib import Path
+
+import msgspec
+
+from orchestrator.cli.errors import CommandError
+from orchestrator.cli.remote.connection import ApiConnection, ApiError
+from orchestrator.client.kubeconfig import ClusterAccess
+from orchestrator.client.nodes.joining import MEMBERS_PATH, Admission, AdmissionRequest
+from orchestrator.cluster.members.state_file import MEMBER_FILE, MemberState, write_member_state
+from orchestrator.daemon.datadir import JOIN_FILE, REMOVED_STORE
+from orchestrator.pki.certificates import write_private_file
+
+RETRY_SECONDS = 90.0
+"""How long to repeat the request while the cluster elects a leader, or restarts as the first member of a group."""
+POLL_SECONDS = 0.5
+REQUEST_SECONDS = 60.0
+
+
+def request_admission(command: str, access: ClusterAccess, request: AdmissionRequest) -> Admission:
+    """Have the cluster add a learner. Raises ``CommandError``, with the name of the ``command``."""
+    deadline = time.monotonic() + RETRY_SECONDS
+    while True:
+        connection = ApiConnection(access, REQUEST_SECONDS)
+        try:
+            _, response = connection.request("POST", MEMBERS_PATH, body=msgspec.to_builtins(request))
+            return msgspec.convert(response, Admission, str_keys=True)
+        except (ApiError, CommandError) as error:
+            is_transient = not isinstance(error, ApiError) or error.code in (429, 503)
+            if not is_transient or time.monotonic() > deadline:
+                raise CommandError(f"{command}: {_explain_failure(access.server, error)}") from error
+        finally:
+            connection.close()
+        access = access.rotate_servers()
+        time.sleep(POLL_SECONDS)
+
+
+def _explain_failure(server: str, error: Exception) -> str:
+    if not isinstance(error, ApiError):
+        return str(error)
+    create_token = "`podium token create --control-plane` there makes"
+    explanations = {
+        401: f"{server} does not know this token, or it has ended: {create_token} another",
+        403: f"this token does not admit members: {create_token} one that does",
+        404: f"{server} runs a release that admits no members: update it first",
+    }
+    return explanations.get(error.code) or f"{server} admits no member: {error.status.get('message')}"
+
+
+def build_member_state(admission: Admission) -> MemberState:
+    return MemberState(member=admission.member, members=admission.members, joins=True, settings=admission.settings)
+
+
+def prepare_member_directory(data_dir: Path, admission: Admission, state: MemberState) -> None:
+    """Store the keys and the state of a new member. Raises ``OSError``.
+
+    The state is written last, so a directory with the state is complete. The log of a former member is set aside, and
+    its volumes stay.
+    """
+    if (data_dir / "store").exists():
+        shutil.rmtree(data_dir / REMOVED_STORE, ignore_errors=True)
+        (data_dir / "store").rename(data_dir / REMOVED_STORE)
+    for name in (MEMBER_FILE, JOIN_FILE, "kubeconfig"):
+        (data_dir / name).unlink(missing_ok=True)
+    for name in ("pki", "history"):
+        shutil.rmtree(data_dir / name, ignore_errors=True)
+    data_dir.mkdir(parents=True, exist_ok=True, mode=0o700)
+    (data_dir / "pki").mkdir(mode=0o700)
+    for name, text in admission.key_files.items():
+        write_private_file(data_dir / "pki" / Path(name).name, text.encode())
+    write_member_state(data_dir, state)

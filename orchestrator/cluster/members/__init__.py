@@ -1,0 +1,16 @@
+"""A control plane whose members change while it runs, and may be on different machines.
+
+In reading order:
+
+- ``connector``: keeps the connections to the other members
+- ``state_file``: what a member's data directory remembers about its group
+- ``location``: the address of this member, which follows that of its machine
+- ``roster``: the addresses, nodes and address ranges of all members, in the store
+- ``ranges``: allocates the address ranges of a member's pods and nodes
+- ``registrar``: keeps the roster, and everything that depends on the roster, current
+- ``node_proxies``: local actors that stand for the kubelets of other members
+- ``admission``: adds a member; ``admission_route`` is its HTTP route
+
+The Raft log alone decides who is a member. ``daemon`` starts the registrar and the admission.
+Next: ``store.replication``.
+"""

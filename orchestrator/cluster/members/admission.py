@@ -1,0 +1,156 @@
+"""Admits a new member: adds it to the group as a learner, and gives it the keys and settings of the cluster."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Collection
+from functools import partial
+from itertools import count
+
+from actors import Actor, ActorError, Ref, Refused
+from orchestrator.apimachinery.errors import StatusError
+from orchestrator.client.client import Client
+from orchestrator.client.kinds import NODES
+from orchestrator.client.nodes.joining import Admission
+from orchestrator.cluster.config import ClusterConfig
+from orchestrator.cluster.keys import read_shared_files
+from orchestrator.cluster.members.admission_route import CONFLICT, AdmitMember
+from orchestrator.cluster.members.location import choose_peer_address
+from orchestrator.cluster.members.roster import ASK_SECONDS, Roster, read_roster, replace_record_fields, update_roster
+from orchestrator.cluster.members.state_file import (
+    FIXED_SETTINGS,
+    SHARED_SETTINGS,
+    MemberState,
+    select_settings,
+    write_member_state,
+)
+from orchestrator.cluster.membership import MAX_MEMBERS, NODE_NAME_PATTERN, is_member_connected
+from orchestrator.kubelet.runtime import simulated_world
+from orchestrator.store.protocol import (
+    MemberAdd,
+    MemberList,
+    MemberRemove,
+    MembershipRequest,
+    RemovedMemberList,
+    StoreRequest,
+)
+
+DISCONNECT_SECONDS = 10
+"""How long to wait until a member that is to be replaced counts as lost. A silent connection ends after 8 s."""
+
+
+class MemberAdmission(Actor):
+    """Handles one request at a time. ``restart_daemon`` restarts this daemon's components while its pods keep running.
+
+    A new member replaces a lost member that has the same address or the same node name. A join that was interrupted at
+    any step can therefore be repeated.
+    """
+
+    def __init__(
+        self,
+        store: Ref[StoreRequest | MembershipRequest],
+        client: Client,
+        config: ClusterConfig,
+        restart_daemon: Callable[[], None],
+    ) -> None:
+        assert config.data_dir is not None
+        self._store = store
+        self._client = client
+        self._config = config
+        self._data_dir = config.data_dir
+        self._restart_daemon = restart_daemon
+        self._is_restarting = False
+
+    async def receive(self, message: AdmitMember) -> Admission:
+        try:
+            if self._config.member:
+                return await self._admit_member(message)
+            await self._check_node_name(message.node_name, {})
+            self._found_group(message.server_host)
+        except (StatusError, ActorError, OSError) as error:
+            raise error if isinstance(error, Refused) else Refused("unavailable", str(error)) from None
+        raise Refused("unavailable", "the server restarts as the first member of a group")
+
+    def _found_group(self, host: str) -> None:
+        """Turn a cluster of one member into member 1 of a group. Its log and the names of its nodes stay."""
+        if self._config.store:
+            raise Refused(CONFLICT, f"a cluster whose state is in {self._config.store} has no members")
+        if self._config.faults:
+            raise Refused(CONFLICT, "a cluster with the setting faults cannot have several members")
+        if not self._is_restarting:
+            settings = select_settings(self._config, FIXED_SETTINGS) | {
+                "nodePrefix": self._config.node_prefix or "node"
+            }
+            state = MemberState(member=1, members={1: choose_peer_address(host)}, settings=settings)
+            write_member_state(self._data_dir, state)
+            self._is_restarting = True
+            self._restart_daemon()
+
+    async def _admit_member(self, request: AdmitMember) -> Admission:
+        roster = await read_roster(self._store)
+        await self._check_node_name(request.node_name, roster)
+        addresses = {
+            entry.member: (roster[entry.member].address if entry.member in roster else "")
+            or entry.address
+            or self._config.members.get(entry.member, "")
+            for entry in await self._store.ask(MemberList(), ASK_SECONDS)
+        }
+        replaced_members = find_replaced_members(request, addresses, roster)
+        removed_members = await self._store.ask(RemovedMemberList(), ASK_SECONDS)
+        for member in replaced_members:
+            await self._remove_lost_member(member)
+            del addresses[member]
+        if len(addresses) >= MAX_MEMBERS:
+            raise Refused(CONFLICT, f"the control plane has {MAX_MEMBERS} members, which is the limit")
+        number = choose_member_number(addresses, [*roster, *removed_members, *replaced_members])
+        await self._store.ask(MemberAdd(number, request.address), ASK_SECONDS)
+        fields = {"address": request.address, "node_names": (request.node_name,) if request.node_name else ()}
+        await update_roster(self._store, partial(replace_record_fields, member=number, **fields))
+        return Admission(
+            member=number,
+            members={member: address for member, address in addresses.items() if address} | {number: request.address},
+            key_files=await self.context.blocking(read_shared_files, self._config),
+            settings=select_settings(self._config, SHARED_SETTINGS),
+            replaced_members=replaced_members,
+            lost_members=[member for member in addresses if not is_member_connected(self.context.system, member)],
+        )
+
+    async def _check_node_name(self, name: str, roster: Roster) -> None:
+        """Raise ``Refused`` if the name is reserved, or if a node that belongs to no member has the name."""
+        if NODE_NAME_PATTERN.fullmatch(name):
+            raise Refused(CONFLICT, f"names like {name} are reserved: choose another with --node-name")
+        if not name or any(name in record.node_names for record in roster.values()):
+            return
+        try:
+            await self._client.get(NODES, name)
+        except StatusError as error:
+            if error.code == 404:
+                return
+            raise
+        raise Refused(CONFLICT, f"the cluster has a node {name}: delete it, or choose another name with --node-name")
+
+    async def _remove_lost_member(self, member: int) -> None:
+        """Remove a member that the new member replaces. Raises ``Refused`` if that member still runs."""
+        for _ in range(DISCONNECT_SECONDS):
+            if not is_member_connected(self.context.system, member):
+                await self._store.ask(MemberRemove(member), ASK_SECONDS)
+                return
+            await self.context.clock.sleep(1.0)
+        raise Refused(
+            CONFLICT, f"member {member} runs with the same address or node name: choose another name with --node-name"
+        )
+
+
+def find_replaced_members(request: AdmitMember, addresses: dict[int, str], roster: Roster) -> list[int]:
+    """The members that have the address or the node name of the new member."""
+    return [
+        member
+        for member, address in addresses.items()
+        if address == request.address or (member in roster and request.node_name in roster[member].node_names)
+    ]
+
+
+def choose_member_number(members: Collection[int], former_members: Collection[int]) -> int:
+    """A number that no member has ever had, and that selects a free share of the addresses of simulated pods."""
+    shares = simulated_world.MAX_MEMBERS
+    used_shares = {member % shares for member in members}
+    return next(number for number in count(max(*members, *former_members, 0) + 1) if number % shares not in used_shares)

@@ -1,0 +1,115 @@
+"""Keeps the roster current, and everything on this member that depends on the roster."""
+
+from __future__ import annotations
+
+from collections.abc import Collection
+from functools import partial
+from typing import Never
+
+import msgspec
+
+from actors import Actor, ActorError, Ref
+from orchestrator.apimachinery.errors import StatusError
+from orchestrator.client.client import Client
+from orchestrator.client.errors import TransportError
+from orchestrator.client.kinds import NODES
+from orchestrator.cluster.config import ClusterConfig
+from orchestrator.cluster.members.connector import PeerSettings
+from orchestrator.cluster.members.location import select_dial_addresses
+from orchestrator.cluster.members.node_proxies import MemberNodeProxies
+from orchestrator.cluster.members.roster import ASK_SECONDS, Roster, replace_record_fields, update_roster
+from orchestrator.cluster.members.state_file import read_member_state, update_member_state
+from orchestrator.cluster.membership import list_node_names
+from orchestrator.store.protocol import MemberList, MemberPromote, MembershipRequest, RemovedMemberList, StoreRequest
+
+SYNC_SECONDS = 1.0
+"""The interval of the syncs. A sync that finds nothing to change only reads."""
+
+
+class MemberRegistrar(Actor):
+    """Publishes this member's address and nodes, follows those of the other members, and cleans up after removals.
+
+    A member that has joined with a token also asks for its promotion here. The daemon starts this actor last, so a
+    member that cannot start never gets a vote.
+    """
+
+    def __init__(
+        self,
+        store: Ref[StoreRequest | MembershipRequest],
+        client: Client,
+        config: ClusterConfig,
+        peers: PeerSettings,
+        proxies: MemberNodeProxies,
+    ) -> None:
+        assert config.data_dir is not None
+        self._store = store
+        self._client = client
+        self._config = config
+        self._data_dir = config.data_dir
+        self._peers = peers
+        self._proxies = proxies
+        self._own_fields = {"address": peers.listen_addresses[0], "node_names": tuple(list_node_names(config))}
+        self._applied_roster: Roster = {}
+        self._last_failure = ""
+
+    async def start(self) -> None:
+        self.context.task(self._sync_forever(), "sync")
+
+    async def receive(self, message: Never) -> None:
+        await super().receive(message)
+
+    async def _sync_forever(self) -> None:
+        while True:
+            try:
+                await self._sync_roster()
+                await self._request_promotion()
+                self._last_failure = ""
+            except (ActorError, StatusError, TransportError, OSError) as error:
+                if str(error) != self._last_failure:
+                    self.context.log.warning("the roster of members is not current", reason=str(error))
+                self._last_failure = str(error)
+            await self.context.clock.sleep(SYNC_SECONDS)
+
+    async def _sync_roster(self) -> None:
+        own_number = self._config.member
+        removed_members = await self._store.ask(RemovedMemberList(), ASK_SECONDS)
+        if own_number in removed_members:
+            return
+        roster = await update_roster(self._store, partial(replace_record_fields, member=own_number, **self._own_fields))
+        if not roster.keys().isdisjoint(removed_members):
+            await self._delete_removed_nodes(roster, removed_members)
+            roster = await update_roster(self._store, partial(drop_records, members=removed_members))
+        if roster != self._applied_roster:
+            await self._apply_roster(roster)
+            self._applied_roster = roster
+
+    async def _delete_removed_nodes(self, roster: Roster, removed_members: Collection[int]) -> None:
+        """Delete the Nodes of removed members, so that their pods are replaced. A successor may have taken a name."""
+        kept_names = {name for record in drop_records(roster, removed_members).values() for name in record.node_names}
+        for name in {name for record in roster.values() for name in record.node_names} - kept_names:
+            try:
+                await self._client.delete(NODES, name)
+            except StatusError as error:
+                if error.code != 404:
+                    raise
+
+    async def _apply_roster(self, roster: Roster) -> None:
+        others = drop_records(roster, [self._config.member])
+        await self._proxies.replace_nodes({name: member for member in others for name in others[member].node_names})
+        state = read_member_state(self._data_dir)
+        assert state is not None, "a member writes its state before it starts"
+        addresses = {member: record.address for member, record in roster.items() if record.address}
+        self._peers.addresses = select_dial_addresses(msgspec.structs.replace(state, addresses=addresses))
+        await self.context.blocking(partial(update_member_state, self._data_dir, addresses=addresses))
+
+    async def _request_promotion(self) -> None:
+        """Become a voter. The preceding linearizable read has shown that this member has caught up."""
+        own_number = self._config.member
+        if self._config.node_name:
+            members = await self._store.ask(MemberList(), ASK_SECONDS)
+            if any(entry.member == own_number and not entry.voter for entry in members):
+                await self._store.ask(MemberPromote(own_number), ASK_SECONDS)
+
+
+def drop_records(roster: Roster, members: Collection[int]) -> Roster:
+    return {member: record for member, record in roster.items() if member not in members}

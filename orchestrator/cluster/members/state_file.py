@@ -1,0 +1,79 @@
+"""What a member's data directory remembers about its group, so that every start is that of the same member."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+from pathlib import Path
+from typing import Any
+
+import msgspec
+
+from orchestrator.cluster.config import ClusterConfig, document, settings
+from orchestrator.cluster.errors import StartError
+from orchestrator.pki.certificates import write_private_file
+
+MEMBER_FILE = "member.json"
+FIXED_SETTINGS = ("serviceCIDR", "clusterDomain")
+"""The settings that must be equal on all members, and that never change."""
+SHARED_SETTINGS = (*FIXED_SETTINGS, "apiserver", "scheduler", "tlsSAN", "loadBalancerAddresses", "encryptionKeys")
+"""The settings that a joining member takes from the member that admits it. All other settings concern one machine."""
+
+
+class MemberState(msgspec.Struct, frozen=True, kw_only=True, rename="camel"):
+    """The content of ``member.json``. ``member``, ``members`` and ``joins`` are the settings of the same names."""
+
+    member: int
+    members: dict[int, str]
+    joins: bool = False
+    addresses: dict[int, str] = {}
+    """The latest known address of each member, which a member needs before its store has a majority."""
+    settings: dict[str, Any] = {}
+    """A document of settings that apply unless the member's own configuration has them."""
+    node_name: str = ""
+    """The name of the member's only node, if the member has joined with a token. Such a member promotes itself."""
+    labels: dict[str, str] = {}
+    taints: list[dict[str, str]] = []
+    removed: bool = False
+    """Whether the group has removed this member, which can then never start again."""
+
+
+def read_member_state(data_dir: Path) -> MemberState | None:
+    """The state of the member in ``data_dir``; None if there is none. Raises ``StartError`` for a damaged file."""
+    path = data_dir / MEMBER_FILE
+    try:
+        return msgspec.json.decode(path.read_bytes(), type=MemberState)
+    except (FileNotFoundError, NotADirectoryError):
+        return None
+    except (OSError, msgspec.DecodeError) as error:
+        raise StartError(f"cannot read {path}: {error}") from error
+
+
+def write_member_state(data_dir: Path, state: MemberState) -> None:
+    write_private_file(data_dir / MEMBER_FILE, msgspec.json.format(msgspec.json.encode(state)) + b"\n")
+
+
+def update_member_state(data_dir: Path, **changes: Any) -> None:
+    """Change fields of the stored state. The file is not written if they have these values already."""
+    state = read_member_state(data_dir)
+    assert state is not None, "a member writes its state before it starts"
+    if (updated := msgspec.structs.replace(state, **changes)) != state:
+        write_member_state(data_dir, updated)
+
+
+def select_settings(config: ClusterConfig, names: tuple[str, ...]) -> dict[str, Any]:
+    """The settings of ``config`` that have these names, as a document."""
+    tls_names = tuple(name for name in config.tls_names if name != config.machine_address)
+    return {name: value for name, value in document(replace(config, tls_names=tls_names)).items() if name in names}
+
+
+def apply_member_state(config: ClusterConfig, state: MemberState) -> ClusterConfig:
+    """Return ``config`` with the member's number, its node and the settings of its group. Raises ``ConfigError``."""
+    defaults = ClusterConfig()
+    inherited = {
+        name: value
+        for name, value in settings(state.settings).items()
+        if getattr(config, name) == getattr(defaults, name)
+    }
+    fixed = settings({name: value for name, value in state.settings.items() if name in FIXED_SETTINGS})
+    node: dict[str, Any] = {"node_name": state.node_name, "nodes": 1} if state.node_name else {}
+    return replace(config, **inherited | fixed | node, member=state.member, members=state.members, joins=state.joins)

@@ -1,0 +1,130 @@
+"""The steps of a daemon's start that concern its place in a control plane of several members."""
+
+from __future__ import annotations
+
+import signal
+from dataclasses import replace
+from functools import partial
+from pathlib import Path
+from typing import TYPE_CHECKING
+
+import msgspec
+
+from actors.log import Log
+from orchestrator.cluster.config import ClusterConfig
+from orchestrator.cluster.errors import ConfigError, StartError
+from orchestrator.cluster.members.location import locate_member, select_dial_addresses
+from orchestrator.cluster.members.state_file import (
+    MemberState,
+    apply_member_state,
+    read_member_state,
+    update_member_state,
+    write_member_state,
+)
+from orchestrator.daemon.datadir import has_lost_log
+from orchestrator.daemon.restarts import AddressWatcher, RunControl
+
+if TYPE_CHECKING:
+    from orchestrator.cluster.runtime import ClusterRuntime
+
+REJOIN_HINT = "`podium token create --control-plane` at another member prints the command that joins again"
+
+log = Log(name="orchestrator.daemon")
+
+
+def resolve_member_config(config: ClusterConfig) -> ClusterConfig:
+    """Return ``config`` as the member that the data directory holds, if any. Raises ``StartError``."""
+    assert config.data_dir is not None
+    assert config.listen is not None
+    state = _load_member_state(config, config.data_dir)
+    if state is None:
+        return config
+    check_not_removed(config.data_dir)
+    if has_lost_log(config.data_dir):
+        raise StartError(f"member {state.member} has lost its log, and with it its votes; {REJOIN_HINT}")
+    try:
+        config, address = apply_member_state(config, state), locate_member(state, config.listen[0]).machine_address
+    except (ConfigError, ValueError) as error:
+        raise StartError(f"member {state.member} cannot start: {error}") from error
+    if not address:
+        return config
+    node_address = address if config.node_name else ""
+    return replace(config, machine_address=address, node_address=node_address, tls_names=(*config.tls_names, address))
+
+
+def _load_member_state(config: ClusterConfig, data_dir: Path) -> MemberState | None:
+    """The stored state, updated by the settings ``member`` and ``members``. None if this daemon is not a member."""
+    state = read_member_state(data_dir)
+    if not config.member or (state is not None and (state.member, state.members) == (config.member, config.members)):
+        return state
+    if state is not None and state.member != config.member:
+        raise StartError(f"{data_dir} holds member {state.member}, but the settings name member {config.member}")
+    state = state or MemberState(member=config.member, members={}, joins=config.joins)
+    state = msgspec.structs.replace(state, members=config.members, addresses={})
+    write_member_state(data_dir, state)
+    return state
+
+
+def check_not_removed(data_dir: Path) -> None:
+    state = read_member_state(data_dir)
+    if state is not None and state.removed:
+        raise StartError(f"member {state.member} was removed from its control plane; {REJOIN_HINT}")
+
+
+async def start_cluster(cluster: ClusterRuntime, control: RunControl) -> bool:
+    """Start the cluster. Returns False if the daemon was stopped while it waited for a majority of the members.
+
+    Raises ``StartError`` if the member learns that it was removed.
+    """
+    from orchestrator.cluster.cleanup import remove_orphaned_pods
+
+    config, peers = cluster.config, cluster.peers
+    if peers is None:
+        await cluster.__aenter__()
+        return True
+    assert config.data_dir is not None
+    assert config.listen is not None
+    state = read_member_state(config.data_dir)
+    assert state is not None
+    peers.listen_addresses = locate_member(state, config.listen[0]).listen_addresses
+    peers.addresses = select_dial_addresses(state)
+    peers.on_removed = partial(_leave_group, config.data_dir, control)
+    cluster.node_overrides = {"labels": state.labels, "taints": tuple(state.taints)} if state.node_name else {}
+    try:
+        async with control.cancel_on_stop():
+            await cluster.__aenter__()
+    except TimeoutError:
+        if not control.stop_signal:
+            raise
+        if not control.keeps_pods:
+            await remove_orphaned_pods(config.data_dir)
+        check_not_removed(config.data_dir)
+        return False
+    return True
+
+
+def _leave_group(data_dir: Path, control: RunControl) -> None:
+    if not control.stop_signal:
+        log.warning("this member was removed from its control plane, and stops with its pods")
+        control.request_stop(signal.SIGINT)
+    update_member_state(data_dir, removed=True)
+
+
+async def spawn_member_actors(cluster: ClusterRuntime, control: RunControl) -> None:
+    """Start the actors that admit members, keep the roster and follow the machine's address."""
+    from orchestrator.cluster.members.admission import MemberAdmission
+    from orchestrator.cluster.members.admission_route import ADMISSION_ACTOR
+    from orchestrator.cluster.members.registrar import MemberRegistrar
+    from orchestrator.cluster.network.builder import listens_on_all_addresses
+    from orchestrator.cluster.specs import build_component_spec
+
+    config, spawn = cluster.config, cluster.system.spawn
+    parts = (cluster.store, cluster.client, config)
+    if cluster.peers is not None:
+        await spawn(
+            build_component_spec(partial(MemberRegistrar, *parts, cluster.peers, cluster.member_nodes), "roster")
+        )
+    await spawn(build_component_spec(partial(MemberAdmission, *parts, control.request_restart), ADMISSION_ACTOR))
+    if listens_on_all_addresses(config):
+        address = cluster.components.server_config.advertise_address
+        await spawn(build_component_spec(partial(AddressWatcher, address, control.request_restart), "address"))

@@ -1,0 +1,197 @@
+"""A control plane on three machines, built with the printed commands alone. A fourth machine has joined as a node.
+
+``make test-full ARGS=prove-members`` runs it.
+"""
+
+import contextlib
+import json
+import os
+import signal
+import subprocess
+import sys
+from collections import Counter
+
+import pytest
+
+from tests.e2e.daemon import CommandFailed
+from tests.e2e.machines import NEAR, create_machines
+from tests.e2e.test_join import wait_for_output
+from tests.polling import block_until
+
+pytestmark = pytest.mark.prove
+
+SECONDS = 120
+SETTINGS = "images: {web: [python3, -m, http.server, '8080']}"
+WEB = """
+apiVersion: apps/v1
+kind: DaemonSet
+metadata: {name: web}
+spec:
+  selector: {matchLabels: {app: web}}
+  template:
+    metadata: {labels: {app: web}}
+    spec: {terminationGracePeriodSeconds: 1, containers: [{name: c, image: web}]}
+---
+apiVersion: v1
+kind: Service
+metadata: {name: web}
+spec: {selector: {app: web}, ports: [{port: 80, targetPort: 8080}]}
+"""
+
+
+class Site:
+    """Machines by the names of their nodes. Each has a data directory of that name."""
+
+    def __init__(self, folder, machines):
+        self.folder = folder
+        self.machines = machines
+        (folder / "settings.yaml").write_text(SETTINGS)
+        self.start_options = ("--detach", "--runtime", "process", "--config", str(folder / "settings.yaml"))
+
+    def manage(self, name, *arguments):
+        """Run a command on the data directory of a machine."""
+        return self.machines[name].podium(*arguments, "--data-dir", str(self.folder / name), timeout=2 * SECONDS)
+
+    def ask(self, name, *arguments):
+        """Run a command against the API server of a machine."""
+        return self.machines[name].podium(*arguments, kubeconfig=str(self.folder / name / "kubeconfig"))
+
+    def found(self):
+        self.manage("node-1", "up", "--listen", "0.0.0.0", *self.start_options)
+        (self.folder / "web.yaml").write_text(WEB)
+        self.ask("node-1", "apply", "-f", str(self.folder / "web.yaml"))
+
+    def join(self, name, through, *token_options):
+        command = self.ask(through, "token", "create", *token_options).split()[1:]
+        return self.manage(name, *command, "--node-name", name, *self.start_options)
+
+    def kill(self, name):
+        """Cut the machine off, so that its connections fall silent, and kill its daemon and its pods."""
+        machine = self.machines[name]
+        machine.unplug()
+        for pid in subprocess.run(["ip", "netns", "pids", machine.name], capture_output=True).stdout.split():
+            with contextlib.suppress(ProcessLookupError):
+                os.kill(int(pid), signal.SIGKILL)
+
+    def change_address(self, name, address):
+        script = f"ip -4 addr flush dev eth0; ip addr add {address}/24 dev eth0; ip route add default via {NEAR}.1"
+        self.machines[name].run("sh", "-c", script)
+
+    def list_objects(self, through, kind):
+        return json.loads(self.ask(through, "get", kind, "-o", "json"))["items"]
+
+    def list_voters(self, through):
+        return [
+            line.split()[0]
+            for line in self.manage(through, "store", "member", "list").splitlines()
+            if "learner" not in line
+        ]
+
+    def wait_for_pod_network(self, through, nodes):
+        """Wait until each of the nodes runs a pod that reaches all other pods. Returns the pods by node."""
+
+        def find_connected_pods():
+            pods = {pod["spec"].get("nodeName"): pod for pod in self.list_objects(through, "pods")}
+            addresses = [pod["status"].get("podIP") for pod in pods.values()]
+            if pods.keys() != set(nodes) or not all(addresses):
+                raise LookupError({node: pod["status"].get("podIP") for node, pod in pods.items()})
+            assert len(set(addresses)) == len(addresses)
+            code = f"import urllib.request as r; [r.urlopen(f'http://{{ip}}:8080', timeout=3) for ip in {addresses}]"
+            for pod in pods.values():
+                self.ask(through, "exec", pod["metadata"]["name"], "--", "python3", "-c", code)
+            return pods
+
+        return block_until(
+            find_connected_pods, timeout_seconds=SECONDS, interval_seconds=2, retry_on=(CommandFailed, LookupError)
+        )
+
+    def wait_until_stopped(self, name):
+        block_until(lambda: not (self.folder / name / "process.json").exists(), timeout_seconds=SECONDS)
+
+
+@pytest.fixture
+def site(tmp_path):
+    with create_machines(near=4) as machines:
+        site = Site(tmp_path, dict(zip(("node-1", "second", "third", "worker"), machines, strict=True)))
+        try:
+            site.found()
+            yield site
+        finally:
+            for name in site.machines:
+                site.kill(name)
+
+
+class SteadyClient:
+    """Writes through all members and requests the Service, from the machine ``worker``."""
+
+    def __init__(self, site):
+        service_address = site.ask("node-1", "get", "service", "web", "-o", "jsonpath={.spec.clusterIP}").strip()
+        servers = [f"https://{site.machines[name].address}:6443" for name in ("node-1", "second", "third")]
+        program = [sys.executable, "-m", "tests.e2e.steady_client", site.folder / "node-1" / "kubeconfig"]
+        command = ["ip", "netns", "exec", site.machines["worker"].name, *program, f"http://{service_address}", *servers]
+        self._output = site.folder / "client.log"
+        with self._output.open("w") as output:
+            self.process = subprocess.Popen(command, stdout=output)
+
+    def list_acknowledged_writes(self):
+        return [line for line in self._output.read_text().split("\n")[:-1] if line.startswith("write-")]
+
+    def count_outcomes(self):
+        return Counter(line.partition("-")[0] for line in self._output.read_text().splitlines())
+
+    def wait_for_progress(self):
+        target = self.count_outcomes() + Counter({"write": 10, "request answered": 10})
+        block_until(lambda: self.count_outcomes() >= target, timeout_seconds=SECONDS, description="writes and requests")
+
+
+def test_each_machine_is_killed_in_turn_and_one_is_replaced(site):
+    site.join("worker", "node-1")
+    first_pods = site.wait_for_pod_network("node-1", ["node-1", "worker"])
+    client = SteadyClient(site)
+    try:
+        client.wait_for_progress()
+        assert "2 voters" in site.join("second", "node-1", "--control-plane")
+        assert "3 voters" in site.join("third", "second", "--control-plane")
+        pods = site.wait_for_pod_network("third", site.machines)
+        assert pods["node-1"]["status"] == first_pods["node-1"]["status"], "growing did not disturb the pod"
+        assert len(site.ask("second", "top", "nodes").splitlines()) == 1 + len(site.machines)
+        for name, survivor in ("second", "third"), ("third", "node-1"), ("node-1", "second"):
+            site.kill(name)
+            client.wait_for_progress()
+            wait_for_output(lambda survivor=survivor: site.manage(survivor, "status"), "is not reachable", SECONDS)
+            site.machines[name].plug_in()
+            if name != "node-1":
+                site.manage(name, "up", "--detach")
+        site.machines["fourth"] = site.machines.pop("node-1")
+        assert "member 4, in place of member 1" in site.join("fourth", "third", "--control-plane")
+        assert site.list_voters("fourth") == ["2", "3", "4"]
+        client.wait_for_progress()
+        last_pods = site.wait_for_pod_network("fourth", site.machines)
+    finally:
+        client.process.kill()
+        client.process.wait()
+    print(client.count_outcomes())
+    assert last_pods["fourth"]["status"]["podIP"] not in {pod["status"]["podIP"] for pod in pods.values()}
+    for name in ("second", "third", "fourth"):
+        stored_names = {config_map["metadata"]["name"] for config_map in site.list_objects(name, "configmaps")}
+        assert stored_names >= set(client.list_acknowledged_writes())
+
+
+def test_machines_follow_their_addresses_and_the_group_shrinks(site):
+    site.join("worker", "node-1")
+    site.change_address("node-1", f"{NEAR}.21")
+    wait_for_output(lambda: site.ask("node-1", "token", "create"), f"https://{NEAR}.21:6443", SECONDS)
+    site.manage("worker", "join", f"{NEAR}.21")
+    for name in ("second", "third"):
+        site.join(name, "node-1", "--control-plane")
+    site.change_address("second", f"{NEAR}.22")
+    site.change_address("worker", f"{NEAR}.24")
+    site.wait_for_pod_network("third", site.machines)
+
+    site.manage("second", "store", "member", "remove", "1")
+    site.wait_until_stopped("node-1")
+    site.wait_for_pod_network("third", ["second", "third", "worker"])
+    site.manage("third", "store", "member", "remove", "3")
+    site.wait_until_stopped("third")
+    site.wait_for_pod_network("second", ["second", "worker"])
+    assert site.list_voters("second") == ["2"]
