@@ -177,7 +177,7 @@ def test_files_survive_an_upgrade_a_move_a_second_machine_and_a_restore(site, tm
     assert not (tmp_path / "first").exists()
 
     join = re.search(r"join .*", site.podium("token", "create"))[0].split()
-    site.other.podium(*join, "--detach", "--runtime", "process", "--name", "other", "--data-dir", f"{tmp_path}/node")
+    site.other.podium(*join, "--detach", "--runtime", "process", "--node-name", "other", f"--data-dir={tmp_path}/node")
     site.podium("drain", "node-1")
     site.wait_for("PersistentVolume's node affinity", "get", "pod", "old-0", "-o", "json")
     site.create_stateful_set("new")

@@ -5,7 +5,7 @@ In reading order:
 - ``create`` and ``restore`` (the two procedures), ``manifest`` (what an archive contains), ``errors``
 - ``state`` (a snapshot of the store, whether the cluster runs or not), ``settings`` (the options and their files)
 - ``packing`` and ``unpacking`` (the tar format), ``encryption`` (the age format)
-- ``locations`` (directories, names and retention), ``s3``, ``locking``
+- ``folder`` (the interface of a destination), ``locations`` (directories, names and retention), ``s3``, ``locking``
 
 ``orchestrator.daemon.backup_scheduler`` runs ``podium backup create`` on a schedule.
 """

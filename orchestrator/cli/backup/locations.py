@@ -9,37 +9,16 @@ from collections.abc import Iterator
 from contextlib import AbstractContextManager, contextmanager, suppress
 from datetime import UTC, datetime
 from pathlib import Path
-from typing import IO, NamedTuple, Protocol
+from typing import IO
 
 from orchestrator.cli.backup.errors import BackupError
+from orchestrator.cli.backup.folder import Folder, StoredArchive
 from orchestrator.cluster.backup_policy import S3_SCHEME
 
 SUFFIXES = (".tar.gz", ".tar.gz.age")
 ROTATED = "rotated"
 """The mark in the names of the archives that retention may delete."""
 MACHINE_ID_FILE = Path("/etc/machine-id")
-
-
-class StoredArchive(NamedTuple):
-    modified: float
-    name: str
-    size: int
-
-
-class Folder(Protocol):
-    """A directory or a prefix in a bucket. Methods raise ``BackupError`` or ``OSError``."""
-
-    def format_location(self, name: str) -> str: ...
-
-    def list_files(self) -> list[StoredArchive]: ...
-
-    def open_reader(self, name: str, scratch: Path) -> AbstractContextManager[IO[bytes]]:
-        """Open a seekable file with the archive. A temporary copy, if one is needed, is in ``scratch``."""
-
-    def open_writer(self, name: str, data_dir: Path) -> AbstractContextManager[IO[bytes]]:
-        """Open a file for a backup of ``data_dir``. The archive appears only when the block ends without an error."""
-
-    def delete_file(self, name: str) -> None: ...
 
 
 class LocalFolder:

@@ -14,7 +14,7 @@ from botocore.config import Config
 from botocore.exceptions import BotoCoreError, ClientError
 
 from orchestrator.cli.backup.errors import BackupError
-from orchestrator.cli.backup.locations import StoredArchive
+from orchestrator.cli.backup.folder import StoredArchive
 from orchestrator.cluster.backup_policy import S3_SCHEME
 
 CLIENT_CONFIG = Config(

@@ -4,13 +4,16 @@ import asyncio
 import json
 import shutil
 import socket
+import subprocess
 import tarfile
+from contextlib import ExitStack
 from pathlib import Path
 
 import pytest
 import yaml
 
 from orchestrator.cli import last_start
+from orchestrator.cli.backup.locking import lock_data_dir
 from orchestrator.cli.backup.restore import compute_revision_bump
 from orchestrator.cli.main import main
 from orchestrator.cluster.config import ClusterConfig, load
@@ -23,6 +26,7 @@ from orchestrator.store.log.sqlite_log import SqliteLog
 from orchestrator.store.proposals import to_command
 from orchestrator.store.protocol import Batch, Change
 from orchestrator.store.raft.entry import HardState, LogEntry
+from tests.e2e.daemon import COMMAND
 
 pytestmark = pytest.mark.slow
 
@@ -254,3 +258,27 @@ def test_a_snapshot_of_the_store_says_what_it_leaves_out(podium, original, tmp_p
     for action, data_dir in (("save", original), ("restore", tmp_path / "copy")):
         output = podium("store", "snapshot", action, tmp_path / "file", "--data-dir", data_dir)
         assert "lacks the certificate authority" in output
+
+
+def test_a_second_backup_waits_for_the_first(original, tmp_path):
+    command = [*COMMAND, "backup", "create", tmp_path / "archive", "--data-dir", original]
+    with ExitStack() as first_backup:
+        first_backup.enter_context(lock_data_dir(original))
+        with subprocess.Popen(command, stdout=subprocess.DEVNULL, stderr=subprocess.PIPE, text=True) as second_backup:
+            notice, was_created = second_backup.stderr.readline(), (tmp_path / "archive").exists()
+            first_backup.close()
+    assert ("waiting for another backup" in notice, was_created) == (True, False)
+    assert (second_backup.returncode, (tmp_path / "archive").exists()) == (0, True)
+
+
+def test_saving_a_stopped_member_adds_nothing_to_its_log(podium, original, tmp_path):
+    async def read_log():
+        log = SqliteLog(original / LOG_FILE)
+        try:
+            return await log.open()
+        finally:
+            await log.close()
+
+    before = asyncio.run(read_log())
+    podium("backup", "create", tmp_path / "archive", "--data-dir", original)
+    assert asyncio.run(read_log()) == before
