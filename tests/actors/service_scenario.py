@@ -46,7 +46,7 @@ SAVE_SECONDS = 0.6
 STOP_SECONDS = 3.0
 """Enough for the keys to save at the same time, but not for one key after the other."""
 REST_SECONDS = 25.0
-ACTIONS = ("nothing", "pipe", "timer", "quiet timer", "cancel", "ticks")
+ACTIONS = ("nothing", "pipe", "timer", "quiet timer", "flood", "cancel", "ticks")
 
 
 class Order(Tell):
@@ -127,6 +127,11 @@ class Session(Actor):
         elif action in ("timer", "quiet timer"):
             accounts.accepted["Rang"] += 1
             context.send_after(seconds, Rang(), activity=action == "timer")
+        elif action == "flood":  # The timer is due while a small mailbox is full.
+            accounts.accepted.update(Rang=1, Order=2)
+            context.send_after(0.01, Rang())
+            for _ in range(2):
+                context.ref.tell_nowait(Order("nothing", 0.0))
         elif action == "cancel":
             timer = context.send_after(0.01, Cancelled())
             await asyncio.sleep(0.02)
@@ -210,6 +215,8 @@ async def _send_orders(system: System, accounts: Accounts, rng: random.Random) -
                 await submit(queues.of("exports"), Export())
                 accounts.accepted["Export"] += 1
         await asyncio.sleep(rng.choice((0.0, 0.0, 0.0, 0.0, 0.01, IDLE_SECONDS)))
+    for key in range(KEYS):  # Timers keep all keys active until the service stops, unless it rests first.
+        await tell(sessions.of(key), Order("timer", 2 * STOP_SECONDS))
 
 
 async def _finish_stored_jobs(store: MemoryStore, accounts: Accounts) -> None:

@@ -60,7 +60,7 @@ async def the_arguments_of_spawn(system: System, context: Context) -> None:
     await system.spawn(Meter, 1)  # refused: arg-type
     await system.spawn(Meter, "hall", 2, 3)  # refused: arg-type call-arg
     await context.spawn(Counter, "hall")  # refused: arg-type
-    await system.spawn(Meter, "hall", restart="always")  # refused: call-overload
+    await system.spawn(Meter, "hall", restart="always")  # refused: call-arg
     child(Meter, "hall", "twice")  # refused: arg-type call-arg
     Keyed(Counter)  # refused: arg-type
 
@@ -75,4 +75,4 @@ class AskForNothing(Ask):  # refused: type-arg
 
 class WrongLater(Actor):
     async def receive(self, message: Total) -> int:
-        return self.context.later(self.context.ref.ask(Names("a")))  # refused: arg-type
+        return self.context.later(self.context.ref.ask(Names("a")))  # refused: return-value
