@@ -82,8 +82,17 @@ def read_restored_node_names(data_dir: Path | None) -> list[str]:
 
 def get_kubelet_ref(system: System, config: ClusterConfig, name: str, home: str | None = None) -> Ref[KubeletRequest]:
     """The kubelet of the node ``name``, at whichever member it runs. A worker process names its daemon in ``home``."""
-    match = NODE_NAME_PATTERN.fullmatch(name) if config.member else None
-    return system.ref(f"nodes/{name}", node=format_system_name(int(match[1])) if match else home)
+    member = find_member_by_node_name(config, name)
+    return system.ref(f"nodes/{name}", node=format_system_name(member) if member else home)
+
+
+def find_member_by_node_name(config: ClusterConfig, name: str) -> int:
+    """The member whose number is in the name of a node; 0 if that is not one of the configured members.
+
+    After a restore, member 1 runs nodes that are named after the members of the original cluster.
+    """
+    match = NODE_NAME_PATTERN.fullmatch(name)
+    return int(match[1]) if match and int(match[1]) in config.members else 0
 
 
 def is_member_connected(system: System, member: int) -> bool:

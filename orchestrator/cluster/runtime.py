@@ -128,7 +128,7 @@ class ClusterRuntime:
         """How a member reaches the other members; None in a cluster of one. It may be changed before the start."""
         if self.config.member:
             self.peers = PeerSettings.from_config(self.config, membership.load_member_security(self.config, peering))
-        self.member_nodes = MemberNodeProxies(self.system)
+        self.member_nodes = MemberNodeProxies(self.system, self.config)
         self.node_overrides: dict[str, Any] = {}
         """Fields of ``NodeConfig`` for all nodes of this process. They may be set before the start."""
         self._has_router = False
@@ -389,7 +389,9 @@ class ClusterRuntime:
         """The annotations that tell other machines which address ranges they reach through this machine."""
         ipv6_networks = self.node_factory.pod_ipv6_network, self.network.node_ipv6_network
         networks = (*self.node_factory.pod_networks, self.network.node_network, *ipv6_networks)
-        address = {MACHINE_ADDRESS_ANNOTATION: self.config.machine_address} if self.config.machine_address else {}
+        # The nodes of a restored member still have the address of the original machine, which "" replaces.
+        has_address = self.config.machine_address or membership.read_restored_node_names(self.config.data_dir)
+        address = {MACHINE_ADDRESS_ANNOTATION: self.config.machine_address} if has_address else {}
         return {NETWORKS_ANNOTATION: ",".join(str(network) for network in networks if network is not None), **address}
 
     async def _start_router(self) -> None:

@@ -208,6 +208,29 @@ def test_files_survive_an_upgrade_a_move_a_second_machine_and_a_restore(site, tm
     assert list((tmp_path / "restored/claims").iterdir()) == []
 
 
+def test_a_joined_member_is_restored_alone_and_grows_again(site, tmp_path):
+    def add_member(name):
+        join = re.search(r"join .*", site.podium("token", "create", "--control-plane"))[0].split()
+        site.other.podium(*join, "--detach", "--runtime", "process", "--node-name", name, f"--data-dir={tmp_path}/node")
+
+    listen = ("--listen", f"{site.server.address}:6443")
+    site.run_in("first", "up", "--detach", "--runtime", "process", *listen)
+    shutil.copy(tmp_path / "first/kubeconfig", site.kubeconfig)
+    add_member("other")
+    site.podium("cordon", "node-1")
+    site.create_stateful_set("db")
+    site.other.podium("backup", "create", f"{tmp_path}/archive", "--volumes", f"--data-dir={tmp_path}/node")
+    site.stop_daemons()
+    shutil.rmtree(tmp_path / "node")
+
+    site.run_in("restored", "backup", "restore", tmp_path / "archive")
+    site.run_in("restored", "up", "--detach", *listen, "--config", tmp_path / "restored/restored-settings/config.yaml")
+    site.expect_file("db")
+    add_member("third")
+    site.wait_for("third", "get", "nodes")
+    site.expect_file("db")
+
+
 def ask_identity(site, token):
     document = json.loads(site.kubeconfig.read_text())
     document["users"][0]["user"] = {"token": token}

@@ -34,6 +34,8 @@ from orchestrator.daemon.datadir import (
     RESTORED_SETTINGS,
     DataDirKind,
     inspect_data_dir,
+    read_process_id,
+    read_record,
 )
 from orchestrator.daemon.log_file import LOG_FILES
 from orchestrator.kubelet.runtime.errors import RuntimeFailure
@@ -94,7 +96,9 @@ def _list_obstacles(data_dir: Path, restored_names: list[str]) -> list[Path]:
 
 def _check_target(data_dir: Path, obstacles: list[Path], *, force: bool) -> None:
     contents = inspect_data_dir(data_dir)
-    if contents.find_running_daemons() or any(map(is_store_running, contents.daemon_dirs)):
+    if any(
+        read_record(folder) or read_process_id(folder) or is_store_running(folder) for folder in contents.daemon_dirs
+    ):
         raise BackupError(f"Podium runs in {data_dir}; `{format_podium_command('down', data_dir)}` first")
     if obstacles and not force:
         content = f"has {obstacles[0].name}" if contents.kind is DataDirKind.EMPTY else f"holds {contents.kind.value}"

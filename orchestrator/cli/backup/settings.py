@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import copy
 import json
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Any
 
@@ -16,11 +16,12 @@ from orchestrator.cli.backup.encryption import load_keys
 from orchestrator.cli.backup.errors import BackupError, print_warning
 from orchestrator.cluster.backup_policy import BackupPolicy, parse_backup_policy
 from orchestrator.cluster.config import expect_type, read_yaml_mapping, resolve_key_file
-from orchestrator.cluster.errors import ConfigError
+from orchestrator.cluster.errors import ConfigError, StartError
+from orchestrator.cluster.members.state_file import FIXED_SETTINGS, read_member_state
 from orchestrator.daemon.datadir import RESTORED_SETTINGS, DataDirContents
 
 CONFIG_FILE = f"{RESTORED_SETTINGS}/config.yaml"
-LOCAL_SETTINGS = ("dataDir", "store", "member", "members", "joins")
+LOCAL_SETTINGS = ("dataDir", "store", "etcd", "member", "members", "joins", "nodePrefix")
 """The settings that tie a daemon to the original's state. A restored cluster has its own log and one member."""
 
 Document = dict[str, Any]
@@ -86,6 +87,18 @@ class ClusterSettings:
 
 
 def load_settings(contents: DataDirContents) -> ClusterSettings:
+    """The settings of the cluster. For a member, they include the settings that it has taken from its group."""
+    settings = _load_own_settings(contents)
+    try:
+        state = read_member_state(contents.path)
+    except StartError as error:
+        return replace(settings, error=str(error))
+    inherited = state.settings if state is not None else {}
+    fixed = {name: value for name, value in inherited.items() if name in FIXED_SETTINGS}
+    return replace(settings, document=inherited | settings.document | fixed)
+
+
+def _load_own_settings(contents: DataDirContents) -> ClusterSettings:
     """The settings with which the cluster would start next; if their file is unusable, those with which it runs."""
     options = last_start.load_start_options(contents.path)
     running_settings = next((record.settings for record in contents.find_running_daemons().values()), {})

@@ -5,7 +5,11 @@ from __future__ import annotations
 import argparse
 import asyncio
 import json
+import re
+from contextlib import suppress
 from pathlib import Path
+
+import msgspec
 
 from actors import ActorError, System, child
 from orchestrator.apiserver.keys import resource_prefix
@@ -14,9 +18,10 @@ from orchestrator.cli.backup.settings import ClusterSettings
 from orchestrator.cli.errors import CommandError
 from orchestrator.cli.store import gateway
 from orchestrator.cli.store.snapshot import stream_snapshot_chunks
-from orchestrator.cluster.config import ClusterConfig
-from orchestrator.cluster.membership import NODE_NAME_PATTERN
-from orchestrator.daemon.datadir import JOIN_FILE, DataDirContents, DataDirKind
+from orchestrator.cluster.config import ClusterConfig, parse_setting
+from orchestrator.cluster.errors import ConfigError
+from orchestrator.cluster.members.roster import ROSTER_KEY, Roster
+from orchestrator.daemon.datadir import JOIN_FILE, MEMBER_FILE, DataDirContents, DataDirKind
 from orchestrator.store.backup import find_latest_log, read_snapshot_values, save_offline
 from orchestrator.store.errors import LogError
 from orchestrator.store.log.encryption import load_keys
@@ -41,7 +46,7 @@ def save_state(contents: DataDirContents, settings: ClusterSettings, target: Pat
         else:
             raise BackupError(f"{contents.path} holds {contents.kind.value}; start the cluster first")
         verify_snapshot_file(target)
-    except (CommandError, LogError, SnapshotDamaged, UnreadableSnapshot) as error:
+    except (CommandError, ConfigError, LogError, SnapshotDamaged, UnreadableSnapshot) as error:
         raise BackupError(f"cannot read the store: {str(error).removeprefix('podium store: ')}") from error
 
 
@@ -49,16 +54,26 @@ def list_member_nodes(contents: DataDirContents, snapshot: Path) -> list[str]:
     """The nodes in the snapshot that the members in this data directory run; none for a cluster of one member."""
     if contents.kind not in (DataDirKind.GROUP, DataDirKind.MEMBER):
         return []
-    members = set(map(_read_member_number, contents.daemon_dirs))
-    values, _ = read_snapshot_values(snapshot)
-    names = sorted(value.key.removeprefix(NODE_KEYS) for value in values if value.key.startswith(NODE_KEYS))
-    return [name for name in names if (match := NODE_NAME_PATTERN.fullmatch(name)) and int(match[1]) in members]
+    values = {value.key: value for value in read_snapshot_values(snapshot)[0]}
+    roster = msgspec.json.decode(values[ROSTER_KEY].parts[0], type=Roster) if ROSTER_KEY in values else {}
+    all_names = sorted(key.removeprefix(NODE_KEYS) for key in values if key.startswith(NODE_KEYS))
+    names: list[str] = []
+    for member in map(_read_member_number, contents.daemon_dirs):
+        if member in roster:
+            names += roster[member].node_names
+        else:  # Members of earlier releases are not in the roster, but have their number in the names of their nodes.
+            names += [name for name in all_names if re.fullmatch(rf"node-{member}-\d+", name)]
+    return names
 
 
 def _read_member_number(daemon_dir: Path) -> int:
-    if (daemon_dir / JOIN_FILE).exists():
-        return int(json.loads((daemon_dir / JOIN_FILE).read_bytes())["member"])
-    return int(daemon_dir.name.removeprefix("member-"))
+    for path in (daemon_dir / MEMBER_FILE, daemon_dir / JOIN_FILE):
+        with suppress(OSError, ValueError, KeyError):
+            return int(json.loads(path.read_bytes())["member"])
+    number = daemon_dir.name.removeprefix("member-")
+    if not number.isdecimal():
+        raise BackupError(f"{daemon_dir / MEMBER_FILE} is damaged")
+    return int(number)
 
 
 def _save_from_daemon(daemon_dir: Path, target: Path) -> None:
@@ -83,9 +98,10 @@ async def _save_from_etcd(settings: ClusterSettings, target: Path) -> None:
     from orchestrator.store.etcd_backend.store import EtcdStore
 
     endpoints = ClusterConfig(store=settings.store).etcd_endpoints
+    etcd_settings = parse_setting("etcd", settings.document.get("etcd", {}), settings.folder)
     try:
         async with System() as system:
-            store = await system.spawn(child(lambda: EtcdStore(endpoints)), name="store")
+            store = await system.spawn(child(lambda: EtcdStore(endpoints, settings=etcd_settings)), name="store")
             await store.ask(SaveSnapshot(str(target)), SNAPSHOT_SECONDS)
     except ActorError as error:
         raise BackupError(f"cannot read the store: {error.__cause__ or error}") from error

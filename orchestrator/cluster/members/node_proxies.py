@@ -8,7 +8,8 @@ from typing import Any
 
 from actors import Actor, NameTaken, Ref, System
 from orchestrator.client.node_requests import NodeRequest
-from orchestrator.cluster.membership import NODE_NAME_PATTERN, format_system_name
+from orchestrator.cluster.config import ClusterConfig
+from orchestrator.cluster.membership import find_member_by_node_name, format_system_name
 from orchestrator.cluster.specs import build_component_spec
 
 
@@ -25,7 +26,8 @@ class KubeletProxy(Actor):
 class MemberNodeProxies:
     """The nodes of the other members. ``members_by_node`` has the member that runs each node."""
 
-    def __init__(self, system: System) -> None:
+    def __init__(self, system: System, config: ClusterConfig) -> None:
+        self._config = config
         self._system = system
         self.members_by_node: dict[str, int] = {}
         self._proxies: dict[str, Ref[NodeRequest]] = {}
@@ -37,7 +39,7 @@ class MemberNodeProxies:
             if name in self._proxies:
                 await self._system.stop_actor(self._proxies.pop(name))
         for name, member in members_by_node.items() - self.members_by_node.items():
-            if not NODE_NAME_PATTERN.fullmatch(name):
+            if not find_member_by_node_name(self._config, name):
                 await self._start_proxy(name, member)
             self.members_by_node[name] = member
 
