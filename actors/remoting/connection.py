@@ -11,7 +11,7 @@ from actors.clock import Clock, Handle
 from actors.remoting.errors import ConnectionViolation
 from actors.remoting.handshake import ClosedByPeer, Hello
 from actors.remoting.limits import SOCKET_BYTES, WRITE_BYTES, Limits
-from actors.remoting.security import Security
+from actors.remoting.security import Security, Tls
 from actors.remoting.session import OPENED, Event, ProtocolSession
 
 LINGER_SECONDS = 1.0
@@ -93,6 +93,12 @@ class NodeConnection(asyncio.Protocol):
         self._session = self._owner.new_session(
             self._security, transport, dialer=self.dialer, handshake_timeout=self._handshake_timeout
         )
+        if isinstance(self._security, Tls) and not self._security.list_peer_names(
+            transport.get_extra_info("ssl_object")
+        ):
+            # Such a peer can never finish the handshake, so it must not hold one of the limited places.
+            self.close(ConnectionViolation("certificate", "expected the certificate of a node, found another"))
+            return
         if not self._owner.admit_connection(self):
             self.abort(ConnectionViolation("busy", "too many handshakes at once"))
             return

@@ -63,7 +63,7 @@ async def test_members_admit_each_other(keys):
 async def test_a_member_refuses_a_client_with_a_requested_certificate(keys, signer, subject, usages):
     async with System("podium-1") as member, System("podium-2") as user:
         address = await member.listen("tcp://127.0.0.1:0", load_member_tls(keys, 1))
-        with pytest.raises(PeerRefused, match="expected a certificate for 'podium-2'"):
+        with pytest.raises(PeerRefused, match="expected the certificate of a node"):
             await user.connect(address, save_requested_certificate(keys, signer, subject, usages))
 
 
@@ -71,7 +71,7 @@ async def test_a_member_refuses_a_server_with_the_certificate_of_a_kubelet(keys)
     tls = save_requested_certificate(keys, signing.KUBELET_SERVING, "CN=system:node:n,O=system:nodes", SERVER_USAGES)
     async with System("podium-1") as member, System("podium-2") as node:
         address = await node.listen("tcp://127.0.0.1:0", tls)
-        with pytest.raises(PeerRefused, match="expected a certificate for 'podium-2'"):
+        with pytest.raises(PeerRefused, match="expected the certificate of a node"):
             await member.connect(address, load_member_tls(keys, 1))
 
 
