@@ -127,6 +127,8 @@ class RaftPeerSender:
         self._stores: dict[int, Ref[FromMember]] = {}
 
     def send(self, to: int, frame: bytes) -> None:
+        if not self.is_connected(to):
+            return  # Each heartbeat to a lost member would otherwise be logged as a dead letter.
         store = self._stores.get(to)
         if store is None:
             store = self._stores[to] = self._system.ref(STORE_PATH, node=format_system_name(to))
