@@ -57,13 +57,17 @@ class _CheckAddress(Tell, wire_name="orchestrator.daemon.restarts._CheckAddress"
 
 
 class AddressWatcher(Actor):
-    """Calls ``restart`` when the machine has lost the ``address`` that the daemon advertises, and has another.
+    """Calls ``restart`` when the machine has lost the ``address`` that the daemon advertises.
 
-    The address is part of certificates, listeners, routes and Node objects, all of which a start sets up.
+    It waits until ``find_address`` returns another address. The address is part of certificates, listeners, routes
+    and Node objects, all of which a start sets up.
     """
 
-    def __init__(self, address: str, restart: Callable[[], None]) -> None:
+    def __init__(
+        self, address: str, restart: Callable[[], None], find_address: Callable[[], str] = external_address
+    ) -> None:
         self._address = address
+        self._find_address = find_address
         self._restart = restart
 
     async def start(self) -> None:
@@ -71,7 +75,7 @@ class AddressWatcher(Actor):
 
     async def receive(self, message: _CheckAddress) -> None:
         is_usable = resolve_local_address(self._address) and not is_loopback_host(self._address)
-        if is_usable or not external_address():
+        if is_usable or self._find_address() in ("", self._address):
             self.context.send_after(ADDRESS_CHECK_SECONDS, _CheckAddress())
         else:
             self.context.log.warning("the address of this machine has changed", previous=self._address)

@@ -18,7 +18,7 @@ from orchestrator.cli.store import gateway
 from orchestrator.client.kubeconfig import ClusterAccess
 from orchestrator.client.nodes.joining import Admission, AdmissionRequest, list_ca_hashes
 from orchestrator.cluster.config import DEFAULT_PORT, parse_listen
-from orchestrator.cluster.errors import ConfigError
+from orchestrator.cluster.errors import ConfigError, StartError
 from orchestrator.cluster.host.addresses import find_source_address, is_loopback_host, resolve_local_address
 from orchestrator.cluster.host.ports import is_port_free
 from orchestrator.cluster.members.location import choose_peer_address
@@ -36,15 +36,15 @@ POLL_SECONDS = 0.2
 def join_control_plane(options: argparse.Namespace, contents: datadir.DataDirContents) -> int:
     """Have this machine admitted unless it is a member already, then start it. Raises ``CommandError``."""
     data_dir = contents.path
-    if _needs_admission(contents):
-        try:
+    try:
+        if _needs_admission(contents):
             _admit_machine(options, data_dir)
-        except (JoinError, ConfigError) as error:
-            raise CommandError(f"podium join: {error}") from error
-        except OSError as error:
-            raise CommandError(f"podium join: cannot use {error.filename or data_dir}: {error.strerror}") from error
-    elif options.ca_hash:
-        _check_same_cluster(options, data_dir)
+        elif options.ca_hash:
+            _check_same_cluster(options, data_dir)
+    except (JoinError, ConfigError, StartError) as error:
+        raise CommandError(f"podium join: {error}") from error
+    except OSError as error:
+        raise CommandError(f"podium join: cannot use {error.filename or data_dir}: {error.strerror}") from error
     parser = argparse.ArgumentParser()
     up.arguments(parser)
     changes = last_start.extract_start_options(_select_start_options(options))
@@ -71,10 +71,10 @@ def _needs_admission(contents: datadir.DataDirContents) -> bool:
 def _check_same_cluster(options: argparse.Namespace, data_dir: Path) -> None:
     """Raise ``CommandError`` if the command names another cluster than the cluster of the member in ``data_dir``."""
     try:
-        authorities = (data_dir / "pki" / "ca.crt").read_text()
-    except OSError:
+        hashes = list_ca_hashes((data_dir / "pki" / "ca.crt").read_text())
+    except (OSError, ValueError):
         return  # The start recreates the file, or names it.
-    if options.ca_hash not in list_ca_hashes(authorities):
+    if options.ca_hash not in hashes:
         reset = format_podium_command("reset", data_dir)
         raise CommandError(f"podium join: {data_dir} holds a member of another cluster; `{reset}` deletes it")
 

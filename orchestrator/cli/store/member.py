@@ -3,12 +3,15 @@
 from __future__ import annotations
 
 import argparse
+from contextlib import suppress
+from pathlib import Path
 from shlex import quote
 from typing import Any
 
 from orchestrator.cli.errors import CommandError
 from orchestrator.cli.hints import format_podium_command
 from orchestrator.cli.store import add_data_dir_argument, add_keys_argument, gateway
+from orchestrator.cluster.errors import StartError
 from orchestrator.daemon import datadir
 
 MEMBER_ACTIONS = {
@@ -46,7 +49,7 @@ def arguments(parser: argparse.ArgumentParser) -> None:
 
 def run(options: argparse.Namespace) -> int:
     if options.action == "list":
-        print_members(request_from_any_member(options, "cluster/member/list"))
+        print_members(options, request_from_any_member(options, "cluster/member/list"))
     elif options.action == "add":
         add_member(options)
     elif options.action in ("update", "recover"):
@@ -56,15 +59,31 @@ def run(options: argparse.Namespace) -> int:
     else:
         path, name, _ = MEMBER_ACTIONS[options.action]
         response = request_from_any_member(options, path, {name: str(options.member)})
-        print_members(response if "members" in response else request_from_any_member(options, "cluster/member/list"))
+        print_members(
+            options, response if "members" in response else request_from_any_member(options, "cluster/member/list")
+        )
     return 0
 
 
-def print_members(response: dict[str, Any]) -> None:
+def print_members(options: argparse.Namespace, response: dict[str, Any]) -> None:
+    latest_addresses = {} if options.endpoint else read_latest_addresses(options.data_dir)
     for member in response["members"]:
         role = "leader" if member.get("leader") else "learner" if member.get("isLearner") else "voter"
         protocol = [f"protocol {member['protocol']}"] if "protocol" in member else []
-        print("  ".join([member["ID"], member["name"], role, *member.get("peerURLs", []), *protocol]))
+        latest_address = latest_addresses.get(int(member["ID"]))
+        addresses = [latest_address] if latest_address else member.get("peerURLs", [])
+        print("  ".join([member["ID"], member["name"], role, *addresses, *protocol]))
+
+
+def read_latest_addresses(data_dir: Path) -> dict[int, str]:
+    """The addresses that a running member knows. The log has only the address with which a member was added."""
+    from orchestrator.cluster.members.state_file import read_member_state
+
+    daemon_dir = next(iter(datadir.inspect_data_dir(data_dir).find_running_daemons()), data_dir)
+    with suppress(StartError):
+        if state := read_member_state(daemon_dir):
+            return state.addresses
+    return {}
 
 
 def add_member(options: argparse.Namespace) -> None:
@@ -75,7 +94,7 @@ def add_member(options: argparse.Namespace) -> None:
 
     address = f"tcp://{options.address}"
     if options.endpoint:
-        print_members(gateway.send_request(options, "cluster/member/add", {"peerURLs": [address]}))
+        print_members(options, gateway.send_request(options, "cluster/member/add", {"peerURLs": [address]}))
         return
     contents = datadir.inspect_data_dir(options.data_dir)
     daemon_dir = next(iter(contents.find_running_daemons()), None)
@@ -88,7 +107,7 @@ def add_member(options: argparse.Namespace) -> None:
         admission.prepare_member_directory(directory, admitted, admission.build_member_state(admitted))
     except OSError as error:
         raise CommandError(f"podium store: cannot create {directory}: {error.strerror}") from error
-    print_members(request_from_any_member(options, "cluster/member/list"))
+    print_members(options, request_from_any_member(options, "cluster/member/list"))
     join = f"podium up --detach --join {quote(str(directory))}"
     print(f"next: {join} (move the directory first if it is to run on another machine)")
     print(f"then: {format_podium_command(f'store member promote {admitted.member}', options.data_dir)}")

@@ -13,6 +13,7 @@ from orchestrator.cluster.errors import StartError
 from orchestrator.pki.certificates import write_private_file
 
 MEMBER_FILE = "member.json"
+"""``daemon.datadir`` recognises the directory of a member by this file."""
 FIXED_SETTINGS = ("serviceCIDR", "clusterDomain")
 """The settings that must be equal on all members, and that never change."""
 SHARED_SETTINGS = (*FIXED_SETTINGS, "apiserver", "scheduler", "tlsSAN", "loadBalancerAddresses", "encryptionKeys")

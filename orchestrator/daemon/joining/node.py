@@ -20,7 +20,6 @@ from orchestrator.client.nodes.joining import KUBELET_AUTHORITY_ANNOTATION
 from orchestrator.client.recorder import WARNING, EventWriter, InvolvedObject
 from orchestrator.cluster.components import ComponentFactory
 from orchestrator.cluster.config import ClusterConfig
-from orchestrator.cluster.host.addresses import is_loopback_host
 from orchestrator.cluster.network.routes import build_router_specs, release_routes
 from orchestrator.cluster.nodes.kubelet_ports import KubeletPorts
 from orchestrator.cluster.placement import KUBELET_PREFIX
@@ -32,7 +31,7 @@ from orchestrator.daemon.joining.registration import register_and_await_cidr
 from orchestrator.daemon.joining.relay import ApiRelay
 from orchestrator.daemon.joining.removal_watcher import NodeRemovalWatcher
 from orchestrator.daemon.joining.renewal import CertificateRenewer
-from orchestrator.daemon.joining.servers import ServerFollower
+from orchestrator.daemon.joining.servers import ServerFollower, refresh_addresses
 from orchestrator.daemon.restarts import AddressWatcher
 from orchestrator.pki import certificates
 
@@ -148,10 +147,8 @@ class JoinedNode:
             ServerFollower, self.components.informers, self._transport, self._data_dir, membership, restart
         )
         await self.system.spawn(build_component_spec(follower, "servers"))
-        if not is_loopback_host(membership.address):
-            await self.system.spawn(
-                build_component_spec(partial(AddressWatcher, membership.address, restart), "address")
-            )
+        watcher = partial(AddressWatcher, membership.address, restart, lambda: refresh_addresses(membership).address)
+        await self.system.spawn(build_component_spec(watcher, "address"))
 
     async def _stop_components(self) -> None:
         components = getattr(self, "components", None)
