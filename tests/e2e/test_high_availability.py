@@ -20,7 +20,8 @@ from tests.polling import block_until
 
 pytestmark = pytest.mark.prove
 
-SECONDS = 120
+SECONDS = 240
+"""The pods of a deleted node are collected after more than a minute."""
 SETTINGS = "images: {web: [python3, -m, http.server, '8080']}"
 WEB = """
 apiVersion: apps/v1
@@ -195,3 +196,24 @@ def test_machines_follow_their_addresses_and_the_group_shrinks(site):
     site.wait_until_stopped("third")
     site.wait_for_pod_network("second", ["second", "worker"])
     assert site.list_voters("second") == ["2"]
+
+
+def test_a_rotation_of_the_authority_reaches_all_machines(site):
+    site.join("second", "node-1", "--control-plane")
+    site.join("worker", "second")
+    site.manage("second", "certificate", "rotate", "authority")
+    site.join("third", "node-1", "--control-plane")
+    old_authority = (site.folder / "third" / "pki" / "ca.key").read_text()
+    finish = ("certificate", "rotate", "authority", "--finish")
+    block_until(
+        lambda: site.manage("node-1", *finish), timeout_seconds=SECONDS, interval_seconds=5, retry_on=(CommandFailed,)
+    )
+
+    def read_authority_keys():
+        return {(site.folder / name / "pki" / "ca.key").read_text() for name in ("node-1", "second", "third")}
+
+    block_until(lambda: old_authority not in read_authority_keys(), timeout_seconds=SECONDS)
+    assert len(read_authority_keys()) == 1
+    site.manage("third", "down", "--keep-containers")
+    site.manage("third", "up", "--detach")
+    site.wait_for_pod_network("third", site.machines)

@@ -67,7 +67,7 @@ def find_source_tree(member_dir):
 
 
 def kill_members(data_dir):
-    """Kill the members of this test's group. ``podium down`` misses a member that has never become ready."""
+    """Kill the members of this test's group. ``podium down`` misses an old member that has never become ready."""
     for command_file in Path("/proc").glob("[0-9]*/cmdline"):
         with contextlib.suppress(OSError):
             if f'"dataDir": "{data_dir}/member-'.encode() in command_file.read_bytes():

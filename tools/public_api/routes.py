@@ -33,6 +33,7 @@ ROUTES = (
     "POST /podium/v1/faults",
     "POST /podium/v1/links",
     "POST /podium/v1/logout",
+    "POST /podium/v1/members",
     "POST /ui/session",
 )
 """The routes to request. Add a new route here; a route becomes an entry only if the server serves it."""

@@ -57,7 +57,11 @@ STEPS = [
         Part("other", "ci", "."),
         Part("envtest", "full", "e2e/test_coming_from_envtest.py"),
         Part("backup", "full", "e2e/test_backup.py e2e/test_backup_s3.py"),
-        Part("members", "full", "e2e/test_members.py e2e/test_etcd_store.py e2e/test_placement.py"),
+        Part(
+            "members",
+            "full",
+            "e2e/test_members.py e2e/test_member_changes.py e2e/test_etcd_store.py e2e/test_placement.py",
+        ),
         Part("etcd", "full", "store/test_etcd_operation.py"),
         Part("faults", "full", "e2e/test_kill.py e2e/test_docker_faults.py e2e/test_full_disk.py"),
         Part(

@@ -11,6 +11,7 @@ from orchestrator.apiserver.audit.settings import AuditSettings, LogSettings
 from orchestrator.apiserver.config import ServerConfig
 from orchestrator.apiserver.http.routing import CORE_RESOURCES, GROUP_RESOURCES
 from orchestrator.apiserver.http.server import HttpServer
+from orchestrator.cluster.members.admission_route import build_admission_route
 from orchestrator.ui.routes import list_ui_routes
 from tests.apiserver.http.secured_server import start_secured_server
 
@@ -42,6 +43,7 @@ RULES = {
     "/podium/v1/links": Rule(CALLERS[4:], method="POST"),
     "/podium/v1/logout": Rule(VALID, method="POST"),
     "/podium/v1/status": Rule(ADMINS),
+    "/podium/v1/members": Rule(ADMINS, method="POST"),
     "/podium/v1/timeline": Rule(AUTHENTICATED),
     "/podium/v1/history": Rule(ADMINS, "secrets", f"/podium/v1/history?path={SECRET}"),
     "/podium/v1/why": Rule(ADMINS, "secrets", f"/podium/v1/why?path={SECRET}", refusal="you may not read"),
@@ -68,7 +70,9 @@ async def build_report():
     return {}
 
 
-ROUTES = HttpServer(None, ServerConfig(), report=build_report, extra_routes=list_ui_routes()).list_routes()
+ROUTES = HttpServer(
+    None, ServerConfig(), report=build_report, extra_routes=[*list_ui_routes(), build_admission_route(None)]
+).list_routes()
 
 
 def make_audited_config(folder, rule):

@@ -1,6 +1,10 @@
 from __future__ import annotations
 
-from orchestrator.client.nodes.joining import KUBELET_AUTHORITY_ANNOTATION, NETWORKS_ANNOTATION
+from orchestrator.client.nodes.joining import (
+    KUBELET_AUTHORITY_ANNOTATION,
+    MACHINE_ADDRESS_ANNOTATION,
+    NETWORKS_ANNOTATION,
+)
 from orchestrator.client.view import View
 from orchestrator.network.routes.plan import Machine, plan_routes, tunnel_link_local_address, tunnel_mac_address
 from tests.controllers.views import view
@@ -84,3 +88,17 @@ def test_ranges_that_are_no_networks_of_a_machine_are_ignored() -> None:
 def test_both_ends_of_a_tunnel_derive_the_same_hardware_address() -> None:
     assert tunnel_mac_address("10.240.16.0/20") == "0a:7e:0a:f0:10:00"
     assert tunnel_link_local_address("10.240.16.0/20") == "fe80::af0:1000"
+
+
+def member_node(name: str, address: str, networks: str) -> View:
+    annotations = {NETWORKS_ANNOTATION: networks, MACHINE_ADDRESS_ANNOTATION: address}
+    return view({"kind": "Node", "metadata": {"name": name, "annotations": annotations}, "spec": {}, "status": {}})
+
+
+def test_a_member_has_routes_to_the_members_on_other_machines_only() -> None:
+    nodes = [
+        member_node("own", "10.0.0.1", "10.255.240.0/20"),
+        member_node("beside", "10.0.0.1", "10.255.224.0/20"),
+        member_node("far", "10.0.0.2", "10.255.208.0/20"),
+    ]
+    assert plan_routes(nodes, {"own"}, "", "10.0.0.1") == {"10.255.208.0/20": Machine("10.0.0.2", "10.255.208.0/20")}

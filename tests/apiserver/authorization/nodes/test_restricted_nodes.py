@@ -128,6 +128,12 @@ async def test_a_node_sets_few_labels_of_kubernetes(api: ApiServerHarness, label
     assert response.code == code, body_of(response)
 
 
+async def test_a_node_cannot_draw_the_routes_of_a_member_to_itself(api: ApiServerHarness) -> None:
+    change = {"metadata": {"annotations": {"podium.dev/machine-address": "10.0.0.9"}}}
+    response = await as_kubelet(api, "n1").patch("nodes", "n1", change)
+    assert "is not allowed to modify podium.dev/machine-address" in body_of(response)["message"]
+
+
 async def test_a_node_changes_neither_its_taints_nor_another_node(api: ApiServerHarness) -> None:
     node = as_kubelet(api, "n1")
     taints = {"spec": {"taints": [{"key": "a", "effect": "NoSchedule"}]}}
