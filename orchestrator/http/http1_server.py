@@ -143,8 +143,7 @@ class Http1ServerConnection(asyncio.Protocol):
 
     def pause_writing(self) -> None:
         self.writable = False
-        if not self._streaming:  # A stream has flow control of its own.
-            self._write_seconds_left = STALL_SECONDS
+        self._write_seconds_left = STALL_SECONDS
 
     def resume_writing(self) -> None:
         self.writable = True

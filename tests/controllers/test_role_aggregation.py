@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from orchestrator.apimachinery.encoded import Object
+from orchestrator.apiserver.bootstrap.roles import build_user_facing_roles
 from orchestrator.controllers.accounts.role_aggregation import CLUSTERROLES, RoleAggregationController
 from tests.controllers.harness import ControllerHarness
 
@@ -44,3 +45,15 @@ async def test_a_role_that_loses_its_label_loses_its_rules_in_the_aggregate() ->
         await harness.client.patch(CLUSTERROLES, "b", "", {"metadata": {"labels": {"to": None}}})
         await harness.settle()
         assert await list_aggregated_resources(harness) == []
+
+
+async def test_the_roles_view_and_edit_may_read_usage():
+    async with ControllerHarness.start() as harness:
+        await harness.start_controller(RoleAggregationController)
+        for default_role in build_user_facing_roles():
+            await harness.client.create(CLUSTERROLES, default_role)
+        await harness.settle()
+        for name in ("view", "edit"):
+            rules = (await harness.client.get(CLUSTERROLES, name))["rules"]
+            [rule] = [rule for rule in rules if rule["apiGroups"] == ["metrics.k8s.io"]]
+            assert ("pods" in rule["resources"], set(rule["verbs"])) == (True, {"get", "list", "watch"})

@@ -6,11 +6,14 @@ import pytest
 
 from orchestrator.http.http1_server import (
     MAX_BODY_BYTES,
+    MAX_BUFFERED_BYTES,
     MAX_HEADER_BYTES,
     MAX_PIPELINED,
+    BodyBudget,
     Http1Request,
     Http1ServerConnection,
 )
+from orchestrator.http.limits.timeouts import HEAD_SECONDS, STALL_SECONDS
 from tests.store.etcd_api.wire import RecordedConnection
 
 POST = b"POST /v3/kv/put HTTP/1.1\r\nHost: x\r\nContent-Length: 4\r\n\r\nbody"
@@ -100,3 +103,56 @@ def test_a_client_that_goes_leaves_nothing_behind() -> None:
     requests[0].respond(b"late")
     assert wire.written == b""
     assert closed == [connection]
+
+
+@pytest.mark.parametrize(
+    ("sent", "seconds"), [(b"", HEAD_SECONDS), (POST + POST[:20], HEAD_SECONDS), (POST[:-1], STALL_SECONDS)]
+)
+def test_a_stalled_request_ends_with_408(sent, seconds):
+    connection = Http1ServerConnection(echo, lambda _: None)
+    wire = RecordedConnection(connection)
+    wire.feed(sent)
+    connection.count_elapsed_time(seconds)
+    assert not wire.closed
+    connection.count_elapsed_time(1)
+    assert (wire.closed, wire.statuses()[-1]) == (True, 408)
+
+
+def test_a_header_without_an_end_is_refused():
+    wire = make_wire()
+    wire.feed(b"GET / HTTP/1.1\r\nX: ")
+    wire.feed(b"x" * MAX_HEADER_BYTES)
+    assert not wire.closed
+    wire.feed(b"x")
+    assert wire.statuses() == [431]
+
+
+def test_a_body_of_the_maximum_size_is_served_and_a_larger_body_is_refused():
+    for size, status in ((MAX_BODY_BYTES, 200), (MAX_BODY_BYTES + 1, 413)):
+        wire = make_wire(lambda request: request.respond(b""))
+        wire.feed(b"POST / HTTP/1.1\r\nContent-Length: %d\r\n\r\n" % size + bytes(size))
+        assert wire.statuses() == [status]
+
+
+def test_connections_share_a_limit_of_buffered_bodies():
+    budget = BodyBudget()
+    budget.used_bytes = MAX_BUFFERED_BYTES - 4
+    connections = [Http1ServerConnection(echo, lambda _: None, budget) for _ in range(2)]
+    slow, other = map(RecordedConnection, connections)
+    slow.feed(POST + POST[:-1])
+    other.feed(POST)
+    assert (slow.statuses(), other.statuses()) == ([200], [429])
+    for connection in connections:
+        connection.connection_lost(None)
+    assert budget.used_bytes == MAX_BUFFERED_BYTES - 4
+
+
+async def test_a_client_that_does_not_read_gets_no_further_responses():
+    connection = Http1ServerConnection(echo, lambda _: None)
+    wire = RecordedConnection(connection)
+    connection.pause_writing()
+    wire.feed(POST * 2)
+    assert wire.statuses() == []
+    connection.resume_writing()
+    await asyncio.sleep(1)
+    assert wire.statuses() == [200, 200]

@@ -16,6 +16,7 @@ from orchestrator.apimachinery import errors
 from orchestrator.apiserver.config import ServerConfig
 from orchestrator.apiserver.frontend_messages import ServerRequest
 from orchestrator.apiserver.http.definitions import CatalogReplica
+from orchestrator.apiserver.http.limits.slow_readers import SEND_TURN_SECONDS
 from orchestrator.apiserver.http.limits.turns import TimedTurn
 from orchestrator.apiserver.http.paths import ResourcePath, parse_resource_path
 from orchestrator.client.protocol import Identity
@@ -58,6 +59,10 @@ class Exchange:
         """The authenticated user, for the handlers of routes that are not public."""
         assert self.identity is not None
         return self.identity
+
+    def begin_sending(self) -> None:
+        if self.turn is not None:
+            self.turn.end_within(SEND_TURN_SECONDS)
 
     def end_turn(self) -> None:
         if self.turn is not None:

@@ -45,13 +45,10 @@ from orchestrator.apiserver.http.history import AT, require_historical_read, ser
 from orchestrator.apiserver.http.identity import CallerAuthenticator
 from orchestrator.apiserver.http.limits.bodies import BodyGate, WriteRefused, read_body
 from orchestrator.apiserver.http.limits.slow_readers import (
-    COLLECTION_TURN_SECONDS,
-    MAX_USER_COLLECTION_READS,
-    MAX_WAITING_COLLECTION_READS,
+    BUILD_TURN_SECONDS,
     WRITE_BYTES,
     SlowReaderMonitor,
 )
-from orchestrator.apiserver.http.limits.turns import TimedTurn, TurnQueue
 from orchestrator.apiserver.http.metrics import RequestMetrics
 from orchestrator.apiserver.http.middleware import (
     add_default_headers,
@@ -163,7 +160,6 @@ class HttpServer(Actor):
         self._state = ServerState(self, self._api, self._config, self._definitions)
         self._bodies = BodyGate(self._api, self.context.random)
         self._slow_readers = SlowReaderMonitor()
-        self._collection_reads = TurnQueue(MAX_USER_COLLECTION_READS, MAX_WAITING_COLLECTION_READS)
         self._server = LimitedWebServer(ignore_disconnects(self._handle_request))
         self._router = Router(self.list_routes(), self.list_middleware())
         self._port = self._server.listen(await self._bind_sockets(), self._tls).port
@@ -229,6 +225,7 @@ class HttpServer(Actor):
             response = await handler(exchange)
             if isinstance(response, web.Response) and _has_large_body(response) and request.method != "HEAD":
                 user = "" if exchange.identity is None else exchange.identity.user
+                exchange.begin_sending()
                 return await self._slow_readers.send_large_response(request, user, response)
             return response
         finally:
@@ -274,8 +271,7 @@ class HttpServer(Actor):
             self._observe_request(verb, path, refusal.response, 0.0)
             return await self._encode_response(refusal.response, view, resource)
         if verb in (Verb.LIST, Verb.WATCH):
-            await self._collection_reads.acquire(who.user)
-            exchange.turn = TimedTurn(self._collection_reads, who.user, COLLECTION_TURN_SECONDS)
+            exchange.turn = await self._slow_readers.take_turn(who.user, BUILD_TURN_SECONDS)
         if moment is not None:
             api_request = with_past_revision(api_request, moment.revision)
         audit_state, entry = CURRENT.get(), None

@@ -14,7 +14,7 @@ from orchestrator.apiserver.http.deadline import REQUEST_SECONDS
 from orchestrator.apiserver.http.encoding.negotiation import JSON, PROTOBUF
 from orchestrator.apiserver.http.encoding.protobuf import WATCH_TYPE, ProtobufFrameWriter
 from orchestrator.apiserver.http.encoding.responses import FLOW_HEADERS, ResponseFormat
-from orchestrator.apiserver.http.limits.slow_readers import MonitoredStream, SlowReaderMonitor, Stream
+from orchestrator.apiserver.http.limits.slow_readers import MonitoredStream, SlicingStream, SlowReaderMonitor, Stream
 from orchestrator.apiserver.http.routing import Exchange
 from orchestrator.apiserver.http.watching import (
     CREDIT_FRAMES,
@@ -71,6 +71,7 @@ async def stream_watch(
             )
 
             async def write_events(stream: Stream) -> None:
+                exchange.begin_sending()
                 await writer.run(
                     MonitoredStream(slow_readers, stream, request, call.identity.user, writer.count_pending_bytes)
                 )
@@ -112,4 +113,4 @@ async def send_watch_error(
 
 def _wrap_for_format(stream: web.StreamResponse, view: ResponseFormat) -> Stream:
     """Returns a stream that takes lines of JSON and writes them in the response format of ``view``."""
-    return ProtobufFrameWriter(stream) if view.media.type == PROTOBUF else stream
+    return ProtobufFrameWriter(stream) if view.media.type == PROTOBUF else SlicingStream(stream)

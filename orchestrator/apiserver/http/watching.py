@@ -23,7 +23,8 @@ from orchestrator.apiserver.frontend_messages import ServerRequest
 from orchestrator.apiserver.http.encoding.json_cache import JsonCache
 from orchestrator.apiserver.http.encoding.responses import ResponseFormat
 from orchestrator.apiserver.http.encoding.tables import build_partial_metadata, build_table
-from orchestrator.apiserver.http.limits.slow_readers import WRITE_BYTES, Stream
+from orchestrator.apiserver.http.limits.slow_readers import WRITE_BYTES, MonitoredStream
+from orchestrator.apiserver.reads.filtering import LARGE_FRAME_BYTES
 from orchestrator.apiserver.reads.watch import REMOTE_CREDIT_FRAMES
 from orchestrator.client.protocol import Response
 from orchestrator.store.protocol import Changes, Event, Refusal, Unwatch, WatchCredit, WatchEnded, WatchFrame
@@ -175,7 +176,7 @@ class WatchWriter:
             self._current_bytes = sum(len(part) for item in self.response.items or () for part in item.parts())
         return self._current_bytes + self.frames.count_bytes()
 
-    async def run(self, stream: Stream) -> None:
+    async def run(self, stream: MonitoredStream) -> None:
         """Write events until the timeout, the end of the store's watch or the client's disconnect."""
         for item in self.response.items or ():
             await stream.write(self.encoder.encode_event(b"ADDED", item))
@@ -191,7 +192,7 @@ class WatchWriter:
         finally:
             self.api.tell_nowait(Unwatch(self.response.watch))
 
-    async def _write_live_events(self, stream: Stream, revision: int) -> None:
+    async def _write_live_events(self, stream: MonitoredStream, revision: int) -> None:
         end = self.clock.monotonic() + self.timeout_seconds
         last_bookmark_time = self.clock.monotonic()
         while (remaining := end - self.clock.monotonic()) > 0:
@@ -214,12 +215,17 @@ class WatchWriter:
         if self.bookmarks and self.timeout_seconds > LAST_BOOKMARK_SECONDS:
             await stream.write(self.encoder.encode_bookmark(revision))
 
-    async def _write_frame(self, stream: Stream, frame: Changes) -> None:
+    async def _write_frame(self, stream: MonitoredStream, frame: Changes) -> None:
         self._current_bytes = len(frame.encoded)
         step = 1 if self._current_bytes <= WRITE_BYTES else -1
         credit = min(max(self._credit + step, REMOTE_CREDIT_FRAMES), CREDIT_FRAMES)
         if granted_frames := 1 + credit - self._credit:
             self.api.tell_nowait(WatchCredit(frame.watch, granted_frames))
         self._credit = credit
-        for data in self.encoder.encode_events(frame.events):
-            await stream.write(data)
+        turn = await stream.take_turn() if self._current_bytes > LARGE_FRAME_BYTES else None
+        try:
+            for data in self.encoder.encode_events(frame.events):
+                await stream.write(data)
+        finally:
+            if turn is not None:
+                turn.release()

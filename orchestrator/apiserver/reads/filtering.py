@@ -25,6 +25,9 @@ from orchestrator.store.protocol import (
     WatchFrame,
 )
 
+LARGE_FRAME_BYTES = 64 * 1024
+"""The size from which the copies of a frame matter for the memory of many watches."""
+
 
 class FilteredWatch(Actor):
     """Forwards the events that match the selection. Stops with its subscriber or with the store's watch."""
@@ -74,6 +77,11 @@ class FilteredWatch(Actor):
         events = [selected for event in all_events if (selected := filter_event(self._selection, event)) is not None]
         if self._conversion is not None:
             events = [convert_event(self._conversion, event) for event in events]
+        elif len(frame.encoded) > LARGE_FRAME_BYTES and _are_same_events(events, frame.events):
+            shared = Changes(frame.watch, frame.tag, frame.revision, frame.encoded)
+            if not self._subscriber.hand(shared):  # All watches that select the whole frame share its bytes.
+                await self._subscriber.tell(shared)
+            return
         if events or not frame.events:
             await self._subscriber.tell(Changes.of(frame.watch, frame.tag, frame.revision, events))
         else:
@@ -96,6 +104,13 @@ class FilteredWatch(Actor):
             Event(event.deleted, event.created, _combine_content_and_revision(value, event.value), old)
             for event, value, old in zip(events, values, previous, strict=True)
         ]
+
+
+def _are_same_events(selected: Sequence[Event], received: Sequence[Event]) -> bool:
+    return len(selected) == len(received) and all(
+        after.value is before.value and (after.deleted, after.created) == (before.deleted, before.created)
+        for after, before in zip(selected, received, strict=True)
+    )
 
 
 def _combine_content_and_revision(value: Value, stored: Value) -> Value:

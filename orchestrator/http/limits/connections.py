@@ -17,7 +17,8 @@ MAX_CONNECTIONS = 20_000
 """The most identified connections of one server."""
 MAX_CALLER_CONNECTIONS = 4_096
 """The most connections of one caller to one server. Over HTTP/1.1, each watch needs a connection."""
-MAX_UNIDENTIFIED_CONNECTIONS = 1_024
+MAX_UNIDENTIFIED_CONNECTIONS = 512
+"""A TLS connection that receives data at full speed has about 700 KB of buffers."""
 EVICTION_SECONDS = 5.0
 """The age from which an unidentified connection is closed to make room. While all are younger, new connections wait in
 the kernel's backlog, so that a burst of genuine clients loses none."""

@@ -10,9 +10,9 @@ import asyncio
 import logging
 import socket
 import ssl
-from collections.abc import Sequence
+from collections.abc import Coroutine, Sequence
 from contextlib import suppress
-from typing import Any
+from typing import Any, cast
 
 from aiohttp import EMPTY_PAYLOAD, StreamReader, web
 from aiohttp.abc import AbstractStreamWriter
@@ -120,9 +120,11 @@ class LimitedConnection(web.RequestHandler):
         self._is_idle = False
         self._is_serving = False
         self._is_switched = False
+        self._has_handler_returned = False
 
     def connection_made(self, transport: asyncio.BaseTransport) -> None:
         super().connection_made(transport)
+        cast(asyncio.Transport, transport).set_write_buffer_limits(BUFFER_BYTES)  # The default for TLS is 512 KiB.
         self._read_deadline.set(HEAD_SECONDS)
 
     def connection_lost(self, exc: BaseException | None) -> None:
@@ -148,7 +150,7 @@ class LimitedConnection(web.RequestHandler):
 
     def pause_writing(self) -> None:
         super().pause_writing()
-        if self._server.cuts_stalled_readers and not self._is_switched:
+        if (self._server.cuts_stalled_readers or self._has_handler_returned) and not self._is_switched:
             self._write_deadline.set(STALL_SECONDS)
 
     def resume_writing(self) -> None:
@@ -157,6 +159,7 @@ class LimitedConnection(web.RequestHandler):
 
     def begin_request(self, body: StreamReader) -> None:
         self._body, self._is_serving, self._is_idle = body, True, False
+        self._has_handler_returned = False
         if self._head_bytes and not self._messages:
             self._head_bytes = 0
             self._server.large_heads.discard(self)
@@ -164,6 +167,10 @@ class LimitedConnection(web.RequestHandler):
             self._read_deadline.suspend()
         else:
             self._read_deadline.set(STALL_SECONDS)
+
+    def finish_response(self, *args: Any, **options: Any) -> Coroutine[Any, Any, tuple[web.StreamResponse, bool]]:
+        self._has_handler_returned = True
+        return super().finish_response(*args, **options)
 
     def log_access(self, *args: Any, **options: Any) -> None:
         """Called when a response has been written."""
@@ -186,7 +193,11 @@ class LimitedConnection(web.RequestHandler):
                 self._refuse(b"429 Too Many Requests", "too many large request heads are being received")
 
     def _expire_read(self) -> None:
-        if self._is_idle or self.transport is None:
+        if self.transport is None:
+            return
+        if self._is_idle and self.transport.get_write_buffer_size():  # ``close`` would wait for the client to read.
+            self._abort()
+        elif self._is_idle:
             self.force_close()
         elif not self._is_serving:
             self._refuse(b"408 Request Timeout", f"the request head did not arrive within {HEAD_SECONDS:.0f} s")

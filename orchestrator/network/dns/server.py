@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import asyncio
 import socket
+import struct
 from collections.abc import Iterable, Sequence
 from functools import partial
 from typing import TYPE_CHECKING, Any, assert_never, cast
@@ -35,6 +36,9 @@ MAX_TCP_CONNECTIONS = 1_024
 MAX_ADDRESS_TCP_CONNECTIONS = 128
 TCP_IDLE_SECONDS = 10.0
 """How long a client may take to send a query or to receive a reply."""
+MAX_QUERY_BYTES = 4_096
+MAX_QUERY_RECORDS = 8
+"""The most questions and records in a query. Parsing each of them can follow hundreds of compression pointers."""
 RETRY_SECONDS = 5.0
 """Delay between attempts to listen on an address that is in use."""
 
@@ -180,11 +184,13 @@ class DnsServer(Actor):
         """The parsed query with its reply, which is None if it must be forwarded; None if the data is not a query."""
         self._questions += 1
         try:
+            if len(data) > MAX_QUERY_BYTES or sum(struct.unpack_from(">4H", data, 4)) > MAX_QUERY_RECORDS:
+                raise DNSError("the query is too large")
             query = DNSRecord.parse(data)
             if query.header.qr or not query.questions:
                 raise DNSError("not a question")
             return query, resolve_query(query, self._zone, self._domain)
-        except (DNSError, ValueError, IndexError):
+        except (DNSError, ValueError, IndexError, RecursionError, struct.error):
             self._failed += 1
             return None
 

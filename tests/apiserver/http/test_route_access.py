@@ -48,7 +48,7 @@ RULES = {
     "/podium/v1/history": Rule(ADMINS, "secrets", f"/podium/v1/history?path={SECRET}"),
     "/podium/v1/why": Rule(ADMINS, "secrets", f"/podium/v1/why?path={SECRET}", refusal="you may not read"),
     "/podium/v1/chain": Rule(ADMINS, "secrets", f"/podium/v1/chain?path={SECRET}", refusal="'steps': []"),
-    "/podium/v1/at/{moment}/{path...}": Rule(ADMINS, "secrets", f"/podium/v1/at/0s{SECRET}"),
+    "/podium/v1/at/{moment}/{path...}": Rule(ADMINS, "secrets", f"/podium/v1/at/REVISION{SECRET}"),
     **{f"{POD}/{name}": Rule(ADMINS, "pods") for name in ("log", "exec", "attach", "portforward", "proxy/{path...}")},
     "/api/v1/namespaces/{namespace}/services/{name}/proxy/{path...}": Rule(ADMINS, "services"),
     "/api/v1/nodes/{name}/proxy/{path...}": Rule(ADMINS, "nodes"),
@@ -88,6 +88,12 @@ def read_events(folder):
     return [json.loads(line) for line in (folder / "audit.log").read_text().splitlines()]
 
 
+async def create_secret(server):
+    """Create the Secret, and return its revision."""
+    secret = {"metadata": {"name": "vault"}, "data": {"password": SECRET_VALUE}}
+    return str((await server.api.create("secrets", secret)).revision)
+
+
 async def create_credentials(server, admin):
     """The token and the headers of each caller."""
     ended_session = await server.log_in(admin)
@@ -115,12 +121,12 @@ async def test_every_route_authorizes_and_audits_every_caller(tmp_path):
     async with start_secured_server(
         make_audited_config(tmp_path, {"level": "Metadata"}), report=build_report
     ) as server:
-        await server.api.create("secrets", {"metadata": {"name": "vault"}, "data": {"password": SECRET_VALUE}})
+        revision = await create_secret(server)
         admin = await server.create_user("admin", "cluster-admin")
         credentials = await create_credentials(server, admin)
         for route in ROUTES:
             rule = RULES[route.pattern]
-            path = rule.path or re.sub(r"\{\w+(\.\.\.)?\}", "example", route.pattern)
+            path = rule.path.replace("REVISION", revision) or re.sub(r"\{\w+(\.\.\.)?\}", "example", route.pattern)
             credentials["session"] = await server.log_in(admin), {}
             for caller in CALLERS:
                 token, headers = credentials[caller]
@@ -147,13 +153,14 @@ async def test_every_route_authorizes_and_audits_every_caller(tmp_path):
 
 async def test_a_policy_for_secrets_records_every_route_that_shows_a_secret(tmp_path):
     config = make_audited_config(tmp_path, {"level": "Metadata", "resources": [{"resources": ["secrets"]}]})
-    paths = [*(rule.path for rule in RULES.values() if rule.resource == "secrets"), "/podium/v1/timeline"]
     async with start_secured_server(config) as server:
-        await server.api.create("secrets", {"metadata": {"name": "vault"}, "data": {"password": SECRET_VALUE}})
+        revision = await create_secret(server)
         session = await server.log_in(
             await server.create_user("ann", "cluster-admin"),
             {"Impersonate-User": "eve", "Impersonate-Group": "system:masters"},
         )
+        paths = [rule.path.replace("REVISION", revision) for rule in RULES.values() if rule.resource == "secrets"]
+        paths.append("/podium/v1/timeline")
         for path in paths:
             await server.call(session, path)
     reads = [event for event in read_events(tmp_path) if event["verb"] in ("get", "list")]

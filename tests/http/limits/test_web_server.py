@@ -15,7 +15,13 @@ from orchestrator.http.http2.usage import MAX_ADDRESS_STREAMS, MAX_ADDRESS_UNREA
 from orchestrator.http.limits.connections import ConnectionTable
 from orchestrator.http.limits.listener import bind_sockets
 from orchestrator.http.limits.timeouts import HEAD_SECONDS, IDLE_SECONDS, STALL_SECONDS
-from orchestrator.http.limits.web_server import LARGE_HEAD_BYTES, MAX_HEAD_BYTES, MAX_HEADER_BYTES, MAX_LARGE_HEADS
+from orchestrator.http.limits.web_server import (
+    LARGE_HEAD_BYTES,
+    MAX_HEAD_BYTES,
+    MAX_HEADER_BYTES,
+    MAX_LARGE_HEADS,
+    LimitedWebServer,
+)
 from orchestrator.http.server import HTTP2_PREFACE, DualProtocolServer
 from tests.http.limits.clients import ManualTime, RawClients, run_until
 
@@ -222,3 +228,17 @@ async def test_the_connections_of_an_address_share_a_limit_of_unread_bytes():
         caller.frames.send_data(stream, b"x")
         assert await caller.exchange_frames() == [ErrorCodes.ENHANCE_YOUR_CALM]
         assert usage == AddressUsage(0, other_connections_bytes)
+
+
+async def test_a_server_that_lets_streams_pause_still_cuts_an_unread_complete_response():
+    async def send_large_response(request):
+        return web.Response(body=bytes(16 << 20))
+
+    time, server = ManualTime(), LimitedWebServer(send_large_response)
+    with RawClients(server.listen(await bind_sockets(host="127.0.0.1", port=0)).port) as clients:
+        await clients.connect().send(GET)
+        await time.advance(STALL_SECONDS - 1)
+        assert len(server.connection_table) == 1
+        await time.advance(2)
+        assert len(server.connection_table) == 0
+    await server.close(0.1)

@@ -2,6 +2,9 @@
 
 A write is stalled if it is still blocked after ``CHECK_SECONDS``. Clients that keep reading are never affected. A
 client whose watch was cut continues from the last event that it received.
+
+Until a stall is detected, each large response holds a copy of its objects. Lists, starting watches and large watch
+events of one user therefore take turns, and a turn lasts until the data is sent or the client counts as stalled.
 """
 
 from __future__ import annotations
@@ -13,6 +16,8 @@ from typing import Protocol
 
 from aiohttp import web
 
+from orchestrator.apimachinery import errors
+from orchestrator.apiserver.http.limits.turns import TimedTurn, TurnQueue
 from orchestrator.http.limits.timeouts import STALL_SECONDS
 
 WRITE_BYTES = 256 * 1024
@@ -22,15 +27,27 @@ MAX_USER_UNREAD_BYTES = 64 * 1024 * 1024
 """The most bytes that the stalled responses of one user may hold. A user's only stalled response may be larger."""
 MAX_UNREAD_BYTES = 256 * 1024 * 1024
 """The most bytes that the stalled responses of all users may hold."""
-MAX_USER_COLLECTION_READS = 16
-"""The most lists and starting watches of one user that the server builds at once. Each holds a copy of its objects."""
-MAX_WAITING_COLLECTION_READS = 10_000
-COLLECTION_TURN_SECONDS = 3 * CHECK_SECONDS
-"""The longest turn of a list or starting watch. By then, a client that does not read counts as stalled."""
+MAX_USER_TURNS = 8
+MAX_WAITING_TURNS = 10_000
+BUILD_TURN_SECONDS = 5.0
+"""How long a turn lasts while the response is built. A slow conversion webhook must not block a user's other lists."""
+SEND_TURN_SECONDS = 2.5 * CHECK_SECONDS
+"""How long a turn lasts while the response is sent. By then, a client that does not read counts as stalled."""
 
 
 class Stream(Protocol):
     async def write(self, data: bytes, /) -> None: ...
+
+
+class SlicingStream:
+    """Splits large writes, because each layer down to the socket copies what it is given."""
+
+    def __init__(self, stream: web.StreamResponse) -> None:
+        self._stream = stream
+
+    async def write(self, data: bytes, /) -> None:
+        for start in range(0, len(data), WRITE_BYTES):
+            await self._stream.write(data[start : start + WRITE_BYTES])
 
 
 class MonitoredStream:
@@ -59,6 +76,14 @@ class MonitoredStream:
         finally:
             self._monitor.end_write(self)
 
+    async def take_turn(self) -> TimedTurn:
+        """Wait for a turn to write a large event. Raises ConnectionError after disconnecting a user who gets none."""
+        try:
+            return await self._monitor.take_turn(self.user, SEND_TURN_SECONDS)
+        except errors.StatusError as error:
+            self.disconnect()
+            raise ConnectionResetError(error.message) from error
+
     def count_unread_bytes(self) -> int:
         transport = self._request.transport
         return self._count_bytes() + self._write_size + (0 if transport is None else transport.get_write_buffer_size())
@@ -73,9 +98,15 @@ class SlowReaderMonitor:
 
     def __init__(self) -> None:
         self._loop = asyncio.get_running_loop()
+        self._turns = TurnQueue(MAX_USER_TURNS, MAX_WAITING_TURNS)
         self._blocked_since: dict[MonitoredStream, float | None] = {}
         """For each write in progress, oldest first: the time of the first check that saw it."""
         self._timer: asyncio.TimerHandle | None = None
+
+    async def take_turn(self, user: str, seconds: float) -> TimedTurn:
+        """Wait until ``user`` may build another large response. Raises TooManyRequests."""
+        await self._turns.acquire(user)
+        return TimedTurn(self._turns, user, seconds)
 
     def begin_write(self, stream: MonitoredStream) -> None:
         self._blocked_since[stream] = None

@@ -57,6 +57,12 @@ class TimedTurn:
         self._key = key
         self._timer: asyncio.TimerHandle | None = asyncio.get_running_loop().call_later(seconds, self.release)
 
+    def end_within(self, seconds: float) -> None:
+        """Replace the remaining time of the turn, unless the turn has ended."""
+        if self._timer is not None:
+            self._timer.cancel()
+            self._timer = asyncio.get_running_loop().call_later(seconds, self.release)
+
     def release(self) -> None:
         """End the turn. The second call does nothing."""
         if self._timer is not None:

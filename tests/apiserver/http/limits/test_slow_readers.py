@@ -6,10 +6,10 @@ import pytest
 
 from orchestrator.apiserver.http.limits.slow_readers import (
     CHECK_SECONDS,
-    COLLECTION_TURN_SECONDS,
     MAX_UNREAD_BYTES,
-    MAX_USER_COLLECTION_READS,
+    MAX_USER_TURNS,
     MAX_USER_UNREAD_BYTES,
+    SEND_TURN_SECONDS,
     MonitoredStream,
     SlowReaderMonitor,
 )
@@ -89,9 +89,8 @@ async def test_clients_that_do_not_read_are_cut_to_the_budget(query, headers, is
     async with start_secured_server() as server:
         token = await server.create_user("ann", "cluster-admin")
         await create_large_objects(server, 0 if is_live else 16)
-        clients = [await server.send_head(token, "GET", CONFIG_MAPS + query, *headers) for _ in range(14)]
+        clients = [await server.send_head(token, "GET", CONFIG_MAPS + query, *headers) for _ in range(6)]
         await create_large_objects(server, 16 if is_live else 0)
-        await server.api.create("configmaps", config_map("marker"))
         for _ in range(2):
             await server.time.advance(CHECK_SECONDS)
         if is_live:  # A live watch holds only the frames for which it has credit.
@@ -109,10 +108,10 @@ async def test_a_user_starts_few_large_reads_at_once():
         token = await server.create_user("ann", "cluster-admin")
         await create_large_objects(server, 7)
         path = f"{CONFIG_MAPS}?watch=true"
-        clients = [await server.send_head(token, "GET", path) for _ in range(MAX_USER_COLLECTION_READS + 1)]
+        clients = [await server.send_head(token, "GET", path) for _ in range(MAX_USER_TURNS + 1)]
         assert clients[-1].read() == b""
         assert (await server.call(token, f"{CONFIG_MAPS}/large-0"))[0] == 200
-        await server.time.advance(COLLECTION_TURN_SECONDS)
+        await server.time.advance(SEND_TURN_SECONDS)
         assert await clients[-1].read_status() == 200
 
 
@@ -121,7 +120,7 @@ async def test_watches_that_have_started_hold_no_turn_and_receive_every_event():
     async with start_secured_server() as server:
         token = await server.create_user("ann", "cluster-admin")
         path = f"{CONFIG_MAPS}?watch=true"
-        clients = [await server.send_head(token, "GET", path) for _ in range(MAX_USER_COLLECTION_READS + 1)]
+        clients = [await server.send_head(token, "GET", path) for _ in range(MAX_USER_TURNS + 1)]
         for client in clients[:-1]:
             client.close()
         for number in range(40):  # Large frames shrink the credit, and small frames let it grow.
@@ -141,3 +140,15 @@ async def test_a_watch_over_websocket_accepts_only_small_messages(excess):
             await server.time.advance(0)
             await server.api.create("configmaps", config_map("a"))
             assert ((await socket.receive()).type is aiohttp.WSMsgType.TEXT) == (excess < 0)
+
+
+@pytest.mark.slow
+@pytest.mark.real_loop
+@pytest.mark.parametrize("selector", ["", "&labelSelector=!a"])
+async def test_large_events_take_turns_and_reach_every_watch_that_reads(selector):
+    async with start_secured_server() as server:
+        token = await server.create_user("ann", "cluster-admin")
+        path = f"{CONFIG_MAPS}?watch=true{selector}"
+        clients = [await server.send_head(token, "GET", path) for _ in range(MAX_USER_TURNS + 2)]
+        await create_large_objects(server, 6)
+        await run_until(lambda: {client.read().count(b'"type":"ADDED"') for client in clients} == {6})
