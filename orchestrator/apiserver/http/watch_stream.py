@@ -17,7 +17,6 @@ from orchestrator.apiserver.http.encoding.responses import FLOW_HEADERS, Respons
 from orchestrator.apiserver.http.limits.slow_readers import MonitoredStream, SlicingStream, SlowReaderMonitor, Stream
 from orchestrator.apiserver.http.routing import Exchange
 from orchestrator.apiserver.http.watching import (
-    CREDIT_FRAMES,
     FrameQueue,
     WatchEventEncoder,
     WatchWriter,
@@ -26,6 +25,7 @@ from orchestrator.apiserver.http.watching import (
 from orchestrator.apiserver.http.websocket_streams import is_websocket, serve_websocket_watch
 from orchestrator.client.client import decode_status
 from orchestrator.client.protocol import ApiRequest, Response
+from orchestrator.store.protocol import DEFAULT_WATCH_CREDIT
 
 WATCH_SECONDS = 1800.0
 """The minimum duration of a watch without ``timeoutSeconds``. The actual one is random, up to twice as long."""
@@ -49,7 +49,7 @@ async def stream_watch(
     frames, request = FrameQueue(), exchange.request
     context, api = exchange.server.actor.context, exchange.server.api
     with exchange.server.definitions.streams.track(frames, encoder.resource):
-        sink = await context.spawn(make_sink, frames, restart=temporary, mailbox=Mailbox(CREDIT_FRAMES * 2))
+        sink = await context.spawn(make_sink, frames, restart=temporary, mailbox=Mailbox(DEFAULT_WATCH_CREDIT * 2))
         try:
             message = ApiRequest(call.identity, call.request, sink, origin=call.origin)
             response: Response = await api.ask(message, REQUEST_SECONDS)

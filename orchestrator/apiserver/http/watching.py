@@ -24,13 +24,18 @@ from orchestrator.apiserver.http.encoding.json_cache import JsonCache
 from orchestrator.apiserver.http.encoding.responses import ResponseFormat
 from orchestrator.apiserver.http.encoding.tables import build_partial_metadata, build_table
 from orchestrator.apiserver.http.limits.slow_readers import WRITE_BYTES, MonitoredStream
-from orchestrator.apiserver.reads.filtering import LARGE_FRAME_BYTES
-from orchestrator.apiserver.reads.watch import REMOTE_CREDIT_FRAMES
+from orchestrator.apiserver.http.limits.watch_credit import WatchCreditControl
 from orchestrator.client.protocol import Response
-from orchestrator.store.protocol import Changes, Event, Refusal, Unwatch, WatchCredit, WatchEnded, WatchFrame
+from orchestrator.store.protocol import (
+    DEFAULT_WATCH_CREDIT,
+    Changes,
+    Event,
+    Refusal,
+    Unwatch,
+    WatchEnded,
+    WatchFrame,
+)
 
-CREDIT_FRAMES = 64
-"""The most frames that the store may send ahead. While frames exceed ``WRITE_BYTES``, it may send fewer."""
 BOOKMARK_SECONDS = 55.0
 LAST_BOOKMARK_SECONDS = 2.0
 """A watch that is not longer than this ends without a bookmark: upstream sends the last one 2 s before the end."""
@@ -165,8 +170,6 @@ class WatchWriter:
     timeout_seconds: float
     clock: Any
     on_initial_events_sent: Callable[[], None]
-    _credit: int = REMOTE_CREDIT_FRAMES
-    """The frames that the store may send ahead at present."""
     _current_bytes: int | None = None
     """The size of the frame or of the initial objects that are being written; None if not computed yet."""
 
@@ -187,17 +190,25 @@ class WatchWriter:
         revision = self.response.revision
         if self.sends_initial_events:
             await stream.write(self.encoder.encode_bookmark(revision, initial_end=True))
+        has_initial_state = self.response.items is not None
+        credit = WatchCreditControl(
+            self.api, stream, self.response.watch, DEFAULT_WATCH_CREDIT if has_initial_state else 0
+        )
         try:
-            await self._write_live_events(stream, revision)
+            await self._write_live_events(stream, credit, revision if has_initial_state else 0)
         finally:
+            credit.end_turn()
             self.api.tell_nowait(Unwatch(self.response.watch))
 
-    async def _write_live_events(self, stream: MonitoredStream, revision: int) -> None:
+    async def _write_live_events(self, stream: MonitoredStream, credit: WatchCreditControl, revision: int) -> None:
+        """``revision`` is the revision up to which the client has all events; 0 if only a frame can tell."""
         end = self.clock.monotonic() + self.timeout_seconds
         last_bookmark_time = self.clock.monotonic()
         while (remaining := end - self.clock.monotonic()) > 0:
             try:
                 async with asyncio.timeout(remaining):
+                    if credit.is_exhausted and self.frames.empty():
+                        await credit.ask_for_backlog()
                     frame = await self.frames.get()
             except TimeoutError:
                 break
@@ -207,25 +218,17 @@ class WatchWriter:
                 await stream.write(encode_watch_ended_event(frame))
                 return
             revision = frame.revision
-            await self._write_frame(stream, frame)
+            await self._write_frame(stream, credit, frame)
             del frame  # An idle watch must not keep its last frame.
             if self.bookmarks and self.clock.monotonic() - last_bookmark_time >= BOOKMARK_SECONDS:
                 last_bookmark_time = self.clock.monotonic()
                 await stream.write(self.encoder.encode_bookmark(revision))
-        if self.bookmarks and self.timeout_seconds > LAST_BOOKMARK_SECONDS:
+        if self.bookmarks and revision and self.timeout_seconds > LAST_BOOKMARK_SECONDS:
             await stream.write(self.encoder.encode_bookmark(revision))
 
-    async def _write_frame(self, stream: MonitoredStream, frame: Changes) -> None:
+    async def _write_frame(self, stream: MonitoredStream, credit: WatchCreditControl, frame: Changes) -> None:
         self._current_bytes = len(frame.encoded)
-        step = 1 if self._current_bytes <= WRITE_BYTES else -1
-        credit = min(max(self._credit + step, REMOTE_CREDIT_FRAMES), CREDIT_FRAMES)
-        if granted_frames := 1 + credit - self._credit:
-            self.api.tell_nowait(WatchCredit(frame.watch, granted_frames))
-        self._credit = credit
-        turn = await stream.take_turn() if self._current_bytes > LARGE_FRAME_BYTES else None
-        try:
-            for data in self.encoder.encode_events(frame.events):
-                await stream.write(data)
-        finally:
-            if turn is not None:
-                turn.release()
+        await credit.begin_frame(self._current_bytes, self.frames.qsize())
+        for data in self.encoder.encode_events(frame.events):
+            await stream.write(data)
+        credit.end_turn()

@@ -38,7 +38,11 @@ class FilteredWatch(Actor):
         selection: RequestSelectors,
         storage: StoreClient,
         conversion: VersionConversion | None,
+        awaits_first_frame: bool = False,
     ) -> None:
+        """If ``awaits_first_frame`` is true, the subscriber gets a frame at the end of its backlog even if no event
+        matches."""
+        self._awaits_first_frame = awaits_first_frame
         self._subscriber = subscriber
         self._selection = selection
         self._storage = storage
@@ -82,7 +86,8 @@ class FilteredWatch(Actor):
             if not self._subscriber.hand(shared):  # All watches that select the whole frame share its bytes.
                 await self._subscriber.tell(shared)
             return
-        if events or not frame.events:
+        if events or not frame.events or (self._awaits_first_frame and len(frame.encoded) <= LARGE_FRAME_BYTES):
+            self._awaits_first_frame = False
             await self._subscriber.tell(Changes.of(frame.watch, frame.tag, frame.revision, events))
         else:
             await self._storage.tell(WatchCredit(frame.watch, 1))

@@ -1,7 +1,8 @@
 """WATCH: the store sends its frames directly to the subscriber.
 
 Label selectors and fields without an index need a filter, a child actor between the two. If the watch begins with the
-current state, the response contains the objects, and the frames continue from their revision.
+current state, the response contains the objects, and the frames continue from their revision. A watch over HTTPS that
+begins at a revision has no credit at first, because the HTTP server decides when its backlog is encoded.
 """
 
 from __future__ import annotations
@@ -20,10 +21,6 @@ from orchestrator.apiserver.versions import get_conversion
 from orchestrator.client.protocol import Response
 from orchestrator.store.protocol import DEFAULT_WATCH_CREDIT, Watch, WatchFrame
 
-REMOTE_CREDIT_FRAMES = 4
-"""The initial credit of a watch over HTTPS. A watch from an old revision gets full frames of several megabytes, so the
-HTTP server grants more credit only while the frames are small."""
-
 Spawn = Callable[..., Awaitable[Ref[WatchFrame]]]
 """The type of the server's ``context.spawn``, which starts a child actor."""
 
@@ -40,10 +37,14 @@ async def start_watch(storage: StoreClient, spawn: Spawn, call: Call) -> Respons
     version = call.options.resource_version
     if version and not version.isdecimal():
         raise errors.bad_request(format_unparsable_version(version))
-    if call.options.send_initial_events or version in ("", "0"):
+    if _starts_with_current_state(call):
         return await _watch_with_initial_state(storage, spawn, call, selectors)
     granted = await _start_store_watch(storage, spawn, call, selectors, int(version))
     return Response(200, granted[1], watch=granted[0])
+
+
+def _starts_with_current_state(call: Call) -> bool:
+    return call.options.send_initial_events or call.options.resource_version in ("", "0")
 
 
 def validate_watch_options(call: Call) -> None:
@@ -93,7 +94,9 @@ async def _start_store_watch(
         watch_request = _build_watch_request(call, subscriber, prefix, key, revision, selectors)
         reply = await storage.watch(watch_request)
         return reply.watch, reply.revision
-    child = await spawn(FilteredWatch, subscriber, selectors, storage, conversion, restart=temporary)
+    child = await spawn(
+        FilteredWatch, subscriber, selectors, storage, conversion, call.identity.remote, restart=temporary
+    )
     watch_request = _build_watch_request(call, child, prefix, key, revision, selectors, previous=True)
     reply = await storage.watch(watch_request)
     return reply.watch, reply.revision
@@ -116,7 +119,7 @@ def _build_watch_request(
         selectors.indexed,
         previous=previous,
         progress=call.options.allow_bookmarks,
-        credit=REMOTE_CREDIT_FRAMES if call.identity.remote else DEFAULT_WATCH_CREDIT,
+        credit=0 if call.identity.remote and not _starts_with_current_state(call) else DEFAULT_WATCH_CREDIT,
         tag=call.tag,
         repeats=not call.identity.remote,  # Over HTTPS, the end of the connection shows the end of the watch.
     )

@@ -57,6 +57,10 @@ class TimedTurn:
         self._key = key
         self._timer: asyncio.TimerHandle | None = asyncio.get_running_loop().call_later(seconds, self.release)
 
+    @property
+    def has_ended(self) -> bool:
+        return self._timer is None
+
     def end_within(self, seconds: float) -> None:
         """Replace the remaining time of the turn, unless the turn has ended."""
         if self._timer is not None:

@@ -1,4 +1,5 @@
 import asyncio
+import re
 from types import SimpleNamespace
 
 import aiohttp
@@ -15,6 +16,7 @@ from orchestrator.apiserver.http.limits.slow_readers import (
 )
 from orchestrator.apiserver.http.websocket_streams import MAX_IGNORED_MESSAGE_BYTES
 from orchestrator.http.limits.timeouts import STALL_SECONDS
+from orchestrator.store.protocol import DEFAULT_WATCH_CREDIT
 from tests.apiserver.harness import config_map
 from tests.apiserver.http.secured_server import CONFIG_MAPS, start_secured_server
 from tests.http.limits.clients import run_until
@@ -93,7 +95,7 @@ async def test_clients_that_do_not_read_are_cut_to_the_budget(query, headers, is
         await create_large_objects(server, 16 if is_live else 0)
         for _ in range(2):
             await server.time.advance(CHECK_SECONDS)
-        if is_live:  # A live watch holds only the frames for which it has credit.
+        if is_live:
             await server.time.advance(STALL_SECONDS)
             assert not await read_to_end_or_marker(clients[-1], b"large-15")
         else:
@@ -123,7 +125,7 @@ async def test_watches_that_have_started_hold_no_turn_and_receive_every_event():
         clients = [await server.send_head(token, "GET", path) for _ in range(MAX_USER_TURNS + 1)]
         for client in clients[:-1]:
             client.close()
-        for number in range(40):  # Large frames shrink the credit, and small frames let it grow.
+        for number in range(40):
             await server.api.create(
                 "configmaps", config_map(f"c{number}", text="x" * (300_000 if number // 10 % 2 else 1))
             )
@@ -152,3 +154,34 @@ async def test_large_events_take_turns_and_reach_every_watch_that_reads(selector
         clients = [await server.send_head(token, "GET", path) for _ in range(MAX_USER_TURNS + 2)]
         await create_large_objects(server, 6)
         await run_until(lambda: {client.read().count(b'"type":"ADDED"') for client in clients} == {6})
+
+
+@pytest.mark.slow
+@pytest.mark.real_loop
+@pytest.mark.parametrize("selector", ["", "&labelSelector=!a"])
+async def test_a_watch_that_falls_behind_catches_up_without_a_gap(selector):
+    async with start_secured_server() as server:
+        token = await server.create_user("ann", "cluster-admin")
+        revision = (await server.api.list("configmaps")).revision
+        await create_large_objects(server, 9)
+        client = await server.send_head(token, "GET", f"{CONFIG_MAPS}?watch=true&resourceVersion={revision}{selector}")
+        names = [f"large-{number}" for number in range(9)]
+        for is_reading in (False, True, False):
+            for _ in range(2 * DEFAULT_WATCH_CREDIT):
+                names.append(f"small-{len(names)}")
+                await server.api.create("configmaps", config_map(names[-1], text="x" * (1 if is_reading else 50_000)))
+                if is_reading:
+                    client.read()
+            await run_until(lambda: f'"name":"{names[-1]}"'.encode() in client.read()[-100_000:])
+        assert [name.decode() for name in re.findall(rb'"name":"([a-z]+-\d+)"', client.received)] == names
+
+
+@pytest.mark.real_loop
+async def test_watches_whose_backlog_matches_nothing_hold_no_turn():
+    async with start_secured_server() as server:
+        token = await server.create_user("ann", "cluster-admin")
+        revision = (await server.api.list("configmaps")).revision
+        await server.api.create("configmaps", config_map("unlabelled"))
+        path = f"{CONFIG_MAPS}?watch=true&resourceVersion={revision}&labelSelector=a"
+        for _ in range(MAX_USER_TURNS + 1):
+            assert await (await server.send_head(token, "GET", path)).read_status() == 200
