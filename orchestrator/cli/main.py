@@ -10,6 +10,7 @@ from collections.abc import Sequence
 
 from orchestrator.cli.commands import COMMANDS, VERBS, Command
 from orchestrator.cli.errors import CommandError, print_error
+from orchestrator.cli.show.escaping import restore_standard_streams, wrap_standard_streams
 
 
 def index_commands() -> dict[str, Command]:
@@ -35,6 +36,7 @@ def parse_arguments(parser: argparse.ArgumentParser, argv: list[str]) -> argpars
     return options
 
 
+@restore_standard_streams()
 def main(arguments: Sequence[str] | None = None) -> int:
     """Run one command and return its exit code: 0 success, 1 failure, 2 invalid arguments, 130 interrupted."""
     name, *argv = (sys.argv[1:] if arguments is None else arguments) or ["help"]
@@ -69,6 +71,7 @@ def _run_command(name: str, argv: list[str]) -> int:
     module.arguments(parser)
     options = parse_arguments(parser, argv)
     options.command = name
+    wrap_standard_streams()  # Not earlier, because argparse may print its help in colour.
     code: int = module.run(options)
     return code
 

@@ -19,6 +19,7 @@ from textual.widgets import DataTable, Footer, Input, RichLog, Static, TabbedCon
 from orchestrator.cli.errors import CommandError
 from orchestrator.cli.live.snapshot import ACTORS, NODES, PODS, ClusterSnapshot, filter_rows, read_snapshot
 from orchestrator.cli.remote.session import CommandSession
+from orchestrator.cli.show.escaping import escape_line, escape_text
 
 PERIOD_SECONDS = 2.0
 INITIAL_LOG_LINES = 200
@@ -76,7 +77,7 @@ class TopApp(App[None]):
 
     def _show_snapshot(self, snapshot: ClusterSnapshot) -> None:
         self._snapshot = snapshot
-        self.query_one("#title", Static).update(snapshot.title)
+        self.query_one("#title", Static).update(escape_line(snapshot.title))
         if ACTORS in snapshot.pages:
             self.query_one(TabbedContent).show_tab(ACTORS)
         self._update_tables()
@@ -89,13 +90,13 @@ class TopApp(App[None]):
             rows = filter_rows(page, text)
             if len(table.columns) != len(page.columns):
                 table.clear(columns=True)
-                table.add_columns(*page.columns)
+                table.add_columns(*(Text(escape_line(column)) for column in page.columns))
             cursor_row, scroll = table.cursor_row, table.scroll_y
             keys = [str(key.value) for key in table.rows]
             selected_key = keys[cursor_row] if cursor_row < len(keys) else None
             table.clear()
             for row in rows:
-                table.add_row(*map(Text, row.cells), key=row.key)
+                table.add_row(*(Text(escape_line(cell)) for cell in row.cells), key=row.key)
             if selected_key is not None:
                 new_row = next((number for number, row in enumerate(rows) if row.key == selected_key), cursor_row)
                 table.move_cursor(row=new_row, scroll=False)
@@ -106,7 +107,7 @@ class TopApp(App[None]):
         )
 
     def _set_note(self, text: str) -> None:
-        self.query_one("#note", Static).update(text)
+        self.query_one("#note", Static).update(escape_line(text))
 
     def action_filter(self) -> None:
         box = self.query_one("#filter", Input)
@@ -159,7 +160,7 @@ class LogScreen(Screen[None]):
         self._lines = lines
 
     def compose(self) -> ComposeResult:
-        yield Static(self._pod, id="title", markup=False)
+        yield Static(escape_line(self._pod), id="title", markup=False)
         yield RichLog(max_lines=MAX_LOG_LINES, wrap=True, markup=False, highlight=False)
         yield Footer()
 
@@ -170,10 +171,10 @@ class LogScreen(Screen[None]):
     def _follow_log(self) -> None:
         try:
             for line in self._lines:
-                self._append_line(Text(line))
+                self._append_line(Text(escape_text(line.removesuffix("\r"))))
             self._append_line(Text("the log has ended", style="dim"))
         except (CommandError, OSError, ValueError, http.client.HTTPException) as error:
-            self._append_line(Text(str(error), style="red"))
+            self._append_line(Text(escape_text(str(error)), style="red"))
 
     def _append_line(self, text: Text) -> None:
         with suppress(RuntimeError, NoMatches):  # These mean that the screen or the program has closed.

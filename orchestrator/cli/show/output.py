@@ -52,7 +52,7 @@ def format_objects(
     if head == "jsonpath":
         rendered = jsonpath.render(rest if "{" in rest else f"{{{rest}}}", document)
         return [rendered.removesuffix("\n")] if rendered else []
-    return (format_yaml(document) if head == "yaml" else format_json(document)).splitlines()
+    return (format_yaml(document) if head == "yaml" else format_json(document)).removesuffix("\n").split("\n")
 
 
 def render_go_template(template: str, document: Object) -> list[str]:
@@ -95,8 +95,11 @@ def format_yaml(document: Any) -> str:
             return True
 
     def represent_string(dumper: Any, value: str) -> Any:
+        # YAML escapes all control characters by itself, except U+0085 outside of double quotes.
         block = "\n" in value and not any(line.endswith((" ", "\t")) for line in value.split("\n"))
-        return dumper.represent_scalar("tag:yaml.org,2002:str", value, style="|" if block else None)
+        return dumper.represent_scalar(
+            "tag:yaml.org,2002:str", value, style='"' if "\x85" in value else "|" if block else None
+        )
 
     Dumper.add_representer(str, represent_string)
     dumped: str = yaml.dump(

@@ -8,6 +8,8 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from typing import Any
 
+from orchestrator.cli.show.escaping import escape_line, unwrap_stream, wrap_standard_streams
+
 QUIET_SECONDS = 1.0
 """The delay before the spinner appears."""
 REFRESHES_PER_SECOND = 10
@@ -29,7 +31,7 @@ class ProgressSpinner:
         with self._lock:
             self._text = text
             if self._spinner is not None:
-                self._spinner.update(text=text)
+                self._spinner.update(text=_build_plain_text(text))
 
     def begin(self) -> None:
         if sys.stderr.isatty():
@@ -50,17 +52,24 @@ class ProgressSpinner:
         with self._lock:
             if self._ended:
                 return
-            self._spinner = Spinner("dots", self._text)
+            self._spinner = Spinner("dots", _build_plain_text(self._text))
             # Rich prints redirected output above the spinner; output to a pipe must not be redirected.
             self._live = Live(
                 self._spinner,
-                console=Console(stderr=True),
+                console=Console(file=unwrap_stream(sys.stderr)),
                 transient=True,
                 refresh_per_second=REFRESHES_PER_SECOND,
                 redirect_stdout=sys.stdout.isatty(),
                 redirect_stderr=True,
             )
             self._live.start()
+            wrap_standard_streams()  # Rich has replaced the streams with its own, and puts the old ones back later.
+
+
+def _build_plain_text(text: str) -> Any:
+    from rich.text import Text
+
+    return Text(escape_line(text))
 
 
 @contextmanager

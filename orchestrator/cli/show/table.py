@@ -4,6 +4,8 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
+from orchestrator.cli.show.escaping import escape_line
+
 GAP = 3
 
 
@@ -13,12 +15,12 @@ def compute_column_widths(rows: Sequence[Sequence[str]], minimums: Sequence[int]
     for row in rows:
         result.extend([0] * (len(row) - len(result)))
         for index, cell in enumerate(row):
-            result[index] = max(result[index], len(cell))
+            result[index] = max(result[index], len(escape_line(cell)))
     return result
 
 
 def format_row(row: Sequence[str], columns: Sequence[int], gap: int = GAP) -> str:
-    padded = [cell.ljust(width + gap) for cell, width in zip(row, columns, strict=False)]
+    padded = [escape_line(cell).ljust(width + gap) for cell, width in zip(row, columns, strict=False)]
     return "".join(padded).rstrip()
 
 
