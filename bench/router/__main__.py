@@ -105,8 +105,11 @@ def run_nginx(program: str, folder: Path, port: int, backend_port: int, action: 
 def run_podium(folder: Path, backend_port: int) -> Iterator[tuple[str, int]]:
     """Run Podium, and yield the address of its router and the process id of the daemon."""
     data_dir_flags = ("--data-dir", str(folder))
+    folder.mkdir(parents=True, exist_ok=True)
+    config_file = folder / "podium.yaml"
+    config_file.write_text("runtime: process\ningressAllowedNetworks: [127.0.0.1/32]\n")
     subprocess.run(
-        [*PODIUM, "up", "--detach", "--runtime", "process", "--listen", "127.0.0.1:0", *data_dir_flags],
+        [*PODIUM, "up", "--detach", "--config", str(config_file), "--listen", "127.0.0.1:0", *data_dir_flags],
         check=True,
         stdout=subprocess.DEVNULL,
     )

@@ -103,6 +103,8 @@ class ClusterConfig:
     """The names of this process's nodes are this prefix and a number. Empty: ``node``, or ``node-N`` for member N."""
     machine_address: str = ""
     """The IP address at which other machines reach this member. The daemon finds it at every start."""
+    ingress_allowed_networks: tuple[ipaddress.IPv4Network | ipaddress.IPv6Network, ...] = ()
+    """The loopback and link-local networks that the backends of Ingresses and Gateways may be in."""
 
     def __post_init__(self) -> None:
         if self.place:
@@ -195,6 +197,7 @@ FIELDS_BY_YAML_NAME = {
     "podCIDR": "pod_cidr",
     "loadBalancerAddresses": "load_balancer_addresses",
     "clusterDomain": "cluster_domain",
+    "ingressAllowedNetworks": "ingress_allowed_networks",
     "kubeletPorts": "kubelet_ports",
     "registryMirrors": "registry_mirrors",
     "containerRuntimeEndpoint": "container_runtime_endpoint",
@@ -280,6 +283,8 @@ def parse_setting(name: str, value: Any, folder: Path) -> Any:
         from orchestrator.cluster.kubelet_settings import validate_section
 
         return validate_section(expect_type(name, value, dict), folder)
+    if name == "ingressAllowedNetworks":
+        return parse_network_list(name, value)
     if name == "tlsSAN":
         return parse_tls_names(value)
     if name == "joins":
@@ -300,6 +305,13 @@ def resolve_key_file(text: str, folder: Path) -> Path:
     file."""
     path = Path(text).expanduser()
     return folder / path if not os.path.exists(path) and os.path.exists(folder / path) else path
+
+
+def parse_network_list(name: str, value: Any) -> tuple[ipaddress.IPv4Network | ipaddress.IPv6Network, ...]:
+    try:
+        return tuple(ipaddress.ip_network(str(text)) for text in expect_type(name, value, list))
+    except ValueError as error:
+        raise ConfigError(name, f"expected a list of networks such as 127.0.0.1/32, found {value!r}") from error
 
 
 def parse_tls_names(value: Any) -> tuple[str, ...]:
@@ -381,6 +393,7 @@ def document(config: ClusterConfig) -> dict[str, Any]:
         "etcd": format_etcd_settings(config.etcd),
         "nodePrefix": config.node_prefix,
         "tlsSAN": list(config.tls_names),
+        "ingressAllowedNetworks": [str(network) for network in config.ingress_allowed_networks],
         "apiserver": config.apiserver,
         "kubelet": config.kubelet,
         "encryptionKeys": config.encryption_keys and str(config.encryption_keys.absolute()),

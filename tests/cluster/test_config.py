@@ -135,7 +135,7 @@ def test_another_process_gets_every_setting() -> None:
         "clusterDomain": "example", "member": 1, "members": {1: "tcp://127.0.0.1:1"}, "encryptionKeys": "/keys",
         "place": {"door": "edge"}, "apiserver": {"anonymous-auth": False}, "kubeletPorts": False, "tlsSAN": ["a"],
         "faults": True, "kubelet": {"nodes": {"a": {"staticPodPath": "pods"}}},
-        "joins": True, "nodePrefix": "n", "history": {"age": "1h"},
+        "joins": True, "nodePrefix": "n", "history": {"age": "1h"}, "ingressAllowedNetworks": ["127.0.0.1/32"],
     }  # fmt: skip
     config = ClusterConfig(**settings(all_settings))
     assert ClusterConfig(**settings(document(config))) == config

@@ -302,7 +302,9 @@ class ClusterNetwork:
         def create_router() -> IngressRouter:
             from orchestrator.network.ingress.router import IngressRouter
 
-            return IngressRouter(client, informers, recorder, addresses, default_pair)
+            return IngressRouter(
+                client, informers, recorder, addresses, default_pair, self._config.ingress_allowed_networks
+            )
 
         return create_router
 
@@ -323,7 +325,9 @@ class ClusterNetwork:
             return None
         # If nodes have their own addresses, the last outside address is a node's, which pods can reach.
         address, ipv6 = self.list_external_addresses()[-1], next(reversed(self.list_external_ipv6()), "")
-        return lambda: GatewayRouter(client, informers, gateway_kinds, address, default_pair, ipv6)
+        return lambda: GatewayRouter(
+            client, informers, gateway_kinds, address, default_pair, ipv6, self._config.ingress_allowed_networks
+        )
 
     def list_external_addresses(self) -> tuple[str, ...]:
         """The addresses at which NodePorts and Ingresses listen: loopback, the API server's, and each node's."""

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import ssl
 from collections import Counter
-from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from collections.abc import AsyncIterator, Callable, Iterable, Mapping, Sequence
 from functools import partial
 from itertools import count
 from typing import Any
@@ -63,6 +63,7 @@ from orchestrator.network.gateway_api.status import (
 from orchestrator.network.ingress.backends import BackendResolver
 from orchestrator.network.ingress.certificates import context_from_secret
 from orchestrator.network.ingress.forwarder import Forwarder, ForwardingChanges, round_robin
+from orchestrator.network.ingress.guard import Network
 from orchestrator.network.ingress.mirroring import MirrorTarget
 from orchestrator.network.ingress.table import parse_host_header
 from orchestrator.network.proxy.service_ports import Endpoint
@@ -91,8 +92,10 @@ class GatewayRouter(Actor):
         address: str,
         default_pair: Callable[[], tuple[bytes, bytes]],
         ipv6: str = "",
+        allowed_networks: Sequence[Network] = (),
     ) -> None:
         self._client = client
+        self._allowed_networks = allowed_networks
         self._informers = informers
         self._kinds = dict(kinds)
         self._addresses = (address, ipv6) if ipv6 else (address,)
@@ -109,7 +112,7 @@ class GatewayRouter(Actor):
     async def start(self) -> None:
         subscribe, ref = self._informers.subscribe, self.context.ref
         self._forwarder = Forwarder()
-        self._backends = await BackendResolver.from_informers(self._informers)
+        self._backends = await BackendResolver.from_informers(self._informers, self._allowed_networks)
         await self.context.blocking(self._default_pair)  # The first call is slow.
         await subscribe(SERVICES, ref, _keys_on_service_change, "services")
         self._secrets = await subscribe(SECRETS, ref, _keys_on_tls_secret_change, "secrets")
@@ -321,14 +324,14 @@ class GatewayRouter(Actor):
 
     # Connections and requests
 
-    def _choose_stream_endpoints(self, key: str, port: int, host: str) -> Sequence[Endpoint]:
+    async def _choose_stream_endpoints(self, key: str, port: int, host: str) -> Sequence[Endpoint]:
         """The endpoints to try, in order, for a connection of a TCPRoute or TLSRoute."""
         table = self._tables.get((key, port))
         entry = None if table is None else table.find(RequestAttributes(host, "/", "", {}, {}))
         share = None if entry is None else entry.rule.choose_backend(self.context.random.random())
         if share is None or share.backend is None:
             return ()
-        endpoints = self._backends.endpoints(share.backend)
+        endpoints = await self._backends.resolve_endpoints(share.backend)
         return tuple(round_robin(endpoints, next(self._round_robin)))
 
     async def _handle_request(self, key: str, port: int, request: web.BaseRequest) -> web.StreamResponse:
@@ -349,17 +352,16 @@ class GatewayRouter(Actor):
         share = rule.choose_backend(self.context.random.random())
         if share is None or share.backend is None:
             return error_response(request, 500, "The route has no valid backend.")
-        endpoints = self._backends.endpoints(share.backend)
+        endpoints = await self._backends.resolve_endpoints(share.backend)
         if not endpoints:
-            description = f"service/{share.backend.service} in {share.backend.namespace}"
-            return error_response(request, 503, f"{description} has no endpoint for port {share.backend.port}.")
-        changes = self._build_forwarding_changes(request, entry, share, cors)
+            return error_response(request, 503, self._backends.describe_missing_endpoints(share.backend))
+        changes = await self._build_forwarding_changes(request, entry, share, cors)
         http2 = self._backends.speaks_http2(share.backend, request)
         return await self._forwarder.forward(
             request, round_robin(endpoints, next(self._round_robin)), changes, http2=http2
         )
 
-    def _build_forwarding_changes(
+    async def _build_forwarding_changes(
         self, request: web.BaseRequest, entry: RouteEntry, share: WeightedBackend, cors: Object | None
     ) -> ForwardingChanges:
         filters = [*entry.rule.filters, *share.filters]
@@ -375,12 +377,12 @@ class GatewayRouter(Actor):
                 headers.update(cors_response_headers(cors, request.headers))
             change_headers("ResponseHeaderModifier", filters, headers)
 
-        mirrors = tuple(self._choose_mirrors(request, entry.rule.mirrors))
+        mirrors = [mirror async for mirror in self._choose_mirrors(request, entry.rule.mirrors)]
         return ForwardingChanges(rewritten.target, change_request, change_response, entry.rule.timeout_seconds, mirrors)
 
-    def _choose_mirrors(self, request: web.BaseRequest, rules: Iterable[Copied]) -> Iterator[MirrorTarget]:
+    async def _choose_mirrors(self, request: web.BaseRequest, rules: Iterable[Copied]) -> AsyncIterator[MirrorTarget]:
         for rule in rules:
-            endpoints = self._backends.endpoints(rule.backend)
+            endpoints = await self._backends.resolve_endpoints(rule.backend)
             if endpoints and self.context.random.random() < rule.fraction:
                 endpoint = endpoints[next(self._round_robin) % len(endpoints)]
                 yield MirrorTarget(endpoint, self._backends.speaks_http2(rule.backend, request))

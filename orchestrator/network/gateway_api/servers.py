@@ -25,7 +25,7 @@ from orchestrator.network.proxy.service_ports import SERVICE_LABEL, Endpoint
 
 PortRequestHandler = Callable[[int, web.BaseRequest], Awaitable[web.StreamResponse]]
 """Serves a request that arrived at a port of the Gateway."""
-PortEndpointChooser = Callable[[int, str], Sequence[Endpoint]]
+PortEndpointChooser = Callable[[int, str], Awaitable[Sequence[Endpoint]]]
 """Returns the endpoints for a connection, given the Gateway's port and the host that the client asks for."""
 
 MAX_NAME_LENGTH = 63

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import ssl
-from collections.abc import Callable, Sequence
+from collections.abc import Awaitable, Callable, Sequence
 from functools import lru_cache
 
 from orchestrator.http.limits.connections import ConnectionTable
@@ -20,7 +20,7 @@ MAX_HELLO_BYTES = 64 * 1024
 READ_BYTES = 16 * 1024
 MAX_ATTEMPTS = 3
 
-EndpointChooser = Callable[[str], Sequence[Endpoint]]
+EndpointChooser = Callable[[str], Awaitable[Sequence[Endpoint]]]
 """Returns the endpoints for a host, in the order to try them. The host is "" if the client names none."""
 
 
@@ -63,7 +63,7 @@ class StreamProxyServer:
                 async with asyncio.timeout(HELLO_SECONDS):
                     hello_bytes, host = await _read_client_hello(reader)
             is_admitted = self._connection_table.identify(writer.transport)
-            upstream = await _connect_first_reachable(self._choose(host)) if is_admitted else None
+            upstream = await _connect_first_reachable(await self._choose(host)) if is_admitted else None
             if upstream is None:
                 reset_connection(writer)
                 return

@@ -8,6 +8,7 @@ controller of another class, such as ingress-nginx, can run beside it.
 | ``table`` | pure: which backend serves a host and path |
 | ``certificates`` | the certificate for each host |
 | ``backends`` | the endpoints of a Service, for Gateway API too |
+| ``guard`` | keeps the routers from the machine's loopback and link-local addresses |
 | ``forwarder`` | sends a request to an endpoint and streams the response back |
 | ``mirroring`` | sends copies of requests to mirror backends |
 | ``listener`` | the HTTP and HTTPS servers |

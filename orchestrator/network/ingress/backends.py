@@ -12,6 +12,7 @@ from orchestrator.client.informers import Informers
 from orchestrator.client.kinds import ENDPOINTSLICES, SERVICES
 from orchestrator.client.view import View
 from orchestrator.http.grpc import is_grpc
+from orchestrator.network.ingress.guard import BackendGuard, Network
 from orchestrator.network.ingress.table import ServiceBackend
 from orchestrator.network.proxy.service_ports import SERVICE_LABEL, Endpoint, list_port_endpoints
 
@@ -21,14 +22,17 @@ HTTP2_APP_PROTOCOLS = frozenset(("kubernetes.io/h2c", "h2c", "http2", "grpc"))
 
 
 class BackendResolver:
-    def __init__(self, services: Cache, slices: Cache) -> None:
+    def __init__(self, services: Cache, slices: Cache, guard: BackendGuard) -> None:
+        self._guard = guard
         self.services = services
         self._slices = slices
 
     @classmethod
-    async def from_informers(cls, informers: Informers) -> BackendResolver:
+    async def from_informers(cls, informers: Informers, allowed: Sequence[Network]) -> BackendResolver:
         return cls(
-            await informers.cache(SERVICES), await informers.cache(ENDPOINTSLICES, {BY_SERVICE: _index_by_service})
+            await informers.cache(SERVICES),
+            await informers.cache(ENDPOINTSLICES, {BY_SERVICE: _index_by_service}),
+            BackendGuard(informers, allowed),
         )
 
     def speaks_http2(self, backend: ServiceBackend, request: web.BaseRequest) -> bool:
@@ -43,7 +47,17 @@ class BackendResolver:
             if "appProtocol" in port and backend.port in (port["port"], port.get("name"))
         )
 
-    def endpoints(self, backend: ServiceBackend) -> tuple[Endpoint, ...]:
+    async def resolve_endpoints(self, backend: ServiceBackend) -> tuple[Endpoint, ...]:
+        """The endpoints to which a router may connect. All have IP addresses."""
+        return await self._guard.select_endpoints(backend.namespace, self._list_endpoints(backend))
+
+    def describe_missing_endpoints(self, backend: ServiceBackend) -> str:
+        text = f"service/{backend.service} in {backend.namespace} has no endpoint for port {backend.port}"
+        if self._list_endpoints(backend):
+            return f"{text} whose address is known and is neither a loopback nor a link-local address."
+        return f"{text}."
+
+    def _list_endpoints(self, backend: ServiceBackend) -> tuple[Endpoint, ...]:
         key = f"{backend.namespace}/{backend.service}"
         service = self.services.get_key(key)
         if service is None:

@@ -24,6 +24,7 @@ from orchestrator.http.grpc import error_response
 from orchestrator.network.ingress.backends import BackendResolver
 from orchestrator.network.ingress.certificates import CertificateSelector, context_from_secret, make_server_context
 from orchestrator.network.ingress.forwarder import Forwarder, round_robin
+from orchestrator.network.ingress.guard import Network
 from orchestrator.network.ingress.listener import IngressListener
 from orchestrator.network.ingress.table import IngressTable, build_table, parse_host_header
 
@@ -52,8 +53,10 @@ class IngressRouter(Actor):
         recorder: EventRecorder,
         addresses: Sequence[str],
         default_pair: KeyPairFactory,
+        allowed_networks: Sequence[Network] = (),
     ) -> None:
         self._client = client
+        self._allowed_networks = allowed_networks
         self._informers = informers
         self._recorder = recorder
         self._addresses = addresses
@@ -70,7 +73,7 @@ class IngressRouter(Actor):
 
     async def start(self) -> None:
         ref = self.context.ref
-        self._backends = await BackendResolver.from_informers(self._informers)
+        self._backends = await BackendResolver.from_informers(self._informers, self._allowed_networks)
         self._classes = await self._informers.subscribe(INGRESSCLASSES, ref, _keys_on_spec_change, "classes")
         self._secrets = await self._informers.subscribe(SECRETS, ref, _keys_on_tls_secret_change, "secrets")
         self._ingresses = await self._informers.subscribe(INGRESSES, ref, _keys_on_spec_change, "ingresses")
@@ -193,10 +196,9 @@ class IngressRouter(Actor):
         backend = self._table.find(parse_host_header(request.host), request.path)
         if backend is None:
             return error_response(request, 404, "No Ingress serves this host and path.")
-        endpoints = self._backends.endpoints(backend)
+        endpoints = await self._backends.resolve_endpoints(backend)
         if not endpoints:
-            description = f"service/{backend.service} in {backend.namespace}"
-            return error_response(request, 503, f"{description} has no endpoint for port {backend.port}.")
+            return error_response(request, 503, self._backends.describe_missing_endpoints(backend))
         assert self._forwarder is not None
         http2 = self._backends.speaks_http2(backend, request)
         return await self._forwarder.forward(request, round_robin(endpoints, next(self._round_robin)), http2=http2)

@@ -67,7 +67,7 @@ async def test_a_connection_reaches_the_backend_of_its_host(ended_by: str) -> No
     requested_hosts: list[str] = []
     async with run_echo_server(server if ended_by == "backend" else None) as endpoint:
 
-        def choose_endpoints(host: str) -> list[Endpoint]:
+        async def choose_endpoints(host: str) -> list[Endpoint]:
             requested_hosts.append(host)
             return [Endpoint("127.0.0.1", 1), endpoint]
 
@@ -80,7 +80,10 @@ async def test_a_connection_reaches_the_backend_of_its_host(ended_by: str) -> No
 
 
 async def test_a_connection_without_an_endpoint_is_reset() -> None:
-    streams = StreamProxyServer(lambda host: [], passthrough=False, tls=None)
+    async def choose_nothing(host: str) -> list[Endpoint]:
+        return []
+
+    streams = StreamProxyServer(choose_nothing, passthrough=False, tls=None)
     port = await streams.open("127.0.0.1")
     with pytest.raises(ConnectionResetError):
         await send_line(port)
