@@ -98,6 +98,7 @@ def read_node_settings(section: Section, node: str = "") -> NodeSettings:
         images=_read_image_policy(values, path),
         shutdown=_read_shutdown_stages(values, path),
         eviction_soft=_read_soft_eviction(values, path),
+        strict_confinement=values.get("strictConfinement", False),
     )
 
 
@@ -167,6 +168,12 @@ def _parse_list(value: Any) -> list[Any]:
 def _parse_string(value: Any) -> str:
     if not isinstance(value, str):
         raise ValueError(f"expected a string, found {value!r}: put it in quotes")
+    return value
+
+
+def _parse_boolean(value: Any) -> bool:
+    if not isinstance(value, bool):
+        raise ValueError(f"expected true or false, found {value!r}")
     return value
 
 
@@ -277,6 +284,7 @@ SETTING_PARSERS: dict[str, Callable[[Any], Any]] = {
     "evictionPressureTransitionPeriod": _parse_duration,
     "allowedUnsafeSysctls": _parse_sysctls,
     "staticPodPath": _parse_string,
+    "strictConfinement": _parse_boolean,
     "imageGCHighThresholdPercent": _parse_percent,
     "imageGCLowThresholdPercent": _parse_percent,
     "imageMinimumGCAge": _parse_duration,

@@ -17,7 +17,7 @@ from orchestrator.kubelet.pods.state import PodState
 from orchestrator.kubelet.runtime.errors import RuntimeFailure
 from orchestrator.kubelet.runtime.runtime import Runtime
 from orchestrator.kubelet.status.phase import is_terminal
-from orchestrator.kubelet.volumes.volume_manager import VolumeManager
+from orchestrator.kubelet.volumes.volume_manager import LocalVolumeManager, VolumeManager
 
 IMAGES_SECONDS = 60.0
 """Interval for looking for images to delete."""
@@ -78,8 +78,14 @@ class Housekeeping:
                 observed = pod_state.observed
                 if observed.volumes_ready and observed.terminating_since is None and not pod_state.finished:
                     await self._refresh_volumes(pod_state)
+                if is_terminal(pod_state.pod()) and not observed.has_running_container():
+                    await self._remove_secrets(pod_state)
         finally:
             self._busy = False
+
+    async def _remove_secrets(self, pod_state: PodState) -> None:
+        if isinstance(self._volume_manager, LocalVolumeManager) and not pod_state.finished:
+            await self._volume_manager.remove_secrets(pod_state)
 
     async def _refresh_volumes(self, pod_state: PodState) -> None:
         """Update the files of volumes from their ConfigMaps and Secrets, renew tokens, and enforce limits of disk."""

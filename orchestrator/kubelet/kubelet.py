@@ -439,6 +439,11 @@ class Kubelet(Reflector):
                 log.info("orphan removed", pod=f"{runtime_pod.namespace}/{runtime_pod.name}", uid=runtime_pod.uid)
                 await self._runtime.remove_pod(runtime_pod.uid)
                 await self._volume_manager.remove_volumes(runtime_pod.uid)
+        if isinstance(self._volume_manager, LocalVolumeManager):
+            # A pod has volumes before it has a sandbox, and still has them after its sandbox was removed.
+            for uid in await self._volume_manager.list_pod_uids():
+                if is_orphan(uid) and uid not in self._pod_states:
+                    await self._volume_manager.remove_volumes(uid)
 
     def _apply_watch_events(self, events: list[Event]) -> Awaitable[None] | None:
         touched: dict[str, PodState] = {}

@@ -40,7 +40,27 @@ def is_mounted(path: Path) -> bool:
     return any(point == wanted for point, _ in _parse_mounts(read_mounts()))
 
 
+def find_aliases(path: Path, mounts: str) -> set[Path]:
+    """All paths that lead to the real path ``path``, because bind mounts show parts of its file system elsewhere."""
+    lines = (line.split(" ", 5) for line in mounts.split("\n") if line)
+    entries = [(fields[2], Path(_unescape(fields[3])), Path(_unescape(fields[4]))) for fields in lines]
+    containing = [entry for entry in reversed(entries) if path.is_relative_to(entry[2])]
+    if not containing:
+        return {path}
+    device, root, point = max(containing, key=lambda entry: len(entry[2].parts))
+    inner_path = root / path.relative_to(point)
+    return {
+        other_point / inner_path.relative_to(other_root)
+        for other_device, other_root, other_point in entries
+        if other_device == device and inner_path.is_relative_to(other_root)
+    }
+
+
+def _unescape(text: str) -> str:
+    return ESCAPE.sub(lambda code: chr(int(code[1], 8)), text)
+
+
 def _parse_mounts(mounts: str) -> list[tuple[str, str]]:
     """Each mount point, with the fields that follow it."""
     lines = (line.split(" ", 5) for line in mounts.split("\n") if line)
-    return [(ESCAPE.sub(lambda code: chr(int(code[1], 8)), fields[4]), fields[5]) for fields in lines]
+    return [(_unescape(fields[4]), fields[5]) for fields in lines]

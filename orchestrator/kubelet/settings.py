@@ -75,6 +75,8 @@ class NodeSettings(msgspec.Struct, frozen=True):
     If empty, the node does not watch for a shutdown.
     """
     eviction_soft: SoftEviction = SoftEviction()
+    strict_confinement: bool = False
+    """Whether the process runtime confines all pods as it does those of ``restricted`` namespaces."""
 
 
 DEFAULT_SETTINGS = NodeSettings()

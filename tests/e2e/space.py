@@ -86,7 +86,7 @@ class NamespaceClient:
         elif self.runtime == "cri":
             os.kill(_find_first_pid(identifier.removeprefix("containerd://")), signal.SIGKILL)
         else:
-            os.kill(int(self.exec(pod, "cat pid")), signal.SIGKILL)
+            self.exec(pod, "kill -KILL $(cat pid)")  # The number is that of the pod's PID namespace.
 
     def node_port(self, service: str) -> int:
         number: int = self.json("get", "service", service)["spec"]["ports"][0]["nodePort"]

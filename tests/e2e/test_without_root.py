@@ -221,7 +221,9 @@ def test_volumes_get_the_group_and_files_of_root_are_removed(user: OrdinaryUser,
 
 def list_pod_directories(daemon: Daemon, uid: str) -> tuple[list[Path], list[Path]]:
     """The directories of a pod on the disk and in memory."""
-    return list(daemon.data_dir.glob(f"nodes/*/volumes/{uid}")), list(Path("/dev/shm").glob(f"podium-{uid}-*"))
+    return list(daemon.data_dir.glob(f"nodes/*/volumes/{uid}")), list(
+        Path("/dev/shm").glob(f"podium-{UID}/podium-{uid}-*")
+    )
 
 
 def pod_with_volumes(name: str, script: str, **spec: Any) -> dict[str, Any]:

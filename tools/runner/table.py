@@ -56,6 +56,7 @@ STEPS = [
         Part("ui", "ci", "e2e/test_ui.py"),
         Part("other", "ci", "."),
         Part("envtest", "full", "e2e/test_coming_from_envtest.py"),
+        Part("confinement", "full", "e2e/test_confinement.py"),
         Part("backup", "full", "e2e/test_backup.py e2e/test_backup_s3.py"),
         Part(
             "members",

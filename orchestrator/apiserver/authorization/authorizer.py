@@ -189,6 +189,13 @@ def add_field_selector(attributes: RequestAttributes, text: str) -> RequestAttri
 def is_allowed_for_trusted_node(identity: Identity, attributes: RequestAttributes) -> bool:
     """The permissions of Podium's own nodes: those of every node, without writes to another node's Node, Lease or
     CSINode."""
+    if (attributes.verb, attributes.group, attributes.resource, attributes.subresource) == (
+        "get",
+        "",
+        "namespaces",
+        "",
+    ):
+        return True  # The process runtime needs the Pod Security labels. The role of nodes is that of Kubernetes.
     own = attributes.resource not in OWNED_BY_NODES or attributes.verb in ("get", "list", "watch")
     if not own and attributes.name and attributes.name != identity.user.removeprefix(NODE_USER):
         return False

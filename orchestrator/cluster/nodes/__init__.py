@@ -2,7 +2,8 @@
 
 In reading order:
 
-- ``factory`` (a kubelet with its runtime) with ``node_settings``, ``image_disks`` and ``kubelet_ports``
+- ``factory`` (a kubelet with its runtime) with ``node_settings``, ``pod_isolation``, ``image_disks`` and
+  ``kubelet_ports``
 - ``fleet`` (a kubelet for each Node object of a simulated cluster), ``kwok_stages``
 - ``joined_nodes``, ``remote_nodes``, ``join_record`` (nodes of other machines)
 - ``stopping`` (when the cluster stops), ``shutdown`` (when the machine shuts down)

@@ -62,6 +62,7 @@ if TYPE_CHECKING:
     from orchestrator.kubelet.pods.pod import Pod
     from orchestrator.kubelet.runtime.docker.engine import DockerEngine
     from orchestrator.kubelet.runtime.docker.pod_network import DockerNetwork
+    from orchestrator.kubelet.runtime.process.isolation.policy import IsolationPolicy
 
 KubeletFactory = Callable[[], Kubelet]
 
@@ -114,6 +115,8 @@ class NodeFactory:
         """How pods are stopped at the end of the cluster."""
         self.isolate: Callable[[Pod, tuple[str, ...]], Awaitable[None]] | None = None
         """Applies the NetworkPolicies to a pod before its containers start. None if policies are not enforced."""
+        self._isolation: IsolationPolicy
+        """The confinement of pods of the process runtime; ``prepare`` sets it before nodes are created."""
         self._runtimes: list[Runtime] = []
         self._engine: DockerEngine | None = None
         """The Docker engine of all nodes."""
@@ -162,10 +165,17 @@ class NodeFactory:
             await self._fall_back_if_cri_unavailable()
         if self.runtime == "process":
             self.pod_network = await _create_pod_network(self._config)
+            await self._prepare_isolation()
         if self.runtime == "docker" and self._config.kernel and self._needs_docker_network():
             self._docker_network = await self._open_docker_network()
         if self._config.kernel and self._pod_interface:
             await self._allow_services_in_firewall()
+
+    async def _prepare_isolation(self) -> None:
+        from orchestrator.cluster.nodes.pod_isolation import build_isolation_policy
+
+        self._isolation = await asyncio.to_thread(build_isolation_policy, self._config)
+        self.note = "; ".join(filter(None, (self.note, self._isolation.kernel.describe_limits())))
 
     @property
     def _pod_interface(self) -> str:
@@ -335,7 +345,7 @@ class NodeFactory:
 
         folder = self._get_node_directory(config)
         programs = {image: Program(tuple(command)) for image, command in self._config.images.items()}
-        runtime = ProcessRuntime(folder / "pods", ImagePrograms(programs), self.pod_network)
+        runtime = ProcessRuntime(folder / "pods", ImagePrograms(programs), self.pod_network, self._isolation)
         return self._build_host_kubelet_factory(config, client, recorder, runtime, None)
 
     def _get_docker_engine(self) -> DockerEngine:
@@ -360,7 +370,7 @@ class NodeFactory:
         runtime = DockerRuntime(label, folder / CONTAINERS_DIRECTORY, engine, mirrors, network.name if network else "")
         self._remove_tree = runtime.remove_tree
         collector = self._create_image_collector(config, runtime, partial(measure_docker_disk, engine))
-        return self._build_host_kubelet_factory(config, client, recorder, runtime, collector)
+        return self._build_host_kubelet_factory(config, client, recorder, runtime, collector, engine.address.socket)
 
     def _build_cri_factory(self, config: NodeConfig, client: Client, recorder: EventRecorder) -> KubeletFactory:
         if not is_installed():
@@ -380,7 +390,7 @@ class NodeFactory:
         label, mirrors = format_node_label(self._config.data_dir, config.name), self._config.registry_mirrors
         runtime = CriRuntime(label, folder / CRI_DIRECTORY, socket, mirrors, get_pod_ipv6_range(self._config))
         collector = self._create_image_collector(config, runtime, partial(measure_cri_disk, runtime))
-        return self._build_host_kubelet_factory(config, client, recorder, runtime, collector)
+        return self._build_host_kubelet_factory(config, client, recorder, runtime, collector, socket)
 
     def _create_image_collector(
         self, config: NodeConfig, store: PullingImageStore, disk: Callable[[], Awaitable[FilesystemStats | None]]
@@ -400,7 +410,9 @@ class NodeFactory:
         recorder: EventRecorder,
         runtime: Runtime,
         collector: ImageCollector | None,
+        engine_socket: Path | None = None,
     ) -> KubeletFactory:
+        from orchestrator.cluster.nodes.pod_isolation import MemorySharing, build_strictness_policy
         from orchestrator.kubelet.csi.root import KubeletRoot
         from orchestrator.kubelet.csi.volumes import CsiVolumes
         from orchestrator.kubelet.devices.plugins import DevicePlugins
@@ -426,11 +438,22 @@ class NodeFactory:
         regroup = getattr(runtime, "regroup", None)
         local = self._create_local_volume_directories()
         volumes = PodVolumes(
-            folder / "volumes", sources, self._remove_tree, plugin_folder, images, mounts, regroup, local=local
+            folder / "volumes",
+            sources,
+            self._remove_tree,
+            plugin_folder,
+            images,
+            mounts,
+            regroup,
+            local=local,
+            shares_memory=MemorySharing(runtime, engine_socket).is_shared,
         )
+        strictness = None
+        if runtime.name == "process":
+            strictness = build_strictness_policy(self._config, config.settings, self._isolation.kernel)
         profiles = (self._config.data_dir or folder) / "seccomp"
         volume_manager = HostVolumeManager(
-            config, read_machine_info(folder, ""), volumes, sources, profiles, self.isolate, plugins
+            config, read_machine_info(folder, ""), volumes, sources, profiles, self.isolate, plugins, strictness
         )
         prober = NetworkProber(runtime, config.address)
         shared = (recorder, self._registrations, self._heartbeats)

@@ -93,6 +93,10 @@ class Mount(msgspec.Struct, frozen=True):
     read_only: bool = False
     propagation: str = ""
     """The mount propagation: ``rslave`` to see later mounts of the node below it, ``rshared`` for both directions."""
+    is_sub_path: bool = False
+    """Whether ``source`` is a checked path inside a volume. A symbolic link in it can only be the work of the pod."""
+    is_generated: bool = False
+    """Whether the kubelet writes the volume's files, as for a ConfigMap."""
 
 
 class Device(msgspec.Struct, frozen=True):
@@ -163,6 +167,8 @@ class SandboxConfig(msgspec.Struct, frozen=True):
     sysctls: dict[str, str] = {}
     privileged: bool = False
     """Whether one of the pod's containers is privileged."""
+    strict: bool = False
+    """Whether the process runtime must also keep the pod from the files and rights of the machine's users."""
 
     @property
     def kernel_hostname(self) -> str:

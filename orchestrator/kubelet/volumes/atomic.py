@@ -15,6 +15,7 @@ import msgspec
 from orchestrator.kubelet.volumes.ownership import apply_fs_group, set_file_owner
 
 DATA_LINK = "..data"
+GENERATION_PREFIX = "..gen-"
 
 
 class PayloadFile(msgspec.Struct, frozen=True):
@@ -52,9 +53,27 @@ def write_atomically(directory: Path, payload: Payload, group: int | None = None
     return True
 
 
+def preserve_generation_path(path: Path, name: str) -> Path:
+    """Return a path with the present content of ``path`` that updates of its volume do not delete.
+
+    A path outside of a generation is returned unchanged. ``name`` identifies the copy, which replaces an earlier copy.
+    """
+    generation = next((parent for parent in path.parents if parent.name.startswith(GENERATION_PREFIX)), None)
+    if generation is None:
+        return path
+    copy = generation.with_name(f"..kept-{name}") / path.name
+    shutil.rmtree(copy.parent, ignore_errors=True)
+    copy.parent.mkdir()
+    if path.is_dir():
+        shutil.copytree(path, copy, symlinks=True, copy_function=os.link)
+    else:
+        os.link(path, copy, follow_symlinks=False)
+    return copy
+
+
 def _generation_after(before: str) -> str:
-    number = int(before.removeprefix("..gen-")) + 1 if before.startswith("..gen-") else 1
-    return f"..gen-{number}"
+    number = int(before.removeprefix(GENERATION_PREFIX)) + 1 if before.startswith(GENERATION_PREFIX) else 1
+    return f"{GENERATION_PREFIX}{number}"
 
 
 def _read_generation(link: Path) -> dict[str, bytes]:
@@ -81,5 +100,5 @@ def _link_names(directory: Path, names: set[str]) -> None:
             entry.unlink()
     for name in sorted(names):
         link = directory / name
-        if not link.is_symlink():
+        if not os.path.lexists(link):  # The place of a nested mount may have the name.
             link.symlink_to(f"{DATA_LINK}/{name}")

@@ -8,6 +8,8 @@ from contextlib import suppress
 from functools import partial
 from pathlib import Path
 
+import msgspec
+
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.quantity import Quantity
 from orchestrator.client.nodes.usage import VolumeUsage
@@ -26,6 +28,7 @@ from orchestrator.kubelet.container_config.hosts_file import HOSTS_PATH, write_h
 from orchestrator.kubelet.container_config.oom_score import oom_score
 from orchestrator.kubelet.container_config.resolver import ResolverConfig, parse_resolv_conf, pod_resolver_config
 from orchestrator.kubelet.container_config.sandbox import build_sandbox_config, read_shared_settings
+from orchestrator.kubelet.container_config.strictness import StrictnessPolicy
 from orchestrator.kubelet.devices.ledger import DeviceAllocation
 from orchestrator.kubelet.devices.plugins import DevicePlugins
 from orchestrator.kubelet.images.credentials import logins_for_image, read_pull_secret
@@ -48,8 +51,8 @@ from orchestrator.kubelet.runtime.runtime import (
 )
 from orchestrator.kubelet.volumes.limits import check_size_limits, measure_disk_usage
 from orchestrator.kubelet.volumes.sources import VolumeSources
-from orchestrator.kubelet.volumes.sub_path import resolve_sub_path
-from orchestrator.kubelet.volumes.volumes import PodVolumes
+from orchestrator.kubelet.volumes.sub_path import create_nested_mount_points, resolve_sub_path
+from orchestrator.kubelet.volumes.volumes import FILE_VOLUME_TYPES, PodVolumes
 
 CONFIG_ERROR = "CreateContainerConfigError"
 SECCOMP_PROFILES = Path("/var/lib/kubelet/seccomp")
@@ -76,11 +79,12 @@ class HostVolumeManager:
         profiles: Path = SECCOMP_PROFILES,
         isolate: Callable[[Pod, tuple[str, ...]], Awaitable[None]] | None = None,
         devices: DevicePlugins | None = None,
+        strictness: StrictnessPolicy | None = None,
     ) -> None:
         """Create the volume manager of a node.
 
         ``profiles`` is the directory of seccomp profiles. ``isolate`` applies the NetworkPolicies to a pod and its
-        address; it is called before each container starts.
+        address; it is called before each container starts. ``strictness`` is given for the process runtime.
         """
         self.devices = devices
         self._isolate = isolate
@@ -89,6 +93,9 @@ class HostVolumeManager:
         self._machine = machine
         self._volumes = volumes
         self._sources = sources
+        self._strictness = strictness
+        self._ended_pods: set[str] = set()
+        """The pods whose Secrets have been removed."""
 
     def needs_object(self, pod: Pod) -> bool:
         return True
@@ -98,7 +105,9 @@ class HostVolumeManager:
 
     async def prepare_volumes(self, pod: Pod, obj: Object) -> None:
         logins = partial(self._find_logins, pod.metadata.namespace, obj["spec"])
-        await self._volumes.prepare(pod, obj["spec"], self._pod_placement(pod), logins)
+        policy = self._strictness
+        on_disk = policy is not None and not policy.secrets_in_memory and await policy.applies_to(pod, self._sources)
+        await self._volumes.prepare(pod, obj["spec"], self._pod_placement(pod), logins, secrets_on_disk=on_disk)
 
     async def build_sandbox_config(self, pod: Pod, obj: Object, *, attempt: int) -> SandboxConfig:
         handler = await self._sources.get_runtime_handler(obj["spec"].get("runtimeClassName") or "")
@@ -109,7 +118,7 @@ class HostVolumeManager:
         # Host ports do not listen on ::1, because clients of "localhost" try it first and many programs listen only on
         # IPv4.
         addresses = dict.fromkeys((config.address, *((LOOPBACK,) if config.first else ()), config.ipv6))
-        return build_sandbox_config(
+        sandbox_config = build_sandbox_config(
             pod,
             obj["spec"],
             resolver,
@@ -118,6 +127,8 @@ class HostVolumeManager:
             handler=handler,
             addresses=tuple(filter(None, addresses)),
         )
+        strict = self._strictness is not None and await self._strictness.applies_to(pod, self._sources)
+        return msgspec.structs.replace(sandbox_config, strict=strict)
 
     async def build_container_config(
         self, pod: Pod, obj: Object, name: str, *, attempt: int, image_id: str, sandbox: Sandbox | None
@@ -133,6 +144,13 @@ class HostVolumeManager:
         grants = await self._allocate_devices(pod, name, resources.get("limits") or {})
         size = container_size(pod.spec.resources, _get_container(pod, name).resources)
         capabilities = security.get("capabilities") or {}
+        mounts = (
+            *await self._build_mounts(pod, spec, container, env),
+            *await self._build_hosts_mount(pod, spec, container, sandbox),
+            *(mount for grant in grants for mount in grant.mounts),
+        )
+        message_path = container.get("terminationMessagePath") or "/dev/termination-log"
+        await asyncio.to_thread(create_nested_mount_points, mounts, message_path)
         return ContainerConfig(
             name,
             attempt,
@@ -142,11 +160,7 @@ class HostVolumeManager:
             args=tuple(expand_references(argument, env) for argument in container.get("args") or ()),
             env=tuple({**env, **{name: value for grant in grants for name, value in grant.env.items()}}.items()),
             working_dir=container.get("workingDir") or "",
-            mounts=(
-                *await self._build_mounts(pod, spec, container, env),
-                *await self._build_hosts_mount(pod, spec, container, sandbox),
-                *(mount for grant in grants for mount in grant.mounts),
-            ),
+            mounts=mounts,
             devices=(
                 *(file for grant in grants for file in grant.files),
                 *await self._resolve_block_devices(pod, spec, container),
@@ -174,7 +188,7 @@ class HostVolumeManager:
             stdin=bool(container.get("stdin")),
             stdin_once=bool(container.get("stdinOnce")),
             stop_signal=(container.get("lifecycle") or {}).get("stopSignal") or "",
-            termination_message_path=container.get("terminationMessagePath") or "/dev/termination-log",
+            termination_message_path=message_path,
             termination_message_policy=container.get("terminationMessagePolicy") or "File",
         )
 
@@ -251,7 +265,7 @@ class HostVolumeManager:
 
     async def _build_mounts(self, pod: Pod, spec: Object, container: Object, env: dict[str, str]) -> tuple[Mount, ...]:
         mounts = []
-        images = {volume["name"] for volume in spec.get("volumes") or () if "image" in volume}
+        volumes = {volume["name"]: volume for volume in spec.get("volumes") or ()}
         for mount in container.get("volumeMounts") or ():
             source = await self._volumes.find_path(pod, spec, mount["name"])
             relative_path = (
@@ -262,8 +276,12 @@ class HostVolumeManager:
             propagation = PROPAGATION.get(mount.get("mountPropagation") or "", "")
             if propagation:
                 await self._volumes.make_shared_mount(source)
-            read_only = bool(mount.get("readOnly")) or mount["name"] in images
-            mounts.append(Mount(str(source), mount["mountPath"], read_only, propagation))
+            # The kubelet updates generated files with its own rights, so a pod must not be able to put links there.
+            is_generated = any(kind in volumes[mount["name"]] for kind in FILE_VOLUME_TYPES)
+            read_only = bool(mount.get("readOnly")) or is_generated or "image" in volumes[mount["name"]]
+            mounts.append(
+                Mount(str(source), mount["mountPath"], read_only, propagation, bool(relative_path), is_generated)
+            )
         return tuple(mounts)
 
     async def _build_hosts_mount(
@@ -321,7 +339,17 @@ class HostVolumeManager:
                     usages.append(VolumeUsage(pod_state.uid, volume["name"], pod_state.namespace, claim, disk))
         return usages
 
+    async def list_pod_uids(self) -> list[str]:
+        return await self._volumes.list_pod_uids()
+
+    async def remove_secrets(self, pod_state: PodState) -> None:
+        if pod_state.uid not in self._ended_pods:
+            self._ended_pods.add(pod_state.uid)
+            with suppress(OSError):  # What remains is removed with the pod.
+                await self._volumes.remove_secret_volumes(pod_state.uid, pod_state.object()["spec"])
+
     async def remove_volumes(self, pod_uid: str) -> None:
+        self._ended_pods.discard(pod_uid)
         await self.release(pod_uid)
         await self._volumes.remove_pod_volumes(pod_uid)
 

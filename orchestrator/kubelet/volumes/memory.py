@@ -1,14 +1,16 @@
-"""``emptyDir`` volumes in memory (``medium: Memory``). Blocking: call it in a thread.
+"""Volumes in memory: ``emptyDir`` with ``medium: Memory``, Secrets and tokens. Blocking: call it in a thread.
 
 With the permission to mount, each volume is a tmpfs of its own, whose size the kernel limits. Otherwise it is a
-directory in ``/dev/shm``, where every user may write, and the volume's path is a symbolic link to it.
+directory below ``find_memory_folder``, and the volume's path is a symbolic link to that directory.
 """
 
 from __future__ import annotations
 
 import os
 import subprocess
+import zlib
 from pathlib import Path
+from shutil import which
 
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.quantity import Quantity
@@ -18,6 +20,7 @@ from orchestrator.kubelet.runtime.errors import RuntimeFailure
 from orchestrator.kubelet.volumes.ownership import apply_fs_group
 
 SHARED_MEMORY = Path("/dev/shm")
+RUNTIME_FOLDERS = Path("/run/user")
 COMMAND_SECONDS = 10.0
 
 
@@ -33,28 +36,59 @@ def memory_volume_size(source: Object, placement: PodPlacement) -> int:
     return min(requested_bytes or placement.memory_bytes, placement.memory_bytes)
 
 
-def create_memory_volume(folder: Path, size_bytes: int, group: int | None, shared_memory: Path = SHARED_MEMORY) -> None:
-    """Create the volume if it does not exist. Raises ``RuntimeFailure`` if this machine offers no memory volumes."""
-    if folder.is_mount() or folder.is_symlink():
+def find_memory_folder() -> Path:
+    """The directory in memory for the volumes of this user's daemons, which may not exist yet.
+
+    The user's runtime directory is preferred, because Landlock must deny the directory above the volumes to pods.
+    """
+    runtime_folder = RUNTIME_FOLDERS / str(os.geteuid())
+    if os.geteuid() != 0 and runtime_folder.is_dir():
+        return runtime_folder / "podium"
+    return SHARED_MEMORY / f"podium-{os.geteuid()}"
+
+
+def create_memory_volume(folder: Path, size_bytes: int, group: int | None, shared_memory: Path | None = None) -> None:
+    """Create an ``emptyDir`` if it does not exist. Raises ``OSError`` if this machine offers no memory volumes."""
+    if is_in_memory(folder):
         return
-    folder.mkdir(parents=True, exist_ok=True)  # The directory of an earlier mount remains after a reboot.
-    if os.geteuid() == 0:
-        options = f"size={size_bytes},mode=1777"
-        command = ["mount", "-t", "tmpfs", "-o", options, "podium", str(folder)]
-        if subprocess.run(command, capture_output=True, timeout=COMMAND_SECONDS).returncode == 0:
-            if group is not None:
-                apply_fs_group(folder, group, read_only=False)
-            return
-    folder.rmdir()
-    if not shared_memory.is_dir():
-        raise RuntimeFailure("FailedMount", f"expected {shared_memory} or the permission to mount a tmpfs")
-    uid, name = folder.parts[-3], folder.name
-    backing_directory = shared_memory / f"podium-{uid}-{name}"
-    backing_directory.mkdir(exist_ok=True)
-    backing_directory.chmod(0o1777)
+    if not mount_memory_volume(folder, size_bytes, 0o1777):
+        link_memory_volume(folder, 0o1777, shared_memory)
     if group is not None:
-        apply_fs_group(backing_directory, group, read_only=False)
+        apply_fs_group(folder, group, read_only=False)
+
+
+def is_in_memory(folder: Path) -> bool:
+    """Whether a volume in memory exists. After a reboot, only an empty directory or a broken link remains."""
+    return folder.exists() and (folder.is_symlink() or folder.is_mount())
+
+
+def mount_memory_volume(folder: Path, size_bytes: int, mode: int) -> bool:
+    """Mount a tmpfs at ``folder``. Returns False if the daemon may not mount."""
+    if folder.is_symlink():
+        folder.unlink()
+    folder.mkdir(parents=True, exist_ok=True)
+    command = ["mount", "-t", "tmpfs", "-o", f"size={size_bytes},mode={mode:o}", "podium", str(folder)]
+    if os.geteuid() != 0 or which("mount") is None:
+        return False
+    return subprocess.run(command, capture_output=True, timeout=COMMAND_SECONDS).returncode == 0
+
+
+def link_memory_volume(folder: Path, mode: int, shared_memory: Path | None = None) -> None:
+    """Replace the empty directory ``folder`` with a link to a new directory in memory. Raises ``OSError``."""
+    parent = shared_memory or find_memory_folder()
+    parent.mkdir(mode=0o700, exist_ok=True)
+    if parent.lstat().st_uid != os.getuid():
+        raise PermissionError(f"{parent} belongs to another user")
+    backing_directory = parent / f"{_format_backing_prefix(folder.parents[1])}{folder.name}"
+    backing_directory.mkdir(exist_ok=True)
+    backing_directory.chmod(mode)
+    folder.rmdir()
     folder.symlink_to(backing_directory)
+
+
+def _format_backing_prefix(root: Path) -> str:
+    """The beginning of the names of a pod's directories. A restored copy of the cluster has pods with the same uids."""
+    return f"podium-{root.name}-{zlib.crc32(bytes(root.resolve())):08x}-"
 
 
 def release_all_memory_volumes(data_dir: Path) -> list[Path]:
@@ -69,23 +103,27 @@ def unmount_node_volumes(data_dir: Path) -> None:
     Raises ``RuntimeFailure`` if something remains, because deleting the directories would delete its files.
     """
     nodes = (data_dir / "nodes").resolve()
-    for folder in mount_points_below(nodes, read_mounts()):
-        subprocess.run(["umount", "--lazy", folder], capture_output=True, timeout=COMMAND_SECONDS)
+    unmount_all_below(nodes)
     still_mounted = mount_points_below(nodes, read_mounts())
     if still_mounted:
         raise RuntimeFailure("RemoveFailed", f"{still_mounted[0]} is still mounted")
 
 
-def release_memory_volumes(root: Path, shared_memory: Path = SHARED_MEMORY) -> list[Path]:
+def release_memory_volumes(root: Path, shared_memory: Path | None = None) -> list[Path]:
     """Free the memory of all volumes of a pod, whose directory is ``root``.
 
-    Returns directories in shared memory that remain to be deleted. They may have files of other users.
+    Returns directories in shared memory that remain to be deleted. They may have files of other users. They are found
+    by name too, because a daemon that crashed may have left a directory without its link.
     """
-    for folder in mount_points_below(root, read_mounts()):
-        subprocess.run(["umount", "--lazy", folder], capture_output=True, timeout=COMMAND_SECONDS)
-    directories = []
+    unmount_all_below(root)
+    directories = set((shared_memory or find_memory_folder()).glob(f"{_format_backing_prefix(root)}*"))
     for link in root.glob("volumes/*"):
-        if link.is_symlink() and link.readlink().parent == shared_memory:
-            directories.append(link.readlink())
+        if link.is_symlink() and link.readlink().name.startswith(f"podium-{root.name}-"):
+            directories.add(link.readlink())
             link.unlink()
-    return directories
+    return sorted(directories)
+
+
+def unmount_all_below(root: Path) -> None:
+    for folder in mount_points_below(root.resolve(), read_mounts()):
+        subprocess.run(["umount", "--lazy", folder], capture_output=True, timeout=COMMAND_SECONDS)

@@ -14,6 +14,7 @@ from orchestrator.client.kinds import (
     CLUSTERTRUSTBUNDLES,
     CONFIGMAPS,
     CSIDRIVERS,
+    NAMESPACES,
     PERSISTENTVOLUMECLAIMS,
     PERSISTENTVOLUMES,
     RUNTIMECLASSES,
@@ -66,6 +67,9 @@ class VolumeSources:
 
     async def get_secret(self, namespace: str, name: str) -> Object | None:
         return await self._get_object(SECRETS, namespace, name)
+
+    async def get_namespace(self, name: str) -> Object | None:
+        return await self._get_object(NAMESPACES, "", name)
 
     async def get_secret_values(self, reference: tuple[str, str] | None) -> dict[str, str]:
         """The decoded values of a Secret, given by namespace and name; none for None.

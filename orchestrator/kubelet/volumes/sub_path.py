@@ -1,12 +1,16 @@
-"""Locates the ``subPath`` of a volume and creates it if it is missing. Blocking."""
+"""Creates the paths inside of volumes that mounts need: a ``subPath``, or the place of a nested mount. Blocking."""
 
 from __future__ import annotations
 
 import os
 import stat
+from collections.abc import Sequence
+from contextlib import suppress
 from pathlib import Path
 
 from orchestrator.kubelet.runtime.errors import RuntimeFailure
+from orchestrator.kubelet.runtime.process.isolation.beneath import DIRECTORY, FILE, open_beneath
+from orchestrator.kubelet.runtime.runtime import Mount
 
 
 def resolve_sub_path(volume: Path, relative_path: str) -> Path:
@@ -26,6 +30,17 @@ def resolve_sub_path(volume: Path, relative_path: str) -> Path:
     except OSError as failure:
         raise _config_error(f"subPath {relative_path!r} could not be created: {failure.strerror}") from failure
     return target
+
+
+def create_nested_mount_points(mounts: Sequence[Mount], message_path: str) -> None:
+    """Create the places of mounts inside of generated volumes. These are read-only, so a runtime cannot do that."""
+    kinds = {mount.target: FILE if os.path.isfile(mount.source) else DIRECTORY for mount in mounts}
+    for outer in (mount for mount in mounts if mount.is_generated):
+        for target, kind in {message_path: FILE, **kinds}.items():
+            inner_path = os.path.relpath(Path("/", target), Path("/", outer.target))
+            if not inner_path.startswith("..") and inner_path != ".":
+                with suppress(OSError):  # The volume has a file of that name, over which the runtime mounts.
+                    os.close(open_beneath(outer.source, inner_path, kind))
 
 
 def _create_directories(root: Path, names: tuple[str, ...]) -> None:

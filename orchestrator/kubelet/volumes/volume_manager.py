@@ -65,6 +65,12 @@ class LocalVolumeManager(Protocol):
     async def manage_volume_directory(self, request: ManageVolumeDirectory) -> VolumeDirectory:
         """Inspect, create or remove the directory of a local volume. Raises ``Refused``."""
 
+    async def list_pod_uids(self) -> list[str]:
+        """The pods that have volumes, including those of which the runtime knows nothing."""
+
+    async def remove_secrets(self, pod_state: PodState) -> None:
+        """Remove the volumes with Secrets and tokens of a pod that has ended. May be called again."""
+
     async def open(self) -> None:
         """Begin to look for volume drivers. The kubelet calls this when it starts."""
 

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Callable
+from collections.abc import Awaitable, Callable
 from pathlib import Path
 
 from actors.log import Log
@@ -25,6 +25,7 @@ from orchestrator.kubelet.volumes.mounts import VolumeMounter
 from orchestrator.kubelet.volumes.ownership import ApplyFsGroup, apply_fs_group
 from orchestrator.kubelet.volumes.payload import build_volume_payload
 from orchestrator.kubelet.volumes.removal import RemoveDirectory, remove_directory
+from orchestrator.kubelet.volumes.secret import create_secret_volume, holds_secrets, remove_secret_volume
 from orchestrator.kubelet.volumes.sources import VolumeSources
 
 log = Log(name="orchestrator.kubelet")
@@ -60,11 +61,13 @@ class PodVolumes:
         regroup: ApplyFsGroup | None = None,
         *,
         local: LocalVolumeDirectories,
+        shares_memory: Callable[[], Awaitable[bool]] | None = None,
     ) -> None:
         """Manage the volumes below ``root``.
 
         ``plugins`` is the node's directory that replaces the fixed hostPath of device plugins. Without ``mounts`` there
-        are no volumes of CSI drivers and NFS servers.
+        are no volumes of CSI drivers and NFS servers. ``shares_memory`` tells whether the runtime sees the daemon's
+        volumes in memory; otherwise Secrets are written to the disk.
         """
         self._images = images
         self.mounts = mounts
@@ -75,18 +78,33 @@ class PodVolumes:
         self.local = local
         self._claimed = ClaimedVolumes(sources, local, regroup)
         self._regroup = regroup
+        self._shares_memory = shares_memory
 
-    async def prepare(self, pod: Pod, spec: Object, placement: PodPlacement, logins: FindLogins | None = None) -> None:
+    async def prepare(
+        self,
+        pod: Pod,
+        spec: Object,
+        placement: PodPlacement,
+        logins: FindLogins | None = None,
+        *,
+        secrets_on_disk: bool = False,
+    ) -> None:
         """Create all volumes of a pod, or update their files. Raises ``RuntimeFailure``."""
         volume_access = read_volume_access(spec)
         for volume in spec.get("volumes") or ():
             try:
+                if holds_secrets(volume) and not secrets_on_disk:
+                    await self._prepare_secret_memory(self._volume_path(pod.uid, volume["name"]), placement)
                 if "image" in volume and self._images is not None and logins is not None:
                     await self._images.prepare(self._volume_path(pod.uid, volume["name"]), volume["image"], logins)
                 else:
                     await self._prepare_volume(pod, volume, placement, volume_access)
             except (RuntimeFailure, OSError) as failure:
                 raise build_mount_error(volume["name"], failure) from failure
+
+    async def _prepare_secret_memory(self, folder: Path, placement: PodPlacement) -> None:
+        if self._shares_memory is not None and await self._shares_memory():
+            await asyncio.to_thread(create_secret_volume, folder, placement.memory_bytes)
 
     async def _prepare_volume(
         self, pod: Pod, volume: Object, placement: PodPlacement, volume_access: VolumeAccess
@@ -167,6 +185,16 @@ class PodVolumes:
         containers."""
         if self.mounts is not None:
             await self.mounts.release(pod_uid)
+
+    async def list_pod_uids(self) -> list[str]:
+        """The pods that have a directory."""
+        return await asyncio.to_thread(lambda: [folder.name for folder in self._root.glob("*") if folder.is_dir()])
+
+    async def remove_secret_volumes(self, pod_uid: str, spec: Object) -> None:
+        """Remove the Secrets and tokens of a pod that will run no container again. Raises ``OSError``."""
+        self._sources.forget_pod(pod_uid)
+        for volume in filter(holds_secrets, spec.get("volumes") or ()):
+            await asyncio.to_thread(remove_secret_volume, self._volume_path(pod_uid, volume["name"]))
 
     async def remove_pod_volumes(self, pod_uid: str) -> None:
         self._sources.forget_pod(pod_uid)

@@ -35,9 +35,10 @@ def test_without_the_permission_to_mount_the_volume_is_in_shared_memory(
     create_memory_volume(folder, 1024, None, shared)
     (folder / "file").write_text("kept")
     create_memory_volume(folder, 1024, None, shared)
-    assert (shared / "podium-uid-cache" / "file").read_text() == "kept"
-    assert (shared / "podium-uid-cache").stat().st_mode & 0o7777 == 0o1777
-    assert release_memory_volumes(tmp_path / "uid", shared) == [shared / "podium-uid-cache"]
+    [backing_directory] = shared.iterdir()
+    assert (backing_directory / "file").read_text() == "kept"
+    assert backing_directory.stat().st_mode & 0o7777 == 0o1777
+    assert release_memory_volumes(tmp_path / "uid", shared) == [backing_directory]
     assert not folder.is_symlink()
 
 

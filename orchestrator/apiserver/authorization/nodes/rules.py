@@ -192,6 +192,7 @@ AUTHORIZERS: dict[tuple[str, str], ResourceAuthorizer] = {
     ("", "configmaps"): _authorize_named_read,
     ("", "persistentvolumeclaims"): _authorize_volume_claim,
     ("", "persistentvolumes"): _authorize_named_get,
+    ("", "namespaces"): _authorize_named_get,  # The process runtime needs the Pod Security labels of its pods.
     ("", "serviceaccounts"): _authorize_service_account,
     ("", "nodes"): _authorize_node,
     ("", "pods"): _authorize_pod,

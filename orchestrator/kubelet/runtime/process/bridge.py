@@ -36,6 +36,7 @@ SINGLE_STACK_SYSCTLS = {"disable_ipv6": "1"}
 """Disables IPv6 in single-stack pods. They could otherwise use link-local addresses, which no NetworkPolicy covers."""
 DUAL_STACK_SYSCTLS = {"disable_ipv6": "0", "addr_gen_mode": "1", "accept_ra": "0"}
 """A dual-stack pod has only its assigned addresses. ``addr_gen_mode`` 1 turns off the link-local address."""
+UNPRIVILEGED_PORT_START = Path("/proc/sys/net/ipv4/ip_unprivileged_port_start")
 IFA_F_NODAD = 2
 """IFA_F_NODAD: the address is usable at once, without the second that duplicate address detection takes."""
 REQUIRED_PROGRAMS = ("unshare", "mount", "sh")
@@ -161,6 +162,8 @@ class BridgeNetwork:
                 if IPV6_SYSCTL_FOLDER.exists():
                     for name, value in (SINGLE_STACK_SYSCTLS if self.ipv6 is None else DUAL_STACK_SYSCTLS).items():
                         (IPV6_SYSCTL_FOLDER / name).write_text(value)
+                # As on container engines, any user may listen on low ports. A root with mapped IDs needs that too.
+                UNPRIVILEGED_PORT_START.write_text("0")
                 netlink.addr("add", index=index, address=ip, prefixlen=network.prefixlen)
                 netlink.link("set", index=index, state="up")
                 netlink.route("add", dst="default", gateway=str(network[1]))

@@ -13,18 +13,25 @@ CAPABILITY_NAMES = (
     "CHECKPOINT_RESTORE",
 )
 """The names of the capabilities, in the order of their numbers in ``linux/capability.h``."""
+DEFAULT_CAPABILITIES = frozenset(
+    (
+        *("CHOWN", "DAC_OVERRIDE", "FOWNER", "FSETID", "KILL", "SETGID", "SETUID", "SETPCAP", "NET_BIND_SERVICE"),
+        *("NET_RAW", "SYS_CHROOT", "AUDIT_WRITE", "SETFCAP"),
+    )
+)
+"""The defaults of container engines, without MKNOD: nothing would keep a process from the devices that it creates."""
 
 
 def dropped_capabilities(add: Iterable[str], drop: Iterable[str]) -> list[int]:
-    """The numbers of the capabilities in ``drop`` that are not in ``add`` as well. ``ALL`` stands for every one."""
+    """The numbers of all capabilities except those in ``add`` and the defaults that ``drop`` does not name.
+
+    ``ALL`` stands for every capability.
+    """
     added, removed = {_normalize_name(name) for name in add}, {_normalize_name(name) for name in drop}
     if "ALL" in added:
         return []
-    return [
-        number
-        for number, name in enumerate(CAPABILITY_NAMES)
-        if name not in added and (name in removed or "ALL" in removed)
-    ]
+    kept = added if "ALL" in removed else added | (DEFAULT_CAPABILITIES - removed)
+    return [number for number, name in enumerate(CAPABILITY_NAMES) if name not in kept]
 
 
 def _normalize_name(name: str) -> str:

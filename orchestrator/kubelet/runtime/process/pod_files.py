@@ -7,7 +7,6 @@ import os
 import signal
 import socket
 import subprocess
-import sys
 import time
 from pathlib import Path
 from typing import Any
@@ -15,22 +14,19 @@ from typing import Any
 import msgspec
 
 from orchestrator.kubelet.runtime.errors import RuntimeFailure
+from orchestrator.kubelet.runtime.process.isolation.kernel_support import KernelSupport
 from orchestrator.kubelet.runtime.process.proc_stats import start_ticks
 from orchestrator.kubelet.runtime.process.shim_client import ShimContainerState, is_shim_listening, pack_frame
-from orchestrator.kubelet.runtime.runtime import ContainerConfig, RuntimeContainer, Sandbox, SandboxConfig
+from orchestrator.kubelet.runtime.runtime import RuntimeContainer, Sandbox, SandboxConfig
 
-PACKAGE_ROOT = Path(__file__).parents[4]
-SHIM_BOOTSTRAP = (
-    f"import sys; sys.path.insert(0, {str(PACKAGE_ROOT)!r}); "
-    "from orchestrator.kubelet.runtime.process.shim import main; main()"
-)
-"""The shim is imported and not run as a file, so that Python caches its bytecode."""
 SHIM_START_SECONDS = 10.0
 LOST_EXIT_CODE = 137
+START_ONLY_KEYS = ("argv", "env", "namespaces", "landlock")
+"""The parts of a process specification that only the shim keeps, in memory, once the container has started."""
 
 
 class StoredContainer(msgspec.Struct, frozen=True):
-    """The contents of ``container.json``: all that is needed to start the container or to run an exec in it."""
+    """The contents of ``container.json``: the container and the specification of its process."""
 
     container: RuntimeContainer
     spec: dict[str, Any]
@@ -41,11 +37,9 @@ class StoredPod(msgspec.Struct, frozen=True):
 
     config: SandboxConfig
     sandbox: Sandbox
-
-
-def resolve_inside(root: Path, path: str) -> Path:
-    """Resolve ``path`` as if ``root`` were the root directory. The result is never outside of it."""
-    return root / os.path.normpath("/" + path).lstrip("/")
+    kernel: KernelSupport | None = None
+    """The means of confinement with which the shim was started. None for the shim of an earlier release, which
+    confines nothing and must be sent the environment of each exec."""
 
 
 def store_pod(folder: Path, stored: StoredPod) -> None:
@@ -57,10 +51,6 @@ def store_pod(folder: Path, stored: StoredPod) -> None:
 def create_pod_folder(folder: Path, stored: StoredPod) -> None:
     folder.mkdir(parents=True, exist_ok=True, mode=0o700)
     store_pod(folder, stored)
-
-
-def shim_command(folder: Path) -> list[str]:
-    return [sys.executable, "-I", "-S", "-c", SHIM_BOOTSTRAP, str(folder)]
 
 
 def start_shim(folder: Path, command: list[str]) -> int:
@@ -78,28 +68,12 @@ def shim_pid(folder: Path) -> int:
     return int((folder / "shim.pid").read_text())
 
 
-def create_container_folder(folder: Path, stored: StoredContainer, config: ContainerConfig, working_dir: str) -> None:
-    """Create a container's directory and ``container.json``.
-
-    Volumes become symbolic links unless the shim mounts them.
-    """
-    root = folder / "root"
-    folder.mkdir(exist_ok=True, mode=0o755)
-    root.mkdir(exist_ok=True)
-    for mount in () if stored.spec["mounts"] else config.mounts:
-        target = resolve_inside(root, mount.target)
-        target.parent.mkdir(parents=True, exist_ok=True)
-        if not target.is_symlink() and not target.exists():
-            target.symlink_to(mount.source)
-    message = resolve_inside(root, config.termination_message_path)
-    message.parent.mkdir(parents=True, exist_ok=True)
-    if stored.spec["mounts"]:
-        message.touch()
-        message.chmod(0o666)
-    resolve_inside(root, working_dir).mkdir(parents=True, exist_ok=True)
+def store_container(folder: Path, stored: StoredContainer, *, with_secrets: bool) -> None:
+    """Write ``container.json``. The environment and the arguments may hold values of Secrets."""
+    spec = {key: value for key, value in stored.spec.items() if with_secrets or key not in START_ONLY_KEYS}
     new = folder / "container.json.new"
     new.touch(mode=0o600)
-    new.write_bytes(msgspec.json.encode(stored))
+    new.write_bytes(msgspec.json.encode(StoredContainer(stored.container, spec)))
     new.rename(folder / "container.json")
 
 

@@ -1,9 +1,9 @@
 """The process runtime: a container is a session of processes; a pod has a shim, which is their parent, and an address.
 
 Pods survive the daemon. Their state is in ``root/<pod uid>/``: ``pod.json``, the shim's socket and lock, and for each
-container ``<name>.<attempt>/`` with ``container.json``, ``log``, ``state`` and ``root/``. Programs see the machine's
-file system. Volumes are symbolic links below the container's ``root/``, which is the default working directory and the
-value of ``PODIUM_ROOT``.
+container ``<name>.<attempt>/`` with ``container.json``, ``log``, ``state`` and ``root/``. Programs see the part of
+the machine's file system that ``isolation`` allows. Volumes are mounts or symbolic links below the container's
+``root/``, which is the default working directory and the value of ``PODIUM_ROOT``.
 """
 
 from __future__ import annotations
@@ -28,24 +28,23 @@ from orchestrator.kubelet.container_config.hosts_file import write_hosts
 from orchestrator.kubelet.runtime.errors import NoSuchContainer, RuntimeFailure
 from orchestrator.kubelet.runtime.exec import collect_exec_result
 from orchestrator.kubelet.runtime.image_user import check_non_root
-from orchestrator.kubelet.runtime.process.capabilities import dropped_capabilities
 from orchestrator.kubelet.runtime.process.host_ports import HostPortForwarder
 from orchestrator.kubelet.runtime.process.images import ImagePrograms
+from orchestrator.kubelet.runtime.process.isolation.kernel_support import KernelSupport
+from orchestrator.kubelet.runtime.process.isolation.policy import NO_ISOLATION, IsolationPolicy
 from orchestrator.kubelet.runtime.process.logs import read_log
 from orchestrator.kubelet.runtime.process.network import PodNetwork
 from orchestrator.kubelet.runtime.process.pod_files import (
     StoredContainer,
     StoredPod,
-    create_container_folder,
     create_pod_folder,
     end_shim,
     kill_orphaned_containers,
     read_states,
     read_stored_containers,
-    resolve_inside,
-    shim_command,
     shim_pid,
     start_shim,
+    store_container,
     store_pod,
 )
 from orchestrator.kubelet.runtime.process.proc_stats import (
@@ -55,8 +54,9 @@ from orchestrator.kubelet.runtime.process.proc_stats import (
     session_usage,
 )
 from orchestrator.kubelet.runtime.process.session import ProcessSession
-from orchestrator.kubelet.runtime.process.shim_client import ShimClient, ShimContainerState
-from orchestrator.kubelet.runtime.process.support import SUPPORT, SUPPORT_WITHOUT_NETWORK
+from orchestrator.kubelet.runtime.process.shim_client import ShimClient, ShimContainerState, build_python_command
+from orchestrator.kubelet.runtime.process.specification import prepare_container
+from orchestrator.kubelet.runtime.process.support import select_support
 from orchestrator.kubelet.runtime.runtime import (
     ContainerConfig,
     ContainerMetrics,
@@ -76,23 +76,23 @@ from orchestrator.kubelet.runtime.runtime import (
 from orchestrator.kubelet.runtime.runtime import RunState as Phase
 from orchestrator.kubelet.volumes.limits import measure_disk_usage
 
-DEFAULT_PATH = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
 SECONDS_PER_NANOSECOND = 1e-9
-PUBLIC_MOUNT_ROOT = Path("/run/podium")
-"""Where the files of a container that runs as another user are mounted, because only root may enter the data
-directory."""
 
 
 class _ProcessPod:
     """One pod: its files and the connection to its shim."""
 
-    def __init__(self, folder: Path, config: SandboxConfig, sandbox: Sandbox) -> None:
+    def __init__(self, folder: Path, config: SandboxConfig, sandbox: Sandbox, kernel: KernelSupport | None) -> None:
         self.folder = folder
+        self.kernel = kernel
         self.config = config
         self.sandbox = sandbox
         self.containers: dict[str, StoredContainer] = {}
         self.states: dict[str, ShimContainerState] = {}
         self.link: ShimClient | None = None
+
+    def to_stored_pod(self) -> StoredPod:
+        return StoredPod(self.config, self.sandbox, self.kernel)
 
     def to_runtime_pod(self) -> RuntimePod:
         containers = tuple(
@@ -105,14 +105,17 @@ class ProcessRuntime:
     """The runtime of one node whose containers are processes. ``root`` belongs to this node alone. Other nodes may
     share ``network``."""
 
-    def __init__(self, root: Path, images: ImagePrograms, network: PodNetwork) -> None:
+    def __init__(
+        self, root: Path, images: ImagePrograms, network: PodNetwork, isolation: IsolationPolicy = NO_ISOLATION
+    ) -> None:
         self.name = "process"
-        self.support = SUPPORT_WITHOUT_NETWORK if network.shared else SUPPORT
+        self.support = select_support(own_network=not network.shared, confined=isolation.kernel.confines_pods)
         self.does_io = True
         self.starts: asyncio.Semaphore | None = None
         self.problem = ""
         self._root = root
         self._images = images
+        self._isolation = isolation
         self._network = network
         self._addresses = network.addresses
         self._pods: dict[str, _ProcessPod] = {}
@@ -136,7 +139,7 @@ class ProcessRuntime:
     async def _adopt_pod(self, folder: Path) -> None:
         """Take over a pod of the previous daemon, by its shim if that still runs, otherwise from disk."""
         stored = msgspec.json.decode(await asyncio.to_thread((folder / "pod.json").read_bytes), type=StoredPod)
-        pod = _ProcessPod(folder, stored.config, stored.sandbox)
+        pod = _ProcessPod(folder, stored.config, stored.sandbox, stored.kernel)
         for stored_container in await asyncio.to_thread(read_stored_containers, folder):
             pod.containers[stored_container.container.id] = stored_container
         pod.states = await asyncio.to_thread(read_states, folder, pod.containers)
@@ -197,6 +200,7 @@ class ProcessRuntime:
         return None if pod is None else pod.to_runtime_pod()
 
     async def create_sandbox(self, config: SandboxConfig) -> Sandbox:
+        self._isolation.check_pod(config)
         uid = config.pod_uid
         existing = self._pods.get(uid)
         if existing is not None and existing.sandbox.ready:
@@ -205,10 +209,10 @@ class ProcessRuntime:
         self._addresses.reserve(ip)
         ipv6 = "" if config.host_network else self._network.ipv6_of(ip)
         sandbox = Sandbox(f"{uid}.{config.attempt}", uid, config.attempt, False, ip, time.time(), ipv6)
-        pod = _ProcessPod(self._root / uid, config, sandbox)
+        pod = _ProcessPod(self._root / uid, config, sandbox, self._isolation.kernel)
         if existing is not None:
             pod.containers, pod.states = existing.containers, existing.states
-        await asyncio.to_thread(create_pod_folder, pod.folder, StoredPod(config, sandbox))
+        await asyncio.to_thread(create_pod_folder, pod.folder, pod.to_stored_pod())
         self._pods[uid] = pod
         await self._host_ports.open(uid, sandbox.addresses, config.ports)
         try:
@@ -217,13 +221,14 @@ class ProcessRuntime:
             self._host_ports.close(uid)
             raise
         pod.sandbox = msgspec.structs.replace(sandbox, ready=True)
-        await asyncio.to_thread(store_pod, pod.folder, StoredPod(config, pod.sandbox))
+        await asyncio.to_thread(store_pod, pod.folder, pod.to_stored_pod())
         return pod.sandbox
 
     async def _start_shim(self, pod: _ProcessPod) -> None:
         """Start the shim and attach its network. On ``RuntimeFailure`` nothing of it remains."""
         await asyncio.to_thread(write_hosts, pod.folder / "hosts", pod.config, pod.sandbox.ip, pod.sandbox.ipv6)
-        command = await asyncio.to_thread(self._network.wrap_command, pod.config, pod.folder, shim_command(pod.folder))
+        command = build_python_command("shim", "main", str(pod.folder), *self._isolation.list_shim_options(pod.config))
+        command = await asyncio.to_thread(self._network.wrap_command, pod.config, pod.folder, command)
         pid = await asyncio.to_thread(start_shim, pod.folder, command)
         name = f"{pod.config.namespace}/{pod.config.name}"
         if not await self._connect_shim(pod):
@@ -243,7 +248,7 @@ class ProcessRuntime:
         self._host_ports.close(pod_uid)
         await self._end_shim(pod)
         pod.sandbox = msgspec.structs.replace(pod.sandbox, ready=False)
-        await asyncio.to_thread(store_pod, pod.folder, StoredPod(pod.config, pod.sandbox))
+        await asyncio.to_thread(store_pod, pod.folder, pod.to_stored_pod())
 
     async def _end_shim(self, pod: _ProcessPod) -> None:
         link, pod.link = pod.link, None
@@ -291,61 +296,24 @@ class ProcessRuntime:
             key, pod_uid, config.name, config.attempt, config.image, config.image_id, Phase.CREATED, time.time()
         )
         folder = pod.folder / f"{config.name}.{config.attempt}"
-        working_dir = config.working_dir or self._images.get(config.image, "Never").working_dir
-        stored = StoredContainer(container, self._build_process_spec(pod, key, config, folder, working_dir))
+        program = self._images.get(config.image, "Never")
+        isolation = msgspec.structs.replace(self._isolation, kernel=pod.kernel or KernelSupport())
         try:
-            await asyncio.to_thread(create_container_folder, folder, stored, config, working_dir)
+            spec = await asyncio.to_thread(
+                prepare_container,
+                pod.to_stored_pod(),
+                config,
+                folder=folder,
+                program=program,
+                isolation=isolation,
+                own_network=not self._network.shared,
+            )
+            stored = StoredContainer(container, {"id": key, **spec})
+            await asyncio.to_thread(store_container, folder, stored, with_secrets=pod.kernel is None)
         except OSError as failure:
             raise RuntimeFailure("CreateContainerError", str(failure)) from failure
         pod.containers[key] = stored
         return key
-
-    def _build_process_spec(
-        self, pod: _ProcessPod, key: str, config: ContainerConfig, folder: Path, working_dir: str
-    ) -> dict[str, Any]:
-        """The specification of the process, for the shim."""
-        program = self._images.get(config.image, "Never")
-        files = root = folder / "root"
-        mounts: list[str] = []
-        if config.user and not self._network.shared:  # Only root may enter the data directory.
-            root = PUBLIC_MOUNT_ROOT / folder.name
-            volumes = sorted(config.mounts, key=lambda mount: mount.target)
-            pairs = [(mount.source, str(resolve_inside(Path("/"), mount.target))) for mount in volumes]
-            mounts = [str(root), str(files), *(path for pair in pairs for path in pair)]
-        env = {
-            "PATH": os.environ.get("PATH", DEFAULT_PATH),
-            "HOME": str(root),
-            "HOSTNAME": pod.config.kernel_hostname,
-            "POD_IP": pod.sandbox.ip,
-            **({"POD_IPV6": pod.sandbox.ipv6} if pod.sandbox.ipv6 else {}),
-            "POD_NAME": pod.config.name,
-            "POD_NAMESPACE": pod.config.namespace,
-            "PODIUM_ROOT": str(root),
-            **program.env,
-            **dict(config.env),
-        }
-        return {
-            "id": key,
-            "argv": program.build_argv(config.command, config.args),
-            "env": env,
-            "cwd": str(resolve_inside(root, working_dir)) if working_dir else str(root),
-            "log": str(folder / "log"),
-            "memory": config.memory_bytes,
-            "user": config.user,
-            "group": config.group,
-            "groups": list(config.supplemental_groups),
-            "tty": config.tty,
-            "stdin": config.stdin,
-            "stdin_once": config.stdin_once,
-            "no_new_privileges": config.no_new_privileges,
-            "dropped": []
-            if config.privileged
-            else dropped_capabilities(config.add_capabilities, config.drop_capabilities),
-            "stop_signal": config.stop_signal,
-            "mounts": mounts,
-            "message_path": str(resolve_inside(files, config.termination_message_path)),
-            "message_from_log": config.termination_message_policy == "FallbackToLogsOnError",
-        }
 
     async def start_container(self, container_id: str) -> None:
         pod, stored = self._find_container(container_id)
@@ -396,7 +364,9 @@ class ProcessRuntime:
         pod, stored = self._find_container(container_id)
         if self._container_phase(pod, container_id) is not Phase.RUNNING:
             raise RuntimeFailure("ContainerNotRunning", f"container {stored.container.name} does not run")
-        spec = {**stored.spec, "argv": command, "tty": tty, "stdin": stdin, "memory": 0, "mounts": []}
+        spec = {"id": container_id, "argv": command, "tty": tty, "stdin": stdin, "memory": 0, "mounts": []}
+        if pod.kernel is None:
+            spec = stored.spec | spec
         return await ProcessSession.open(pod.folder, "exec", spec)
 
     async def attach(self, container_id: str, *, stdin: bool) -> Session:

@@ -4,8 +4,8 @@ It runs in its own interpreter with ``-I -S``. The start command returns when th
 shim continues in the background. In the pod's directory it creates ``shim.sock``, ``shim.lock`` (locked while it runs),
 ``shim.pid``, and for each container ``<name>.<attempt>/log`` (in the CRI format) and ``<name>.<attempt>/state``.
 
-A frame is a marshalled tuple after its length in four bytes. Apart from its own files the shim imports only modules
-that are compiled in: ``socket`` and ``json`` would take three times as long to load as the interpreter itself.
+A frame is a marshalled tuple after its length in four bytes. Apart from its own files the shim imports only ``ctypes``
+and small modules: ``socket`` and ``json`` would take three times as long to load as the interpreter itself.
 """
 
 from __future__ import annotations
@@ -21,6 +21,8 @@ import sys
 import time
 from resource import RLIM_INFINITY, RLIMIT_CORE, setrlimit
 
+from orchestrator.kubelet.runtime.process.isolation.landlock import SCOPES, restrict_scopes
+from orchestrator.kubelet.runtime.process.isolation.namespaces import enter_pod_namespaces, start_pod_init
 from orchestrator.kubelet.runtime.process.shim_process import CHUNK, MARSHAL_VERSION, ShimProcess
 from orchestrator.kubelet.runtime.process.shim_tree import adopt_orphans, children_of, environment_of, kill_tree
 
@@ -109,8 +111,10 @@ class ShimConnection:
 
 
 class Shim:
-    def __init__(self, folder: str, listener: _socket.socket, lock: int) -> None:
+    def __init__(self, folder: str, listener: _socket.socket, lock: int, init_pid: int) -> None:
         self.folder, self.listener, self.lock = folder, listener, lock
+        self.init_pid = init_pid
+        """Process 1 of the pod's PID namespace; 0 if the pod has none."""
         adopt_orphans()
         self.processes: dict[str, ShimProcess] = {}
         self.connections: list[ShimConnection] = []
@@ -160,6 +164,8 @@ class Shim:
                 return
             if pid == 0:
                 return
+            if pid == self.init_pid:
+                self.shut_down()  # No process can start in the pod's PID namespace any more.
             for process in list(self.processes.values()):
                 if process.pid == pid and not process.finished:
                     process.on_exit(status)
@@ -168,15 +174,15 @@ class Shim:
     def kill_orphans(self, ended: ShimProcess) -> None:
         """Kill what an ended container left behind in sessions of its own, such as daemons.
 
-        Such processes have become children of the shim. ``PODIUM_ROOT`` in their environment identifies their
-        container. A process without that variable is killed when the pod's last container ends.
+        Such processes have become children of the shim or of the pod's process 1. ``PODIUM_ROOT`` in their environment
+        identifies their container. A process without that variable is killed when the pod's last container ends.
         """
         if ended.connection is not None:
             return
         alone = all(process.finished or process.connection is not None for process in self.processes.values())
         root_variable = b"PODIUM_ROOT=" + os.fsencode(ended.spec["env"].get("PODIUM_ROOT", ""))
         mains = {process.pid for process in self.processes.values() if not process.finished}
-        for pid in children_of(os.getpid()) - mains:
+        for pid in children_of(self.init_pid or os.getpid()) - mains:
             if alone or root_variable in environment_of(pid):
                 kill_tree(pid)
 
@@ -211,15 +217,22 @@ class Shim:
         process = self.processes.pop(container, None)
         if process is not None:
             process.kill(_signal.SIGKILL)
+            process.release_namespaces()
         connection.send(("ok", []))
 
     def do_watch(self, connection: ShimConnection) -> None:
         connection.watching = True
         connection.send(("ok", self.states()))
 
-    def do_exec(self, connection: ShimConnection, spec: dict[str, Any]) -> None:
+    def do_exec(self, connection: ShimConnection, request: dict[str, Any]) -> None:
+        """Run a command with the environment, user and confinement of the container ``request["id"]``."""
+        container = self.processes.get(request["id"])
+        if container is None or container.finished:
+            connection.send(("failed", "container {} does not run".format(request["id"])))
+            return
         self.execs += 1
-        process = ShimProcess(self, {**spec, "id": f"exec {self.execs}"}, connection)
+        process = ShimProcess(self, {**container.spec, **request, "id": f"exec {self.execs}"}, connection)
+        process.namespaces = container.namespaces
         connection.process = process
         self.processes[process.id] = process
         error = process.start()
@@ -293,16 +306,7 @@ class Shim:
                 connection.send(("states", states))
 
 
-def main() -> None:
-    folder = sys.argv[1]
-    os.chdir(folder)
-    lock = os.open("shim.lock", os.O_RDWR | os.O_CREAT | os.O_CLOEXEC, 0o600)
-    try:
-        fcntl.flock(lock, fcntl.LOCK_EX | fcntl.LOCK_NB)
-    except OSError as failure:
-        if failure.errno in (errno.EAGAIN, errno.EACCES):
-            sys.exit(0)  # Another shim already serves this pod.
-        raise
+def open_listener() -> _socket.socket:
     try:
         os.unlink("shim.sock")
     except FileNotFoundError:
@@ -312,6 +316,32 @@ def main() -> None:
     os.chmod("shim.sock", 0o600)
     listener.listen(64)
     listener.setblocking(False)
+    return listener
+
+
+def confine_pod(options: tuple[str, ...]) -> None:
+    """Apply the confinement that all containers of the pod inherit from the shim."""
+    if "mount" in options:
+        enter_pod_namespaces(os.getcwd(), own_ipc="ipc" in options)
+    if scopes := [name for name in options if name in SCOPES]:
+        restrict_scopes(scopes)
+
+
+def main(folder: str, *options: str) -> None:
+    """Start the shim of the pod in ``folder``. ``options`` come from ``IsolationPolicy.list_shim_options``."""
+    os.chdir(folder)
+    lock = os.open("shim.lock", os.O_RDWR | os.O_CREAT | os.O_CLOEXEC, 0o600)
+    try:
+        fcntl.flock(lock, fcntl.LOCK_EX | fcntl.LOCK_NB)
+    except OSError as failure:
+        if failure.errno in (errno.EAGAIN, errno.EACCES):
+            sys.exit(0)  # Another shim already serves this pod.
+        raise
+    try:
+        confine_pod(options)
+    except OSError as failure:
+        sys.exit(f"the pod cannot be confined: {failure}")
+    listener = open_listener()
     pid = os.fork()
     if pid:
         with open("shim.pid", "w") as file:
@@ -322,5 +352,5 @@ def main() -> None:
     for fd in (0, 1, 2):
         os.dup2(null, fd)
     setrlimit(RLIMIT_CORE, (0, RLIM_INFINITY))
-    Shim(folder, listener, lock).run()
+    Shim(folder, listener, lock, start_pod_init() if "pid" in options else 0).run()
     os._exit(0)  # Releases socket and lock together: once connections fail, a new shim can start.

@@ -7,6 +7,7 @@ import contextlib
 import marshal
 import os
 import socket
+import sys
 from collections import deque
 from collections.abc import Callable
 from pathlib import Path
@@ -14,6 +15,7 @@ from typing import Any
 
 from orchestrator.kubelet.runtime.errors import RuntimeFailure
 
+PACKAGE_ROOT = Path(__file__).parents[4]
 MARSHAL_VERSION = 2
 CALL_SECONDS = 10.0
 MAX_CALLS = 64
@@ -21,6 +23,18 @@ MAX_CALLS = 64
 
 ShimContainerState = dict[str, Any]
 """A container's state from the shim: id, pid, ticks, started, finished (nanoseconds), code, signal, reason, message."""
+
+
+def build_python_command(module: str, function: str, *arguments: str) -> list[str]:
+    """The command that calls a function of this package in a bare interpreter.
+
+    The module is imported and not run as a file, so that Python caches its bytecode.
+    """
+    program = (
+        f"import sys; sys.path.insert(0, {str(PACKAGE_ROOT)!r}); "
+        f"from {__package__}.{module} import {function}; {function}(*sys.argv[1:])"
+    )
+    return [sys.executable, "-I", "-S", "-c", program, *arguments]
 
 
 async def connect_to_shim(folder: Path) -> tuple[asyncio.StreamReader, asyncio.StreamWriter]:

@@ -10,9 +10,13 @@ import select
 import sys
 import termios
 import time
+import warnings  # noqa: F401  # ``os.execvpe`` imports it when Python's own files may be out of sight.
 from pwd import getpwuid
 from resource import RLIM_INFINITY, RLIMIT_CORE, RLIMIT_DATA, setrlimit
 
+from orchestrator.kubelet.runtime.process.isolation.beneath import read_file_beneath
+from orchestrator.kubelet.runtime.process.isolation.landlock import deny_unix_sockets, restrict_files
+from orchestrator.kubelet.runtime.process.isolation.namespaces import ContainerNamespaces
 from orchestrator.kubelet.runtime.process.shim_log import MAX_LINE, LogWriter
 from orchestrator.kubelet.runtime.process.shim_tree import drop_privileges
 
@@ -58,7 +62,7 @@ done
 """The script that mounts the files of a container at a path that any user can access. Arguments: the place below
 ``/run/podium``, the container's directory, and for each volume its source and the path in the container.
 
-The mounts are those of the pod alone, which has a mount namespace.
+The script serves pods that have a network and a mount namespace, but no root directories of their own.
 """
 
 
@@ -101,6 +105,8 @@ class ShimProcess:
     def __init__(self, shim: Shim, spec: dict[str, Any], connection: Connection | None = None) -> None:
         self.shim, self.spec, self.connection = shim, spec, connection
         self.id = spec["id"]
+        self.namespaces: ContainerNamespaces | None = None
+        """The namespaces of the container, which belong to its main process."""
         self.watchers: list[Connection] = []
         self.pid = self.ticks = self.finished = self.code = self.signal = 0
         self.reason = self.message = ""
@@ -114,9 +120,18 @@ class ShimProcess:
         """Whether stdin is closed when the client that writes to it disconnects."""
 
     def start(self) -> str:
+        """Start the program. Returns why that failed, or ""."""
+        try:
+            if self.connection is None and "namespaces" in self.spec:
+                self.namespaces = ContainerNamespaces(self.spec["namespaces"])
+        except OSError as failure:
+            return str(failure)
+        return self.spawn()
+
+    def spawn(self) -> str:
         tty = bool(self.spec.get("tty"))
         if tty:
-            master, slave = os.openpty()
+            master, slave = os.openpty() if self.namespaces is None else self.namespaces.open_terminal()
             child, self.output_fds, self.input = (slave, slave, slave), {master: 1}, master
             child_fds = [slave]
         else:
@@ -125,6 +140,9 @@ class ShimProcess:
             err_read, err_write = os.pipe()
             child, self.output_fds, self.input = (in_read, out_write, err_write), {out_read: 1, err_read: 2}, in_write
             child_fds = [in_read, out_write, err_write]
+        if self.namespaces is not None:
+            for fd in child_fds if tty else child[1:]:
+                os.fchmod(fd, 0o666)  # Any user of the container may open /dev/stdout.
         fail_read, fail_write = os.pipe()
         self.pid = os.fork()
         if self.pid == 0:
@@ -159,6 +177,7 @@ class ShimProcess:
                 setrlimit(RLIMIT_DATA, (self.spec["memory"], RLIM_INFINITY))
             os.umask(0o022)
             self.mount_volumes()
+            self.confine()
             drop_privileges(self.spec.get("dropped") or (), bool(self.spec.get("no_new_privileges")))
             self.change_user()
             os.chdir(self.spec["cwd"])
@@ -182,12 +201,22 @@ class ShimProcess:
         if arguments and os.spawnvp(os.P_WAIT, "sh", ["sh", "-ec", MOUNT_SCRIPT, "sh", *arguments]):
             raise OSError("its volumes cannot be mounted")
 
+    def confine(self) -> None:
+        if self.namespaces is not None:
+            self.namespaces.enter()
+        elif landlock := self.spec.get("landlock"):
+            restrict_files(landlock["rules"], landlock["abi"])
+            if landlock["deny_sockets"]:
+                deny_unix_sockets()
+
     def change_user(self) -> None:
         user: int | None = self.spec.get("user")
         group: int | None = self.spec.get("group")
-        if user is None and group is None:
+        if self.spec.get("namespaces", {}).get("id_map"):
+            user = user or 0  # The process is still the machine's root, who has no ID in the container.
+        elif user is None and group is None:
             return
-        if os.geteuid() != 0:
+        elif os.geteuid() != 0:
             if user not in (None, os.getuid()):
                 raise PermissionError(f"expected the daemon to run as root to run a container as user {user}")
             return
@@ -307,17 +336,21 @@ class ShimProcess:
             self.shim.unwatch_fd(self.input)
             os.close(self.input)
             self.input = None
+        self.release_namespaces()
         self.message = self.termination_message()
         self.save_state()
         self.report_exit()
+
+    def release_namespaces(self) -> None:
+        if self.namespaces is not None and self.connection is None:
+            self.namespaces.close()
 
     def termination_message(self) -> str:
         path = self.spec.get("message_path")
         text = b""
         if path:
             try:
-                with open(path, "rb") as file:
-                    text = file.read(4096)
+                text = read_file_beneath("/", path, 4096)
             except OSError:
                 pass
         if not text and self.code and self.spec.get("message_from_log") and self.log is not None:
@@ -339,6 +372,7 @@ class ShimProcess:
 
     def record_start_failure(self, message: str) -> None:
         """Record that the program could not be started."""
+        self.release_namespaces()
         self.reason, self.message = "StartError", message
         self.code, self.finished = START_FAILED, time.time_ns()
         self.save_state()

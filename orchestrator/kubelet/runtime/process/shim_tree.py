@@ -2,35 +2,30 @@
 
 from __future__ import annotations
 
-import _ctypes
 import _signal  # type: ignore[import-not-found]
 import os
+
+from orchestrator.kubelet.runtime.process.isolation import syscalls
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
     from collections.abc import Iterable
 
-PR_CAPBSET_DROP = 24
-PR_SET_CHILD_SUBREAPER = 36
-PR_SET_NO_NEW_PRIVS = 38
-
 
 def adopt_orphans() -> None:
     """Become the parent of all descendants whose own parent ends, in place of process 1 of the machine."""
-    prctl(PR_SET_CHILD_SUBREAPER, 1)
+    syscalls.set_process_option(syscalls.PR_SET_CHILD_SUBREAPER, 1)
 
 
 def drop_privileges(capabilities: Iterable[int], no_new_privileges: bool) -> None:
     """Give up capabilities, for this process and all that it starts. A process that is not root has none anyway."""
     for number in capabilities:
-        prctl(PR_CAPBSET_DROP, number)
+        try:
+            syscalls.set_process_option(syscalls.PR_CAPBSET_DROP, number)
+        except OSError:
+            continue  # The kernel is older than the capability, or the process has no capabilities.
     if no_new_privileges:
-        prctl(PR_SET_NO_NEW_PRIVS, 1)
-
-
-def prctl(option: int, argument: int) -> int:
-    function = _ctypes.dlsym(_ctypes.dlopen(None, os.RTLD_NOW), "prctl")  # type: ignore[arg-type]
-    return int(_ctypes.call_function(function, (option, argument, 0, 0, 0)))
+        syscalls.set_process_option(syscalls.PR_SET_NO_NEW_PRIVS, 1)
 
 
 def children_of(parent: int) -> set[int]:

@@ -8,13 +8,15 @@ from orchestrator.kubelet.support import RuntimeSupport
 
 LINUX = "the node runs Linux"
 SHARED_FILES = "containers are processes that see the files of the machine"
+PLAIN_VOLUMES = "volumes are plain bind mounts or symbolic links"
+READ_ONLY_FIELDS = ("containers.volumeMounts.readOnly", "containers.volumeMounts.recursiveReadOnly")
 NO_PROFILES = "security profiles are not applied to processes"
 
 SUPPORT = RuntimeSupport(
     supported=(
         *("dnsConfig", "dnsPolicy", "hostAliases", "hostNetwork", "hostname", "hostnameOverride"),
         *("setHostnameAsFQDN", "subdomain"),
-        # Processes always see the IPC objects and processes of the machine, and no image is pulled.
+        # The containers of a pod always see each other's processes, and no image is pulled.
         *("hostIPC", "hostPID", "imagePullSecrets", "shareProcessNamespace"),
         *("securityContext.runAsGroup", "securityContext.runAsUser", "securityContext.supplementalGroups"),
         "securityContext.supplementalGroupsPolicy",
@@ -30,7 +32,7 @@ SUPPORT = RuntimeSupport(
         *("containers.volumeMounts.subPath", "containers.volumeMounts.subPathExpr"),
     ),
     refused={
-        "hostUsers": "processes have no user namespaces",
+        "hostUsers": "a pod cannot choose its user namespace",
         "os": LINUX,
         "resourceClaims": "the node has no drivers for resource claims",
         "resources.claims": "the node has no drivers for resource claims",
@@ -39,9 +41,9 @@ SUPPORT = RuntimeSupport(
         "securityContext.windowsOptions": LINUX,
         "containers.resources.claims": "the node has no drivers for resource claims",
         "containers.securityContext.windowsOptions": LINUX,
-        "containers.volumeDevices": "processes see the devices of the machine",
-        "containers.volumeMounts.bindMountOptions": "volumes are symbolic links",
-        "containers.volumeMounts.mountPropagation": "volumes are symbolic links",
+        "containers.volumeDevices": "block volumes are not mapped for processes",
+        "containers.volumeMounts.bindMountOptions": PLAIN_VOLUMES,
+        "containers.volumeMounts.mountPropagation": PLAIN_VOLUMES,
     },
     unenforced={
         "resources.limits": "only the memory of single processes is limited",
@@ -55,8 +57,7 @@ SUPPORT = RuntimeSupport(
         "containers.securityContext.readOnlyRootFilesystem": SHARED_FILES,
         "containers.securityContext.seLinuxOptions": NO_PROFILES,
         "containers.securityContext.seccompProfile": NO_PROFILES,
-        "containers.volumeMounts.readOnly": SHARED_FILES,
-        "containers.volumeMounts.recursiveReadOnly": SHARED_FILES,
+        **dict.fromkeys(READ_ONLY_FIELDS, "the kernel offers neither namespaces nor Landlock"),
     },
 )
 
@@ -68,3 +69,12 @@ SUPPORT_WITHOUT_NETWORK = msgspec.structs.replace(
     refused={**SUPPORT.refused, "dnsConfig": NO_NETWORK, "hostAliases": NO_NETWORK},
 )
 """The fields that are supported for pods that share the network and the files of the machine."""
+
+
+def select_support(*, own_network: bool, confined: bool) -> RuntimeSupport:
+    """The supported fields on a machine whose pods may have a network of their own, and may be confined."""
+    support = SUPPORT if own_network else SUPPORT_WITHOUT_NETWORK
+    if not confined:
+        return support
+    unenforced = {path: reason for path, reason in support.unenforced.items() if path not in READ_ONLY_FIELDS}
+    return msgspec.structs.replace(support, supported=(*support.supported, *READ_ONLY_FIELDS), unenforced=unenforced)

@@ -1,0 +1,105 @@
+"""Restricts a process and its descendants with Landlock, which needs no privileges. Runs in the shim.
+
+See ``Documentation/userspace-api/landlock.rst`` of the kernel.
+"""
+
+from __future__ import annotations
+
+import ctypes
+import errno
+import os
+import stat
+import struct
+
+from orchestrator.kubelet.runtime.process.isolation import syscalls
+from orchestrator.kubelet.runtime.process.isolation.beneath import open_beneath
+from orchestrator.kubelet.runtime.process.isolation.syscalls import call_kernel, set_process_option
+
+MIN_ABI = 3
+"""The version of Linux 6.2. Earlier versions cannot keep a process from truncating files."""
+SCOPES_ABI, RESOLVE_UNIX_ABI = 6, 9
+EXECUTE, WRITE_FILE, READ_FILE, READ_DIR, TRUNCATE, RESOLVE_UNIX = 1, 1 << 1, 1 << 2, 1 << 3, 1 << 14, 1 << 16
+MAKE_DEVICES = 1 << 6 | 1 << 11
+ALL_OF_MIN_ABI = (1 << 15) - 1
+FILE_RIGHTS = EXECUTE | WRITE_FILE | READ_FILE | TRUNCATE | RESOLVE_UNIX
+"""The rights that apply to a file that is not a directory."""
+READ_RIGHTS = EXECUTE | READ_FILE | READ_DIR
+SCOPES = {"abstract-sockets": 1, "signals": 2}
+RULE_PATH_BENEATH = 1
+
+SOCKET_CALLS = {"x86_64": (0xC000003E, 41), "aarch64": (0xC00000B7, 198)}
+"""For each architecture, its number in seccomp filters and the number of the system call ``socket``."""
+IO_URING_SETUP, X32_CALLS = 425, 0x40000000
+
+
+def read_abi_version() -> int:
+    """The version of Landlock in this kernel; 0 if Landlock is missing, disabled or too old."""
+    try:
+        version = call_kernel("landlock_create_ruleset", None, 0, 1)
+    except OSError:
+        return 0
+    return version if version >= MIN_ABI else 0
+
+
+def restrict_scopes(names: list[str]) -> None:
+    """Keep this process and its descendants from reaching other processes by the means that ``SCOPES`` names."""
+    _enforce_ruleset(_create_ruleset(0, sum(SCOPES[name] for name in names)))
+
+
+def restrict_files(rules: list[tuple[str, bool]], abi: int) -> None:
+    """Deny all files except those below the paths of ``rules``, each of which says whether it is writable.
+
+    The kernel then also denies the memory, environment and descriptors of processes outside of the restriction.
+    """
+    handled_rights = ALL_OF_MIN_ABI | (RESOLVE_UNIX if abi >= RESOLVE_UNIX_ABI else 0)
+    ruleset = _create_ruleset(handled_rights, 0)
+    for path, writable in rules:
+        try:
+            descriptor = open_beneath("/", path)
+        except OSError:
+            continue  # Without a rule the path stays denied.
+        rights = handled_rights & ~MAKE_DEVICES if writable else READ_RIGHTS
+        if not stat.S_ISDIR(os.fstat(descriptor).st_mode):
+            rights &= FILE_RIGHTS
+        call_kernel("landlock_add_rule", ruleset, RULE_PATH_BENEATH, struct.pack("=Qi", rights, descriptor), 0)
+        os.close(descriptor)
+    _enforce_ruleset(ruleset)
+
+
+def _create_ruleset(handled_rights: int, scopes: int) -> int:
+    attributes = struct.pack("=QQQ", handled_rights, 0, scopes)
+    return call_kernel("landlock_create_ruleset", attributes, len(attributes), 0)
+
+
+def _enforce_ruleset(ruleset: int) -> None:
+    try:
+        call_kernel("landlock_restrict_self", ruleset, 0)
+    except PermissionError:  # Without CAP_SYS_ADMIN, the process must first give up setuid programs.
+        set_process_option(syscalls.PR_SET_NO_NEW_PRIVS, 1)
+        call_kernel("landlock_restrict_self", ruleset, 0)
+    os.close(ruleset)
+
+
+def deny_unix_sockets() -> None:
+    """Install a seccomp filter that refuses new Unix sockets, except connected pairs.
+
+    Before ``RESOLVE_UNIX_ABI``, Landlock lets a process connect to every socket of its user, and the sockets of a shim
+    or of the user's systemd start unconfined programs.
+    """
+    architecture, socket_call = SOCKET_CALLS[os.uname().machine]
+    load, jump_if_equal, jump_if_at_least, finish = 0x20, 0x15, 0x35, 0x06
+    instructions = (  # operation, instructions to skip if true and if false, operand
+        (load, 0, 0, 4),  # the architecture
+        (jump_if_equal, 0, 7, architecture),
+        (load, 0, 0, 0),  # the number of the call
+        (jump_if_at_least, 5, 0, X32_CALLS),
+        (jump_if_equal, 4, 0, IO_URING_SETUP),  # io_uring can create sockets too.
+        (jump_if_equal, 0, 2, socket_call),
+        (load, 0, 0, 16),  # the address family
+        (jump_if_equal, 1, 0, 1),  # AF_UNIX
+        (finish, 0, 0, 0x7FFF0000),  # SECCOMP_RET_ALLOW
+        (finish, 0, 0, 0x50000 | errno.EACCES),  # SECCOMP_RET_ERRNO
+    )
+    program = ctypes.create_string_buffer(b"".join(struct.pack("=HBBI", *fields) for fields in instructions))
+    header = struct.pack("HP", len(instructions), ctypes.addressof(program))
+    call_kernel("prctl", syscalls.PR_SET_SECCOMP, 2, header, 0, 0)

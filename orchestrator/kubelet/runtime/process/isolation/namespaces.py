@@ -1,0 +1,161 @@
+"""The namespaces of a pod and of its containers. Runs in the shim.
+
+The containers of a pod share a PID and an IPC namespace. Each container has a mount namespace and, if its IDs are
+mapped, a user namespace. The shim holds descriptors of these two, so that the container's program and every exec enter
+the same namespaces in the same way.
+"""
+
+from __future__ import annotations
+
+import _signal  # type: ignore[import-not-found]
+import fcntl
+import os
+
+from orchestrator.kubelet.runtime.process.isolation import syscalls
+from orchestrator.kubelet.runtime.process.isolation.rootfs import enter_new_root, mount_tmpfs
+from orchestrator.kubelet.runtime.process.isolation.syscalls import call_kernel, set_process_option
+
+TYPE_CHECKING = False
+if TYPE_CHECKING:
+    from collections.abc import Callable
+    from typing import Any
+
+SHARED_MEMORY_FOLDER = "shm"
+"""The directory in the pod's folder that the containers see as ``/dev/shm``."""
+TIOCSPTLCK, TIOCGPTPEER = 0x40045431, 0x5441
+SUCCESS = b"\0"
+
+
+def enter_pod_namespaces(folder: str, *, own_ipc: bool) -> None:
+    """Give the shim the mount and IPC namespaces of its pod. An ordinary user needs a user namespace for that."""
+    user, group = os.geteuid(), os.getegid()
+    if user != 0:
+        call_kernel("unshare", syscalls.CLONE_NEWUSER)
+        _write_process_file("self", "setgroups", "deny")
+        _write_process_file("self", "uid_map", f"{user} {user} 1")
+        _write_process_file("self", "gid_map", f"{group} {group} 1")
+    call_kernel("unshare", syscalls.CLONE_NEWNS | syscalls.CLONE_NEWIPC * own_ipc)
+    syscalls.set_propagation("/", syscalls.MS_REC | syscalls.MS_SLAVE)
+    shared_memory = os.path.join(folder, SHARED_MEMORY_FOLDER)
+    os.makedirs(shared_memory, exist_ok=True)
+    mount_tmpfs(shared_memory, 0o1777)
+
+
+def start_pod_init() -> int:
+    """Create the PID namespace of all later children, and return the host's pid of its process 1.
+
+    That process only reaps orphans. It exits when the shim does, and the kernel then kills the pod's other processes.
+    """
+    call_kernel("unshare", syscalls.CLONE_NEWPID)
+    shim_alive, _held_by_shim = os.pipe()
+    pid = os.fork()
+    if pid == 0:
+        try:
+            os.dup2(shim_alive, 0)
+            os.closerange(1, os.sysconf("SC_OPEN_MAX"))
+            _signal.signal(_signal.SIGCHLD, _signal.SIG_IGN)
+            _signal.signal(_signal.SIGINT, _signal.SIG_DFL)
+            # The pod sees this process, so /proc/1/root and /proc/1/cwd must not lead to the machine's files.
+            os.chroot("/proc/self/fdinfo")
+            os.chdir("/")
+            set_process_option(syscalls.PR_SET_DUMPABLE, 0)
+            os.read(0, 1)
+        finally:
+            os._exit(0)
+    os.close(shim_alive)
+    return pid
+
+
+class ContainerNamespaces:
+    """The mount and user namespaces of one container. The constructor raises ``OSError``."""
+
+    def __init__(self, plan: dict[str, Any]) -> None:
+        self.descriptors: dict[str, int] = {}
+        try:
+            if plan["id_map"]:
+                self._create_user_namespace(plan["id_map"])
+            self._create_mount_namespace(plan)
+        except OSError:
+            self.close()
+            raise
+
+    def _create_user_namespace(self, id_map: str) -> None:
+        with _Helper(lambda: call_kernel("unshare", syscalls.CLONE_NEWUSER)) as pid:
+            for name in ("uid_map", "gid_map"):
+                _write_process_file(str(pid), name, id_map)
+            self.descriptors["user"] = os.open(f"/proc/{pid}/ns/user", os.O_RDONLY)
+
+    def _create_mount_namespace(self, plan: dict[str, Any]) -> None:
+        with _Helper(lambda: enter_new_root(plan["staging"], plan["steps"], self.descriptors.get("user"))) as pid:
+            self.descriptors["mount"] = os.open(f"/proc/{pid}/ns/mnt", os.O_RDONLY)
+            self.descriptors["terminals"] = os.open(f"/proc/{pid}/root/dev/pts", os.O_PATH)
+
+    def enter(self) -> None:
+        """Move this process into the container. The user namespace comes last, because it has no right to mount."""
+        set_process_option(syscalls.PR_SET_DUMPABLE, 0)  # The pod must not open the descriptors of this process.
+        call_kernel("setns", self.descriptors["mount"], syscalls.CLONE_NEWNS)
+        if "user" in self.descriptors:
+            call_kernel("setns", self.descriptors["user"], syscalls.CLONE_NEWUSER)
+
+    def open_terminal(self) -> tuple[int, int]:
+        """Like ``os.openpty``, but in the container's own ``/dev/pts``."""
+        master = os.open("ptmx", os.O_RDWR | os.O_NOCTTY, dir_fd=self.descriptors["terminals"])
+        fcntl.ioctl(master, TIOCSPTLCK, bytes(4))
+        return master, fcntl.ioctl(master, TIOCGPTPEER, os.O_RDWR | os.O_NOCTTY | os.O_CLOEXEC)
+
+    def close(self) -> None:
+        while self.descriptors:
+            os.close(self.descriptors.popitem()[1])
+
+
+class _Helper:
+    """A child that runs ``prepare`` and then waits until the block ends, so that its namespaces can be opened."""
+
+    def __init__(self, prepare: Callable[[], object]) -> None:
+        self._prepare = prepare
+
+    def __enter__(self) -> int:
+        result_read, result_write = os.pipe()
+        self._pid = os.fork()
+        if self._pid == 0:
+            try:
+                self._prepare()
+                os.write(result_write, SUCCESS)
+                os.read(os.pipe()[0], 1)
+            except Exception as error:
+                os.write(result_write, os.fsencode(str(error)))
+            finally:
+                os._exit(1)
+        os.close(result_write)
+        result = os.read(result_read, 4096)
+        os.close(result_read)
+        if result != SUCCESS:
+            self.__exit__()
+            raise OSError(result.decode(errors="replace") or "the process that creates the namespaces was killed")
+        return self._pid
+
+    def __exit__(self, *_: object) -> None:
+        os.kill(self._pid, _signal.SIGKILL)
+        os.waitpid(self._pid, 0)
+
+
+def _write_process_file(process: str, name: str, text: str) -> None:
+    with open(f"/proc/{process}/{name}", "w") as file:
+        file.write(text)
+
+
+def print_usable_namespaces(folder: str) -> None:
+    """Create a small container in ``folder``. Print the words ``mount``, ``user`` and ``tmpfs`` for what works."""
+    enter_pod_namespaces(folder, own_ipc=True)
+    start_pod_init()
+    steps = [
+        ("mount", "/proc", {"kind": "proc"}),
+        ("mount", "/dev/pts", {"kind": "devpts"}),
+        ("protect", "/proc/sys", {}),
+    ]
+    for name, id_map in (("mount", ""), ("user", "0 1 1")):
+        namespaces = ContainerNamespaces({"staging": folder, "steps": steps, "id_map": id_map})
+        print(name, flush=True)
+    tmpfs = syscalls.clone_tree(os.open(os.path.join(folder, SHARED_MEMORY_FOLDER), os.O_PATH))
+    syscalls.set_mount_attributes(tmpfs, syscalls.MOUNT_ATTR_IDMAP, user_namespace=namespaces.descriptors["user"])
+    print("tmpfs", flush=True)

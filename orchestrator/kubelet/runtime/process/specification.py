@@ -1,0 +1,91 @@
+"""Turns the configuration of a container into the specification of a process, which the shim starts. Blocking."""
+
+from __future__ import annotations
+
+import os
+from pathlib import Path
+from typing import Any
+
+import msgspec
+
+from orchestrator.kubelet.runtime.process.capabilities import dropped_capabilities
+from orchestrator.kubelet.runtime.process.container_files import (
+    create_container_folder,
+    locate_container_path,
+    normalize_container_path,
+    normalize_mounts,
+)
+from orchestrator.kubelet.runtime.process.images import Program
+from orchestrator.kubelet.runtime.process.isolation.policy import IsolationPolicy
+from orchestrator.kubelet.runtime.process.pod_files import StoredPod
+from orchestrator.kubelet.runtime.runtime import ContainerConfig
+
+DEFAULT_PATH = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
+PUBLIC_MOUNT_ROOT = Path("/run/podium")
+"""Where the files of a container are mounted, because the container may not enter the data directory."""
+
+
+def prepare_container(
+    pod: StoredPod,
+    config: ContainerConfig,
+    *,
+    folder: Path,
+    program: Program,
+    isolation: IsolationPolicy,
+    own_network: bool,
+) -> dict[str, Any]:
+    """Create the container's directory ``folder``, and return the specification of its process. Raises ``OSError``."""
+    folder, kernel = folder.resolve(), isolation.kernel
+    config = msgspec.structs.replace(
+        config, mounts=normalize_mounts(config.mounts), working_dir=config.working_dir or program.working_dir
+    )
+    mounted_by_script = bool(config.user) and own_network and not kernel.namespaces
+    mounted = kernel.namespaces or mounted_by_script
+    create_container_folder(folder, config, mounted=mounted)
+    files = folder / "root"
+    root = PUBLIC_MOUNT_ROOT / folder.name if mounted else files
+    volume_paths = [path for mount in config.mounts for path in (mount.source, mount.target)]
+    # Landlock cannot give a container a /tmp of its own.
+    temporary_folder = {"TMPDIR": str(folder / "tmp")} if kernel.confines_pods and not mounted else {}
+    return {
+        "argv": program.build_argv(config.command, config.args),
+        "env": _build_default_environment(pod, root) | temporary_folder | program.env | dict(config.env),
+        "cwd": f"{root}{normalize_container_path(config.working_dir)}".removesuffix("/"),
+        "log": str(folder / "log"),
+        "mounts": [str(root), str(files), *volume_paths] if mounted_by_script else [],
+        "message_path": locate_container_path(files, config.mounts, config.termination_message_path),
+        **_describe_process(config, keeps_capabilities=kernel.root or not kernel.namespaces),
+        **isolation.plan_container(pod.config, config, program=program.argv, folder=folder, root=root),
+    }
+
+
+def _build_default_environment(pod: StoredPod, root: Path) -> dict[str, str]:
+    return {
+        "PATH": os.environ.get("PATH", DEFAULT_PATH),
+        "HOME": str(root),
+        "HOSTNAME": pod.config.kernel_hostname,
+        "POD_IP": pod.sandbox.ip,
+        **({"POD_IPV6": pod.sandbox.ipv6} if pod.sandbox.ipv6 else {}),
+        "POD_NAME": pod.config.name,
+        "POD_NAMESPACE": pod.config.namespace,
+        "PODIUM_ROOT": str(root),
+    }
+
+
+def _describe_process(config: ContainerConfig, *, keeps_capabilities: bool) -> dict[str, Any]:
+    """In the user namespace of an ordinary user, capabilities would serve only to undo the container's mounts."""
+    added = ("ALL",) if config.privileged else config.add_capabilities
+    requested = (added, config.drop_capabilities) if keeps_capabilities else ((), ("ALL",))
+    return {
+        "memory": config.memory_bytes,
+        "user": config.user,
+        "group": config.group,
+        "groups": list(config.supplemental_groups),
+        "tty": config.tty,
+        "stdin": config.stdin,
+        "stdin_once": config.stdin_once,
+        "no_new_privileges": config.no_new_privileges,
+        "dropped": dropped_capabilities(*requested),
+        "stop_signal": config.stop_signal,
+        "message_from_log": config.termination_message_policy == "FallbackToLogsOnError",
+    }

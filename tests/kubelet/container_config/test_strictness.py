@@ -1,0 +1,34 @@
+"""The pods that the process runtime confines strictly."""
+
+from __future__ import annotations
+
+import pytest
+
+from actors import LoopClock
+from orchestrator.client.kinds import NAMESPACES
+from orchestrator.kubelet.container_config.strictness import ENFORCE_LABEL, StrictnessPolicy
+from orchestrator.kubelet.pods.pod import CONFIG_HASH
+from orchestrator.kubelet.volumes.sources import VolumeSources
+from tests.controllers.control_plane import start_control_plane
+from tests.kubelet.pod_builders import container, manifest, view
+
+
+@pytest.mark.parametrize(
+    ("policy", "level", "strict"),
+    [
+        (StrictnessPolicy(), None, False),
+        (StrictnessPolicy(), "privileged", False),
+        (StrictnessPolicy(), "baseline", True),
+        (StrictnessPolicy(), "restricted", True),
+        (StrictnessPolicy(everywhere=True), "privileged", True),
+        (StrictnessPolicy(enforced_by_default=True), None, True),
+        (StrictnessPolicy(enforced_by_default=True), "privileged", False),
+        (StrictnessPolicy(exempt_namespaces=frozenset(["default"])), "restricted", False),
+    ],
+)
+async def test_the_namespace_and_the_settings_decide(policy: StrictnessPolicy, level: str | None, strict: bool) -> None:
+    async with start_control_plane() as plane:
+        await plane.client.patch(NAMESPACES, "default", "", {"metadata": {"labels": {ENFORCE_LABEL: level}}})
+        pod = manifest(container())
+        pod["metadata"]["annotations"] = {CONFIG_HASH: "a"}  # A pod cannot escape by pretending to be static.
+        assert await policy.applies_to(view(pod), VolumeSources(plane.client, LoopClock())) is strict

@@ -1,0 +1,310 @@
+"""The confinement of the process runtime's pods, on the real kernel."""
+
+from __future__ import annotations
+
+import os
+import socket
+import subprocess
+import sys
+import tempfile
+from collections.abc import AsyncIterator, Iterator
+from functools import cache
+from pathlib import Path
+from typing import Any
+
+import msgspec
+import pytest
+
+from orchestrator.kubelet.mountinfo import find_aliases
+from orchestrator.kubelet.runtime.errors import RuntimeFailure
+from orchestrator.kubelet.runtime.process.images import ImagePrograms, Program
+from orchestrator.kubelet.runtime.process.isolation.kernel_support import KernelSupport, detect_kernel_support
+from orchestrator.kubelet.runtime.process.isolation.landlock import RESOLVE_UNIX_ABI, SCOPES_ABI
+from orchestrator.kubelet.runtime.process.isolation.policy import IsolationPolicy
+from orchestrator.kubelet.runtime.process.network import LoopbackNetwork
+from orchestrator.kubelet.runtime.process.runtime import ProcessRuntime
+from orchestrator.kubelet.runtime.runtime import (
+    ContainerConfig,
+    LogOptions,
+    Mount,
+    PidNamespaceMode,
+    PodSharedSettings,
+    RunState,
+    SandboxConfig,
+)
+from orchestrator.kubelet.volumes.atomic import PayloadFile, write_atomically
+from orchestrator.kubelet.volumes.sub_path import resolve_sub_path
+from tests.kubelet.runtime_conformance import (
+    OTHER_UID,
+    REAL_PROGRAM_GUARANTEES,
+    UID,
+    Guarantee,
+    RuntimeKit,
+    read_log,
+    run_container,
+    wait_for_state,
+)
+
+pytestmark = [pytest.mark.slow, pytest.mark.real_loop]
+
+FOREVER = ("sh", "-c", "exec sleep 600")
+NAMESPACES, LANDLOCK, OLDER_LANDLOCK, NOTHING = "namespaces", "landlock", "older landlock", "nothing"
+with_namespaces = pytest.mark.parametrize("means", [NAMESPACES])
+with_any_means = pytest.mark.parametrize("means", [NAMESPACES, LANDLOCK])
+needs_root = pytest.mark.skipif(os.geteuid() != 0, reason="only root can run containers as other users")
+detect_once = cache(detect_kernel_support)
+
+
+def select_means(means: str) -> KernelSupport:
+    """What the kernel offers, reduced to one means of confinement."""
+    kernel = detect_once()
+    if means == NOTHING:
+        return KernelSupport()
+    if not (kernel.namespaces if means == NAMESPACES else kernel.landlock_abi):
+        pytest.skip(f"this machine offers no {means}")
+    abi = min(kernel.landlock_abi, RESOLVE_UNIX_ABI - 1) if means == OLDER_LANDLOCK else kernel.landlock_abi
+    return kernel if means == NAMESPACES else KernelSupport(landlock_abi=abi)
+
+
+class Machine:
+    """A home directory with a data directory in it, and a runtime. File modes alone protect nothing here."""
+
+    def __init__(self, home: Path, kernel: KernelSupport) -> None:
+        self.home, self.data_dir, self.kernel = home, home / "data", kernel
+        self.data_dir.mkdir()
+        (self.data_dir / "ca.key").write_text("private key")
+        (home / "diary").write_text("dear diary")
+        self.kit = self.create_kit()
+
+    def create_kit(self) -> RuntimeKit:
+        images = ImagePrograms({"app": Program((str(self.home / "venv/bin/app"),))})
+        isolation = IsolationPolicy(self.kernel, (self.data_dir,))
+        runtime = ProcessRuntime(self.data_dir / "pods", images, LoopbackNetwork(os.getpid()), isolation)
+        return RuntimeKit(runtime, "podium/sh", shell=True, run_forever=FOREVER)
+
+    async def start_pod(self, uid: str = UID, *, pod: dict[str, Any] | None = None, **container: Any) -> str:
+        await self.kit.runtime.create_sandbox(SandboxConfig(uid, "default", "pod", 0, **(pod or {})))
+        return await run_container(self.kit, uid=uid, **container)
+
+    async def run_script(self, container_id: str, script: str) -> str:
+        """The standard output of an exec."""
+        result = await self.kit.runtime.exec(container_id, ["sh", "-c", f"exec 2>/dev/null; {script}"], 30)
+        return result.output.decode()
+
+    def create_volume(self, name: str) -> Path:
+        (self.data_dir / name).mkdir()
+        (self.data_dir / name).chmod(0o777)
+        return self.data_dir / name
+
+
+@pytest.fixture
+def home(monkeypatch: pytest.MonkeyPatch) -> Iterator[Path]:
+    with tempfile.TemporaryDirectory(prefix="podium-home-") as folder:
+        os.chmod(folder, 0o755)
+        monkeypatch.setenv("HOME", folder)
+        yield Path(folder).resolve()
+
+
+@pytest.fixture
+async def machine(home: Path, means: str) -> AsyncIterator[Machine]:
+    machine = Machine(home, select_means(means))
+    await machine.kit.runtime.start(lambda uid: None)
+    yield machine
+    for pod in await machine.kit.runtime.pods():
+        await machine.kit.runtime.remove_pod(pod.uid)
+    await machine.kit.runtime.close()
+
+
+@with_namespaces
+@pytest.mark.parametrize("guarantee", REAL_PROGRAM_GUARANTEES, ids=lambda guarantee: guarantee.__name__)
+async def test_confined_containers_pass_the_conformance_suite(machine: Machine, guarantee: Guarantee) -> None:
+    await guarantee(machine.kit)
+
+
+@with_any_means
+@pytest.mark.parametrize("strict", [False, True])
+async def test_neither_a_program_nor_an_exec_reads_the_data_directory(machine: Machine, strict: bool) -> None:
+    key = machine.data_dir / "ca.key"
+    script = f"umount -l {machine.data_dir}; cat {key} /proc/*/root{key} $PODIUM_ROOT/../../../../ca.key; echo done"
+    container_id = await machine.start_pod(pod={"strict": strict})
+    assert await machine.run_script(container_id, script) == "done\n"
+    reader_id = await run_container(machine.kit, "sh", "-c", f"exec 2>/dev/null; {script}", name="reader")
+    await wait_for_state(machine.kit, reader_id, RunState.EXITED)
+    assert await read_log(machine.kit, reader_id, LogOptions()) == b"done\n"
+
+
+@with_any_means
+async def test_a_pod_reads_neither_the_environment_nor_the_volumes_of_another_pod(machine: Machine) -> None:
+    volume = machine.create_volume("volume")
+    (volume / "password").write_text("from-volume\n")
+    owner_id = await machine.start_pod(env=(("PASSWORD", "from-env"),), mounts=(Mount(str(volume), "/db"),))
+    script = "cat /proc/[0-9]*/cwd/db/password | sort -u; cat /proc/[0-9]*/environ | grep -ao 'from-env' | sort -u"
+    assert await machine.run_script(await machine.start_pod(OTHER_UID), script) == ""
+    assert await machine.run_script(owner_id, script) == "from-volume\nfrom-env\n"
+
+
+@with_any_means
+async def test_a_pod_signals_only_its_own_processes(machine: Machine) -> None:
+    if not machine.kernel.namespaces and machine.kernel.landlock_abi < SCOPES_ABI:
+        pytest.skip("this Landlock does not restrict signals")
+    container_id = await machine.start_pod()
+    script = f"kill -0 {os.getpid()} && echo outside; sleep 600 & kill $! && echo inside"
+    assert await machine.run_script(container_id, script) == "inside\n"
+
+
+@with_namespaces
+async def test_host_pid_and_host_path_show_what_they_ask_for(machine: Machine) -> None:
+    sharing = PodSharedSettings(PidNamespaceMode.NODE)
+    container_id = await machine.start_pod(pod={"sharing": sharing}, mounts=(Mount(str(machine.data_dir), "/host"),))
+    assert await machine.run_script(container_id, f"test -d /proc/{os.getpid()} && cat host/ca.key") == "private key"
+
+
+@with_any_means
+async def test_only_a_strictly_confined_pod_is_kept_from_the_home_directory(machine: Machine) -> None:
+    script = f"cat {machine.home}/diary; echo ! >> {machine.home}/diary"
+    assert await machine.run_script(await machine.start_pod(pod={"strict": True}), script) == ""
+    assert await machine.run_script(await machine.start_pod(OTHER_UID), script) == "dear diary"
+    assert (machine.home / "diary").read_text() == "dear diary!\n"
+
+
+@with_any_means
+async def test_a_strictly_confined_pod_writes_only_to_its_own_places(machine: Machine) -> None:
+    mounts = (
+        Mount(str(machine.create_volume("open")), "/open"),
+        Mount(str(machine.create_volume("closed")), "/closed", read_only=True),
+    )
+    container_id = await machine.start_pod(pod={"strict": True}, mounts=mounts)
+    script = "touch open/a && echo open; touch closed/a && echo closed; mktemp >/dev/null && echo tmp"
+    assert await machine.run_script(container_id, script) == "open\ntmp\n"
+
+
+@with_any_means
+async def test_a_program_runs_from_a_virtual_environment_in_the_hidden_home(machine: Machine) -> None:
+    venv = machine.home / "venv"
+    subprocess.run([sys.executable, "-m", "venv", "--without-pip", venv], check=True)  # noqa: ASYNC221
+    (next(venv.glob("lib/*/site-packages")) / "greeting.py").write_text("TEXT = 'hello'")
+    program = f"import greeting; print(greeting.TEXT, flush=True); print(open('{machine.home}/diary').read())"
+    (venv / "bin/app").write_text(f"#!{venv}/bin/python\n{program}")
+    (venv / "bin/app").chmod(0o755)
+    await machine.kit.runtime.create_sandbox(SandboxConfig(UID, "default", "pod", 0, strict=True))
+    container_id = await machine.kit.runtime.create_container(UID, ContainerConfig("app", 0, "app", ""))
+    await machine.kit.runtime.start_container(container_id)
+    assert (await wait_for_state(machine.kit, container_id, RunState.EXITED)).exit_code == 1
+    assert await read_log(machine.kit, container_id, LogOptions(stream="Stdout")) == b"hello\n"
+
+
+@pytest.mark.parametrize("means", [NAMESPACES, LANDLOCK, OLDER_LANDLOCK])
+async def test_a_strictly_confined_pod_connects_to_no_socket_of_the_machine(machine: Machine) -> None:
+    path = str(machine.home / "socket")
+    client = f"import socket; print('trying'); socket.socket(socket.AF_UNIX).connect({path!r}); print('connected')"
+    with socket.socket(socket.AF_UNIX) as server:
+        server.bind(path)
+        os.chmod(path, 0o777)
+        server.listen()
+        script = f'/usr/bin/python3 -c "{client}"'
+        assert await machine.run_script(await machine.start_pod(pod={"strict": True}), script) == "trying\n"
+        assert await machine.run_script(await machine.start_pod(OTHER_UID), script) == "trying\nconnected\n"
+
+
+@needs_root
+@with_namespaces
+@pytest.mark.parametrize("user", [None, 1000, 1_000_650_000])
+async def test_a_strictly_confined_user_owns_its_volumes_but_is_nobody_on_the_machine(
+    machine: Machine, user: int | None
+) -> None:
+    volume = machine.create_volume("volume")
+    (volume / "token").write_text("token\n")
+    (volume / "token").chmod(0o600)
+    os.chown(volume / "token", user or 0, 0)
+    container_id = await machine.start_pod(pod={"strict": True}, user=user, mounts=(Mount(str(volume), "/data"),))
+    script = "id -u; cat data/token; touch data/new; head -c1 /etc/shadow; stat -c %u:%g /etc/passwd >/dev/stdout"
+    assert await machine.run_script(container_id, script) == f"{user or 0}\ntoken\n65534:65534\n"
+    assert (volume / "new").stat().st_uid == (user or 0)
+
+
+@needs_root
+@with_namespaces
+async def test_only_a_privileged_container_has_the_devices_and_settings_of_the_machine(machine: Machine) -> None:
+    script = "test -w /proc/sys/kernel/core_pattern && echo settings; test -e /dev/kmsg && echo devices"
+    assert await machine.run_script(await machine.start_pod(), script) == ""
+    privileged_id = await machine.start_pod(OTHER_UID, privileged=True)
+    assert await machine.run_script(privileged_id, script) == "settings\ndevices\n"
+
+
+@with_any_means
+async def test_a_termination_message_is_not_read_through_a_link(machine: Machine) -> None:
+    await machine.start_pod()
+    container_id = await run_container(
+        machine.kit, "ln", "-sf", str(machine.data_dir / "ca.key"), "dev/termination-log", name="linker"
+    )
+    ended = await wait_for_state(machine.kit, container_id, RunState.EXITED)
+    assert (ended.exit_code, ended.message) == (0, "")
+
+
+@with_any_means
+async def test_a_sub_path_that_was_replaced_with_a_link_shows_nothing(machine: Machine) -> None:
+    (machine.create_volume("volume") / "part").symlink_to(machine.data_dir)
+    await machine.start_pod()
+    mounts = (Mount(str(machine.data_dir / "volume/part"), "/part", is_sub_path=True),)
+    container_id = await run_container(machine.kit, "cat", "part/ca.key", name="reader", mounts=mounts)
+    assert (await wait_for_state(machine.kit, container_id, RunState.EXITED)).exit_code != 0
+    assert b"private key" not in await read_log(machine.kit, container_id, LogOptions())
+
+
+@pytest.mark.parametrize("means", [NAMESPACES, LANDLOCK, NOTHING])
+async def test_a_sub_path_keeps_its_content_when_the_volume_is_updated(machine: Machine) -> None:
+    volume = machine.data_dir / "volume"
+    write_atomically(volume, {"key": PayloadFile(b"old ", 0o644)})
+    whole = Mount(str(volume), "/whole", read_only=True, is_generated=True)
+    part = msgspec.structs.replace(whole, source=str(resolve_sub_path(volume, "key")), target="/one", is_sub_path=True)
+    container_id = await machine.start_pod(mounts=(whole, part))
+    write_atomically(volume, {"key": PayloadFile(b"new", 0o644)})
+    assert await machine.run_script(container_id, "cat one whole/key") == "old new"
+
+
+@with_any_means
+async def test_the_environment_is_not_on_disk_but_reaches_an_exec_after_a_restart(machine: Machine) -> None:
+    await machine.start_pod()
+    command = (*FOREVER, "tiger-lily")
+    container_id = await run_container(machine.kit, *command, name="db", env=(("PASSWORD", "tiger-lily"),))
+    files = [path for path in machine.data_dir.rglob("*") if path.is_file()]
+    assert [path for path in files if b"tiger-lily" in path.read_bytes()] == []
+    await machine.kit.runtime.close()
+    machine.kit = machine.create_kit()
+    await machine.kit.runtime.start(lambda uid: None)
+    assert await machine.run_script(container_id, f"echo $PASSWORD; cat {machine.data_dir}/ca.key") == "tiger-lily\n"
+
+
+@needs_root
+@pytest.mark.parametrize("is_link", [False, True])
+def test_a_pod_keeps_its_resolver_when_the_machine_replaces_the_file(tmp_path: Path, is_link: bool) -> None:
+    select_means(NAMESPACES)
+    command = ["unshare", "--mount", "--net", sys.executable, "-m", "tests.kubelet.runtime.replaced_resolver"]
+    result = subprocess.run(
+        [*command, tmp_path, str(is_link)], capture_output=True, text=True, cwd=Path(__file__).parents[3]
+    )
+    assert result.stdout == "nameserver 192.0.2.10\n", result.stderr
+
+
+def test_a_hidden_directory_is_found_below_every_bind_mount_of_its_file_system() -> None:
+    mounts = (
+        "1 0 8:1 / / rw - ext4\n2 1 8:2 / /disk rw - ext4\n3 1 8:2 /users /home rw - ext4\n4 1 8:2 /a /b rw - ext4\n"
+    )
+    assert find_aliases(Path("/home/ann/data"), mounts) == {Path("/home/ann/data"), Path("/disk/users/ann/data")}
+
+
+@with_namespaces
+async def test_a_detached_process_ends_with_its_container(machine: Machine) -> None:
+    container_id = await machine.start_pod()
+    detaching_id = await run_container(machine.kit, "sh", "-c", "setsid sleep 601 & sleep 0.2", name="detaching")
+    await wait_for_state(machine.kit, detaching_id, RunState.EXITED)
+    script = "while grep -aq '60[1]' /proc/[0-9]*/cmdline -x -z; do sleep 0.05; done; echo gone"
+    assert await machine.run_script(container_id, script) == "gone\n"
+
+
+@pytest.mark.parametrize("means", [NOTHING])
+async def test_without_any_means_a_strictly_confined_pod_does_not_start(machine: Machine) -> None:
+    with pytest.raises(RuntimeFailure, match="neither namespaces nor Landlock"):
+        await machine.start_pod(pod={"strict": True})
+    assert await machine.kit.runtime.pods() == []
+    assert "pods are not confined" in machine.kernel.describe_limits()

@@ -1,0 +1,61 @@
+"""The volumes that hold Secrets, and their end."""
+
+from __future__ import annotations
+
+import asyncio
+import subprocess
+from collections.abc import Iterator
+from pathlib import Path
+
+import pytest
+
+from orchestrator.kubelet.volumes import secret
+from orchestrator.kubelet.volumes.memory import release_memory_volumes
+from orchestrator.kubelet.volumes.removal import remove_directory
+from orchestrator.kubelet.volumes.secret import create_secret_volume, holds_secrets, remove_secret_volume
+
+
+@pytest.fixture(params=["tmpfs", "link"])
+def folder(request: pytest.FixtureRequest, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Path]:
+    monkeypatch.setattr(secret, "LOGIND_STATE", tmp_path / "no-logind")
+    if request.param == "link":
+        monkeypatch.setenv("PATH", "")  # Without the program ``mount``, the daemon cannot mount.
+    yield tmp_path / "uid" / "volumes" / "db"
+    monkeypatch.undo()
+    for directory in release_memory_volumes(tmp_path / "uid"):
+        asyncio.run(remove_directory(directory))
+
+
+def read_filesystem_type(path: Path) -> str:
+    return subprocess.run(["/usr/bin/stat", "-fc", "%T", path], capture_output=True, text=True).stdout.strip()
+
+
+def test_secrets_tokens_and_certificates_count_but_config_maps_do_not() -> None:
+    projected = [
+        {"projected": {"sources": [{kind: {}}]}} for kind in ("serviceAccountToken", "podCertificate", "configMap")
+    ]
+    assert [holds_secrets(volume) for volume in ({"secret": {}}, *projected)] == [True, True, True, False]
+
+
+def test_the_files_are_in_memory_until_the_volume_is_removed(folder: Path) -> None:
+    create_secret_volume(folder, 2**20)
+    (folder / "password").write_text("tiger-lily")
+    create_secret_volume(folder, 2**20)
+    file = (folder / "password").resolve()
+    assert (read_filesystem_type(file), file.read_text()) == ("tmpfs", "tiger-lily")
+    remove_secret_volume(folder)
+    assert not file.exists()
+
+
+def test_a_volume_is_created_again_after_a_reboot(folder: Path) -> None:
+    folder.parent.mkdir(parents=True)
+    folder.symlink_to("/dev/shm/gone")
+    create_secret_volume(folder, 2**20)
+    assert read_filesystem_type(folder) == "tmpfs"
+
+
+def test_the_files_of_an_earlier_release_stay_where_containers_use_them(folder: Path) -> None:
+    folder.mkdir(parents=True)
+    (folder / "password").write_text("tiger-lily")
+    create_secret_volume(folder, 2**20)
+    assert (folder / "password").read_text() == "tiger-lily"
