@@ -8,7 +8,7 @@ The library is independent of ``orchestrator``, which is built on it. The number
 - Message delivery: ``codec`` (frames), ``trace`` (what caused a message), ``mailbox`` (bounds and overflow policies),
   ``dead_letters``.
 - Life cycle: ``supervision`` (child specs and strategies as data), ``exit`` (why an instance ended), ``timer``,
-  ``clock``.
+  ``clock``, ``clock_jumps``.
 - ``_core/``: the private implementation, which runs handlers, and starts, restarts and stops actors.
 - Other processes and machines: ``remoting/``. State that outlives the process: ``durable/``.
 - Observability: ``log``, ``statistics``, ``metrics`` (Prometheus), ``spans`` (OpenTelemetry), ``watchdog`` (blocked

@@ -20,6 +20,7 @@ from actors._core.asks import DOWN, OK, REFUSED, TOO_LARGE, PendingAsks
 from actors._core.call import PLAIN, read_call
 from actors._core.task_asks import TaskAsk, TaskAsks
 from actors.clock import Clock, LoopClock
+from actors.clock_jumps import ClockJumpMonitor
 from actors.codec import Codec, Frame, Header, MessageNotAccepted, Route, TurnReached
 from actors.dead_letters import DeadLetters
 from actors.errors import UNHANDLED, Refused
@@ -90,6 +91,7 @@ class Runtime(ABC):
         self.loop = asyncio.get_running_loop()
         self.thread = get_ident()
         self.clock: Clock = clock or LoopClock(self.loop)
+        self.clock_jumps = ClockJumpMonitor(self.clock)
         self.context = contextvars.copy_context()
         self.context.run(current.actor.set, None)
         self._shared_random = random.Random()  # All actors share this generator: one per actor would take 2.5 KB each.

@@ -10,6 +10,11 @@ CACHE_SIZE = 4096
 
 _EPOCH = datetime(1970, 1, 1, tzinfo=UTC)
 
+UNSET_CLOCK_SECONDS = 1_700_000_000
+"""A Unix time before the first release of Podium."""
+MAX_CLOCK_SKEW_SECONDS = 3600.0
+"""The largest difference between two machines' clocks, or step of one clock, that is waited out."""
+
 
 @lru_cache(CACHE_SIZE)
 def _format_whole_second(second: int) -> str:
@@ -29,6 +34,16 @@ def rfc3339_micro(seconds: float) -> str:
 
 
 @lru_cache(CACHE_SIZE)
+def is_clock_unset(now: float) -> bool:
+    """Whether a Unix time is so early that it comes from a machine that has booted without knowing the time."""
+    return now < UNSET_CLOCK_SECONDS
+
+
+def predates_clock_change(timestamp: float, now: float) -> bool:
+    """Whether the time of a past event is so far in the future that the clock must have been set back since."""
+    return timestamp > now + MAX_CLOCK_SKEW_SECONDS
+
+
 def parse_time(text: str) -> float:
     """Parse an RFC 3339 timestamp to Unix seconds. Raises ``ValueError``."""
     if len(text) < 20 or text[10] not in "Tt":

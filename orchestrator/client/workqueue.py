@@ -99,6 +99,12 @@ class WorkQueue:
         handle = self._clock.call_later(seconds, lambda: self._on_delay_elapsed(key))
         self._delayed[key] = (due, handle)
 
+    def end_delays(self) -> None:
+        """Request work at once on all keys that wait for a delay, except those that back off after a failure."""
+        for key in [key for key in self._delayed if key not in self._failures]:
+            self._delayed.pop(key)[1].cancel()
+            self.add(key)
+
     def retry(self, key: str, causes: Iterable[int] = ()) -> float:
         """Request work on ``key`` after its back-off, which doubles with each failure. Returns the delay."""
         failures = self._failures.get(key, 0)

@@ -48,6 +48,7 @@ from orchestrator.kubelet.node.reporter import NodeReporter
 from orchestrator.kubelet.node.shutdown import SHUTDOWN_REJECTION, NodeShutdown
 from orchestrator.kubelet.node_fit import NodeFitChecker, is_new, needs_fit_check
 from orchestrator.kubelet.node_requests import NodeRequestHandler
+from orchestrator.kubelet.pods.clock_shift import shift_deadlines
 from orchestrator.kubelet.pods.events import PodEventReporter
 from orchestrator.kubelet.pods.executor import ActionExecutor
 from orchestrator.kubelet.pods.hook import HookRunner
@@ -75,18 +76,12 @@ if TYPE_CHECKING:
 
 REFRESH_SECONDS = 10.0
 """Interval of ``Housekeeping``."""
-MAX_STEP_BACK_SECONDS = 2.0
-"""The largest backward step of the wall clock that the kubelet ignores. Restarts and probes are late by that step."""
 WAIT_SECONDS = 0.5
 """While heartbeats get no reply from the API server, opening a watch is postponed in steps of this length."""
 DEADLINE_TOLERANCE_SECONDS = 0.5
 """A repeated ``StopPods`` counts only if its deadline is earlier by more than this, because message delays vary."""
 
 log = Log(name="orchestrator.kubelet")
-
-
-class ClockSetBack(Exception):
-    """The wall clock was set back. A new kubelet plans everything again."""
 
 
 class PodSubsystems(NamedTuple):
@@ -145,8 +140,6 @@ class Kubelet(Reflector):
         self._recorder = recorder
         self._pod_states: dict[str, PodState] = {}
         self._heartbeat_count = 0
-        self._wall_offset: float | None = None
-        # Wall time minus monotonic time, at the last heartbeat.
         self._stop_by: float | None = None
         self._node: NodeReporter
         self._reporting: asyncio.Task[None]
@@ -182,7 +175,8 @@ class Kubelet(Reflector):
 
     def _create_pod_subsystems(self) -> PodSubsystems:
         context = self.context
-        clock = self._clock or context.clock
+        clock = self._get_wall_clock()
+        context.system.clock_jumps.add_listener(self._handle_clock_jump)
         host = self._host_info()
         reporter = PodEventReporter(self._recorder, normal=self._config.normal_events)
         spawn, request_sync = context.task, self._request_pod_sync
@@ -271,6 +265,7 @@ class Kubelet(Reflector):
 
     async def stop(self, exit: Any) -> None:
         if self._pod_services is not None:
+            self.context.system.clock_jumps.remove_listener(self._handle_clock_jump)
             self._pod_services.wakes.stop()
         self._registrations.release_slot(self.context.ref)
         self._heartbeats.leave(self.context.ref)
@@ -281,8 +276,15 @@ class Kubelet(Reflector):
         if isinstance(self._volume_manager, LocalVolumeManager):
             await self._volume_manager.close()
 
+    def _get_wall_clock(self) -> Clock:
+        """The node's clock. A real node's clock reports a jump before any deadline is compared with the new time."""
+        system = self.context.system
+        if self._runtime.does_io and self._clock in (None, system.clock):
+            return system.clock_jumps
+        return self._clock or system.clock
+
     def _wall_time(self) -> float:
-        return (self._clock or self.context.clock).time()
+        return self._get_wall_clock().time()
 
     def _request_pod_sync(self, uid: str) -> None:
         self.context.ref.tell_nowait(PodChanged(uid))
@@ -332,15 +334,17 @@ class Kubelet(Reflector):
             return
         await self._node.report_status()
 
-    def _check_clock_set_back(self) -> None:
-        clock = self._clock or self.context.clock
-        before, self._wall_offset = self._wall_offset, clock.time() - clock.monotonic()
-        if before is not None and before - self._wall_offset > MAX_STEP_BACK_SECONDS:
-            raise ClockSetBack(f"the clock was set back by {before - self._wall_offset:.0f} s")
+    def _handle_clock_jump(self, seconds: float) -> None:
+        """Move all deadlines along with the wall clock, and plan every pod again."""
+        if self._stop_by is not None:
+            self._stop_by += seconds
+        self._get_pod_subsystems().wakes.clear()
+        for pod_state in self._pod_states.values():
+            shift_deadlines(pod_state.observed, seconds)
+            pod_state.wake_at = pod_state.plan_at = None
+            self._request_pod_sync(pod_state.uid)
 
     async def _handle_heartbeat(self) -> None:
-        if self._runtime.does_io:  # Simulated machines may have a wrong clock on purpose.
-            self._check_clock_set_back()
         if not self._can_requests_hang():
             await self._after_heartbeat(regained=await self._node.heartbeat())
         elif not self._heartbeat_in_flight:

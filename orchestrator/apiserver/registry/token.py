@@ -10,6 +10,7 @@ from orchestrator.apimachinery import errors
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.field import Path, invalid
 from orchestrator.apimachinery.meta import rfc3339
+from orchestrator.apimachinery.timestamps import is_clock_unset
 from orchestrator.apiserver.authentication.tokens import TokenClaims, TokenSigner
 from orchestrator.apiserver.call import Call, body_response
 from orchestrator.apiserver.keys import object_key
@@ -25,8 +26,6 @@ MAX_SECONDS = 2**32
 PROJECTED_SECONDS = 3607
 """The lifetime that the volume ``kube-api-access`` requests. As in kube-apiserver, such a token lasts a year."""
 EXTENDED_SECONDS = 365 * 86400
-UNSET_CLOCK_SECONDS = 1_700_000_000
-"""A Unix time before Podium's first release. A clock that shows an earlier time has not been set yet."""
 KINDS = {"Pod": ("", "pods"), "Secret": ("", "secrets"), "Node": ("", "nodes")}
 
 
@@ -74,7 +73,7 @@ class TokenIssuer:
         expires = call.now + seconds
         if claims.pod and seconds == PROJECTED_SECONDS and set(audiences) <= set(self._audiences):
             # The token ends with its pod in any case, and it must not expire when an unset clock is set.
-            lifetime = EXTENDED_SECONDS if call.now >= UNSET_CLOCK_SECONDS else MAX_SECONDS
+            lifetime = MAX_SECONDS if is_clock_unset(call.now) else EXTENDED_SECONDS
             token = self._tokens.sign(claims, call.now, call.now + lifetime, warn_after=expires)
         else:
             token = self._tokens.sign(claims, call.now, expires)

@@ -120,7 +120,7 @@ class WriteCommitter:
 
     async def _commit_independently(self, writes: list[Write], changes: list[Change]) -> Sequence[ChangeResult | None]:
         """Commit independent changes: a change can fail without the others. Changes to events get a lease."""
-        changes[:] = await self._leases.attach(self._storage, changes, self._clock.time())
+        changes[:] = await self._leases.attach(self._storage, changes, self._clock.monotonic())
         return await self._storage.commit(changes)
 
     async def _commit_allocations(self, writes: list[Write], changes: list[Change]) -> Sequence[ChangeResult | None]:
@@ -143,7 +143,7 @@ class WriteCommitter:
         if write.name_generated and write.discarded_names + 1 >= MAX_NAME_ATTEMPTS:
             name = change.key.rpartition("/")[2]
             write.reject(errors.generate_name_conflict(write.resource.group, write.resource.plural, name))
-        elif self._clock.time() - write.call.now > RETRY_SECONDS:
+        elif abs(self._clock.time() - write.call.now) > RETRY_SECONDS:
             write.reject(errors.timeout("request did not complete within the allotted timeout"))
         else:
             return False

@@ -294,7 +294,7 @@ class WriteQueue:
         if self._external_waits >= MAX_EXTERNAL_WAITS:
             write.reject(errors.too_many_requests("too many requests wait for admission webhooks", 1))
             return False
-        if self._clock.time() - write.call.now > RETRY_SECONDS:
+        if abs(self._clock.time() - write.call.now) > RETRY_SECONDS:
             write.reject(errors.timeout("request did not complete within the allotted timeout"))
             return False
         self._external_waits += 1

@@ -42,13 +42,13 @@ SignFunction = Callable[[Object, float], bytes | None]
 Raises ValueError."""
 
 
-def compute_deletion_time(request: View) -> float:
+def compute_deletion_time(request: View, correct_timestamp: Callable[[float], float] = float) -> float:
     """Pure: when the request is to be deleted (Unix seconds)."""
     decided = [condition for condition in request.status.get("conditions") or () if condition.get("status") == "True"]
     final = [condition for condition in decided if condition["type"] != "Approved" or request.status.get("certificate")]
     if final:
-        return min(parse_time(condition["lastUpdateTime"]) for condition in final) + DECIDED_SECONDS
-    return parse_time(request.metadata["creationTimestamp"]) + PENDING_SECONDS
+        return correct_timestamp(min(parse_time(condition["lastUpdateTime"]) for condition in final)) + DECIDED_SECONDS
+    return correct_timestamp(parse_time(request.metadata["creationTimestamp"])) + PENDING_SECONDS
 
 
 def needs_signing(request: View) -> bool:
@@ -99,7 +99,7 @@ class CertificateSigningController(Controller, kind=CERTIFICATESIGNINGREQUESTS):
         request = self.cache(CERTIFICATESIGNINGREQUESTS).get_key(key)
         if request is None or request.deleting:
             return DONE
-        remaining = compute_deletion_time(request) - self.now()
+        remaining = compute_deletion_time(request, self.correct_timestamp) - self.now()
         if remaining <= 0:
             return await self._write_or_retry(key, delete(CERTIFICATESIGNINGREQUESTS, key, uid=request.uid))
         kubelet = self._kubelet_of(request.spec) if self._kubelet_of and is_undecided(request) else ""

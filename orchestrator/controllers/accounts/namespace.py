@@ -146,7 +146,7 @@ class NamespaceController(Controller, kind=NAMESPACES):
         )
         if condition is None or "lastTransitionTime" not in condition:
             return MIN_RECHECK_SECONDS
-        waited = self.now() - parse_time(condition["lastTransitionTime"])
+        waited = self.now() - self.correct_timestamp(parse_time(condition["lastTransitionTime"]))
         return min(max(MIN_RECHECK_SECONDS, waited / 4), MAX_RECHECK_SECONDS)
 
     async def _delete_content(self, name: str) -> RemainingContent:

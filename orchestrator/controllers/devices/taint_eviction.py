@@ -6,7 +6,7 @@ Taints are in ResourceSlices and in DeviceTaintRules. The condition ``EvictionIn
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from typing import Any
 
 from orchestrator.api.groups.devices.allocation import (
@@ -49,7 +49,9 @@ def index_claim_by_pool(view: View) -> Iterable[str]:
     )
 
 
-def compute_eviction_time(taint: Object, result: Object) -> float | None:
+def compute_eviction_time(
+    taint: Object, result: Object, correct_timestamp: Callable[[float], float] = float
+) -> float | None:
     """When a taint evicts the pods of an allocated device, in Unix seconds; None if never."""
     if taint.get("effect") != NO_EXECUTE:
         return None
@@ -60,7 +62,7 @@ def compute_eviction_time(taint: Object, result: Object) -> float | None:
     ]
     if None in limits:
         return None
-    added = parse_time(taint["timeAdded"]) if taint.get("timeAdded") else 0.0
+    added = correct_timestamp(parse_time(taint["timeAdded"])) if taint.get("timeAdded") else 0.0
     return added + max(0.0, float(min(limits, default=0)))
 
 
@@ -147,7 +149,7 @@ class DeviceTaintEvictionController(Controller, kind=RESOURCECLAIMS):
             yield from (
                 (evict_at, rule)
                 for taint, rule in taints
-                if (evict_at := compute_eviction_time(taint, result)) is not None
+                if (evict_at := compute_eviction_time(taint, result, self.correct_timestamp)) is not None
             )
 
     def _list_published_taints(self, device: DeviceId) -> list[Object]:

@@ -7,7 +7,7 @@ from sys import intern
 
 import msgspec
 
-from orchestrator.apimachinery.timestamps import parse_time
+from orchestrator.apimachinery.timestamps import parse_time, predates_clock_change
 from orchestrator.client.cache import mark_metadata_index, mark_spec_index
 from orchestrator.client.view import View
 
@@ -122,9 +122,10 @@ def is_pod_active(view: View) -> bool:
 
 def is_pod_available(pod_info: PodInfo, min_ready_seconds: int, now: float) -> bool:
     """Ready for at least ``min_ready_seconds``."""
-    return pod_info.ready and (
-        min_ready_seconds == 0 or (pod_info.ready_since > 0 and pod_info.ready_since + min_ready_seconds <= now)
-    )
+    if not pod_info.ready or min_ready_seconds == 0:
+        return pod_info.ready
+    since = pod_info.ready_since
+    return since > 0 and (since + min_ready_seconds <= now or predates_clock_change(since, now))
 
 
 def get_creation_time(view: View) -> float:

@@ -95,6 +95,10 @@ class Reconciler(Actor):
         """Unix seconds of the cluster's clock."""
         return self.context.clock.time()
 
+    def correct_timestamp(self, timestamp: float) -> float:
+        """Correct an object's timestamp for later jumps of the clock, so that a duration can count from it."""
+        return self.context.system.clock_jumps.correct_timestamp(timestamp)
+
     async def write(self, key: str, kind: Kind, writes: list[Request]) -> list[Response]:
         """Send writes of one kind as one batch; the next reconcile of ``key`` waits until the cache contains them."""
         try:
@@ -125,6 +129,7 @@ class Reconciler(Actor):
 
     async def start(self) -> None:
         self.queue = WorkQueue(self.context.clock, self._start_worker)
+        self.context.system.clock_jumps.add_listener(self._handle_clock_jump)
         if self.informers.is_subscribed(self.context.ref):
             self._catching_up = True
             self.context.task(self._catch_up_after_restart(), "catch up")
@@ -146,7 +151,12 @@ class Reconciler(Actor):
         return None
 
     async def stop(self, exit: Any) -> None:
+        self.context.system.clock_jumps.remove_listener(self._handle_clock_jump)
         self.queue.close()
+
+    def _handle_clock_jump(self, seconds: float) -> None:
+        """Delays were computed from the wall clock, so each waiting key must compute its delay again."""
+        self.queue.end_delays()
 
     async def _catch_up_after_restart(self) -> None:
         await self._freshness.catch_up(self.context.clock)

@@ -28,7 +28,9 @@ from orchestrator.controllers.jobs.cronjob_plan import (
     PlannedEvent,
     build_job,
     fingerprint_job,
+    is_from_wrong_clock,
     plan_cronjob,
+    read_last_time,
 )
 from orchestrator.controllers.jobs.schedule import CronSchedule, ScheduleError, parse_schedule
 
@@ -44,6 +46,8 @@ class _CronJobState(msgspec.Struct):
     timing: tuple[str, str]
     schedule_changed_at: float = 0.0
     """When the controller noticed a change of the schedule."""
+    clock_corrected_at: float | None = None
+    planned_at: float = 0.0
     reported: frozenset[PlannedEvent] = frozenset()
     revision: int = 0
     """The CronJob's revision after the last reconcile; 0 if that reconcile left work to do."""
@@ -74,10 +78,14 @@ class CronJobController(Controller, kind=CRONJOBS):
         now, jobs = self.now(), self.cache(JOBS)
         state, owned = self._get_or_create_state(key, cron, now), jobs.by_owner(cron.uid)
         fingerprints = {job.uid: job.memoize(fingerprint_job) for job in owned}
-        if cron.revision == state.revision and now < state.due and fingerprints == state.jobs:
+        if cron.revision == state.revision and state.planned_at <= now < state.due and fingerprints == state.jobs:
             # The cache shows what the last reconcile wrote, or the timer fired early by the wall clock.
             return DONE if state.due == math.inf else requeue_after(max(state.due - now, DELTA_SECONDS))
-        state.revision, state.jobs = 0, fingerprints
+        state.revision, state.jobs, state.planned_at = 0, fingerprints, now
+        if not is_from_wrong_clock(read_last_time(cron, now), now):
+            state.clock_corrected_at = None
+        elif state.clock_corrected_at is None or is_from_wrong_clock(state.clock_corrected_at, now):
+            state.clock_corrected_at = now
         schedule = cron.memoize(parse_schedule_or_error)
         snapshot = CronJobSnapshot(
             cron,
@@ -85,6 +93,7 @@ class CronJobController(Controller, kind=CRONJOBS):
             lambda name: jobs.get(cron.namespace, name) is not None,
             state.schedule_changed_at,
             now,
+            state.clock_corrected_at,
         )
         planned = plan_cronjob(snapshot, schedule if isinstance(schedule, CronSchedule) else None)
         if not isinstance(schedule, CronSchedule):
@@ -106,6 +115,11 @@ class CronJobController(Controller, kind=CRONJOBS):
             return DONE
         state.due = now + planned.requeue_seconds
         return requeue_after(planned.requeue_seconds)
+
+    def _handle_clock_jump(self, seconds: float) -> None:
+        for state in self._states.values():
+            state.schedule_changed_at = min(state.schedule_changed_at, self.now())
+        super()._handle_clock_jump(seconds)
 
     def _get_or_create_state(self, key: str, cron: View, now: float) -> _CronJobState:
         timing = (cron.spec.get("schedule", ""), cron.spec.get("timeZone") or "")

@@ -13,13 +13,15 @@ import msgspec
 
 from orchestrator.apimachinery import conditions
 from orchestrator.apimachinery.encoded import Object
-from orchestrator.apimachinery.timestamps import parse_time, rfc3339
+from orchestrator.apimachinery.timestamps import is_clock_unset, parse_time, rfc3339
 from orchestrator.client.view import View
 from orchestrator.controllers.jobs.schedule import MAX_MISSED_COUNT, CronSchedule
 
 SCHEDULED_TIME_ANNOTATION = "batch.kubernetes.io/cronjob-scheduled-timestamp"
 DELTA_SECONDS = 0.1
 """Delay after a scheduled time, so that it has certainly passed when the CronJob is reconciled."""
+MAX_STEP_BACK_SECONDS = 3 * 3600.0
+"""As in Vixie cron, a clock that is set back by less repeats no Job, and a larger step counts as a correction."""
 
 
 class PlannedEvent(msgspec.Struct, frozen=True):
@@ -42,6 +44,8 @@ class CronJobSnapshot(msgspec.Struct, frozen=True):
     schedule_changed_at: float
     """When the schedule was changed: earlier times of the new schedule do not count as missed."""
     now: float
+    clock_corrected_at: float | None = None
+    """When the controller noticed that the CronJob's timestamps come from a wrong clock. The schedule resumes here."""
 
 
 class CronJobPlan(msgspec.Struct):
@@ -161,9 +165,25 @@ def _trim_history(cron: View, jobs: Sequence[View], planned: CronJobPlan) -> Non
 
 def _compute_earliest_time(snapshot: CronJobSnapshot) -> float:
     """The time after which scheduled times still need a Job, in Unix seconds."""
-    cron = snapshot.cron
-    last = cron.status.get("lastScheduleTime") or cron.meta.creationTimestamp or rfc3339(snapshot.now)
-    return max(parse_time(last), snapshot.schedule_changed_at)
+    last = read_last_time(snapshot.cron, snapshot.now)
+    if snapshot.clock_corrected_at is not None:
+        last = snapshot.clock_corrected_at
+    return max(last, snapshot.schedule_changed_at)
+
+
+def read_last_time(cron: View, now: float) -> float:
+    """The last scheduled time, or the creation time of a CronJob that has never run."""
+    return parse_time(cron.status.get("lastScheduleTime") or cron.meta.creationTimestamp or rfc3339(now))
+
+
+def is_from_wrong_clock(timestamp: float, now: float) -> bool:
+    """Whether a CronJob's ``timestamp`` says nothing about which of its Jobs are due.
+
+    If only the present clock is unset, the timestamp is right, and the CronJob waits until the clock is set.
+    """
+    if is_clock_unset(timestamp) != is_clock_unset(now):
+        return is_clock_unset(timestamp)
+    return timestamp > now + MAX_STEP_BACK_SECONDS
 
 
 def _is_within_deadline(

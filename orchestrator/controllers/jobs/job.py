@@ -9,8 +9,11 @@ from __future__ import annotations
 from collections.abc import Iterable
 from typing import Any, ClassVar
 
+import msgspec
+
 from orchestrator.apimachinery import conditions
 from orchestrator.apimachinery.encoded import Object
+from orchestrator.apimachinery.timestamps import parse_time
 from orchestrator.client.cache import mark_metadata_index
 from orchestrator.client.kinds import JOBS, PODS
 from orchestrator.client.protocol import Request, Response, ResponseDetail
@@ -31,6 +34,7 @@ from orchestrator.controllers.jobs.backoff import JobBackoff, update_backoff
 from orchestrator.controllers.jobs.plan import JobPlan, JobSnapshot, compute_job_status, plan_job, take_snapshot
 from orchestrator.controllers.jobs.pod import (
     TRACKING_FINALIZER,
+    JobInfo,
     build_job_pod,
     get_job_selector,
     has_tracking_finalizer,
@@ -84,7 +88,7 @@ class JobController(Controller, kind=JOBS):
         now = self.now()
         pod_tally = tally_ended_pods(job, job_info, claimed.owned)
         backoff = update_backoff(self._backoffs.get(key, JobBackoff()), pod_tally, now)
-        snapshot = take_snapshot(job, job_info, claimed.owned, pod_tally, now)
+        snapshot = take_snapshot(job, self._correct_deadline(job, job_info), claimed.owned, pod_tally, now)
         planned = plan_job(snapshot, backoff)
         failure = await self._create_and_delete_pods(key, job, snapshot, planned)
         status_error = await self._write_status(key, job, snapshot, planned, plan_failed=bool(failure))
@@ -97,6 +101,15 @@ class JobController(Controller, kind=JOBS):
         if outcome.retry or planned.requeue_seconds is None:
             return outcome
         return requeue_after(planned.requeue_seconds)
+
+    def _correct_deadline(self, job: View, job_info: JobInfo) -> JobInfo:
+        """Lengthen or shorten the active deadline by the jumps of the clock since the Job started."""
+        if job_info.deadline is None or not job.status.get("startTime"):
+            return job_info
+        started = parse_time(job.status["startTime"])
+        return msgspec.structs.replace(
+            job_info, deadline=job_info.deadline + round(self.correct_timestamp(started) - started)
+        )
 
     # -- ownership -------------------------------------------------------------------------------------------------
 

@@ -8,7 +8,7 @@ import msgspec
 
 from orchestrator.apimachinery import conditions
 from orchestrator.apimachinery.encoded import Object
-from orchestrator.apimachinery.timestamps import rfc3339
+from orchestrator.apimachinery.timestamps import predates_clock_change, rfc3339
 from orchestrator.client.view import View
 from orchestrator.controllers.framework.pods import get_creation_time, get_pod_info
 from orchestrator.controllers.jobs import indexes as job_indexes
@@ -103,7 +103,7 @@ def _plan_pod_changes(snapshot: JobSnapshot, failures: JobBackoff, planned: JobP
     count = goal - len(live) - (len(snapshot.terminating) if job_info.only_failed else 0)
     if count <= 0:
         return
-    if job_info.index_limit is None and failures.retry_at > snapshot.now:
+    if job_info.index_limit is None and _is_backing_off(failures.retry_at, snapshot.now):
         planned.requeue_within(failures.retry_at - snapshot.now)
     elif job_info.indexed:
         planned.create = _find_missing_indexes(snapshot, min(count, BURST_PODS), planned)
@@ -138,7 +138,7 @@ def _find_missing_indexes(snapshot: JobSnapshot, count: int, planned: JobPlan) -
         failures = index_failures.get(index)
         if failures is None:
             missing.append(MissingPod(index))
-        elif failures.compute_retry_time(snapshot.now) > snapshot.now:
+        elif _is_backing_off(failures.compute_retry_time(snapshot.now), snapshot.now):
             planned.requeue_within(failures.compute_retry_time(snapshot.now) - snapshot.now)
         else:
             missing.append(MissingPod(index, (failures.counted, failures.ignored)))
@@ -229,3 +229,7 @@ def _update_suspended_condition(snapshot: JobSnapshot, job_conditions: list[Obje
 
 def _build_result_condition(condition_type: str, result: JobResult, now: float) -> Object:
     return {**conditions.make(condition_type, True, result.reason, result.message, now), "lastProbeTime": rfc3339(now)}
+
+
+def _is_backing_off(retry_at: float, now: float) -> bool:
+    return retry_at > now and not predates_clock_change(retry_at, now)

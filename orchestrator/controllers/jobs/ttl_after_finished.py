@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections.abc import Callable, Iterable
 
 from orchestrator.apimachinery.timestamps import parse_time
 from orchestrator.client.kinds import JOBS
@@ -13,7 +13,7 @@ from orchestrator.controllers.framework.keys import WatchedKind
 from orchestrator.controllers.framework.outcome import DONE, Outcome, list_failed_writes, requeue_after, retry
 
 
-def compute_expiry_time(job: View) -> float | None:
+def compute_expiry_time(job: View, correct_timestamp: Callable[[float], float] = float) -> float | None:
     """When to delete the Job; None if it has no TTL or has not finished."""
     seconds = job.spec.get("ttlSecondsAfterFinished")
     if seconds is None or job.deleting:
@@ -21,7 +21,7 @@ def compute_expiry_time(job: View) -> float | None:
     for condition in job.status.get("conditions") or ():
         if condition.get("type") in ("Complete", "Failed") and condition.get("status") == "True":
             finished_at = condition.get("lastTransitionTime")
-            return parse_time(finished_at) + float(seconds) if finished_at else None
+            return correct_timestamp(parse_time(finished_at)) + float(seconds) if finished_at else None
     return None
 
 
@@ -38,7 +38,7 @@ class TtlAfterFinishedController(Controller, kind=JOBS):
 
     async def reconcile(self, key: str) -> Outcome:
         job = self.cache(JOBS).get_key(key)
-        expires_at = compute_expiry_time(job) if job is not None else None
+        expires_at = compute_expiry_time(job, self.correct_timestamp) if job is not None else None
         if job is None or expires_at is None:
             return DONE
         if expires_at > self.now():

@@ -110,7 +110,7 @@ class PodGarbageCollector(Controller, kind=PODS):
         return [view.key for view in self.cache(PODS).by_index(BY_NODE, new.name)]
 
     def _enqueue_collectable_pods(self) -> None:
-        now = self.now()
+        now = self.context.clock.monotonic()
         pods: Cache = self.cache(PODS)
         missing = [name for name in pods.values(BY_NODE) if name not in self.cache(NODES)]
         self._node_missing_since = {name: self._node_missing_since.get(name, now) for name in missing}
@@ -133,7 +133,8 @@ class PodGarbageCollector(Controller, kind=PODS):
         if view is None:
             return DONE
         name = get_pod_info(view).node
-        lost = name in self._node_missing_since and self.now() - self._node_missing_since[name] >= QUARANTINE_SECONDS
+        now = self.context.clock.monotonic()
+        lost = now - self._node_missing_since.get(name, now) >= QUARANTINE_SECONDS
         reason = (
             DeletionReason()
             if is_surplus

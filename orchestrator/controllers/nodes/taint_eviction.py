@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections.abc import Callable, Iterable
 from typing import ClassVar
 
 from orchestrator.apimachinery.timestamps import parse_time
@@ -20,7 +20,9 @@ REASON = "DeletionByTaintManager"
 MESSAGE = "Taint manager: deleting due to NoExecute taint"
 
 
-def compute_eviction_time(view: View, node: View, now: float) -> float | None:
+def compute_eviction_time(
+    view: View, node: View, now: float, correct_timestamp: Callable[[float], float] = float
+) -> float | None:
     """When the pod must be deleted; None if it may stay. Toleration counts from the newest taint."""
     no_execute_taints = node.memoize(list_no_execute_taints)
     if not no_execute_taints or view.deleting or get_pod_info(view).finished:
@@ -28,7 +30,7 @@ def compute_eviction_time(view: View, node: View, now: float) -> float | None:
     seconds = compute_toleration_seconds(view.spec.get("tolerations") or (), no_execute_taints)
     if seconds is None:
         return None
-    since = max((parse_time(added) for _, _, added in no_execute_taints if added), default=now)
+    since = max((correct_timestamp(parse_time(added)) for _, _, added in no_execute_taints if added), default=now)
     return since + seconds if seconds else now
 
 
@@ -61,8 +63,10 @@ class TaintEvictionController(Controller, kind=PODS):
     async def reconcile(self, key: str) -> Outcome:
         view = self.cache(PODS).get_key(key)
         node = self.cache(NODES).get("", get_pod_info(view).node) if view is not None else None
-        evict_at = compute_eviction_time(view, node, self.now()) if view is not None and node is not None else None
-        if view is None or evict_at is None:
+        if view is None or node is None:
+            return DONE
+        evict_at = compute_eviction_time(view, node, self.now(), self.correct_timestamp)
+        if evict_at is None:
             return DONE
         if evict_at > self.now():
             return requeue_after(evict_at - self.now())

@@ -211,7 +211,7 @@ class AttachDetachController(Controller, kind=PERSISTENTVOLUMES):
         )
         if ready is None or ready["status"] == "True":
             return False
-        return self.now() - parse_time(ready["lastTransitionTime"]) >= UNMOUNT_SECONDS
+        return self.now() - self.correct_timestamp(parse_time(ready["lastTransitionTime"])) >= UNMOUNT_SECONDS
 
 
 def _is_running_on_node(view: View) -> bool:

@@ -238,6 +238,10 @@ class AutoscalerController(Controller, kind=HORIZONTALPODAUTOSCALERS):
     def reads(self) -> Mapping[Kind, Mapping[str, Index]]:
         return {PODS: {}, self.kind: {BY_TARGET: _index_by_target}} | {kind: {} for kind in CACHED_TARGET_KINDS}
 
+    def _handle_clock_jump(self, seconds: float) -> None:
+        self._histories.clear()  # As after a restart, the stabilization windows begin again.
+        super()._handle_clock_jump(seconds)
+
     async def reconcile(self, key: str) -> Outcome:
         if key == STEADY_CHECK_KEY:
             return await self._requeue_changed_autoscalers()

@@ -98,7 +98,7 @@ class DaemonSetController(Controller, kind=DAEMONSETS):
         owned_pods = [*claimed.owned, *claimed.adopt]
         now = self.now()
         snapshot = take_snapshot(daemon_info, self.cache(NODES).list(), owned_pods, synced.history.hash, now)
-        planned = plan_daemon_pods(snapshot, self._compute_backoff_remaining(owner, now))
+        planned = plan_daemon_pods(snapshot, self._compute_backoff_remaining(owner))
         failure = await self._perform_plan(key, owner, planned, claimed, snapshot.hash)
         await truncate_history(self, key, owner, synced, [view.labels.get(HASH_LABEL, "") for view in owned_pods])
         status = compute_daemonset_status(owner, snapshot, synced.collisions)
@@ -110,7 +110,8 @@ class DaemonSetController(Controller, kind=DAEMONSETS):
             return retry(failure)
         return requeue_after(planned.requeue_seconds) if planned.requeue_seconds is not None else DONE
 
-    def _compute_backoff_remaining(self, owner: View, now: float) -> dict[str, float]:
+    def _compute_backoff_remaining(self, owner: View) -> dict[str, float]:
+        now = self.context.clock.monotonic()
         return {node: backoff.until - now for (uid, node), backoff in self._backoffs.items() if uid == owner.uid}
 
     async def _perform_plan(
@@ -131,7 +132,7 @@ class DaemonSetController(Controller, kind=DAEMONSETS):
         return self._record_events(owner, len(nodes), deleted, responses)
 
     def _record_pod_failure(self, owner: View, view: View) -> None:
-        node, now = get_target_node(view), self.now()
+        node, now = get_target_node(view), self.context.clock.monotonic()
         previous = self._backoffs.pop((owner.uid, node), None)
         fresh = previous is None or now > previous.until + MAX_BACKOFF_SECONDS
         delay = BACKOFF_SECONDS if fresh or previous is None else min(previous.delay * 2, MAX_BACKOFF_SECONDS)

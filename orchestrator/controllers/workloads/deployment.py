@@ -169,10 +169,10 @@ class DeploymentController(Controller, kind=DEPLOYMENTS):
     ) -> Outcome:
         """Write the status, then the revision annotation: the status update requires the revision that was read."""
         writes: list[Request] = []
-        remaining = self._written_at.get(key, 0.0) + STATUS_SECONDS - now
+        remaining = self._written_at.get(key, -STATUS_SECONDS) + STATUS_SECONDS - self.context.clock.monotonic()
         due = urgent or remaining <= 0 or statuses.is_complete(deployment, status)
         if status != deployment.status and due:
-            self._written_at[key] = now
+            self._written_at[key] = self.context.clock.monotonic()
             writes.append(update_status(self.kind, deployment, status))
         if revision:
             change = {"metadata": {"uid": deployment.uid, "annotations": {revisions.REVISION: revision}}}

@@ -13,7 +13,7 @@ import msgspec
 from orchestrator.apimachinery import conditions
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.selectors import Selector, from_label_selector
-from orchestrator.apimachinery.timestamps import parse_time
+from orchestrator.apimachinery.timestamps import parse_time, predates_clock_change
 from orchestrator.client.cache import Index
 from orchestrator.client.kinds import (
     DEPLOYMENTS,
@@ -100,7 +100,7 @@ def _prune_disrupted_pods(budget: View, pods: Sequence[View], now: float) -> tup
     requeue_seconds: float | None = None
     for name, timestamp in (budget.status.get("disruptedPods") or {}).items():
         view, remaining = pods_by_name.get(name), parse_time(timestamp) + DELETION_SECONDS - now
-        if view is None or view.deleting or remaining <= 0:
+        if view is None or view.deleting or remaining <= 0 or predates_clock_change(parse_time(timestamp), now):
             continue
         disrupted[name] = timestamp
         requeue_seconds = remaining if requeue_seconds is None else min(requeue_seconds, remaining)

@@ -257,10 +257,10 @@ class ReplicaSetController(Controller, kind=REPLICASETS):
         if failure is not None or not planned.create:
             status = set_failure_condition(status, failure, now)
         if status != owner.status and self.cache(self.kind).get_key(key) is owner:
-            remaining = self._written_at.get(key, 0.0) + STATUS_SECONDS - now
+            remaining = self._written_at.get(key, -STATUS_SECONDS) + STATUS_SECONDS - self.context.clock.monotonic()
             if remaining > 0 and failure is None and not _is_complete(status, owner):
                 return requeue_after(remaining)
-            self._written_at[key] = now
+            self._written_at[key] = self.context.clock.monotonic()
             responses = await self.write(key, self.kind, [update_status(self.kind, owner, status)])
             # On a conflict the owner has changed, which triggers another reconcile: no back-off is needed.
             if list_failed_writes(responses) and responses[0].code not in (404, 409):

@@ -151,7 +151,7 @@ class ImageCollector:
     async def _try_delete_image(self, image: NodeImage, entry: PulledImage) -> bool:
         """Delete an image; False if it is too recent or in use. The runtime refuses if a foreign container uses it."""
         now = self._clock.time()
-        if now - entry.pulled_at < self._policy.min_age_seconds or now - entry.used_at < RECENT_SECONDS:
+        if abs(now - entry.pulled_at) < self._policy.min_age_seconds or abs(now - entry.used_at) < RECENT_SECONDS:
             return False
         if self.pulled.entries.get(image.id) is not entry or any(
             image.id in used_ids for used_ids in self.pulled.used.values()

@@ -47,13 +47,20 @@ class WakeQueue:
         return due_records
 
     def _arm_timer(self) -> None:
+        now = self._clock.time()  # This comes first, because a jump of the clock clears the queue.
         if not self._heap:
             return
         earliest = self._heap[0][0]
         if self._armed_for is None or earliest < self._armed_for:
             self.stop()
             self._armed_for = earliest
-            self._timer = self._clock.call_later(max(earliest - self._clock.time(), MIN_SECONDS), self._wake)
+            self._timer = self._clock.call_later(max(earliest - now, MIN_SECONDS), self._wake)
+
+    def clear(self) -> None:
+        """Forget all wake-up times."""
+        self.stop()
+        self._heap.clear()
+        self._armed_for = None
 
     def stop(self) -> None:
         """Cancel the timer."""

@@ -103,7 +103,7 @@ class ProbeManager:
             last_status = _last_written_status(pod_state.pod().status, container, current)
             local_state.probing = schedule.initial_probing_state(
                 container,
-                current.started_at,
+                min(current.started_at, self._clock.time()),  # The clock may have been set back since.
                 ready=bool(last_status.get("ready")),
                 started=bool(last_status.get("started")),
             )

@@ -34,6 +34,8 @@ MAX_CACHED = 1024
 """Maximum number of cached objects, and of tokens. The oldest is dropped first."""
 PLACEMENT_SECONDS, PLACEMENT_POLL_SECONDS = 5.0, 0.1
 """How long a pod waits for the provisioner to place a volume before an Event reports it, and how often it checks."""
+MAX_TOKEN_AGE_SECONDS = 86400.0
+"""As in Kubernetes, a token is replaced after a day, however long it is valid."""
 RENEW_FRACTION = 0.8
 """A token is renewed after this share of its lifetime."""
 
@@ -195,7 +197,7 @@ class VolumeSources:
         """The token with its ``expirationTimestamp``."""
         key = (pod.uid, audience, str(seconds))
         cached, now = self._tokens.get(key), self._clock.time()
-        if cached is not None and now < cached[0]:
+        if cached is not None and 0 <= now - cached[0] < min(seconds * RENEW_FRACTION, MAX_TOKEN_AGE_SECONDS):
             return cached[1]
         bound_object = {"kind": "Pod", "apiVersion": "v1", "name": pod.metadata.name, "uid": pod.uid}
         spec: Object = {"expirationSeconds": seconds, "boundObjectRef": bound_object}
@@ -209,7 +211,7 @@ class VolumeSources:
         if len(self._tokens) >= MAX_CACHED:
             del self._tokens[next(iter(self._tokens))]
         status: Object = response["status"]
-        self._tokens[key] = (now + seconds * RENEW_FRACTION, status)
+        self._tokens[key] = (now, status)
         return status
 
     def forget_pod(self, pod_uid: str) -> None:

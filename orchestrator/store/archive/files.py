@@ -12,7 +12,9 @@ from contextlib import contextmanager
 from itertools import islice
 from pathlib import Path
 
-from orchestrator.apimachinery.timestamps import rfc3339
+from msgspec.structs import replace
+
+from orchestrator.apimachinery.timestamps import is_clock_unset, rfc3339
 from orchestrator.store.archive.blocks import BlockCodec, decode_changes
 from orchestrator.store.archive.protocol import HistoryPoint
 from orchestrator.store.archive.retention import ArchiveRetention
@@ -98,6 +100,7 @@ class ArchiveFiles:
         """Begins a segment with the state at ``revision``. It counts as the newest only after ``complete_segment``."""
         if self._incomplete is not None:
             self._incomplete.delete()
+        timestamp = self._replace_unset_time(timestamp)
         path = self._folder / f"{revision:020}.sqlite"
         if self._segments and self._segments[-1].path == path:
             self._segments.pop().delete()
@@ -127,7 +130,23 @@ class ArchiveFiles:
     def append(self, encoded: bytes, through: int, now: int) -> None:
         """Adds the changes of a ``ChangesSinceReply``. ``now``: Unix milliseconds."""
         self.enforce_retention(now)
-        self._segments[-1].append(decode_changes(encoded), through)
+        changes = decode_changes(encoded)
+        if any(is_clock_unset(change.at / 1000) for change in changes):
+            last_time = self._replace_unset_time(0)
+            changes = [replace(change, at=max(change.at, last_time)) for change in changes]
+        self._segments[-1].append(changes, through)
+
+    def _replace_unset_time(self, timestamp: int) -> int:
+        """While the clock is unset, the time of the history stands still.
+
+        A segment from 1970 would make all segments before it look old enough to be deleted.
+        """
+        if not is_clock_unset(timestamp / 1000) or not self._segments:
+            return timestamp
+        newest = self._segments[-1]
+        if is_clock_unset(newest.timestamp / 1000):
+            return timestamp
+        return newest.find_last_change(revision=newest.through)[1]
 
     def needs_new_segment(self, now: int) -> bool:
         """Whether the newest segment is so large or so old that the next one has to begin."""
@@ -136,7 +155,7 @@ class ArchiveFiles:
             return False
         size = newest.size
         large = size >= max(retention.bytes // TARGET_SEGMENTS, STATE_SHARE * newest.state_bytes)
-        old = now - newest.timestamp >= retention.seconds * 1000 / TARGET_SEGMENTS
+        old = abs(self._replace_unset_time(now) - newest.timestamp) >= retention.seconds * 1000 / TARGET_SEGMENTS
         return large or old or size + SPARE_BYTES > retention.bytes // 2
 
     def enforce_retention(self, now: int) -> None:

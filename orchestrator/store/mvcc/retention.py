@@ -46,7 +46,7 @@ class CompactionPlanner:
 
     def update_target(self, history: History, now: int) -> None:
         """Checks for old records. To be called every ``check_seconds``. ``now``: Unix milliseconds."""
-        due = now - self._last_check_time >= COMPACT_MAX_SECONDS * 1000
+        due = abs(now - self._last_check_time) >= COMPACT_MAX_SECONDS * 1000
         if not due and len(history) < COMPACT_REVISIONS:
             return
         by_age = history.revision_before(now - round(self._retention.seconds * 1000))

@@ -2,7 +2,11 @@
 
 from __future__ import annotations
 
+import jwt
+import pytest
+
 from orchestrator.apimachinery.encoded import Object
+from orchestrator.apimachinery.timestamps import parse_time
 from orchestrator.apiserver.frontend_messages import Authenticate
 from orchestrator.client.kinds import NODES, PODS, SERVICEACCOUNTS
 from tests.controllers.control_plane import ControlPlaneHarness, start_control_plane
@@ -42,3 +46,28 @@ async def test_a_token_of_a_node_ends_with_it() -> None:
         ).identity.user == "system:serviceaccount:default:default"
         await harness.client.delete(NODES, "n")
         assert (await harness.api.ask(Authenticate(token=token))).identity is None
+
+
+@pytest.mark.parametrize(
+    ("spec", "lifetime"),
+    [
+        ({}, 365 * 86400),
+        ({"expirationSeconds": 3600}, 3600),
+        ({"audiences": ["vault"]}, 3607),
+        ({"boundObjectRef": None}, 3607),
+    ],
+)
+async def test_only_the_default_token_of_a_pod_lasts_a_year(spec: Object, lifetime: int) -> None:
+    async with start_control_plane() as harness:
+        await harness.client.create(SERVICEACCOUNTS, {"metadata": {"name": "default", "namespace": "default"}})
+        pod = {"metadata": {"name": "p"}, "spec": {"containers": [{"name": "c", "image": "x"}]}}
+        await harness.client.create(PODS, pod, "default")
+        spec = {"expirationSeconds": 3607, "boundObjectRef": {"kind": "Pod", "apiVersion": "v1", "name": "p"}} | spec
+        status = (await harness.client.create_sub(SERVICEACCOUNTS, "default", "default", "token", {"spec": spec}))[
+            "status"
+        ]
+        claims = jwt.decode(status["token"], options={"verify_signature": False})
+        assert claims["exp"] - claims["iat"] == lifetime
+        refresh_by = claims["iat"] + spec["expirationSeconds"]
+        assert parse_time(status["expirationTimestamp"]) == refresh_by
+        assert claims["kubernetes.io"].get("warnafter") == (refresh_by if lifetime > 3607 else None)

@@ -90,3 +90,16 @@ def test_a_state_without_room_is_refused(tmp_path: Path) -> None:
     with pytest.raises(ArchiveTooSmall, match="expected room for 4 copies of the state, found 1 MiB"):
         files.add_state([Value("a/x", (random.Random(1).randbytes(300_000),), 1, 1, 1)])
     assert not list(tmp_path.iterdir())
+
+
+def test_a_start_with_an_unset_clock_loses_no_history(tmp_path: Path) -> None:
+    pods, hour, today = ChangingPods(20), 3_600_000, 1_800_000_000_000
+    files = ArchiveFiles(tmp_path, ArchiveRetention())
+    files.open()
+    begin_segment(files, pods, today)
+    for timestamp in (today + hour, 5000, 6000, today + 2 * hour, today + 3 * hour):
+        files.append(encode([pods.change(timestamp)]), pods.revision, timestamp)
+        begin_segment(files, pods, timestamp)
+    times = (today, today + hour, today + 2 * hour)
+    assert [files.find_history_point(timestamp=timestamp).revision for timestamp in times] == [0, 3, 4]
+    files.close()
