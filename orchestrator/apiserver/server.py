@@ -27,6 +27,7 @@ from orchestrator.apiserver.admission.webhooks.plugins import WebhookAdmission
 from orchestrator.apiserver.aggregation.servers import AggregatedServerRegistry
 from orchestrator.apiserver.authentication.authenticator import TokenAuthenticator, TokenReader
 from orchestrator.apiserver.authentication.bootstrap_tokens import BootstrapTokenReader
+from orchestrator.apiserver.authentication.node_recovery import NodeRecoveryAuthenticator
 from orchestrator.apiserver.authentication.request_authenticator import RequestAuthenticator
 from orchestrator.apiserver.authentication.sessions import SessionRegistry
 from orchestrator.apiserver.authentication.tokens import TokenSigner
@@ -263,6 +264,9 @@ class ApiServer(Actor):
             config.audiences,
             anonymous=anonymous,
             open_paths=paths,
+            node_recovery=NodeRecoveryAuthenticator(config.keys, self._storage, self.context.clock)
+            if config.keys
+            else None,
         )
 
     def _build_write_path(self, authorizer: Authorizer, allocator: ServiceAllocator) -> WritePipeline:

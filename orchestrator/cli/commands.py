@@ -27,6 +27,7 @@ COMMANDS: tuple[Command, ...] = (
     Command("join", "join", "run a node of another machine's cluster on this one", CLUSTER_GROUP),
     Command("ui", "ui", "open the web page, logged in", CLUSTER_GROUP),
     Command("kubeconfig", "kubeconfig", "print or merge the kubeconfig", CLUSTER_GROUP),
+    Command("certificate", "certificate", "check and rotate certificates and keys", CLUSTER_GROUP),
     Command("image", "image", "load, list and remove the images of the nodes", CLUSTER_GROUP),
     Command("backup", "backup", "create, list and restore backups of the cluster", CLUSTER_GROUP),
     Command("reset", "reset", "delete the cluster's data", CLUSTER_GROUP),

@@ -10,8 +10,10 @@ from orchestrator.cli.errors import CommandError
 from orchestrator.cli.remote.connection import ApiConnection, ApiError
 from orchestrator.daemon.datadir import DaemonRecord
 from orchestrator.daemon.joining import membership_file
+from orchestrator.daemon.joining.errors import JoinError
 from orchestrator.daemon.joining.renewal import renewal_time
 from orchestrator.daemon.progress import format_duration
+from orchestrator.pki.inspection import read_validity
 
 Object = dict[str, Any]
 TIMEOUT_SECONDS = 5.0
@@ -19,13 +21,17 @@ TIMEOUT_SECONDS = 5.0
 
 def fetch_node_status(data_dir: Path, running: DaemonRecord, membership: membership_file.Membership) -> Object:
     """The state of the node as the API server sees it, in the form of ``-o json``."""
-    access = membership_file.load_node_access(data_dir, membership)
+    try:
+        access = membership_file.load_node_access(data_dir, membership)
+    except JoinError as error:
+        raise CommandError(f"podium status: {error}") from error
     status: Object = {
         "node": membership.name,
         "server": membership.url,
         "version": running.version,
         "runtime": running.runtime,
         "certificateRenewal": renewal_time(access.certificate),
+        "certificateExpiry": read_validity(access.certificate)[1],
     }
     connection = ApiConnection(access, TIMEOUT_SECONDS)
     try:

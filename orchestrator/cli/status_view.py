@@ -26,6 +26,7 @@ def render_status(status: Object, width: int) -> list[str]:
         format_summary(status),
         *format_components(status),
         *format_member_problems(status),
+        *format_certificates(status.get("certificates")),
         *unready,
         "",
         *format_actor_tree(status["tree"], width),
@@ -57,6 +58,21 @@ def format_member_problems(status: Object) -> Iterator[str]:
             yield f"{DEGRADED} member {member['member']} is a learner and has no vote yet"
     if members and not status["store"].get("leader"):
         yield f"{DOWN} no majority: pods keep running, but objects cannot be read or changed"
+
+
+def format_certificates(certificates: Object | None) -> Iterator[str]:
+    """The line about the next expiry, a rotation in progress and a failed renewal, if the server reports them."""
+    if certificates is None:
+        return
+    expiry = certificates["nextExpiry"]
+    parts = [f"next expiry {expiry['time'][:10]} ({expiry['name']}, {round(expiry['seconds'] / 86400)} days)"]
+    if certificates["rotating"]:
+        parts.append(f"rotating {', '.join(certificates['rotating'])}")
+    if certificates["pendingMembers"]:
+        parts.append(f"members without the new keys: {', '.join(map(str, certificates['pendingMembers']))}")
+    yield f"certificates: {' · '.join(parts)}"
+    if certificates["problem"]:
+        yield f"certificates cannot be renewed: {certificates['problem']}"
 
 
 def format_components(status: Object) -> Iterator[str]:

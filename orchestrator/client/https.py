@@ -7,7 +7,6 @@ stream and sends the subscriber the same frames as the mailbox transport.
 from __future__ import annotations
 
 import asyncio
-import ssl
 from collections.abc import AsyncIterator, Awaitable, Callable, Sequence
 from typing import TypeVar
 from urllib.parse import urlencode
@@ -19,7 +18,7 @@ import orjson
 from actors import Ref
 from orchestrator.apimachinery import errors
 from orchestrator.apimachinery.encoded import Object, decode_part, encode, encode_part
-from orchestrator.client.credentials import build_authorization_headers, create_tls_context, load_client_certificate
+from orchestrator.client.credentials import build_authorization_headers, create_tls_context
 from orchestrator.client.errors import TransportError
 from orchestrator.client.kubeconfig import ClusterAccess
 from orchestrator.client.protocol import ClientRequest, Options, Request, Response, Target, Verb
@@ -79,7 +78,6 @@ class HttpTransport:
         self._access = access
         self._timeout = aiohttp.ClientTimeout(total=timeout_seconds)
         self._session: aiohttp.ClientSession | None = None
-        self._tls: ssl.SSLContext | None = None
         self._watches: dict[int, asyncio.Task[None]] = {}
         self._streams: dict[aiohttp.ClientResponse, str] = {}
         """The server of each open watch."""
@@ -195,16 +193,16 @@ class HttpTransport:
             await self._session.close()
             self._session = None
 
-    def renew_certificate(self, certificate: bytes, key: bytes) -> None:
-        """Use another client certificate for new connections. Open ones keep theirs."""
-        self._access = msgspec.structs.replace(self._access, certificate=certificate, key=key)
-        if self._tls is not None:
-            load_client_certificate(self._tls, certificate, key)
+    async def replace_credentials(self, authority: bytes, certificate: bytes, key: bytes) -> None:
+        """Use other certificates from now on. Open connections are closed, which ends their watches."""
+        self._access = msgspec.structs.replace(self._access, authority=authority, certificate=certificate, key=key)
+        session, self._session = self._session, None
+        if session is not None:
+            await session.close()
 
     def _get_session(self) -> aiohttp.ClientSession:
         if self._session is None:
-            self._tls = create_tls_context(self._access)
-            connector = aiohttp.TCPConnector(ssl=self._tls or False, limit=0)
+            connector = aiohttp.TCPConnector(ssl=create_tls_context(self._access) or False, limit=0)
             self._session = aiohttp.ClientSession(connector=connector, read_bufsize=2**18)
         return self._session
 

@@ -113,13 +113,15 @@ class KeyDirectory:
         stored = self._read_keyring_file()
         checked = self._import_key_files(now) if stored is None else self._adopt_replaced_files(stored, now)
         keyring = keyrings.extend_authorities(change(checked), now)
-        authority = keyring.entries[CLUSTER_CA][0]
-        is_plain = authority.certificate == keyring.founding_authority and not authority.chain
-        if keyring != (checked if stored is None and is_plain else stored):
+        if keyring != (checked if stored is None and _fits_key_files(checked) else stored):
             write_private_file(self.path / KEYRING_FILE, msgspec.json.encode(keyring))
         for name in KEY_NAMES:
             self._write_key_files(name, keyring.entries[name])
         return keyring
+
+    def found_with_key(self, name: str, entry: KeyEntry) -> None:
+        """Store a key of the user in a directory whose cluster has never started."""
+        self._write_key_files(name, [replace(entry, certificate=entry.chain or entry.certificate)])
 
     def load_cluster_authority(self, now: float) -> tuple[KeyEntry, str]:
         """The authority that signs members, and all trusted authorities (PEM). A missing authority is created."""
@@ -149,7 +151,9 @@ class KeyDirectory:
         return keyring
 
     def _import_key_files(self, now: float) -> Keyring:
-        entries = {name: (self._import_or_create_key(name, now),) for name in KEY_NAMES}
+        entries: dict[str, tuple[KeyEntry, ...]] = {
+            name: (self._import_or_create_key(name, now),) for name in KEY_NAMES
+        }
         return Keyring(entries, self._read_text(f"{CLUSTER_CA}.crt"))
 
     def _import_or_create_key(self, name: str, now: float) -> KeyEntry:
@@ -232,7 +236,8 @@ class KeyDirectory:
     def _hash_files(self, specs: Sequence[CertificateSpec]) -> str:
         names = [*KEY_NAMES, *(spec.name for spec in specs)]
         files = [KEYRING_FILE, *(f"{name}.{suffix}" for name in names for suffix in ("crt", "key", "next"))]
-        return hashlib.sha256(msgspec.msgpack.encode([specs, [self._read_bytes(name) for name in files]])).hexdigest()
+        contents = {name: self._read_bytes(name) for name in files if (self.path / name).exists()}
+        return hashlib.sha256(msgspec.msgpack.encode([specs, contents])).hexdigest()
 
     def _read_bytes(self, name: str) -> bytes:
         try:
@@ -242,6 +247,13 @@ class KeyDirectory:
 
     def _read_text(self, name: str) -> str:
         return self._read_bytes(name).decode(errors="replace")
+
+
+def _fits_key_files(keyring: Keyring) -> bool:
+    """Whether ``ca.crt`` alone can identify the cluster for good: it has no chain, and it never needs a renewal."""
+    authority = keyring.entries[CLUSTER_CA][0]
+    never_expires = read_validity(authority.certificate.encode())[1] == certificates.NO_EXPIRY.timestamp()
+    return never_expires and authority.certificate == keyring.founding_authority and not authority.chain
 
 
 def issue_certificate(spec: CertificateSpec, issuer: KeyEntry, now: float) -> CertKeyPair:

@@ -11,9 +11,12 @@ from threading import Barrier
 import pytest
 from cryptography.x509 import DNSName, IPAddress, SubjectAlternativeName, load_pem_x509_certificate
 
+from actors import System
 from orchestrator.cluster.config import ClusterConfig
 from orchestrator.cluster.keys import ensure_member_certificate, load_or_create_pki
+from orchestrator.cluster.members.certificate import MemberCertificateRenewer
 from orchestrator.cluster.membership import format_system_name
+from orchestrator.pki.inspection import read_validity
 
 MEMBERS = 8
 START = """
@@ -70,3 +73,12 @@ def test_keys_created_in_a_child_process_load_no_cryptography_here(tmp_path: Pat
     for _ in range(2):
         result = subprocess.run([sys.executable, "-c", START, tmp_path], capture_output=True, text=True, check=True)
         assert result.stdout.split() == ["False", "1"], result.stderr
+
+
+async def test_a_member_that_runs_only_the_store_renews_its_certificate(tmp_path: Path) -> None:
+    async with System() as system:
+        now = system.clock.time()
+        ensure_member_certificate(tmp_path / "authority", tmp_path, 1, now - 400 * 86400)
+        await system.spawn(MemberCertificateRenewer, tmp_path / "authority", tmp_path, 1)
+        await system.clock.sleep(90)
+    assert read_validity((tmp_path / "podium-1.crt").read_bytes())[1] > now + 360 * 86400

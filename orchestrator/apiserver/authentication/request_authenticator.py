@@ -15,6 +15,7 @@ from orchestrator.apiserver.authentication.authenticator import (
     impersonated_groups,
 )
 from orchestrator.apiserver.authentication.bootstrap_tokens import GROUP as BOOTSTRAPPERS
+from orchestrator.apiserver.authentication.node_recovery import NodeRecoveryAuthenticator
 from orchestrator.apiserver.authentication.sessions import (
     LINK_SECONDS,
     SESSION_TOKEN_PREFIX,
@@ -36,6 +37,7 @@ from orchestrator.apiserver.frontend_messages import (
     SessionOpened,
 )
 from orchestrator.client.protocol import Identity
+from orchestrator.pki.recovery import TOKEN_PREFIX as RECOVERY_TOKEN_PREFIX
 
 TOKEN_SECONDS = 10.0
 """How long a valid token is not verified again, as in kube-apiserver. A revoked one may be accepted for that long."""
@@ -58,7 +60,9 @@ class RequestAuthenticator:
         *,
         anonymous: bool,
         open_paths: frozenset[str] = frozenset(),
+        node_recovery: NodeRecoveryAuthenticator | None = None,
     ) -> None:
+        self._node_recovery = node_recovery
         self._sessions = sessions
         self._links = LoginLinks()
         self._clock = clock
@@ -88,6 +92,9 @@ class RequestAuthenticator:
             session = await self._sessions.find_session(message.token, self._clock.time())
             caller = Authenticated(None) if session is None else await self.authenticate(session.credential)
             return Authenticated(caller.identity, impersonator=caller.impersonator if caller.identity else None)
+        if self._node_recovery is not None and message.token.startswith(RECOVERY_TOKEN_PREFIX):
+            # The result depends on the path, so it must not be cached.
+            return Authenticated(await self._node_recovery.authenticate(message.token, message.path))
         if message.token:
             try:
                 identity, _ = await self._authenticator.authenticate(message.token, self._audiences)

@@ -12,7 +12,6 @@ from aiohttp import web
 from orchestrator.apiserver.config import ServerConfig
 from orchestrator.apiserver.http.routing import Exchange
 from orchestrator.client.nodes.joining import ClusterInfo
-from orchestrator.pki.inspection import split_certificates
 from orchestrator.version import __version__
 
 
@@ -25,9 +24,7 @@ def build_cluster_info(config: ServerConfig) -> dict[str, str]:
     return ClusterInfo(
         authority=config.keys.ca_certificate if config.keys else "",
         founding_authority=config.keys.founding_authority if config.keys else "",
-        signing_authority=split_certificates(config.keys.client_authorities)[-1]
-        if config.keys and config.keys.client_authorities
-        else "",
+        client_authorities=config.keys.client_authorities if config.keys else "",
         url=f"https://{host}:{config.advertise_port}",
         service_cidr=config.service_cidr,
         domain=config.cluster_domain,

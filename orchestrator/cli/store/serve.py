@@ -10,6 +10,7 @@ import asyncio
 import os
 import signal
 import time
+from functools import partial
 from pathlib import Path
 
 from actors.errors import StartFailed
@@ -19,6 +20,7 @@ from orchestrator.cluster.errors import ConfigError
 from orchestrator.cluster.host.loop import create_event_loop
 from orchestrator.daemon.memory.housekeeper import MemoryHousekeeper
 from orchestrator.daemon.process import configure_logging, tune_process
+from orchestrator.pki.errors import PkiError
 
 DEFAULT_LISTEN = "127.0.0.1:2379"
 """etcd's default port."""
@@ -42,12 +44,12 @@ def arguments(parser: argparse.ArgumentParser) -> None:
 def run(options: argparse.Namespace) -> int:
     try:
         config = build_store_config(options)
-    except (ConfigError, ValueError) as error:
+    except (ConfigError, PkiError, ValueError) as error:
         raise CommandError(f"podium store serve: {error}", code=2) from error
     tune_process()
     try:
         with asyncio.Runner(loop_factory=create_event_loop) as runner:
-            runner.run(serve_store(config, options.quota_bytes))
+            runner.run(serve_store(config, options.quota_bytes, options.authority))
     except (StartFailed, OSError) as error:
         raise CommandError(f"podium store serve: {_find_root_cause(error)}") from error
     return 0
@@ -85,10 +87,11 @@ def _parse_members(text: str) -> dict[int, str]:
     return members
 
 
-async def serve_store(config: ClusterConfig, quota_bytes: int | None) -> None:
+async def serve_store(config: ClusterConfig, quota_bytes: int | None, authority: Path | None = None) -> None:
     configure_logging()
     from actors import Mailbox, System, child, rest_for_one
     from orchestrator.cluster import membership
+    from orchestrator.cluster.members.certificate import MemberCertificateRenewer
     from orchestrator.cluster.members.connector import CONNECTOR_NAME, PeerConnector, PeerSettings
     from orchestrator.cluster.specs import RESTART_BACKOFF, build_component_spec, build_supervisor
     from orchestrator.store.etcd_api.server import EtcdGateway, GetGatewayUrl
@@ -119,6 +122,9 @@ async def serve_store(config: ClusterConfig, quota_bytes: int | None) -> None:
             peers = PeerSettings.from_config(config, membership.load_member_security(config))
             await peers.listen(system)
             parts.append(build_component_spec(lambda: PeerConnector(ref, peers), CONNECTOR_NAME))
+            folder = config.data_dir / "pki"
+            renewer = partial(MemberCertificateRenewer, authority or folder, folder, config.member)
+            await system.spawn(build_component_spec(renewer, "certificates"))
         await system.spawn(build_supervisor(rest_for_one, *parts), name="server")
         await system.spawn(build_component_spec(MemoryHousekeeper, "housekeeper"))
         if quota_bytes is not None:

@@ -3,11 +3,12 @@
 from __future__ import annotations
 
 import base64
-import hashlib
 import re
 from typing import Any
 
 import msgspec
+
+from orchestrator.pki.inspection import hash_public_key, parse_certificate, split_certificates
 
 CLUSTER_INFO_PATH = "/podium/v1/cluster"
 """The URL path at which the API server publishes ``ClusterInfo``."""
@@ -36,6 +37,10 @@ POD_PREFIX = 20
 """The prefix length of the pod network that each machine gets from the pod address range."""
 KUBELET_AUTHORITY_ANNOTATION = "podium.dev/kubelet-authority"
 """Annotation of a Node on another machine: the authority of the certificate at its kubelet's port, as PEM."""
+SIGNING_AUTHORITY_ANNOTATION = "podium.dev/signing-authority"
+"""Annotation of a Node on another machine: the hash of the authority that has signed its client certificate."""
+CERTIFICATE_START_ANNOTATION = "podium.dev/certificate-start"
+"""Annotation of a Node on another machine: the Unix time from which its current client certificate is valid."""
 
 
 class ClusterInfo(msgspec.Struct, frozen=True, rename="camel"):
@@ -49,8 +54,22 @@ class ClusterInfo(msgspec.Struct, frozen=True, rename="camel"):
     version: str
     founding_authority: str = ""
     """The cluster's first authority, which identifies the cluster after rotations. Earlier releases send none."""
-    signing_authority: str = ""
-    """The authority that signs the certificates of nodes now. Earlier releases send none."""
+    client_authorities: str = ""
+    """The authorities whose client certificates are accepted, oldest first. Earlier releases send none."""
+
+    @property
+    def signing_authority(self) -> str:
+        """The authority that signs the certificates of nodes now; "" if the server does not say."""
+        return "".join(split_certificates(self.client_authorities)[-1:])
+
+    def replace_authorities(self, current: ClusterInfo) -> ClusterInfo:
+        """Return a copy that has the authorities of ``current``."""
+        return msgspec.structs.replace(
+            self,
+            authority=current.authority,
+            client_authorities=current.client_authorities,
+            founding_authority=self.founding_authority or self.authority,
+        )
 
     def to_document(self) -> dict[str, Any]:
         fields: dict[str, Any] = msgspec.to_builtins(self)
@@ -86,12 +105,7 @@ def list_ca_hashes(authorities: str) -> list[str]:
 def compute_ca_hash(authority: str) -> str:
     """The SHA-256 of the certificate's public key, as kubeadm writes it. Raises ``ValueError`` for an invalid
     certificate."""
-    from cryptography import x509
-    from cryptography.hazmat.primitives.serialization import Encoding, PublicFormat
-
-    key = x509.load_pem_x509_certificate(authority.encode()).public_key()
-    info = key.public_bytes(Encoding.DER, PublicFormat.SubjectPublicKeyInfo)
-    return f"sha256:{hashlib.sha256(info).hexdigest()}"
+    return hash_public_key(parse_certificate(authority.encode()).public_key())
 
 
 def format_join_entry(*, joined: bool, removed: float) -> str:

@@ -4,6 +4,7 @@ In reading order:
 
 - ``connector``: keeps the connections to the other members
 - ``state_file``: what a member's data directory remembers about its group
+- ``certificate``: renews the certificate of a member that runs only the store
 - ``location``: the address of this member, which follows that of its machine
 - ``roster``: the addresses, nodes and address ranges of all members, in the store
 - ``ranges``: allocates the address ranges of a member's pods and nodes

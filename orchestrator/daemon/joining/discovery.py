@@ -5,7 +5,7 @@ from __future__ import annotations
 import http.client
 import ssl
 import time
-from collections.abc import Sequence
+from collections.abc import Collection, Sequence
 from email.utils import parsedate_to_datetime
 from urllib.parse import urlsplit
 
@@ -13,6 +13,7 @@ import msgspec
 
 from orchestrator.client.nodes.joining import CLUSTER_INFO_PATH, ClusterInfo, compute_ca_hash
 from orchestrator.daemon.joining.errors import JoinError, ServerUnreachable
+from orchestrator.pki.inspection import split_certificates
 
 RESPONSE_TIMEOUT_SECONDS = 10.0
 MAX_DOCUMENT_BYTES = 64 * 1024
@@ -33,21 +34,47 @@ def discover_first_reachable_server(urls: Sequence[str], ca_hash: str) -> tuple[
 
 def discover_cluster(url: str, ca_hash: str) -> ClusterInfo:
     """The description of the cluster at ``url``, whose authority has the hash ``ca_hash``. Raises ``JoinError``."""
-    unverified = ssl.create_default_context()
-    unverified.check_hostname, unverified.verify_mode = False, ssl.CERT_NONE
-    cluster, server_time = _fetch_cluster_info(url, unverified)
+    cluster, server_time = _fetch_cluster_info(url, None)
     if server_time is not None:
         check_clock_skew(server_time - time.time())
     try:
         actual_hash = compute_ca_hash(cluster.authority)
     except ValueError as error:
         raise JoinError(f"{url} sent no certificate authority") from error
-    if actual_hash != ca_hash:
+    pinned = _select_authorities(cluster.authority, {ca_hash})
+    if not pinned:
         raise JoinError(
             f"{url} is not the cluster of this command: its authority has the hash {actual_hash}, expected {ca_hash}; "
             "`podium token create` there prints the right command"
         )
-    return _fetch_cluster_info(url, ssl.create_default_context(cadata=cluster.authority))[0]
+    return _fetch_cluster_info(url, pinned)[0]
+
+
+def refresh_cluster_info(urls: Sequence[str], authorities: str) -> tuple[ClusterInfo, float | None]:
+    """The current description and time of the cluster that a node knows by ``authorities``. Raises ``JoinError``.
+
+    The node's copy of an authority may have expired. An extended authority is recognized by its key.
+    """
+    failure: JoinError = ServerUnreachable("the node knows no server")
+    for url in urls:
+        try:
+            return _fetch_cluster_info(url, authorities)
+        except ServerUnreachable as error:
+            failure = error
+        except JoinError:
+            known_hashes = {compute_ca_hash(pem) for pem in split_certificates(authorities)}
+            if pinned := _select_authorities(_fetch_cluster_info(url, None)[0].authority, known_hashes):
+                return _fetch_cluster_info(url, pinned)
+            failure = JoinError(f"{url} has an authority that this node does not know; reset the node and join again")
+    raise failure
+
+
+def _select_authorities(authorities: str, hashes: Collection[str]) -> str:
+    """The certificates whose keys have one of ``hashes``. Nothing else of an unverified response may be trusted."""
+    try:
+        return "".join(pem for pem in split_certificates(authorities) if compute_ca_hash(pem) in hashes)
+    except ValueError:
+        return ""
 
 
 def confirm_server(urls: Sequence[str], authority: str) -> str:
@@ -75,8 +102,17 @@ def check_clock_skew(ahead: float) -> None:
         )
 
 
-def _fetch_cluster_info(url: str, tls: ssl.SSLContext) -> tuple[ClusterInfo, float | None]:
-    """Fetch the server's description of its cluster. Returns the description and the server's time."""
+def _fetch_cluster_info(url: str, authorities: str | None) -> tuple[ClusterInfo, float | None]:
+    """Fetch the server's description of its cluster. Returns the description and the server's time.
+
+    If ``authorities`` is None, the server is not verified.
+    """
+    tls = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
+    if authorities is None:
+        tls.check_hostname, tls.verify_mode = False, ssl.CERT_NONE
+    else:
+        tls.load_verify_locations(cadata=authorities)
+        tls.verify_flags |= ssl.VERIFY_X509_PARTIAL_CHAIN
     parts = urlsplit(url)
     assert parts.hostname, "the command has checked it"
     connection = http.client.HTTPSConnection(

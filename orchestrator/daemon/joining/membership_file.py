@@ -12,11 +12,15 @@ from orchestrator.client.kubeconfig import ClusterAccess
 from orchestrator.client.nodes.joining import ClusterInfo
 from orchestrator.cluster.config import ClusterConfig
 from orchestrator.cluster.network.dual_stack import has_ipv6
+from orchestrator.daemon.joining.errors import JoinError
 from orchestrator.pki.certificates import CertKeyPair, write_private_file
+from orchestrator.pki.inspection import is_intact
 
 FOLDER = "joined"
 CLIENT_CERT_NAME = "node"
 """The name of the node's certificate and key."""
+KUBELET_CA_NAME = "kubelet-ca"
+"""The name of the authority that signs the certificate at the kubelet's port."""
 
 
 class Membership(msgspec.Struct, frozen=True, kw_only=True):
@@ -62,9 +66,12 @@ def delete_membership(data_dir: Path) -> None:
 
 
 def load_node_access(data_dir: Path, membership: Membership) -> ClusterAccess:
-    """The node's own access to the API server."""
+    """The node's own access to the API server. Raises ``JoinError``."""
     pair = CertKeyPair.load(data_dir / FOLDER, CLIENT_CERT_NAME)
-    assert pair is not None, "it is written before the record"
+    if pair is None or not is_intact(pair):
+        raise JoinError(
+            f"{data_dir / FOLDER / CLIENT_CERT_NAME}.crt or its key is damaged; run `podium reset` and join again"
+        )
     authority = membership.cluster.authority.encode()
     return ClusterAccess(
         membership.url,

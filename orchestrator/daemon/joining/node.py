@@ -30,16 +30,16 @@ from orchestrator.daemon.joining.membership_file import Membership
 from orchestrator.daemon.joining.registration import register_and_await_cidr
 from orchestrator.daemon.joining.relay import ApiRelay
 from orchestrator.daemon.joining.removal_watcher import NodeRemovalWatcher
-from orchestrator.daemon.joining.renewal import CertificateRenewer
+from orchestrator.daemon.joining.renewal import CertificateRenewer, NodeCredentials
 from orchestrator.daemon.joining.servers import ServerFollower, refresh_addresses
 from orchestrator.daemon.restarts import AddressWatcher
 from orchestrator.pki import certificates
+from orchestrator.pki.inspection import CertificateSpec, is_intact, read_validity
+from orchestrator.pki.keyring import KeyEntry
+from orchestrator.pki.tls import TransientCertificate, build_renewing_context
 
 REQUEST_SECONDS = 15.0
 """The timeout of API requests. It is shorter than the node's Lease, so a lost server does not block heartbeats."""
-CA_FILE_NAME = "kubelet-ca"
-SERVING_FILE_NAME = "kubelet"
-"""The file names of the CA and of the serving certificate for the kubelet's port."""
 NETWORK_COMPONENTS = ("proxy", "dns", "policies")
 
 
@@ -84,6 +84,7 @@ class JoinedNode:
         system, name = self.system, self._membership.name
         authority = self._load_or_create_ca()
         annotations = {KUBELET_AUTHORITY_ANNOTATION: authority.certificate.decode()}
+        credentials = NodeCredentials(self._data_dir, self._transport, system.clock, annotations)
         self._membership = await register_and_await_cidr(
             self._client, self._data_dir, self._membership, annotations, system.clock
         )
@@ -130,11 +131,12 @@ class JoinedNode:
             build_supervisor(one_for_one, self._build_component_spec(f"{KUBELET_PREFIX}{name}", name)), name="nodes"
         )
         await system.spawn(
-            build_supervisor(one_for_one, *self._build_kubelet_server_specs(authority)), name="kubelet-ports"
+            build_supervisor(one_for_one, *self._build_kubelet_server_specs(authority, credentials)),
+            name="kubelet-ports",
         )
         for spec in build_router_specs(self.components, config, [name], self._membership.server_address):
             await system.spawn(spec)
-        renewal = partial(CertificateRenewer, self._client, self._transport, self._folder, name)
+        renewal = partial(CertificateRenewer, credentials, self._leave)
         await system.spawn(build_component_spec(renewal, "renewal"))
         await system.spawn(
             build_component_spec(partial(NodeRemovalWatcher, self._client, name, self._leave), "presence")
@@ -174,22 +176,24 @@ class JoinedNode:
 
     def _load_or_create_ca(self) -> certificates.CertKeyPair:
         """Load or create the CA that signs the kubelet's serving certificate. The Node object publishes this CA."""
-        authority = certificates.CertKeyPair.load(self._folder, CA_FILE_NAME)
-        if authority is None:
+        authority = certificates.CertKeyPair.load(self._folder, membership_file.KUBELET_CA_NAME)
+        if authority is None or not is_intact(authority):
             authority = certificates.make_ca(datetime.now(UTC), f"kubelet of {self._membership.name}")
-            authority.save(self._folder, CA_FILE_NAME)
+        elif read_validity(authority.certificate)[1] < certificates.NO_EXPIRY.timestamp():
+            authority = certificates.CertKeyPair(certificates.extend_ca(authority), authority.key)
+        else:
+            return authority
+        authority.save(self._folder, membership_file.KUBELET_CA_NAME)
         return authority
 
-    def _build_kubelet_server_specs(self, authority: certificates.CertKeyPair) -> list[ChildSpec]:
-        name, cluster = self._membership.name, self._membership.cluster.authority.encode()
+    def _build_kubelet_server_specs(
+        self, authority: certificates.CertKeyPair, credentials: NodeCredentials
+    ) -> list[ChildSpec]:
+        name, issuer = self._membership.name, KeyEntry(authority.key.decode(), authority.certificate.decode())
 
         def make_tls(node: str, address: str) -> Any:
-            serving = certificates.make_serving_cert(
-                authority, datetime.now(UTC), [node, address], f"system:node:{node}"
-            )
-            return certificates.build_server_tls_context(
-                serving, certificates.CertKeyPair(cluster, b""), self._folder, SERVING_FILE_NAME
-            )
+            spec = CertificateSpec("kubelet", "server", f"system:node:{node}", hosts=(node, address))
+            return build_renewing_context(TransientCertificate(spec, lambda: issuer), credentials.get_authorities)
 
         clients, api = {name: self._client}, self.system.ref("server/apiserver")
         return list(self._ports.build_specs(api, lambda node: self.system.ref(f"nodes/{node}"), clients, make_tls))

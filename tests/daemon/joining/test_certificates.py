@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import datetime
 from functools import partial
-from pathlib import Path
 
 import pytest
 
@@ -14,7 +13,7 @@ from orchestrator.client.nodes.joining import JOINING_GROUP
 from orchestrator.client.protocol import Identity
 from orchestrator.daemon.joining.certificates import read_issued_certificate, request_certificate
 from orchestrator.daemon.joining.errors import JoinError
-from orchestrator.daemon.joining.renewal import CertificateRenewer, renewal_time
+from orchestrator.daemon.joining.renewal import renewal_time
 from orchestrator.pki.certificates import make_ca, make_client_cert
 from orchestrator.pki.signing import requested_kubelet_user, sign_request_spec
 from tests.controllers.control_plane import ControlPlaneHarness, start_control_plane
@@ -67,28 +66,6 @@ def test_a_denied_request_says_why() -> None:
     assert read_issued_certificate({"status": {}}, "csr-1") == b""
 
 
-class RecordingTransport:
-    """Stands for the transport, which gets the renewed certificate."""
-
-    def __init__(self) -> None:
-        self.certificates: list[bytes] = []
-
-    def renew_certificate(self, certificate: bytes, key: bytes) -> None:
-        self.certificates.append(certificate)
-
-
-async def test_a_certificate_is_renewed_after_most_of_its_time(tmp_path: Path) -> None:
-    async with start_signing_control_plane() as harness:
-        await grant_joining_permissions(harness)
-        now = datetime.datetime.fromtimestamp(harness.system.clock.time(), datetime.UTC)
-        key_pair = make_client_cert(CA, now, NODE.user, ["system:nodes"])
-        key_pair.save(tmp_path, "node")
-        days = (renewal_time(key_pair.certificate) - now.timestamp()) / 86400
-        assert 250 < days < 260
-        transport = RecordingTransport()
-        await harness.system.spawn(lambda: CertificateRenewer(harness.client_of(NODE), transport, tmp_path, "other"))  # type: ignore[arg-type]
-        await harness.settle(10.0)
-        assert transport.certificates == []
-        make_client_cert(CA, now - datetime.timedelta(days=300), NODE.user, ["system:nodes"]).save(tmp_path, "node")
-        await harness.settle(3610.0)
-        assert transport.certificates == [(tmp_path / "node.crt").read_bytes()]
+def test_a_certificate_is_renewed_after_most_of_its_time() -> None:
+    key_pair = make_client_cert(CA, NOW, NODE.user, ["system:nodes"])
+    assert 250 < (renewal_time(key_pair.certificate) - NOW.timestamp()) / 86400 < 260
