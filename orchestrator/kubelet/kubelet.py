@@ -14,6 +14,7 @@ from functools import partial
 from typing import TYPE_CHECKING, Any, NamedTuple
 
 from actors import Clock, Down, ReceiveTimeout
+from actors.clock_jumps import ClockJumpMonitor
 from actors.log import Log
 from orchestrator.apimachinery.errors import StatusError
 from orchestrator.apimachinery.interned import intern_revision
@@ -176,7 +177,7 @@ class Kubelet(Reflector):
     def _create_pod_subsystems(self) -> PodSubsystems:
         context = self.context
         clock = self._get_wall_clock()
-        context.system.clock_jumps.add_listener(self._handle_clock_jump)
+        self._get_jump_monitor().add_listener(self._handle_clock_jump)
         host = self._host_info()
         reporter = PodEventReporter(self._recorder, normal=self._config.normal_events)
         spawn, request_sync = context.task, self._request_pod_sync
@@ -265,7 +266,7 @@ class Kubelet(Reflector):
 
     async def stop(self, exit: Any) -> None:
         if self._pod_services is not None:
-            self.context.system.clock_jumps.remove_listener(self._handle_clock_jump)
+            self._get_jump_monitor().remove_listener(self._handle_clock_jump)
             self._pod_services.wakes.stop()
         self._registrations.release_slot(self.context.ref)
         self._heartbeats.leave(self.context.ref)
@@ -277,11 +278,18 @@ class Kubelet(Reflector):
             await self._volume_manager.close()
 
     def _get_wall_clock(self) -> Clock:
-        """The node's clock. A real node's clock reports a jump before any deadline is compared with the new time."""
-        system = self.context.system
-        if self._runtime.does_io and self._clock in (None, system.clock):
-            return system.clock_jumps
-        return self._clock or system.clock
+        """The node's clock. If the runtime does I/O, the clock reports a jump before it returns the new time.
+
+        Other simulated nodes may have a wrong clock on purpose, and follow only the jumps of the system's clock.
+        """
+        return self._get_jump_monitor() if self._runtime.does_io else self._clock or self.context.clock
+
+    def _get_jump_monitor(self) -> ClockJumpMonitor:
+        if self._clock is None or not self._runtime.does_io:
+            return self.context.system.clock_jumps
+        if not isinstance(self._clock, ClockJumpMonitor):
+            self._clock = ClockJumpMonitor(self._clock)
+        return self._clock
 
     def _wall_time(self) -> float:
         return self._get_wall_clock().time()
@@ -345,6 +353,7 @@ class Kubelet(Reflector):
             self._request_pod_sync(pod_state.uid)
 
     async def _handle_heartbeat(self) -> None:
+        self._wall_time()  # This reports a jump of a clock that the monitor does not poll.
         if not self._can_requests_hang():
             await self._after_heartbeat(regained=await self._node.heartbeat())
         elif not self._heartbeat_in_flight:
