@@ -14,6 +14,9 @@ SETTLE_ROUNDS = 20
 class SimulatedClock:
     """A clock for any event loop whose time passes only in ``advance``."""
 
+    is_simulated = True
+    """Tells actors that computations take no time on this clock, so that they need no thread."""
+
     def __init__(self, epoch: float = EPOCH) -> None:
         self._epoch = epoch
         self._now = 0.0

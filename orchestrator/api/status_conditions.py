@@ -3,10 +3,20 @@
 from __future__ import annotations
 
 import re
+from collections import Counter
 from collections.abc import Iterator
 
 from orchestrator.apimachinery.encoded import Object
-from orchestrator.apimachinery.field import FieldError, Path, duplicate, invalid, not_supported, required, too_long
+from orchestrator.apimachinery.field import (
+    FieldError,
+    Path,
+    duplicate,
+    invalid,
+    not_supported,
+    required,
+    to_comparable,
+    too_long,
+)
 from orchestrator.apimachinery.names import check_label_key
 
 MAX_REASON_BYTES = 1024
@@ -24,15 +34,16 @@ def validate_conditions(new: Object, old: Object) -> list[FieldError]:
     """The errors in the conditions of ``new``. Those that ``old`` has too may stay: earlier releases stored any."""
     after, before = ((obj.get("status") or {}).get("conditions") or [] for obj in (new, old))
     types = [entry.get("type") or "" for entry in after]
-    stored_types = [entry.get("type") or "" for entry in before]
+    stored_types = Counter(entry.get("type") or "" for entry in before)
+    stored_conditions = set(map(to_comparable, before))
     errors: list[FieldError] = []
     seen: set[str] = set()
     for position, (type, condition) in enumerate(zip(types, after, strict=True)):
         path = Path("status").child("conditions").index(position)
-        if type in seen and stored_types.count(type) < 2:
+        if type in seen and stored_types[type] < 2:
             errors.append(duplicate(path, type))
         seen.add(type)
-        if condition not in before:
+        if to_comparable(condition) not in stored_conditions:
             errors.extend(_validate_condition(condition, path))
     return errors
 

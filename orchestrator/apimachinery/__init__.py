@@ -8,6 +8,7 @@ Reading order:
 - Objects: ``encoded`` (three MessagePack parts), ``metadata`` (decodes without managedFields), ``interned`` (shares
   equal parts in memory), ``copying`` (copy-on-write), ``differences`` (between two versions), ``tables``
   (``kubectl get``).
+- Bounds: ``limits`` (size and nesting of documents), ``work_budget`` (work on the event loop).
 - Validation: ``quoting`` (Go's ``%q``), ``field`` (paths and field errors), ``status_error`` and ``errors``
   (``Status``), ``names``, ``addresses`` (IP addresses), ``meta`` (ObjectMeta).
 - Values: ``timestamps``, ``durations``, ``quantity``, ``selectors``, ``field_selectors``, ``node_terms`` (node

@@ -16,6 +16,7 @@ from ipaddress import (
 )
 
 from orchestrator.apimachinery.field import FieldError, Path, invalid
+from orchestrator.apimachinery.limits import is_decimal
 
 CACHE_SIZE = 4096
 ADDRESS_TEXT = "must be a valid IP address, (e.g. 10.9.8.7 or 2001:db8::ffff)"
@@ -97,8 +98,8 @@ def _check_address(text: str, canonical: bool) -> tuple[str, ...]:
 def _check_network(text: str, canonical: bool) -> tuple[str, ...]:
     network = parse_network(text)
     head, _, length = text.partition("/")
-    if network is None or not length.isdecimal():
-        zeros = parse_network(_LEADING_ZEROS.sub("", text)) is not None and length.isdecimal()
+    if network is None or not is_decimal(length):
+        zeros = parse_network(_LEADING_ZEROS.sub("", text)) is not None and is_decimal(length)
         return ("must not have leading 0s in IP or prefix length" if zeros else NETWORK_TEXT,)
     if length != str(network.prefixlen):
         return ("must not have leading 0s in IP or prefix length",)

@@ -32,6 +32,9 @@ class EncodedObject(msgspec.Struct, frozen=True, array_like=True, gc=False):
     def parts(self) -> tuple[bytes, bytes, bytes]:
         return self.metadata, self.status, self.rest
 
+    def count_bytes(self) -> int:
+        return len(self.metadata) + len(self.status) + len(self.rest)
+
     def decode(self) -> Object:
         """Decode the object to a new dict. Sets ``metadata.resourceVersion`` if the revision is known."""
         return decode_parts(self.metadata, self.status, self.rest, self.revision)

@@ -10,11 +10,15 @@ from typing import Any
 
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.field import FieldError, aggregate_errors
+from orchestrator.apimachinery.limits import LimitError, TooDeep
 from orchestrator.apimachinery.quoting import quote
 from orchestrator.apimachinery.status_error import StatusError as StatusError
 
 OBJECT_MODIFIED = "the object has been modified; please apply your changes to the latest version and try again"
 NO_SUCH_ROUTE = "the server could not find the requested resource"
+
+MAX_CAUSES = 1000
+"""The most field errors in one response."""
 
 
 def status(code: int, reason: str, message: str, details: Object | None = None) -> StatusError:
@@ -94,6 +98,7 @@ def apply_conflict(message: str, causes: Sequence[Object]) -> StatusError:
 
 def invalid(group: str, kind: str, name: str, errors: Sequence[FieldError]) -> StatusError:
     """422 with one cause per field error. ``kind`` is the kind, not the resource."""
+    errors = errors[:MAX_CAUSES]
     causes = [_build_cause(error) for error in errors]
     message = f"{qualify_name(group, kind)} {quote(name)} is invalid"
     if errors:
@@ -108,6 +113,11 @@ def _build_cause(error: FieldError) -> Object:
 
 def bad_request(message: str) -> StatusError:
     return status(400, "BadRequest", message)
+
+
+def beyond_limit(error: LimitError) -> StatusError:
+    """400 for a document that is nested too deeply, 413 for a document that is too large."""
+    return bad_request(str(error)) if isinstance(error, TooDeep) else too_large(str(error))
 
 
 def patch_rejected() -> StatusError:

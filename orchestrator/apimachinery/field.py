@@ -3,16 +3,23 @@
 from __future__ import annotations
 
 import json
-from collections.abc import Iterable, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from enum import StrEnum
 from typing import Any
 
 import msgspec
 
 from orchestrator.apimachinery.quoting import quote
+from orchestrator.apimachinery.work_budget import charge_work
 
 CACHED_INDEXES = 16
 """The paths of list indexes below this number are cached, so that repeated validation allocates no objects."""
+MAX_PATH_CHARACTERS = 1024
+"""Longer paths are cut off. Otherwise the path of each value below a long key would repeat the key."""
+MAX_VALUE_CHARACTERS = 16 * 1024
+"""The most characters of an invalid value that an error shows."""
+ITEM_MICROSECONDS = 30
+"""The estimated time to validate an item of a list and to report its errors."""
 
 
 class Path:
@@ -21,7 +28,7 @@ class Path:
     __slots__ = ("_children", "_text")
 
     def __init__(self, *names: str) -> None:
-        self._text = ".".join(names)
+        self._text = ".".join(names)[:MAX_PATH_CHARACTERS]
         self._children: dict[str | int, Path] = {}
 
     def child(self, name: str, *more: str) -> Path:
@@ -41,6 +48,8 @@ class Path:
         child_path = Path(f"{self._text}[{position}]")
         if position < CACHED_INDEXES:
             self._children[position] = child_path
+        else:
+            charge_work(ITEM_MICROSECONDS)
         return child_path
 
     def key(self, key: str) -> Path:
@@ -104,7 +113,7 @@ class FieldError(msgspec.Struct, frozen=True):
     def body(self) -> str:
         text = _ERROR_TYPE_TEXTS[self.type]
         if self.type not in _WITHOUT_VALUE and self.bad_value is not OMITTED:
-            text = f"{text}: {_format_value(self.bad_value)}"
+            text = f"{text}: {_format_value(self.bad_value)[:MAX_VALUE_CHARACTERS]}"
         return f"{text}: {self.detail}" if self.detail else text
 
     def __str__(self) -> str:
@@ -117,7 +126,7 @@ _MARKUP = {ord(mark): f"\\u{ord(mark):04x}" for mark in "<>&"}
 
 def _format_value(value: Any) -> str:
     if isinstance(value, str):
-        return quote(value)
+        return quote(value[:MAX_VALUE_CHARACTERS])
     text = json.dumps(value, separators=(",", ":"), ensure_ascii=False, default=str)
     return text.translate(_MARKUP) if isinstance(value, (dict, list)) else text
 
@@ -132,6 +141,20 @@ def required(path: Path | str, detail: str = "") -> FieldError:
 
 def duplicate(path: Path | str, value: Any) -> FieldError:
     return FieldError(ErrorType.DUPLICATE, str(path), value)
+
+
+def enumerate_repeats(items: Iterable[Any]) -> Iterator[tuple[int, Any, bool]]:
+    """Yield the position of each JSON value, the value, and whether an earlier value is equal."""
+    seen: set[Any] = set()
+    for position, item in enumerate(items):
+        key = to_comparable(item)
+        yield position, item, key in seen
+        seen.add(key)
+
+
+def to_comparable(value: Any) -> Any:
+    """A hashable form of a JSON value, for sets that replace the search of a list."""
+    return msgspec.json.encode(value, order="sorted") if isinstance(value, (dict, list)) else value
 
 
 def not_supported(path: Path | str, value: Any, supported: Iterable[str] = ()) -> FieldError:

@@ -7,7 +7,7 @@ from collections.abc import Mapping, Sequence
 from functools import lru_cache
 from typing import Any
 
-from orchestrator.apimachinery.selectors import SelectorError
+from orchestrator.apimachinery.selectors import MAX_CACHED_CHARACTERS, SelectorError, check_selector_size
 
 CACHE_SIZE = 256
 """The maximum number of cached selectors. Few are enough: each kubelet uses its own node's selector only once."""
@@ -31,10 +31,15 @@ class FieldTerm:
 class FieldSelector:
     """Matches if all terms hold; without terms, matches everything."""
 
-    __slots__ = ("terms",)
+    __slots__ = ("_excluded", "_required", "terms")
 
     def __init__(self, terms: Sequence[FieldTerm] = ()) -> None:
         self.terms = tuple(terms)
+        self._required = {(term.field, term.value) for term in terms if term.equal}
+        self._excluded: dict[str, set[str]] = {}
+        for term in terms:
+            if not term.equal:
+                self._excluded.setdefault(term.field, set()).add(term.value)
 
     @property
     def empty(self) -> bool:
@@ -42,7 +47,9 @@ class FieldSelector:
 
     def matches(self, fields: Mapping[str, Any]) -> bool:
         """Whether the fields match. A missing field counts as an empty string."""
-        return all((fields.get(term.field, "") == term.value) is term.equal for term in self.terms)
+        return all(fields.get(name, "") == value for name, value in self._required) and not any(
+            fields.get(name, "") in values for name, values in self._excluded.items()
+        )
 
     def exact_matches(self) -> dict[str, str]:
         """The fields that must equal a value, with these values."""
@@ -62,9 +69,13 @@ _split_terms = re.compile(r"(?:[^\\,]|\\.|\\$)+", re.DOTALL).findall
 _match_term = re.compile(r"(.*?)(!=|==|=)(.*)", re.DOTALL).fullmatch
 
 
-@lru_cache(CACHE_SIZE)
 def parse_field_selector(text: str) -> FieldSelector:
     """Parse a field selector such as ``status.phase!=Failed,spec.nodeName=n1``. Raises ``SelectorError``."""
+    return _parse_cached(text) if len(text) <= MAX_CACHED_CHARACTERS else _parse_text(text)
+
+
+def _parse_text(text: str) -> FieldSelector:
+    check_selector_size(text)
     terms: list[FieldTerm] = []
     for part in sorted(_split_terms(text)):
         match = _match_term(part)
@@ -72,6 +83,9 @@ def parse_field_selector(text: str) -> FieldSelector:
             raise SelectorError(f"invalid selector: '{text}'; can't understand '{part}'")
         terms.append(FieldTerm(match[1], _unescape_value(match[3]), match[2] != "!="))
     return FieldSelector(terms)
+
+
+_parse_cached = lru_cache(CACHE_SIZE)(_parse_text)
 
 
 def _unescape_value(value: str) -> str:

@@ -12,13 +12,22 @@ import re
 from collections.abc import Callable, Iterator, Sequence
 from typing import Any
 
-Step = Callable[[Any], Iterator[Any]]
+from orchestrator.apimachinery.limits import measure_document
+from orchestrator.apimachinery.work_budget import charge_work
+
+Step = Callable[[Any, "_Visits"], Iterator[Any]]
 Node = tuple[str, Any]
 """A part of a template: ("text", str), ("path", steps) or ("range", (steps, nodes))."""
 
+MAX_NESTING = 50
+"""The maximum depth of ranges, and of the brackets in a filter."""
+BASE_VISITS = 20_000
+VISITS_PER_VALUE = 20
+"""An evaluation may visit ``BASE_VISITS`` values, and this many more for each value of the object."""
+
 _NAME = re.compile(r"(?:\\.|[^\\.\[\]{}()\s'\",=!<>&|])+")
-_SLICE = re.compile(r"(-?\d*):(-?\d*)(?::(\d+))?")
-_FILTER = re.compile(r"\s*(.+?)\s*(?:(==|!=|<=|>=|<|>)\s*(.+?)\s*)?", re.DOTALL)
+_SLICE = re.compile(r"(-?\d{1,18})?:(-?\d{1,18})?(?::(?!0+$)(\d{1,18}))?")
+_FILTER = re.compile(r"(.+?)(?:(==|!=|<=|>=|<|>)(.+))?", re.DOTALL)
 _COMPARE: dict[str, Callable[[Any, Any], bool]] = {
     "==": lambda a, b: bool(a == b),
     "!=": lambda a, b: bool(a != b),
@@ -31,9 +40,8 @@ _COMPARE: dict[str, Callable[[Any, Any], bool]] = {
 
 def render(template: str, obj: Any) -> str:
     """Render the template for ``obj``. Raises ``PathError`` for an invalid template."""
-    nodes, consumed = _parse_nodes(_split_template(template), 0, in_range=False)
-    assert consumed == len(_split_template(template))
-    return "".join(_render_nodes(nodes, obj))
+    nodes, _ = _parse_nodes(_split_template(template), 0, depth=0)
+    return "".join(_render_nodes(nodes, obj, _Visits(obj)))
 
 
 def find(path: str, obj: Any) -> list[Any]:
@@ -41,7 +49,8 @@ def find(path: str, obj: Any) -> list[Any]:
     text = path.strip()
     if text.startswith("{") and text.endswith("}"):
         text = text[1:-1].strip()
-    return list(_evaluate_steps(_parse_steps(text if text.startswith((".", "[", "$", "@")) else f".{text}"), obj))
+    steps = _parse_steps(text if text.startswith((".", "[", "$", "@")) else f".{text}")
+    return _evaluate_steps(steps, obj, _Visits(obj))
 
 
 def format_value(value: Any) -> str:
@@ -56,6 +65,23 @@ class PathError(ValueError):
 
 def _build_path_error(message: str) -> PathError:
     return PathError(f"jsonpath: {message}")
+
+
+class _Visits:
+    """Limits the values that an evaluation visits, because each ``..``, union and range multiplies their number."""
+
+    def __init__(self, obj: Any) -> None:
+        self._obj = obj
+        self._count = 0
+        self._limit = BASE_VISITS
+
+    def add(self, count: int) -> None:
+        self._count += count
+        charge_work(count)
+        if self._count > self._limit:
+            self._limit = BASE_VISITS + VISITS_PER_VALUE * measure_document(self._obj).values
+            if self._count > self._limit:
+                raise _build_path_error(f"the expression visits more than {self._limit} values")
 
 
 def _split_template(template: str) -> list[tuple[bool, str]]:
@@ -92,7 +118,9 @@ def _find_closing_brace(text: str, start: int) -> int:
     raise _build_path_error(f"expected }} after {text[start:]!r}")
 
 
-def _parse_nodes(segments: Sequence[tuple[bool, str]], position: int, *, in_range: bool) -> tuple[list[Node], int]:
+def _parse_nodes(segments: Sequence[tuple[bool, str]], position: int, *, depth: int) -> tuple[list[Node], int]:
+    if depth > MAX_NESTING:
+        raise _build_path_error(f"more than {MAX_NESTING} nested ranges")
     nodes: list[Node] = []
     while position < len(segments):
         expression, body = segments[position]
@@ -100,17 +128,17 @@ def _parse_nodes(segments: Sequence[tuple[bool, str]], position: int, *, in_rang
         if not expression:
             nodes.append(("text", body))
         elif body == "end":
-            if not in_range:
+            if not depth:
                 raise _build_path_error("{end} without {range}")
             return nodes, position
         elif body.startswith("range"):
-            children, position = _parse_nodes(segments, position, in_range=True)
+            children, position = _parse_nodes(segments, position, depth=depth + 1)
             nodes.append(("range", (_parse_steps(body[5:].strip()), children)))
         elif body[:1] in ("'", '"'):
             nodes.append(("text", _unquote_string(body)))
         else:
             nodes.append(("path", _parse_steps(body)))
-    if in_range:
+    if depth:
         raise _build_path_error("{range} without {end}")
     return nodes, position
 
@@ -121,28 +149,28 @@ def _unquote_string(body: str) -> str:
     return re.sub(r"\\(.)", lambda match: {"n": "\n", "t": "\t", "r": "\r"}.get(match[1], match[1]), body[1:-1])
 
 
-def _render_nodes(nodes: Sequence[Node], obj: Any) -> Iterator[str]:
+def _render_nodes(nodes: Sequence[Node], obj: Any, visits: _Visits) -> Iterator[str]:
     for kind, value in nodes:
         if kind == "text":
             yield value
         elif kind == "path":
-            yield " ".join(format_value(match) for match in _evaluate_steps(value, obj))
+            yield " ".join(format_value(match) for match in _evaluate_steps(value, obj, visits))
         else:
             steps, children = value
-            for item in _evaluate_steps(steps, obj):
-                yield from _render_nodes(children, item)
+            for item in _evaluate_steps(steps, obj, visits):
+                yield from _render_nodes(children, item, visits)
 
 
-def _evaluate_steps(steps: Sequence[Step], obj: Any) -> Iterator[Any]:
-    values: Iterator[Any] = iter((obj,))
+def _evaluate_steps(steps: Sequence[Step], obj: Any, visits: _Visits) -> list[Any]:
+    values = [obj]
     for step in steps:
-        values = _apply_step(step, values)
+        matches: list[Any] = []
+        for value in values:
+            for match in step(value, visits):
+                visits.add(1)
+                matches.append(match)
+        values = matches
     return values
-
-
-def _apply_step(step: Step, values: Iterator[Any]) -> Iterator[Any]:
-    for value in values:
-        yield from step(value)
 
 
 def _parse_steps(body: str) -> list[Step]:
@@ -159,10 +187,7 @@ def _parse_steps(body: str) -> list[Step]:
 
 def _parse_step(rest: str, *, first: bool) -> tuple[Step | None, str]:
     if rest.startswith(".."):
-        name = _NAME.match(rest, 2)
-        if name is None:
-            return _iter_descendants, rest[2:]
-        return _make_recursive_step(_unescape_name(name[0])), rest[name.end() :]
+        return _iter_descendants, rest[1:] if _NAME.match(rest, 2) else rest[2:]
     if rest == "." and first:
         return None, ""
     if rest.startswith(".["):
@@ -190,6 +215,8 @@ def _find_closing_bracket(rest: str) -> int:
             quote = character
         elif character == "[":
             depth += 1
+            if depth > MAX_NESTING:
+                raise _build_path_error(f"more than {MAX_NESTING} nested brackets")
         elif character == "]":
             depth -= 1
             if depth == 0:
@@ -211,7 +238,7 @@ def _parse_subscript(inner: str) -> Step:
         sliced = _SLICE.fullmatch(part)
         if sliced is not None:
             steps.append(_make_slice_step(*(int(bound) if bound else None for bound in sliced.groups())))
-        elif re.fullmatch(r"-?\d+", part):
+        elif re.fullmatch(r"-?\d{1,18}", part):
             steps.append(_make_index_step(int(part)))
         else:
             raise _build_path_error(f"expected an index, found {part!r}")
@@ -219,14 +246,14 @@ def _parse_subscript(inner: str) -> Step:
 
 
 def _make_field_step(name: str) -> Step:
-    def step(value: Any) -> Iterator[Any]:
+    def step(value: Any, visits: _Visits) -> Iterator[Any]:
         if isinstance(value, dict) and name in value:
             yield value[name]
 
     return step
 
 
-def _iter_children(value: Any) -> Iterator[Any]:
+def _iter_children(value: Any, visits: _Visits) -> Iterator[Any]:
     if isinstance(value, dict):
         yield from value.values()
     elif isinstance(value, list):
@@ -234,7 +261,7 @@ def _iter_children(value: Any) -> Iterator[Any]:
 
 
 def _make_index_step(number: int) -> Step:
-    def step(value: Any) -> Iterator[Any]:
+    def step(value: Any, visits: _Visits) -> Iterator[Any]:
         if isinstance(value, list) and -len(value) <= number < len(value):
             yield value[number]
 
@@ -242,7 +269,7 @@ def _make_index_step(number: int) -> Step:
 
 
 def _make_slice_step(start: int | None, stop: int | None, stride: int | None) -> Step:
-    def step(value: Any) -> Iterator[Any]:
+    def step(value: Any, visits: _Visits) -> Iterator[Any]:
         if isinstance(value, list):
             yield from value[start:stop:stride]
 
@@ -250,48 +277,39 @@ def _make_slice_step(start: int | None, stop: int | None, stride: int | None) ->
 
 
 def _make_union_step(steps: Sequence[Step]) -> Step:
-    def step(value: Any) -> Iterator[Any]:
+    def step(value: Any, visits: _Visits) -> Iterator[Any]:
         for branch in steps:
-            yield from branch(value)
+            yield from branch(value, visits)
 
     return step
 
 
-def _iter_descendants(value: Any) -> Iterator[Any]:
+def _iter_descendants(value: Any, visits: _Visits) -> Iterator[Any]:
     yield value
-    for child in _iter_children(value):
-        yield from _iter_descendants(child)
-
-
-def _make_recursive_step(name: str) -> Step:
-    pick = _make_field_step(name)
-
-    def step(value: Any) -> Iterator[Any]:
-        for descendant in _iter_descendants(value):
-            yield from pick(descendant)
-
-    return step
+    for child in _iter_children(value, visits):
+        yield from _iter_descendants(child, visits)
 
 
 def _make_filter_step(condition: str) -> Step:
-    parsed = _FILTER.fullmatch(condition)
+    parsed = _FILTER.fullmatch(condition.strip())
     if parsed is None or not parsed[1]:
         raise _build_path_error(f"expected a condition, found {condition!r}")
     left, operator, right = parsed.groups()
 
-    def step(value: Any) -> Iterator[Any]:
+    def step(value: Any, visits: _Visits) -> Iterator[Any]:
         for item in value if isinstance(value, list) else ():
-            if _matches_filter(left, operator, right, item):
+            visits.add(1 + len(condition) // 10)
+            if _matches_filter(left, operator, right, item, visits):
                 yield item
 
     return step
 
 
-def _matches_filter(left: str, operator: str | None, right: str | None, item: Any) -> bool:
-    left_values = _evaluate_operand(left, item)
+def _matches_filter(left: str, operator: str | None, right: str | None, item: Any, visits: _Visits) -> bool:
+    left_values = _evaluate_operand(left.strip(), item, visits)
     if operator is None or right is None:
         return bool(left_values)
-    right_values = _evaluate_operand(right, item)
+    right_values = _evaluate_operand(right.strip(), item, visits)
     if not left_values or not right_values:
         return False
     try:
@@ -300,12 +318,12 @@ def _matches_filter(left: str, operator: str | None, right: str | None, item: An
         return False
 
 
-def _evaluate_operand(operand: str, item: Any) -> list[Any]:
+def _evaluate_operand(operand: str, item: Any, visits: _Visits) -> list[Any]:
     if operand.startswith("@"):
-        return list(_evaluate_steps(_parse_steps(operand), item))
+        return _evaluate_steps(_parse_steps(operand), item, visits)
     if operand[:1] in ("'", '"'):
         return [_unquote_string(operand)]
     try:
         return [json.loads(operand)]
-    except ValueError as error:
+    except (ValueError, RecursionError) as error:
         raise _build_path_error(f"expected @.field, a number or a quoted text, found {operand!r}") from error

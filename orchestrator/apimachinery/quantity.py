@@ -17,6 +17,9 @@ _FORMAT_WRONG = "quantities must match the regular expression '^([+-]?[0-9.]+)([
 _SUFFIX_WRONG = "unable to parse quantity's suffix"
 _NUMBER_WRONG = "unable to parse numeric part of quantity"
 
+MAX_CHARACTERS = 1000
+"""A longer text is no quantity. Python raises ``ValueError`` when it converts thousands of digits."""
+
 _match_quantity = re.compile(r"([+-]?)([0-9]*)(?:\.([0-9]*))?([eEinumkKMGTP]*[-+]?[0-9]*)").fullmatch
 _match_exponent = re.compile(r"[eE]([-+]?[0-9]+)").fullmatch
 
@@ -150,7 +153,7 @@ def _format_decimal(nanos: int, form: QuantityFormat) -> str:
 
 @lru_cache(CACHE_SIZE)
 def _parse_quantity(text: str) -> Quantity:
-    match = _match_quantity(text)
+    match = _match_quantity(text) if len(text) <= MAX_CHARACTERS else None
     if not text or match is None or (not match[2] and not match[3] and match[4]):
         raise QuantityError(_FORMAT_WRONG)
     sign, whole, fraction, suffix = match[1], match[2], match[3] or "", match[4]

@@ -1,6 +1,9 @@
-"""Quotes strings like Go's ``%q``, which Kubernetes uses in its messages."""
+"""Quotes strings like Go's ``%q``, which Kubernetes uses in its messages, and shortens quotations of a body."""
 
 from __future__ import annotations
+
+MAX_QUOTED_BYTES = 30
+"""The most bytes of a request body that an error quotes, as upstream. Errors reach logs, and bodies hold secrets."""
 
 _ESCAPES = {
     "\a": "\\a",
@@ -20,6 +23,12 @@ def quote(text: str) -> str:
     if text.isprintable() and '"' not in text and "\\" not in text:
         return f'"{text}"'
     return f'"{"".join(map(_escape_character, text))}"'
+
+
+def shorten_quotation(text: str) -> str:
+    """The text, or its first ``MAX_QUOTED_BYTES`` and an ellipsis."""
+    start = text[: MAX_QUOTED_BYTES + 1].encode(errors="replace")
+    return text if len(start) <= MAX_QUOTED_BYTES else f"{start[:MAX_QUOTED_BYTES].decode(errors='ignore')} ..."
 
 
 def _escape_character(char: str) -> str:

@@ -17,11 +17,20 @@ from orchestrator.apimachinery.field import (
     not_supported,
     required,
 )
+from orchestrator.apimachinery.limits import is_decimal
 from orchestrator.apimachinery.names import check_label_key, check_label_value
 from orchestrator.apimachinery.quoting import quote
 
 CACHE_SIZE = 1024
 """The maximum number of parsed selectors that are cached by their text."""
+MAX_CACHED_CHARACTERS = 1024
+"""Longer selectors are not cached."""
+MAX_TERMS = 5000
+"""The most comma-separated parts, which are terms and the values of sets, in the text of a label or field selector."""
+MAX_CHARACTERS = 256 * 1024
+"""The maximum length of the text of a label or field selector."""
+FEW_TERMS = 8
+"""Up to this many terms or values are searched one by one. More are indexed."""
 
 _INT64 = 2**63
 _OPERATORS = ("in", "notin", "=", "==", "!=", "gt", "lt", "exists", "!")
@@ -35,7 +44,7 @@ class SelectorError(ValueError):
 class Requirement:
     """A condition on one label: ``key operator values``."""
 
-    __slots__ = ("key", "operator", "values")
+    __slots__ = ("_members", "key", "operator", "values")
 
     def __init__(self, key: str, operator: str, values: Sequence[str] = ()) -> None:
         """Creates a validated requirement. Raises ``SelectorError`` for an invalid key, operator or value, or a wrong
@@ -43,6 +52,7 @@ class Requirement:
         self.key = key
         self.operator = operator
         self.values = tuple(values)
+        self._members = self.values if len(self.values) <= FEW_TERMS else frozenset(self.values)
         errors = self._collect_errors()
         if errors:
             raise SelectorError(aggregate_errors(errors))
@@ -91,9 +101,9 @@ class Requirement:
         value = labels.get(self.key)
         match self.operator:
             case "in" | "=" | "==":
-                return value in self.values
+                return value in self._members
             case "notin" | "!=":
-                return value not in self.values
+                return value not in self._members
             case "exists":
                 return value is not None
             case "!":
@@ -130,16 +140,37 @@ class Requirement:
 
 def _parse_int64(text: str) -> int | None:
     digits = text[1:] if text[:1] in ("-", "+") else text
-    if not digits.isascii() or not digits.isdigit():
+    if not is_decimal(digits):
         return None
     number = int(text)
     return number if -_INT64 <= number < _INT64 else None
 
 
+class _RequirementIndex:
+    """Matches labels against many requirements, in a time that depends on the labels and not on the requirements."""
+
+    def __init__(self, requirements: Sequence[Requirement]) -> None:
+        self._required_keys = {requirement.key for requirement in requirements if not requirement.matches({})}
+        self._by_key: dict[str, list[Requirement]] = {}
+        self._excluded: set[tuple[str, str]] = set()
+        for requirement in requirements:
+            if requirement.operator in ("!=", "notin"):
+                self._excluded.update((requirement.key, value) for value in requirement.values)
+            else:
+                self._by_key.setdefault(requirement.key, []).append(requirement)
+
+    def matches(self, labels: Mapping[str, str]) -> bool:
+        return (
+            self._required_keys <= labels.keys()
+            and self._excluded.isdisjoint(labels.items())
+            and all(requirement.matches(labels) for key in labels for requirement in self._by_key.get(key, ()))
+        )
+
+
 class Selector:
     """Matches if all requirements hold; without any, matches everything. ``NOTHING`` matches nothing."""
 
-    __slots__ = ("_exact", "nothing", "requirements")
+    __slots__ = ("_by_key", "_exact", "nothing", "requirements")
 
     def __init__(self, requirements: Iterable[Requirement] = (), *, nothing: bool = False) -> None:
         self.requirements = tuple(sorted(requirements, key=lambda requirement: requirement.key))
@@ -148,6 +179,7 @@ class Selector:
         wanted = {requirement.key: requirement.values[0] for requirement in self.requirements} if exact else {}
         # The fast path compares dicts. It cannot express two different values for one key, which match nothing.
         self._exact = wanted.items() if exact and len(wanted) == len(self.requirements) else None
+        self._by_key = _RequirementIndex(self.requirements) if len(self.requirements) > FEW_TERMS else None
 
     def matches(self, labels: Mapping[str, str] | None) -> bool:
         if self.nothing:
@@ -155,6 +187,8 @@ class Selector:
         present_labels = labels or {}
         if self._exact is not None:
             return self._exact <= present_labels.items()
+        if self._by_key is not None:
+            return self._by_key.matches(present_labels)
         return all(requirement.matches(present_labels) for requirement in self.requirements)
 
     @property
@@ -246,34 +280,14 @@ def format_selector(selector: Object | None) -> str:
     return text or "<none>"
 
 
-_match_token = re.compile(r"[ \t\r\n]*(?:(?P<symbol>[=!(),<>]+)|(?P<word>[^=!(),<> \t\r\n]+)|$)").match
-_SYMBOLS = ("==", "!=", "!", "=", ",", "(", ")", "<", ">")
+_find_tokens = re.compile(r"[=!]=|[=!(),<>]|[^=!(),<> \t\r\n]+").findall
 _SYMBOL_OPERATORS = {"=": "=", "==": "==", "!=": "!=", ">": "gt", "<": "lt"}
 _BINARY_TEXT = "in, notin, =, ==, !=, gt, lt"
 
 
-def _tokenize_selector(text: str) -> list[str]:
-    """Split the text into words and symbols, with "" at the end. Among adjacent symbols the longest match wins."""
-    tokens: list[str] = []
-    position = 0
-    while position < len(text):
-        match = _match_token(text, position)
-        assert match is not None
-        position = match.end()
-        if match["word"]:
-            tokens.append(match["word"])
-        symbols = match["symbol"] or ""
-        while symbols:
-            symbol = next(candidate for candidate in _SYMBOLS if symbols.startswith(candidate))
-            tokens.append(symbol)
-            symbols = symbols[len(symbol) :]
-    tokens.append("")
-    return tokens
-
-
 class _SelectorParser:
     def __init__(self, text: str) -> None:
-        self.tokens = _tokenize_selector(text)
+        self.tokens: list[str] = [*_find_tokens(text), ""]
         self.position = 0
 
     def peek(self) -> str:
@@ -360,7 +374,20 @@ def _raise_unexpected_token(token: str, expectation: str) -> NoReturn:
     raise SelectorError(f"found '{token}'{expectation}")
 
 
-@lru_cache(CACHE_SIZE)
+def check_selector_size(text: str) -> None:
+    """Raise ``SelectorError`` if the text of a label or field selector is beyond the limits."""
+    if len(text) > MAX_CHARACTERS or text.count(",") >= MAX_TERMS:
+        raise SelectorError(f"a selector may have at most {MAX_TERMS} terms and values and {MAX_CHARACTERS} characters")
+
+
 def parse_label_selector(text: str) -> Selector:
     """Parse a selector such as ``app=web,tier in (a,b),!old``. Raises ``SelectorError``."""
+    return _parse_cached(text) if len(text) <= MAX_CACHED_CHARACTERS else _parse_text(text)
+
+
+def _parse_text(text: str) -> Selector:
+    check_selector_size(text)
     return Selector(_SelectorParser(text).parse()) if text else EVERYTHING
+
+
+_parse_cached = lru_cache(CACHE_SIZE)(_parse_text)

@@ -23,6 +23,7 @@ Beside that path:
 - Settings: ``config``, ``flags``, ``config_files``, ``reloading``.
 - State: ``mirror`` (in-memory copies of the kinds that authorization and admission read), ``listeners`` (its
   consumers), ``bootstrap/`` (the default objects), ``retention`` (expiry of Events), ``audit/`` (the audit log).
+- Long computations: ``offloading`` (worker threads, and slices of long lists).
 - Other servers: ``aggregation/`` (aggregated APIs), ``streaming/`` (logs, exec, port-forward, proxy), ``kubelets/``
   (the kubelets' HTTPS API), ``outbound`` and ``webhook_service`` (calls to external services).
 - Formats: ``exposition`` (Prometheus metrics), ``go_types`` (Go's type names in error messages).

@@ -87,7 +87,8 @@ class ObjectMirror:
         """The objects of a resource in one namespace or in all, in the order in which they were added."""
         prefix = resource_prefix(group, plural)
         key_prefix = f"{prefix}{namespace}/" if namespace else prefix
-        return (obj for key, (_, obj) in self._kinds[prefix].items() if key.startswith(key_prefix))
+        entries = self._kinds[prefix].copy()  # A worker thread may iterate while the loop changes the mirror.
+        return (obj for key, (_, obj) in entries.items() if key.startswith(key_prefix))
 
     def put(self, key: str, parts: Parts, revision: int) -> None:
         """Store an object's state at ``revision``; ignored if a newer state is known."""

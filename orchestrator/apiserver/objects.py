@@ -11,7 +11,8 @@ from orchestrator.api.rules import Rules, find_rules
 from orchestrator.api.schema import Resource, Type
 from orchestrator.apimachinery import errors
 from orchestrator.apimachinery.encoded import Object
-from orchestrator.apimachinery.quoting import quote
+from orchestrator.apimachinery.limits import is_decimal
+from orchestrator.apimachinery.quoting import quote, shorten_quotation
 from orchestrator.apiserver.call import Call
 from orchestrator.client.protocol import PatchType, Verb
 
@@ -73,6 +74,8 @@ def check_kind(kinds: ResourceCatalog, api_version: str, kind: str, body: Object
         return
     if not isinstance(found_version, str) or not isinstance(found_kind, str):
         raise errors.bad_request("apiVersion and kind of the body are no strings")
+    if not kinds.has_type(*found_version.rpartition("/")[::2], found_kind):
+        found_version, found_kind = shorten_quotation(found_version), shorten_quotation(found_kind)
     group, _, version = found_version.rpartition("/")
     title = f"{found_kind} in version {quote(version)} cannot be handled as a {kind}"
     if not kinds.has_type(group, version, found_kind):
@@ -173,6 +176,6 @@ def parse_resource_version(metadata: Object, call: Call) -> int:
     text = metadata.get("resourceVersion") or ""
     if not text or text == "0":
         return 0
-    if not text.isdecimal():
+    if not is_decimal(text):
         raise errors.bad_request(f"invalid resource version {quote(text)} of {call.resource.plural} {quote(call.name)}")
     return int(text)

@@ -70,6 +70,7 @@ from orchestrator.apiserver.frontend_messages import (
 from orchestrator.apiserver.handler_table import Handler, HandlerTable
 from orchestrator.apiserver.listeners import connect_mirror_listeners
 from orchestrator.apiserver.mirror import ObjectMirror
+from orchestrator.apiserver.offloading import Offloader
 from orchestrator.apiserver.outbound import OutboundClient
 from orchestrator.apiserver.reads.components import serve_component_statuses
 from orchestrator.apiserver.reads.get import get_object
@@ -145,6 +146,7 @@ class ApiServer(Actor):
         self._plugins = tuple(plugins)
         self._auditors = tuple(auditors)
         self._endpoints: EndpointReconciler | None = None
+        self._offloader: Offloader | None = None
         self._client: WebhookClient | None = None
         """Calls webhooks of admission and conversion."""
         self._audit: RequestAuditor | None = None
@@ -273,6 +275,7 @@ class ApiServer(Actor):
         """Build the components of the write path (the package ``writes``)."""
         context, config, storage, mirror = self.context, self._config, self._storage, self._mirror
         last_values = LastValueCache()
+        self._offloader = offloader = Offloader(context.clock)
         leases = EventLeases(config.event_ttl_seconds)
         commits = WriteCommitter(storage, mirror, last_values, leases, context.clock)
         quotas = (
@@ -284,7 +287,7 @@ class ApiServer(Actor):
         self._client = client = WebhookClient(endpoints, context.clock)
         self._converter = converter = WebhookConverter(client, self._kinds, context.random)
         webhooks = WebhookAdmission(
-            client, converter, mirror, self._kinds, authorizer, context.random, lambda: stages.forget_plans()
+            client, converter, mirror, self._kinds, authorizer, context.random, lambda: stages.forget_plans(), offloader
         )
         policies = PolicyAdmission(mirror, self._kinds, authorizer, lambda: stages.forget_plans())
         dynamic = [
@@ -301,7 +304,16 @@ class ApiServer(Actor):
             self._auditors += (self._audit.add_admission_annotations,)
         guards = KindChecks(authorizer, allocator, mirror)
         stages = WritePipeline(
-            self._kinds, last_values, plugins, guards, quotas, commits, context.random, converter, self._auditors
+            self._kinds,
+            last_values,
+            plugins,
+            guards,
+            quotas,
+            commits,
+            context.random,
+            converter,
+            offloader,
+            self._auditors,
         )
         templates = WriteTemplateCache(mirror, context.random, enabled=config.reuse_equal_writes)
         queue = WriteQueue(
@@ -477,6 +489,8 @@ class ApiServer(Actor):
 
         If the store has no quorum, the address expires with its lease.
         """
+        if self._offloader is not None:
+            self._offloader.close()
         if self._client is not None:
             await self._client.close()
         if self._audit is not None:

@@ -1,4 +1,4 @@
-"""Conversion between the versions in which a kind is served and the one in which it is stored. Pure.
+"""Conversion between the versions in which a kind is served and the one in which it is stored.
 
 Events are stored as ``v1``, autoscalers as ``autoscaling/v2``; other built-in kinds have one version.
 """
@@ -17,6 +17,7 @@ from orchestrator.api.custom.definition import CustomResource
 from orchestrator.api.groups.autoscaling import METRICS
 from orchestrator.api.schema import Resource
 from orchestrator.apimachinery.encoded import EncodedObject, Object, encode
+from orchestrator.apiserver.offloading import iter_slices
 from orchestrator.client.protocol import Response
 
 Convert = Callable[[Object], Object]
@@ -208,15 +209,18 @@ def convert_stored_object(conversion: VersionConversion | None, encoded: Encoded
     return encoded if conversion is None else encode(conversion.from_stored(encoded.decode()), encoded.revision)
 
 
-def convert_response(resource: Resource, response: Response) -> Response:
+async def convert_response(resource: Resource, response: Response) -> Response:
     """A response with stored objects, in the version of ``resource``."""
     if response.object is None and response.items is None:
         return response
     conversion = get_conversion(resource)
     if conversion is None:
         return response
+    items: list[EncodedObject] = []
+    async for batch in iter_slices(response.items or (), EncodedObject.count_bytes):
+        items += [convert_stored_object(conversion, item) for item in batch]
     return msgspec.structs.replace(
         response,
         object=None if response.object is None else convert_stored_object(conversion, response.object),
-        items=None if response.items is None else [convert_stored_object(conversion, item) for item in response.items],
+        items=None if response.items is None else items,
     )

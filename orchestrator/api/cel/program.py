@@ -15,8 +15,14 @@ from orchestrator.api.cel.parser import MAX_DEPTH, parse
 from orchestrator.api.cel.tree import Node
 from orchestrator.api.cel.types import Type
 from orchestrator.api.cel.values import reset_step_count
+from orchestrator.apimachinery.work_budget import BudgetSpent, charge_work, get_work_budget
 
 TOO_EXPENSIVE = "operation cancelled: actual cost limit exceeded"
+COST_MICROSECONDS = 0.3
+"""The estimated time for one unit of CEL cost."""
+EVALUATION_MICROSECONDS = 3
+CHARACTER_MICROSECONDS = 10
+"""The estimated time to compile one character of an expression."""
 _SCALAR = frozenset({"null", "bool", "int", "uint", "double", "string", "bytes", "timestamp", "duration", "type"})
 _NON_COMPARING = frozenset(
     {"size", "_[_]", "_[?_]", "_?._", "_?_:_", "hasValue", "optional.of", "value", "@not_strictly_false"}
@@ -55,7 +61,10 @@ class Program:
 
     def evaluate(self, *values: Any) -> EvaluationResult:
         """Evaluates the expression. ``values`` has the values of the variables, in the order of their declaration."""
-        frame = [self._cost, *values, *self._macro_slots]
+        # The compiled code stops at MAX_COST. A head start makes it stop where the budget of the event loop ends.
+        budget = get_work_budget()
+        head_start = 0 if budget is None else max(0, MAX_COST - int(budget.remaining / COST_MICROSECONDS))
+        frame = [head_start + self._cost, *values, *self._macro_slots]
         reset_step_count()
         try:
             result = self._run(frame)
@@ -64,16 +73,21 @@ class Program:
         except RecursionError:
             message, result = "evaluation is nested too deeply", None
         except CostExceeded:
+            if head_start:
+                raise BudgetSpent from None
             return EvaluationResult(None, TOO_EXPENSIVE, max(frame[0], MAX_COST))
         else:
             message = ""
-        if frame[0] > MAX_COST:
-            return EvaluationResult(None, TOO_EXPENSIVE, frame[0])
-        return EvaluationResult(result, message, frame[0])
+        cost = frame[0] - head_start
+        charge_work(EVALUATION_MICROSECONDS + cost * COST_MICROSECONDS)
+        if cost > MAX_COST:
+            return EvaluationResult(None, TOO_EXPENSIVE, cost)
+        return EvaluationResult(result, message, cost)
 
 
 def compile_program(text: str, environment: Environment) -> Program:
     """Parses, checks and compiles an expression. Raises CelError."""
+    charge_work(len(text) * CHARACTER_MICROSECONDS)
     try:
         tree = parse(text, binds=environment.allows_bind)
         checker = TypeChecker(environment)

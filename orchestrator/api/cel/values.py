@@ -5,6 +5,7 @@ Numbers, strings, bytes, lists and maps are Python's. The difference: in express
 
 from __future__ import annotations
 
+from contextvars import ContextVar
 from ipaddress import IPv4Address, IPv4Interface, IPv6Address, IPv6Interface
 from typing import Any
 
@@ -30,20 +31,24 @@ from orchestrator.api.cel.types import (
     map_of,
     optional_of,
 )
+from orchestrator.apimachinery.work_budget import charge_work
 
 NANO = 1_000_000_000
 MAX_STEPS = 5_000_000
 """The maximum number of items that one evaluation may compare or convert. A list that contains the same list many times
 is short, but takes very long to traverse."""
 
-_steps = [0]
+_steps: ContextVar[int] = ContextVar("steps", default=0)
+"""The items that the current evaluation has traversed. Each thread has its own count."""
+STEP_MICROSECONDS = 0.3
 
 
 def count_steps(count: int) -> None:
     """Counts ``count`` items that are about to be traversed against ``MAX_STEPS``. Raises CostExceeded."""
-    _steps[0] += count
-    if _steps[0] > MAX_STEPS:
+    _steps.set(steps := _steps.get() + count)
+    if steps > MAX_STEPS:
         raise CostExceeded
+    charge_work(count * STEP_MICROSECONDS)
 
 
 def count_string_steps(length: int) -> None:
@@ -53,7 +58,7 @@ def count_string_steps(length: int) -> None:
 
 def reset_step_count() -> None:
     """Resets the counter that ``MAX_STEPS`` limits. Called at the start of an evaluation."""
-    _steps[0] = 0
+    _steps.set(0)
 
 
 class Uint(int):

@@ -7,6 +7,8 @@ from typing import Any, Final, NamedTuple
 
 import orjson
 
+from orchestrator.apimachinery.field import MAX_PATH_CHARACTERS
+from orchestrator.apimachinery.limits import MAX_DEPTH, MAX_VALUES, TooManyValues, check_document
 from orchestrator.apimachinery.quoting import quote
 
 DUPLICATE_LIMIT: Final = 100
@@ -36,9 +38,30 @@ def parse(body: bytes | str) -> Any:
         raise BodyParseError(f"json: {error}") from None
 
 
-def parse_strict(body: bytes | str) -> ParsedBody:
-    """The parsed value with its duplicate keys. Raises `BodyParseError`."""
+def parse_within_limits(body: bytes) -> Any:
+    """Like ``parse``, for a request. Also raises `LimitError`; a text with too many values is not even parsed."""
+    collections = body.count(b"{") + body.count(b"[")
+    may_be_large = collections + body.count(b",") >= MAX_VALUES
+    if may_be_large and _count_values(body) > MAX_VALUES:
+        raise TooManyValues
     value = parse(body)
+    if may_be_large or collections > MAX_DEPTH:
+        check_document(value)
+    return value
+
+
+def _count_values(text: bytes) -> int:
+    """The number of values in a JSON text, from the punctuation outside its strings."""
+    unescaped = text.replace(b"\\\\", b"").replace(b'\\"', b"")
+    if (strings := unescaped.count(b'"') // 2) > 2 * MAX_VALUES:  # Each value has at most one key.
+        return strings
+    marks = b"s".join(unescaped.split(b'"')[::2]).translate(None, b" \t\r\n")
+    return 1 + marks.count(b",") + marks.count(b"{") - marks.count(b"{}") + marks.count(b"[") - marks.count(b"[]")
+
+
+def parse_strict(body: bytes | str) -> ParsedBody:
+    """The parsed value with its duplicate keys. Raises `BodyParseError` or `LimitError`."""
+    value = parse_within_limits(body.encode() if isinstance(body, str) else body)
     return ParsedBody(value, [] if _keeps_every_field(value, body) else find_duplicate_keys(body))
 
 
@@ -110,6 +133,8 @@ def _collect_field_errors(value: Any, path: str, errors: dict[str, None]) -> Non
         seen: set[str] = set()
         for key, item in value.pairs if isinstance(value, _ObjectWithDuplicates) else value.items():
             child_path = f"{path}.{key}" if path else key
-            errors[f"{'duplicate' if key in seen else 'unknown'} field {quote(child_path)}"] = None
+            child_path = child_path[:MAX_PATH_CHARACTERS]
+            if len(errors) < ORDER_LIMIT + (DUPLICATE_LIMIT if key in seen else 0):
+                errors[f"{'duplicate' if key in seen else 'unknown'} field {quote(child_path)}"] = None
             seen.add(key)
             _collect_field_errors(item, child_path, errors)

@@ -15,10 +15,11 @@ from typing import Any, Final, Literal
 
 from orchestrator.api.codec.decoding import drops_empty
 from orchestrator.api.codec.jsontext import BodyParseError
-from orchestrator.api.codec.jsontext import parse as parse_json
+from orchestrator.api.codec.jsontext import parse_within_limits as parse_json
 from orchestrator.api.schema import Field, Type, load_schema
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.quantity import QuantityError, canonical_quantity
+from orchestrator.apimachinery.quoting import shorten_quotation
 
 MAGIC: Final = b"k8s\x00"
 """The first bytes of every body."""
@@ -87,9 +88,10 @@ def _decode_envelope(data: bytes, start: int, end: int, depth: int) -> Object:
     api_version, kind = meta.get("apiVersion", ""), meta.get("kind", "")
     content, start, end = unknown.get("raw", (b"", 0, 0))
     if unknown.get("contentEncoding"):
-        raise ProtobufError(f"content encoding {unknown['contentEncoding']!r} is not supported")
+        raise ProtobufError(f"content encoding {shorten_quotation(unknown['contentEncoding'])!r} is not supported")
     group, _, version = api_version.rpartition("/")
     if not load_schema().has_type(group, version, kind):
+        kind, api_version = shorten_quotation(kind), shorten_quotation(api_version)
         raise ProtobufError(f'no kind "{kind}" is registered for version "{api_version}"')
     content_fields = _decode_fields(
         content, start, end, _build_message_plan(load_schema().type(group, version, kind)), depth

@@ -7,7 +7,6 @@ exist, keys become strings, duplicate keys are reported, and neither depth nor a
 from __future__ import annotations
 
 import base64
-import binascii
 import math
 import re
 from collections.abc import Iterator
@@ -15,8 +14,10 @@ from typing import Any, Final
 
 import yaml
 
-from orchestrator.api.codec.jsontext import BodyParseError, ParsedBody
-from orchestrator.apimachinery.quoting import quote
+from orchestrator.api.codec.jsontext import DUPLICATE_LIMIT, BodyParseError, ParsedBody
+from orchestrator.apimachinery.limits import MAX_BYTES, TooManyValues
+from orchestrator.apimachinery.quoting import quote, shorten_quotation
+from orchestrator.apimachinery.work_budget import charge_work
 
 DEPTH_LIMIT: Final = 200
 """The maximum nesting depth of collections, which protects Python's stack. Manifests never come close to it."""
@@ -36,6 +37,8 @@ _match_integer = re.compile(r"([-+]?)(?:0[xX]([0-9a-fA-F]+)|0[bB]([01]+)|0[oO]?(
 _match_float = re.compile(r"[-+]?(?:\.[0-9]+|[0-9]+(?:\.[0-9]*)?)(?:[eE][-+]?[0-9]+)?").fullmatch
 _TAG = "tag:yaml.org,2002:"
 _MERGE = "<<"
+_MAX_INTEGER_DIGITS = 400
+"""A longer number is no 64-bit integer, and Python refuses to convert very long ones."""
 
 
 def parse(body: bytes | str) -> Any:
@@ -43,9 +46,12 @@ def parse(body: bytes | str) -> Any:
     return parse_strict(body).value
 
 
-def parse_strict(body: bytes | str) -> ParsedBody:
-    """The value of the first document, and one strict error that lists its duplicate keys. Raises `BodyParseError`."""
-    reader = _YamlReader(body)
+def parse_strict(body: bytes | str, max_values: float = math.inf) -> ParsedBody:
+    """The value of the first document, and one strict error that lists its duplicate keys.
+
+    Raises `BodyParseError`, or `TooManyValues` as soon as the document has more than ``max_values``.
+    """
+    reader = _YamlReader(body, max_values)
     value = next(reader.read_documents(), None)
     if not reader.duplicate_errors:
         return ParsedBody(value, [])
@@ -60,12 +66,17 @@ def parse_documents(body: bytes | str, *, empty: bool = False) -> Iterator[Any]:
 class _YamlReader:
     """Builds values from the parser's events, one document at a time."""
 
-    def __init__(self, body: bytes | str) -> None:
+    def __init__(self, body: bytes | str, max_values: float = math.inf) -> None:
         self.duplicate_errors: list[str] = []
+        self._max_values = max_values
         self._depth = 0
-        self._repeated = 0
-        self._anchors: dict[str, tuple[Any, int]] = {}
-        self._built = 0
+        self._anchors: dict[str, tuple[Any, int, int]] = {}
+        """Each anchored value, with the number of its values and of its bytes."""
+        self._values = self._bytes = 0
+        """The size of all that has been read, with aliases expanded."""
+        self._repeated_values = self._repeated_bytes = 0
+        """The part of that size that comes from aliases."""
+        self._keys = 0
         try:
             self._parser = yaml.CSafeLoader(body)
         except yaml.YAMLError as error:
@@ -88,21 +99,30 @@ class _YamlReader:
     def _read_value(self, event: Any) -> Any:
         if isinstance(event, yaml.AliasEvent):
             return self._resolve_alias(event)
-        built_before = self._built
-        self._built += 1
-        value = _convert_scalar(event) if isinstance(event, yaml.ScalarEvent) else self._read_collection(event)
+        values_before, bytes_before = self._values, self._bytes
+        self._values += 1
+        if isinstance(event, yaml.ScalarEvent):
+            self._bytes += len(event.value.encode())
+            value = _convert_scalar(event)
+        else:
+            value = self._read_collection(event)
+        if self._values - self._keys - self._repeated_values > self._max_values:
+            raise TooManyValues
         if event.anchor is not None:
-            self._anchors[event.anchor] = value, self._built - built_before
+            self._anchors[event.anchor] = value, self._values - values_before, self._bytes - bytes_before
         return value
 
     def _resolve_alias(self, event: Any) -> Any:
         if event.anchor not in self._anchors:
-            raise BodyParseError(f"yaml: unknown anchor '{event.anchor}' referenced")
-        value, size = self._anchors[event.anchor]
-        self._repeated += size
-        self._built += size
-        if self._repeated > ALIAS_LIMIT:
+            raise BodyParseError(f"yaml: unknown anchor '{shorten_quotation(event.anchor)}' referenced")
+        value, values, size = self._anchors[event.anchor]
+        self._values += values
+        self._bytes += size
+        self._repeated_values += values
+        self._repeated_bytes += size
+        if self._repeated_values > ALIAS_LIMIT or self._repeated_bytes > MAX_BYTES:
             raise BodyParseError("yaml: document contains excessive aliasing")
+        charge_work(values)
         return value
 
     def _read_collection(self, event: Any) -> Any:
@@ -126,15 +146,16 @@ class _YamlReader:
             if _is_merge(event):
                 merged += _list_merge_sources(self._read_value(self._next_event()))
                 continue
+            self._keys += 1
             key = self._read_value(event)
             name = _stringify_key(key)
-            if name in mapping:
-                key_text = quote(key) if isinstance(key, str) else name
+            if name in mapping and len(self.duplicate_errors) < DUPLICATE_LIMIT:
+                key_text = quote(shorten_quotation(key)) if isinstance(key, str) else name
                 self.duplicate_errors.append(f"  line {event.start_mark.line + 1}: key {key_text} already set in map")
             mapping[name] = self._read_value(self._next_event())
-        for source in merged:
-            mapping = {**source, **mapping}
-        return mapping
+        if not merged:
+            return mapping
+        return {key: value for source in (*reversed(merged), mapping) for key, value in source.items()}
 
 
 def _is_merge(event: Any) -> bool:
@@ -156,9 +177,7 @@ def _stringify_key(key: Any) -> str:
         return "true" if key else "false"
     if isinstance(key, (int, float)):
         return str(key)
-    raise BodyParseError(
-        f"error converting YAML to JSON: unsupported map key of type: {type(key).__name__}, key: {key!r}"
-    )
+    raise BodyParseError(f"error converting YAML to JSON: unsupported map key of type: {type(key).__name__}")
 
 
 def _convert_scalar(event: Any) -> Any:
@@ -179,7 +198,7 @@ def _resolve_plain_scalar(text: str) -> Any:
     if value is not text or (text and text[0] not in "+-.0123456789"):
         return value
     digits = text.replace("_", "") if text[0] != "." else text
-    if integer := _match_integer(digits):
+    if len(digits) <= _MAX_INTEGER_DIGITS and (integer := _match_integer(digits)):
         sign, hexadecimal, binary, octal, decimal = integer.groups()
         whole = next(int(group, base) for group, base in _pair_with_bases(hexadecimal, binary, octal, decimal) if group)
         whole = -whole if sign == "-" else whole
@@ -205,7 +224,7 @@ def _parse_float(digits: str, text: str) -> Any:
 def _decode_binary(text: str) -> str:
     try:
         return base64.b64decode("".join(text.split()), validate=True).decode("utf-8", "replace")
-    except binascii.Error:
+    except ValueError:
         raise BodyParseError("yaml: !!binary value contains invalid base64 data") from None
 
 

@@ -7,13 +7,14 @@ from __future__ import annotations
 
 import hashlib
 from functools import cached_property
+from itertools import islice
 from typing import Any
 
 import msgspec
 import orjson
 
 from orchestrator.api.custom.expressions import CelValidator
-from orchestrator.api.custom.normalizing import Normalize, build_normalizer, has_defaults
+from orchestrator.api.custom.normalizing import Normalize, build_normalizer, has_defaults, limit_defaults
 from orchestrator.api.custom.printing import build_printer_columns
 from orchestrator.api.custom.rule_fields import has_rules
 from orchestrator.api.custom.scaling import validate_scale_fields
@@ -22,12 +23,16 @@ from orchestrator.api.openapi.custom_types import build_type_from_openapi
 from orchestrator.api.schema import Type
 from orchestrator.api.strategy import Rules
 from orchestrator.apimachinery.encoded import Object
+from orchestrator.apimachinery.errors import MAX_CAUSES
 from orchestrator.apimachinery.field import ErrorType, FieldError, Path, invalid
 from orchestrator.apimachinery.jsonpath import PathError, find, format_value
+from orchestrator.apimachinery.work_budget import charge_work
 
 ANY_OBJECT_SCHEMA: Object = {"type": "object", "x-kubernetes-preserve-unknown-fields": True}
 """The schema of a version that has none: accepts any object."""
 ROOT = Path()
+SCHEMA_MICROSECONDS_PER_BYTE = 0.2
+"""The estimated time to decode a schema and to compile one of its forms."""
 
 BLOCKING = frozenset(
     (ErrorType.NOT_SUPPORTED, ErrorType.REQUIRED, ErrorType.TOO_LONG, ErrorType.TOO_MANY, ErrorType.TYPE_INVALID)
@@ -56,6 +61,8 @@ def _pack_version(version: Object) -> Object:
 def schema_of(version: Object) -> Object:
     """The OpenAPI schema of a definition's version, decoded if it is stored as bytes."""
     stored_schema: Any = (version.get("schema") or {}).get("openAPIV3Schema")
+    if isinstance(stored_schema, bytes):
+        charge_work(len(stored_schema) * SCHEMA_MICROSECONDS_PER_BYTE)
     schema: Object = _decode(stored_schema) if isinstance(stored_schema, bytes) else stored_schema or ANY_OBJECT_SCHEMA
     return schema
 
@@ -137,7 +144,7 @@ def _build_custom_rules(definition: Object, version: Object, schema: Object, sel
         return collect_errors(new, old)
 
     def collect_errors(new: Object, old: Object | None) -> list[FieldError]:
-        errors = list(validate_value(new, schema, ROOT, ABSENT if old is None else old))
+        errors = list(islice(validate_value(new, schema, ROOT, ABSENT if old is None else old), MAX_CAUSES))
         if scale:
             errors += validate_scale_fields(scale, new, old)
         if unique and (old is None or not any(validate_unique_lists(old, schema, ROOT))):
@@ -161,7 +168,7 @@ def _build_custom_rules(definition: Object, version: Object, schema: Object, sel
         has_status=has_status,
         initial_status=get_initial_status,
         bumps_generation=_has_changed_outside_status if has_status else _has_changed_outside_metadata,
-        default=build_normalizer(schema),
+        default=limit_defaults(build_normalizer(schema)),
         check=validate_object,
         check_status=validate_against_old,
         selectable_fields=get_selectable_fields,

@@ -17,6 +17,7 @@ from orchestrator.apimachinery.field import (
     FieldError,
     Path,
     duplicate,
+    enumerate_repeats,
     forbidden,
     invalid,
     not_supported,
@@ -64,8 +65,8 @@ def _validate_review_versions(versions: list[str], path: Path) -> Iterator[Field
     if not versions:
         yield required(path)
         return
-    for position, version in enumerate(versions):
-        if version in versions[:position]:
+    for position, version, is_repeat in enumerate_repeats(versions):
+        if is_repeat:
             yield invalid(path.index(position), version, "duplicate version")
         else:
             yield from (invalid(path.index(position), version, text) for text in check_dns_1035_label(version))

@@ -9,7 +9,6 @@ Source: ``apiextensions-apiserver/pkg/apiserver/schema/cel/validation.go`` in ku
 from __future__ import annotations
 
 from collections.abc import Iterator
-from contextvars import ContextVar
 from typing import TYPE_CHECKING, Any
 
 from orchestrator.api.custom.rule_fields import has_rules
@@ -24,8 +23,6 @@ MAX_ERRORS = 1000
 """The maximum number of errors that are reported for one object."""
 BUDGET = 10_000_000
 """The total CEL cost that all validation rules may have for one object."""
-SLICE = 50_000
-"""The CEL cost that a slice of ``SlicedEvaluation`` may spend (a few milliseconds) before other requests run."""
 MAX_MESSAGE_BYTES = 5 * 1024
 _REASONS = {
     "FieldValueForbidden": ErrorType.FORBIDDEN,
@@ -53,50 +50,7 @@ class CelValidator:
             from orchestrator.api.custom.rules import RuleTree
 
             self._rules = RuleTree(self._schema, self._schema, root=True)
-        slices = _slices.get()
-        run = (
-            _ValidationRun(self._rules, new, old) if slices is None else slices.get_or_create_run(self._rules, new, old)
-        )
-        return run.collect_errors()
-
-
-class SliceExhausted(Exception):
-    """Raised when the rules of an object cost more than one ``SLICE``."""
-
-
-class SlicedEvaluation:
-    """A context in which the rules of one object are evaluated in slices.
-
-    Validation raises ``SliceExhausted`` when a slice is over. The caller then exhausts ``evaluate_remaining`` and
-    validates again in the same context, which returns the result immediately.
-    """
-
-    def __init__(self) -> None:
-        self._run: _ValidationRun | None = None
-
-    def __enter__(self) -> None:
-        self._token = _slices.set(self)
-
-    def __exit__(self, *_: object) -> None:
-        _slices.reset(self._token)
-
-    def get_or_create_run(self, rules: RuleTree, new: Any, old: Any) -> _ValidationRun:
-        if self._run is None:
-            self._run = _ValidationRun(rules, new, old, SLICE)
-        return self._run
-
-    def evaluate_remaining(self) -> Iterator[None]:
-        """Evaluate the remaining slices, and yield between them."""
-        assert self._run is not None
-        while True:
-            try:
-                self._run.collect_errors()
-                return
-            except SliceExhausted:
-                yield
-
-
-_slices: ContextVar[SlicedEvaluation | None] = ContextVar("slices", default=None)
+        return _ValidationRun(self._rules, new, old).collect_errors()
 
 
 class _OutOfBudget(Exception):
@@ -104,35 +58,22 @@ class _OutOfBudget(Exception):
 
 
 class _ValidationRun:
-    """The validation of one object. ``slice_cost`` is the CEL cost that the run may spend before ``collect_errors``
-    raises ``SliceExhausted``."""
+    """The validation of one object."""
 
-    def __init__(self, rules: RuleTree, new: Any, old: Any, slice_cost: int = BUDGET) -> None:
+    def __init__(self, rules: RuleTree, new: Any, old: Any) -> None:
         self._inputs = rules, new, old
-        self._slice_cost = slice_cost
-        self._pause_threshold = 0
-        self._evaluated_count = 0
-        """How many rules have been evaluated."""
-        self._rule_index = 0
-        self._ended = False
         self._remaining_budget = BUDGET
         self._errors: list[FieldError] = []
         self._compared: dict[tuple[int, int], bool] = {}
         """Cached results of equality comparisons, keyed by the ``id`` of both values."""
 
     def collect_errors(self) -> list[FieldError]:
-        """Evaluates the rules and returns their errors.
-
-        A call after ``SliceExhausted`` skips the rules already evaluated.
-        """
+        """Evaluates the rules and returns their errors."""
         rules, new, old = self._inputs
-        self._rule_index, self._pause_threshold = 0, self._remaining_budget - self._slice_cost
         try:
-            if not self._ended:
-                self._validate_value(rules, new, old, Path(), (new, old))
+            self._validate_value(rules, new, old, Path(), (new, old))
         except _OutOfBudget:
             pass
-        self._ended = True
         return self._errors[:MAX_ERRORS]
 
     def _validate_value(self, rules: RuleTree, new: Any, old: Any, path: Path, enclosing: tuple[Any, Any]) -> None:
@@ -165,12 +106,6 @@ class _ValidationRun:
 
     def _run_rules(self, rules: RuleTree, new: Any, old: Any, path: Path, enclosing: tuple[Any, Any]) -> None:
         for rule in rules.rules:
-            self._rule_index += 1
-            if self._rule_index <= self._evaluated_count:
-                continue
-            if self._remaining_budget < self._pause_threshold:
-                raise SliceExhausted
-            self._evaluated_count = self._rule_index
             if self._remaining_budget <= 0:
                 self._abort_with_error(path, rules, _EXCEEDED)
             if rule.error:

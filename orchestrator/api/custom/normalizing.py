@@ -7,10 +7,13 @@ Source: ``apiextensions-apiserver/pkg/apiserver/schema`` (``pruning`` and ``defa
 from __future__ import annotations
 
 from collections.abc import Callable
+from contextvars import ContextVar
 from typing import Any
 
 from orchestrator.apimachinery.copying import deep_copy
 from orchestrator.apimachinery.encoded import Object
+from orchestrator.apimachinery.errors import beyond_limit
+from orchestrator.apimachinery.limits import GrowthCounter, LimitError
 
 Normalize = Callable[[Any], None]
 """Changes a value in place."""
@@ -19,11 +22,36 @@ PRESERVE_UNKNOWN_FIELDS = "x-kubernetes-preserve-unknown-fields"
 EMBEDDED = "x-kubernetes-embedded-resource"
 _TYPE_META = ("apiVersion", "kind", "metadata")
 _SCALARS = frozenset(("string", "integer", "number", "boolean"))
+_growth: ContextVar[GrowthCounter | None] = ContextVar("growth by defaults", default=None)
 
 
 def build_normalizer(schema: Object, *, defaults: bool = True) -> Normalize:
     """The function that normalizes whole objects. It sets no defaults if ``defaults`` is false, as for conversions."""
     return _compile_normalizer({**schema, EMBEDDED: True}, defaults, preserve_unknown=False) or _leave_unchanged
+
+
+def limit_defaults(normalize: Normalize) -> Normalize:
+    """Wrap a normalizer for writes, so that it raises a 413 if the defaults are too large.
+
+    Each item of a list gets its own copy of a default, so a small body can grow by the product of the two sizes.
+    """
+
+    def normalize_within_limits(obj: Any) -> None:
+        token = _growth.set(GrowthCounter("the defaults of the schema"))
+        try:
+            normalize(obj)
+        except LimitError as error:
+            raise beyond_limit(error) from error
+        finally:
+            _growth.reset(token)
+
+    return normalize_within_limits
+
+
+def _copy_default(schema: Object) -> Any:
+    if (growth := _growth.get()) is not None:
+        growth.count_copy(schema["default"])
+    return deep_copy(schema["default"])
 
 
 def has_defaults(schema: Object) -> bool:
@@ -70,7 +98,7 @@ def _compile_list_normalizer(schema: Object, defaults: bool, preserve_unknown: b
         if value.__class__ is not list:
             return
         if fills_nulls and None in value:
-            value[:] = [deep_copy(schema["default"]) if item is None else item for item in value]
+            value[:] = [_copy_default(schema) if item is None else item for item in value]
         if inner is not None:
             for item in value:
                 inner(item)
@@ -108,13 +136,13 @@ def _compile_object_normalizer(schema: Object, defaults: bool, preserve_unknown:
             del value[name]
         for name, child_schema in missing:
             if name not in value or (value[name] is None and not child_schema.get("nullable")):
-                value[name] = default_value = deep_copy(child_schema["default"])
+                value[name] = default_value = _copy_default(child_schema)
                 inner = fields[name][0]
                 if inner is not None:
                     inner(default_value)
         if refilled is not None:
             for name in [name for name, item in value.items() if item is None and name not in fields]:
-                value[name] = deep_copy(refilled["default"])
+                value[name] = _copy_default(refilled)
 
     return normalize
 

@@ -9,14 +9,17 @@ from __future__ import annotations
 import json
 from collections.abc import Callable, Iterator
 from functools import lru_cache
+from itertools import islice
 from typing import Any
 
 from orchestrator.api.custom.formats import get_format_check
 from orchestrator.apimachinery.encoded import Object
+from orchestrator.apimachinery.errors import MAX_CAUSES
 from orchestrator.apimachinery.field import ErrorType as Fault
 from orchestrator.apimachinery.field import FieldError, Path, duplicate, invalid, not_supported, required
 from orchestrator.apimachinery.names import check_dns_1035_label
 from orchestrator.apimachinery.quoting import quote
+from orchestrator.apimachinery.work_budget import charge_work
 
 MAX_PATTERNS = 1024
 """The number of compiled patterns that are cached."""
@@ -27,6 +30,8 @@ MAX_WHOLE = 1 << 53
 FLOAT_TOLERANCE = 1e-9
 JUNCTORS = ("allOf", "anyOf", "oneOf", "not")
 PLACE = "body"
+VALUE_MICROSECONDS = 4
+"""The estimated time to check a value against one schema. A junctor checks a value against many."""
 
 
 ABSENT: Any = object()
@@ -41,12 +46,13 @@ def validate_value(value: Any, schema: Object, path: Path, old: Any = ABSENT) ->
     if old is ABSENT:
         yield from _collect_value_errors(value, schema, path, ABSENT)
         return
-    errors = list(_collect_value_errors(value, schema, path, old))
+    errors = list(islice(_collect_value_errors(value, schema, path, old), MAX_CAUSES))
     if errors and value != old:
         yield from errors
 
 
 def _collect_value_errors(value: Any, schema: Object, path: Path, old: Any) -> Iterator[FieldError]:
+    charge_work(VALUE_MICROSECONDS + len(schema.get("enum") or ()) / 20)
     if value is None and schema.get("nullable"):
         yield from _validate_enum(value, schema, path)
         return

@@ -23,7 +23,16 @@ from orchestrator.api.status_conditions import validate_conditions
 from orchestrator.api.strategy import Rules, setdefault, spec_changed
 from orchestrator.api.table_cells import UNSET, format_object_age, name_of, parse_columns
 from orchestrator.apimachinery.encoded import Object
-from orchestrator.apimachinery.field import FieldError, Path, duplicate, forbidden, invalid, not_supported, required
+from orchestrator.apimachinery.field import (
+    FieldError,
+    Path,
+    duplicate,
+    enumerate_repeats,
+    forbidden,
+    invalid,
+    not_supported,
+    required,
+)
 from orchestrator.apimachinery.names import (
     check_dns_1035_label,
     check_dns_subdomain,
@@ -155,10 +164,10 @@ def _validate_match_resources(resources: Object, path: Path) -> Iterator[FieldEr
     for field in ("resourceRules", "excludeResourceRules"):
         for position, rule in enumerate(resources.get(field) or ()):
             rule_path, names = path.child(field).index(position), rule.get("resourceNames") or []
-            for index, name in enumerate(names):
+            for index, name, is_repeat in enumerate_repeats(names):
                 name_path = rule_path.child("resourceNames").index(index)
                 yield from (invalid(name_path, name, text) for text in check_path_segment(name))
-                if name in names[:index]:
+                if is_repeat:
                     yield duplicate(name_path, name)
             yield from validate_admission_rule(rule, rule_path)
 
@@ -292,10 +301,10 @@ def _validate_param_ref(reference: Object, path: Path) -> Iterator[FieldError]:
 def _validate_validating_binding(obj: Object) -> list[FieldError]:
     errors = _validate_common_binding_fields(obj)
     actions, path = (obj.get("spec") or {}).get("validationActions") or [], SPEC.child("validationActions")
-    for position, action in enumerate(actions):
+    for position, action, is_repeat in enumerate_repeats(actions):
         if action not in ACTIONS:
             errors.append(not_supported(path.index(position), action, ACTIONS))
-        if action in actions[:position]:
+        if is_repeat:
             errors.append(duplicate(path.index(position), action))
     if {"Deny", "Warn"} <= set(actions):
         reason = "repeating the same validation failure information in the API response and headers serves no purpose"

@@ -54,15 +54,17 @@ def _validate_rule_resources(resources: list[str], path: Path) -> Iterator[Field
     """The errors in a rule's ``resources``: empty names, and names that a wildcard in the list already covers."""
     if not resources:
         yield required(path)
+    earlier: set[str] = set()
     for position, name in enumerate(resources):
         resource, _, subresource = name.partition("/")
-        item_path, earlier = path.index(position), resources[:position]
+        item_path = path.index(position)
         if not name:
             yield required(item_path)
         elif subresource and f"{resource}/*" in earlier:
             yield invalid(item_path, name, f"if '{resource}/*' is present, must not specify {name}")
         elif subresource and f"*/{subresource}" in earlier:
             yield invalid(item_path, name, f"if '*/{subresource}' is present, must not specify {name}")
+        earlier.add(name)
     if len(resources) > 1 and "*/*" in resources:
         yield invalid(path, resources, "if '*/*' is present, must not specify other resources")
     if "*" in resources and any("/" not in name and name != "*" for name in resources):

@@ -16,7 +16,15 @@ from orchestrator.api.groups.admission_rules import (
 from orchestrator.api.strategy import Rules, setdefault
 from orchestrator.api.table_cells import format_object_age, name_of, parse_columns
 from orchestrator.apimachinery.encoded import Object
-from orchestrator.apimachinery.field import FieldError, Path, duplicate, invalid, not_supported, required
+from orchestrator.apimachinery.field import (
+    FieldError,
+    Path,
+    duplicate,
+    enumerate_repeats,
+    invalid,
+    not_supported,
+    required,
+)
 from orchestrator.apimachinery.names import check_dns_subdomain
 from orchestrator.apimachinery.selectors import validate_label_selector
 
@@ -106,8 +114,8 @@ def _validate_review_versions(versions: list[str], path: Path) -> Iterator[Field
         yield required(path, f"must specify one of {', '.join(_REVIEW_VERSIONS)}")
     elif not set(versions) & set(_REVIEW_VERSIONS):
         yield invalid(path, versions, f"must include at least one of {', '.join(_REVIEW_VERSIONS)}")
-    for position, version in enumerate(versions):
-        if version in versions[:position]:
+    for position, version, is_repeat in enumerate_repeats(versions):
+        if is_repeat:
             yield invalid(path.index(position), version, "duplicate version")
 
 

@@ -37,6 +37,7 @@ from orchestrator.apimachinery.field import (
     too_long,
     validate_immutable,
 )
+from orchestrator.apimachinery.limits import is_decimal
 from orchestrator.apimachinery.names import check_dns_subdomain
 from orchestrator.apimachinery.selectors import format_selector, from_label_selector, validate_label_selector
 from orchestrator.apimachinery.timestamps import format_age, format_short_duration, parse_time
@@ -381,7 +382,7 @@ def find_schedule_error(schedule: str) -> str:
 def _find_cron_range_error(expression: str, position: int) -> str:
     low, high = _CRON_FIELD_RANGES[position]
     span, _, step = expression.partition("/")
-    if step and (not step.isdigit() or not int(step)):
+    if step and (not is_decimal(step) or not int(step)):
         return f'failed to parse int from {step}: strconv.Atoi: parsing "{step}": invalid syntax'
     if span in ("*", "?"):
         return ""
@@ -391,7 +392,7 @@ def _find_cron_range_error(expression: str, position: int) -> str:
         names = _CRON_FIELD_NAMES.get(position, [])
         if end.lower() in names:
             numbers.append(names.index(end.lower()) + low)
-        elif end.isdigit():
+        elif is_decimal(end):
             numbers.append(int(end))
         else:
             return f'failed to parse int from {end}: strconv.Atoi: parsing "{end}": invalid syntax'

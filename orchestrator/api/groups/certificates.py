@@ -11,6 +11,7 @@ from orchestrator.apimachinery.field import (
     FieldError,
     Path,
     duplicate,
+    enumerate_repeats,
     forbidden,
     invalid,
     not_supported,
@@ -97,10 +98,10 @@ def _validate_csr(obj: Object) -> list[FieldError]:
     usages, path = spec.get("usages") or [], _SPEC.child("usages")
     if not usages:
         errors.append(required(path, "usages must be provided"))
-    for position, usage in enumerate(usages):
+    for position, usage, is_repeat in enumerate_repeats(usages):
         if usage not in USAGES:
             errors.append(not_supported(path.index(position), usage, USAGES))
-        if usage in usages[:position]:
+        if is_repeat:
             errors.append(duplicate(path.index(position), usage))
     errors.extend(validate_signer_name(spec.get("signerName") or ""))
     seconds = spec.get("expirationSeconds")

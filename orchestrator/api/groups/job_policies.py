@@ -10,11 +10,13 @@ from orchestrator.apimachinery.field import (
     FieldError,
     Path,
     duplicate,
+    enumerate_repeats,
     invalid,
     not_supported,
     required,
     too_many,
 )
+from orchestrator.apimachinery.limits import is_decimal
 from orchestrator.apimachinery.names import check_label_key
 from orchestrator.apimachinery.quoting import quote
 
@@ -75,10 +77,10 @@ def _validate_exit_codes(codes: Object, names: set[str | None], path: Path) -> I
         yield invalid(values_path, codes.get("values"), "at least one value is required")
     elif len(values) > MAX_CODES:
         yield too_many(values_path, len(values), MAX_CODES)
-    for position, value in enumerate(values):
+    for position, value, is_repeat in enumerate_repeats(values):
         if operator == "In" and value == 0:
             yield invalid(values_path.index(position), value, "must not be 0 for the In operator")
-        if value in values[:position]:
+        if is_repeat:
             yield duplicate(values_path.index(position), value)
     if values != sorted(values):
         yield invalid(values_path, values, "must be ordered")
@@ -143,7 +145,7 @@ def count_indexes(text: str, completions: int) -> int:
 
 
 def _parse_index(text: str, completions: int) -> int:
-    if not text.isdecimal():
+    if not is_decimal(text):
         raise IndexesError(f"cannot convert string to integer for index: {quote(text)}")
     if int(text) >= completions:
         raise IndexesError(f"too large index: {quote(text)}")

@@ -15,6 +15,7 @@ from orchestrator.apimachinery.field import (
     FieldError,
     Path,
     duplicate,
+    enumerate_repeats,
     forbidden,
     invalid,
     not_supported,
@@ -86,9 +87,9 @@ def _validate_map_size(pairs: dict[str, str], path: str) -> list[FieldError]:
 
 def _validate_allowed_topologies(terms: list[Object]) -> list[FieldError]:
     errors: list[FieldError] = []
-    earlier: list[dict[str, set[str]]] = []
+    earlier: set[frozenset[tuple[str, frozenset[str]]]] = set()
     for position, term in enumerate(terms):
-        seen: dict[str, set[str]] = {}
+        seen: dict[str, frozenset[str]] = {}
         for number, requirement in enumerate(term.get("matchLabelExpressions") or ()):
             path = Path("allowedTopologies").index(position).child("matchLabelExpressions").index(number)
             key, values = requirement.get("key") or "", requirement.get("values") or []
@@ -96,16 +97,17 @@ def _validate_allowed_topologies(terms: list[Object]) -> list[FieldError]:
                 errors.append(required(path.child("values")))
             errors.extend(
                 duplicate(path.child("values").index(index), value)
-                for index, value in enumerate(values)
-                if value in values[:index]
+                for index, value, is_repeat in enumerate_repeats(values)
+                if is_repeat
             )
             errors.extend(invalid(path.child("key"), key, text) for text in check_label_key(key))
             if key in seen:
                 errors.append(duplicate(path.child("key"), key))
-            seen[key] = set(values)
+            seen[key] = frozenset(values)
         expressions_path = Path("allowedTopologies").index(position).child("matchLabelExpressions")
-        errors.extend(duplicate(expressions_path, "") for other in earlier if other == seen)
-        earlier.append(seen)
+        if (requirements := frozenset(seen.items())) in earlier:
+            errors.append(duplicate(expressions_path, ""))
+        earlier.add(requirements)
     return errors
 
 
@@ -214,10 +216,10 @@ def _validate_csi_node(obj: Object) -> list[FieldError]:
             text = "must be greater than or equal to 0"
             errors.append(invalid(path.child("allocatable", "count"), count, text))
         keys = driver.get("topologyKeys") or []
-        for number, key in enumerate(keys):
+        for _, key, is_repeat in enumerate_repeats(keys):
             if not key:
                 errors.append(required(path))
-            if key in keys[:number]:
+            if is_repeat:
                 errors.append(duplicate(path, key))
             errors.extend(invalid(path, key, text) for text in check_label_key(key))
     return errors

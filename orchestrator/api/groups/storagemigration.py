@@ -9,6 +9,7 @@ from orchestrator.api.strategy import Rules
 from orchestrator.api.table_cells import NAME, name_of, parse_columns
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.field import FieldError, Path, invalid, required, validate_immutable
+from orchestrator.apimachinery.limits import is_decimal
 from orchestrator.apimachinery.names import check_dns_1035_label, check_dns_subdomain
 from orchestrator.apimachinery.tables import Column
 
@@ -47,7 +48,7 @@ def _validate_migration_status(new: Object, old: Object) -> list[FieldError]:
     path, true_conditions = Path("status"), _list_true_conditions(new)
     errors = []
     before, after = ((obj.get("status") or {}).get("resourceVersion") or "" for obj in (old, new))
-    if after and (not after.isdecimal() or after.startswith("0")):
+    if after and (not is_decimal(after) or after.startswith("0")):
         text = f"resource version is not well formed: {after}"
         errors.append(invalid(path.child("resourceVersion"), after, text))
     if before and after != before:

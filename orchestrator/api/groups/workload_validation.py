@@ -6,6 +6,7 @@ from typing import Any
 
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.field import FieldError, Path, invalid, required
+from orchestrator.apimachinery.limits import is_decimal
 from orchestrator.apimachinery.names import check_percent
 from orchestrator.apimachinery.selectors import SelectorError, from_label_selector, validate_label_selector
 
@@ -26,11 +27,13 @@ def validate_int_or_percent(value: Any, path: Path) -> list[FieldError]:
 
 def is_zero(value: Any) -> bool:
     """Whether the value is ``0`` or ``0%``, or missing."""
-    return value in (0, None) or (isinstance(value, str) and value.rstrip("%").isdigit() and not int(value.rstrip("%")))
+    return value in (0, None) or (
+        isinstance(value, str) and is_decimal(value.rstrip("%")) and not int(value.rstrip("%"))
+    )
 
 
 def validate_at_most_100_percent(value: Any, path: Path) -> list[FieldError]:
-    if isinstance(value, str) and value.endswith("%") and value[:-1].isdigit() and int(value[:-1]) > 100:
+    if isinstance(value, str) and value.endswith("%") and is_decimal(value[:-1]) and int(value[:-1]) > 100:
         return [invalid(path, value, "must not be greater than 100%")]
     return []
 

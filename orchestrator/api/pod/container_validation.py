@@ -52,7 +52,7 @@ class _PodContext(NamedTuple):
 def validate_containers(spec: Object, volumes: dict[str, Object], path: Path) -> list[FieldError]:
     """Validates all containers of a pod spec. ``volumes``: the pod's volumes by name."""
     errors: list[FieldError] = []
-    claims = [claim.get("name") or "" for claim in spec.get("resourceClaims") or ()]
+    claims = dict.fromkeys(claim.get("name") or "" for claim in spec.get("resourceClaims") or ())
     pod = _PodContext(spec, volumes, claims, spec.get("terminationGracePeriodSeconds"))
     containers = spec.get("containers")
     if not containers:
@@ -74,13 +74,14 @@ def validate_containers(spec: Object, volumes: dict[str, Object], path: Path) ->
             errors.extend(validate_restart(container, container_path))
         _validate_unique_name(container, seen, container_path, errors)
         _validate_init_container(container, pod, container_path, errors)
+    target_names = {container.get("name") for container in containers or ()}
     for position, container in enumerate(spec.get("ephemeralContainers") or ()):
         container_path = path.child("ephemeralContainers").index(position)
         _validate_common_fields(container, pod, container_path, errors)
         _validate_unique_name(container, seen, container_path, errors)
         _validate_ephemeral_container(container, container_path, errors)
         target = container.get("targetContainerName")
-        if target and all(target != other.get("name") for other in containers or ()):
+        if target and target not in target_names:
             errors.append(not_found(container_path.child("targetContainerName"), target))
     return errors
 
@@ -210,6 +211,7 @@ def _validate_mounts(
 ) -> None:
     targets: set[str] = set()
     devices = container.get("volumeDevices") or ()
+    device_fields = {(key, device.get(key)) for device in devices for key in ("name", "devicePath")}
     for position, mount in enumerate(mounts):
         name, target = mount.get("name"), mount.get("mountPath")
         if not name:
@@ -221,8 +223,8 @@ def _validate_mounts(
         if (target or "") in targets:
             errors.append(invalid(path.index(position).child("mountPath"), target or "", "must be unique"))
         targets.add(target or "")
-        for device in devices:
-            _validate_mount_device_overlap(mount, device, path.index(position), errors)
+        if devices:
+            _validate_mount_device_overlap(mount, device_fields, path.index(position), errors)
         for key in ("subPath", "subPathExpr"):
             if mount.get(key):
                 errors.extend(validate_descending_path(mount[key], path.child(key)))
@@ -233,10 +235,12 @@ def _validate_mounts(
             _validate_propagation(mount, container, path, errors)
 
 
-def _validate_mount_device_overlap(mount: Object, device: Object, path: Path, errors: list[FieldError]) -> None:
-    if mount.get("name") == device.get("name"):
+def _validate_mount_device_overlap(
+    mount: Object, device_fields: set[tuple[str, Any]], path: Path, errors: list[FieldError]
+) -> None:
+    if ("name", mount.get("name")) in device_fields:
         errors.append(invalid(path.child("name"), mount.get("name"), "must not already exist in volumeDevices"))
-    if mount.get("mountPath") == device.get("devicePath"):
+    if ("devicePath", mount.get("mountPath")) in device_fields:
         text = "must not already exist as a path in volumeDevices"
         errors.append(invalid(path.child("mountPath"), mount.get("mountPath"), text))
 

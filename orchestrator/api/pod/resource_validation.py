@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Collection
 from functools import lru_cache
+from itertools import islice
 from typing import Any
 
 from orchestrator.api.groups.core.resource_names import (
@@ -29,6 +30,8 @@ from orchestrator.apimachinery.quantity import CACHE_SIZE, QuantityError, compar
 _STANDARD_RESOURCES = frozenset(("cpu", "memory", "ephemeral-storage"))
 """Standard resource names, which are valid without further checks."""
 _RESIZABLE = ("cpu", "memory")
+MAX_LISTED_CLAIMS = 32
+"""The most claims of a pod that an error names."""
 _RESIZE = ("NotRequired", "RestartContainer")
 
 
@@ -83,6 +86,8 @@ def _validate_request_against_limit(name: str, amount: Any, limit: Any, path: Pa
 def _validate_claims(references: list[Object], claims: Collection[str], path: Path) -> list[FieldError]:
     errors: list[FieldError] = []
     seen: set[str] = set()
+    with_requests: set[str] = set()
+    known = f": {', '.join(sorted(islice(claims, MAX_LISTED_CLAIMS)))}" if claims else " which is empty"
     for position, reference in enumerate(references):
         place, name, request = path.index(position), reference.get("name") or "", reference.get("request") or ""
         if not name:
@@ -93,11 +98,12 @@ def _validate_claims(references: list[Object], claims: Collection[str], path: Pa
             errors.extend(invalid(place.child("request"), request, text) for text in check_dns_label(request))
         if name in seen:
             errors.append(duplicate(place, name))
-        elif key in seen or (not request and any(other.startswith(f"{name}/") for other in seen)):
+        elif key in seen or (not request and name in with_requests):
             errors.append(duplicate(place, key))
         seen.add(key)
+        if request:
+            with_requests.add(name)
         if name not in claims:
-            known = f": {', '.join(sorted(claims))}" if claims else " which is empty"
             text = f"must be one of the names in pod.spec.resourceClaims{known}"
             errors.append(FieldError(ErrorType.NOT_FOUND, str(place), name, text))
     return errors

@@ -26,6 +26,8 @@ _CERTIFICATE_FILES = {"certificateChainPath": "chain", "keyPath": "key", "creden
 _WITH_ITEMS = frozenset(("configMap", "secret", "downwardAPI"))
 MAX_OVERLAPS = 64
 """Warnings for one volume. Their number would otherwise grow with the square of its files."""
+MAX_SEGMENTS = 16
+"""Below this many directories, the rest of a path is compared as a whole."""
 
 VolumeFile = tuple[str, str, Object]
 """A path in a volume, with the type and the fields of the projection that writes it ("" outside projections)."""
@@ -89,22 +91,35 @@ def _warn_overlapping_paths(volume: Object, kind: str, files: list[VolumeFile]) 
     """Reports each file that has the path of an earlier one, lies below it, or is its directory."""
     if len({path.partition("/")[0] for path, _, _ in files}) == len(files):
         return
-    by_top: dict[str, list[VolumeFile]] = {}
-    remaining = MAX_OVERLAPS
-    for raw_path, projected, source in files:
-        if not (path := raw_path.rstrip("/")):
-            continue
-        earlier = by_top.setdefault(path.partition("/")[0], [])
-        for other in earlier:
-            if f"{path}/".startswith(f"{other[0]}/") or other[0].startswith(f"{path}/"):
-                volume_label = f"volume {quote(volume.get('name') or '')} ({_describe_source(kind, volume[kind])})"
-                yield (
-                    f"{volume_label}: overlapping paths: "
-                    f"{_format_file(path, projected, source)} with {_format_file(*other)}"
-                )
-                if not (remaining := remaining - 1):
-                    return
-        earlier.append((path, projected, source))
+    root, remaining = _PathNode(), MAX_OVERLAPS
+    files = [(raw_path.rstrip("/"), projected, source) for raw_path, projected, source in files]
+    for position, file in enumerate(files):
+        for other in root.add_file(file[0], position) if file[0] else ():
+            volume_label = f"volume {quote(volume.get('name') or '')} ({_describe_source(kind, volume[kind])})"
+            yield f"{volume_label}: overlapping paths: {_format_file(*file)} with {_format_file(*files[other])}"
+            if not (remaining := remaining - 1):
+                return
+
+
+class _PathNode:
+    """A tree of paths. Each node has the positions of the files at its path, and of the files at or below its path."""
+
+    __slots__ = ("children", "files", "files_within")
+
+    def __init__(self) -> None:
+        self.children: dict[str, _PathNode] = {}
+        self.files: list[int] = []
+        self.files_within: list[int] = []
+
+    def add_file(self, path: str, position: int) -> list[int]:
+        """Add a file, and return the positions of the earlier files that overlap with it, in order."""
+        node, overlaps = self, []
+        for segment in path.split("/", MAX_SEGMENTS):
+            overlaps += node.files
+            node = node.children.setdefault(segment, _PathNode())
+            node.files_within.append(position)
+        node.files.append(position)
+        return sorted(overlaps + node.files_within[:-1])
 
 
 def _format_file(path: str, kind: str, source: Object) -> str:

@@ -2,7 +2,7 @@
 
 ``template`` has the API, ``Template(text, functions).render(data)``, and ``errors`` its exception. ``tokens`` splits a
 text, ``parser`` makes functions of it, ``values`` has Go's notions of truth, order and text, and ``functions`` the
-built-in functions and the commonest of Sprig.
+built-in functions and the commonest of Sprig. ``budget`` limits the work of a rendering.
 """
 
 from orchestrator.apimachinery.gotemplate.errors import TemplateError as TemplateError

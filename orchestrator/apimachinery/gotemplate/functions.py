@@ -9,6 +9,7 @@ import operator
 from collections.abc import Callable, Mapping
 from typing import Any
 
+from orchestrator.apimachinery.gotemplate.budget import check_length
 from orchestrator.apimachinery.gotemplate.errors import TemplateError
 from orchestrator.apimachinery.gotemplate.values import (
     equals_any,
@@ -36,9 +37,25 @@ def _slice_value(value: Any, *bounds: int) -> Any:
 
 def _to_integer(value: Any) -> int:
     try:
-        return int(value or 0)
+        return (int(value or 0) + (1 << 63)) % (1 << 64) - (1 << 63)  # Go's integers wrap around.
     except (TypeError, ValueError):
         return 0
+
+
+def _indent_lines(count: int, text: str) -> str:
+    lines = text.split("\n")
+    check_length(count * len(lines))
+    return "\n".join(" " * count + line for line in lines)
+
+
+def _replace_text(old: str, new: str, text: str) -> str:
+    check_length(text.count(old) * (len(new) - len(old)))
+    return text.replace(old, new)
+
+
+def _join_values(separator: str, values: list[Any]) -> str:
+    check_length(len(separator) * len(values))
+    return separator.join(map(format_value, values))
 
 
 def _make_division_function(divide: Callable[[int, int], int]) -> Callable[[Any, Any], int]:
@@ -96,10 +113,10 @@ SPRIG: Functions = {
     "hasKey": lambda values, key: key in values,
     "hasPrefix": lambda part, value: value.startswith(part),
     "hasSuffix": lambda part, value: value.endswith(part),
-    "indent": lambda count, value: "\n".join(" " * count + line for line in value.split("\n")),
+    "indent": _indent_lines,
     "int": _to_integer,
     "int64": _to_integer,
-    "join": lambda separator, values: separator.join(map(format_value, values)),
+    "join": _join_values,
     "keys": lambda *values: [key for operand in values for key in operand],
     "last": lambda values: values[-1] if values else None,
     "list": lambda *values: list(values),
@@ -107,10 +124,10 @@ SPRIG: Functions = {
     "max": lambda *values: max(map(_to_integer, values)),
     "min": lambda *values: min(map(_to_integer, values)),
     "mod": _make_division_function(lambda operand, other: operand - other * _divide_toward_zero(operand, other)),
-    "mul": lambda *values: math.prod(map(_to_integer, values)),
-    "nindent": lambda count, value: "\n" + "\n".join(" " * count + line for line in value.split("\n")),
+    "mul": lambda *values: _to_integer(math.prod(map(_to_integer, values))),
+    "nindent": lambda count, value: "\n" + _indent_lines(count, value),
     "quote": lambda *values: " ".join(quote_value(value) for value in values if value is not None),
-    "replace": lambda old, new, value: value.replace(old, new),
+    "replace": _replace_text,
     "splitList": lambda separator, value: value.split(separator),
     "squote": lambda *values: " ".join(f"'{format_value(value)}'" for value in values if value is not None),
     "sub": lambda first, second: _to_integer(first) - _to_integer(second),
@@ -122,6 +139,6 @@ SPRIG: Functions = {
     "trimPrefix": lambda part, value: value.removeprefix(part),
     "trimSuffix": lambda part, value: value.removesuffix(part),
     "trunc": lambda count, value: value[:count] if count >= 0 else value[count:],
-    "until": lambda count: list(range(count)),
+    "until": lambda count: list(range(check_length(count))),
     "upper": lambda value: format_value(value).upper(),
 }

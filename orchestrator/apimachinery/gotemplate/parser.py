@@ -2,15 +2,21 @@
 
 from __future__ import annotations
 
-import ast
-import json
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass, field
 from typing import Any
 
+from orchestrator.apimachinery.gotemplate.budget import StepBudget, check_length
 from orchestrator.apimachinery.gotemplate.errors import TemplateError
 from orchestrator.apimachinery.gotemplate.functions import Functions
-from orchestrator.apimachinery.gotemplate.tokens import Segment, Token, split_segments
+from orchestrator.apimachinery.gotemplate.tokens import (
+    Segment,
+    Token,
+    parse_character,
+    parse_number,
+    parse_string,
+    split_segments,
+)
 from orchestrator.apimachinery.gotemplate.values import format_value, is_truthy
 from orchestrator.apimachinery.gotemplate.values import get_field as entry
 
@@ -21,17 +27,24 @@ MAX_DEPTH = 100
 class Scope:
     """A template scope: the value of ``.``, the variables and the output. It also sees outer scopes' variables."""
 
-    __slots__ = ("depth", "dot", "out", "outer", "variables")
+    __slots__ = ("budget", "depth", "dot", "out", "outer", "variables")
 
-    def __init__(self, dot: Any, out: list[str], outer: Scope | None = None, depth: int = 0) -> None:
+    def __init__(
+        self, dot: Any, out: list[str], budget: StepBudget, outer: Scope | None = None, depth: int = 0
+    ) -> None:
         self.dot = dot
         self.out = out
+        self.budget = budget
         self.outer = outer
         self.depth = depth
         self.variables: dict[str, Any] = {}
 
     def create_child(self, dot: Any) -> Scope:
-        return Scope(dot, self.out, self, self.depth)
+        return Scope(dot, self.out, self.budget, self, self.depth)
+
+    def write(self, text: str) -> None:
+        self.budget.count_value(text)
+        self.out.append(text)
 
     def find_defining_scope(self, name: str) -> Scope:
         scope: Scope | None = self
@@ -141,7 +154,7 @@ class TemplateParser:
         value = self.parse_final_pipeline(action)
         if variable:
             return variable(value)
-        return lambda scope: scope.out.append(format_value(value(scope)))
+        return lambda scope: scope.write(format_value(value(scope)))
 
     # Actions
 
@@ -183,6 +196,7 @@ class TemplateParser:
 
         def run(scope: Scope) -> None:
             entries = _list_range_entries(value(scope))
+            scope.budget.count_steps(len(entries))
             for key, item in entries:
                 inner = scope.create_child(item)
                 inner.variables = dict(zip(names, (key, item) if len(names) == 2 else (item,), strict=False))
@@ -223,7 +237,7 @@ class TemplateParser:
             if scope.depth > MAX_DEPTH:
                 raise TemplateError(f"more than {MAX_DEPTH} nested templates")
             dot = value(scope)
-            inner = Scope(dot, scope.out, None, scope.depth + 1)
+            inner = Scope(dot, scope.out, scope.budget, None, scope.depth + 1)
             inner.variables["$"] = dot
             self.templates[name](inner)
 
@@ -233,7 +247,7 @@ class TemplateParser:
         token = action.take()
         if token.kind != "string":
             raise TemplateError(f"expected a name in quotes in {action}")
-        return _parse_string_literal(token.text)
+        return parse_string(token.text)
 
     def parse_assignment(self, action: ActionTokens) -> Callable[[Evaluator], Renderer] | None:
         """Parses ``$name :=`` or ``$name =`` at the start of an action."""
@@ -289,9 +303,12 @@ class TemplateParser:
         def call(scope: Scope) -> Any:
             values = [argument(scope) for argument in arguments]
             try:
-                return function(*values)
-            except (TypeError, AttributeError, LookupError, ValueError) as error:
+                result = function(*values)
+            except (TypeError, AttributeError, LookupError, ValueError, OverflowError) as error:
                 raise TemplateError(f"error calling {name}: {error}") from error
+            scope.budget.count_steps(len(values))
+            scope.budget.count_value(result)
+            return result
 
         return call
 
@@ -314,11 +331,11 @@ class TemplateParser:
     def compile_simple_operand(self, token: Token, action: ActionTokens) -> Evaluator:
         match token.kind:
             case "string":
-                return _compile_constant(_parse_string_literal(token.text))
+                return _compile_constant(parse_string(token.text))
             case "char":
-                return _compile_constant(ord(ast.literal_eval(token.text)))
+                return _compile_constant(parse_character(token.text))
             case "number":
-                return _compile_constant(_parse_number(token.text))
+                return _compile_constant(parse_number(token.text))
             case "variable":
                 name = token.text
                 return lambda scope: scope.find_defining_scope(name).variables[name]
@@ -343,6 +360,7 @@ def compile_template(source: str, functions: Functions) -> Renderer:
 
 def _compile_sequence(parts: list[Renderer]) -> Renderer:
     def run(scope: Scope) -> None:
+        scope.budget.count_steps(len(parts))
         for part in parts:
             part(scope)
 
@@ -350,7 +368,7 @@ def _compile_sequence(parts: list[Renderer]) -> Renderer:
 
 
 def _compile_literal_text(literal: str) -> Renderer:
-    return lambda scope: scope.out.append(literal)
+    return lambda scope: scope.write(literal)
 
 
 def _compile_loop_exit(exception_type: type[Exception]) -> Renderer:
@@ -391,22 +409,5 @@ def _list_range_entries(value: Any) -> list[tuple[Any, Any]]:
         case list() | tuple():
             return list(enumerate(value))
         case int() if not isinstance(value, bool):
-            return [(number, number) for number in range(value)]
+            return [(number, number) for number in range(check_length(value))]
     raise TemplateError(f"range can't iterate over {format_value(value)}")
-
-
-def _parse_string_literal(quoted: str) -> str:
-    if quoted[0] == "`":
-        return quoted[1:-1]
-    try:
-        value: str = json.loads(quoted)
-    except ValueError:  # Go has more escapes than JSON
-        value = ast.literal_eval(quoted)
-    return value
-
-
-def _parse_number(word: str) -> int | float:
-    try:
-        return int(word, 0)
-    except ValueError:
-        return float(word)

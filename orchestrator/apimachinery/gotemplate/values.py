@@ -7,9 +7,10 @@ import re
 from collections.abc import Callable
 from typing import Any
 
+from orchestrator.apimachinery.gotemplate.budget import check_length
 from orchestrator.apimachinery.gotemplate.errors import TemplateError
 
-VERB = re.compile(r"%([-+# 0]*)(\d+)?(?:\.(\d+))?([a-zA-Z%])")
+VERB = re.compile(r"%([-+# 0]*+)(\d++)?(?:\.(\d+))?([a-zA-Z%])")
 NO_VALUE = "<no value>"
 
 
@@ -29,7 +30,7 @@ def format_value(value: Any) -> str:
             return f"map[{' '.join(f'{key}:{_format_nested_value(value[key])}' for key in sorted(value))}]"
         case list() | tuple():
             return f"[{' '.join(map(_format_nested_value, value))}]"
-        case float() if value == int(value) and abs(value) < 1e21:
+        case float() if value.is_integer() and abs(value) < 1e21:
             return str(int(value))
     return str(value)
 
@@ -94,6 +95,7 @@ def sprintf(pattern: str, *values: Any) -> str:
         if not remaining:
             return f"%!{verb}(MISSING)"
         value = remaining.pop(0)
+        check_length((int(width or 0) + int(precision or 0)) * len(values))
         formatted_value = _format_verb(verb, value, precision)
         if not width:
             return formatted_value

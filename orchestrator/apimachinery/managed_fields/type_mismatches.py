@@ -6,14 +6,18 @@ Server-side apply reports the shape of a configuration before its conflicts, and
 from __future__ import annotations
 
 from collections.abc import Iterator
+from itertools import islice
 from typing import Any, Final
 
 from orchestrator.apimachinery.managed_fields.field_sets import format_path
 from orchestrator.apimachinery.managed_fields.layouts import ListLayout, allows_unknown_fields, get_layout
 from orchestrator.apimachinery.managed_fields.leaf import LayoutError
 from orchestrator.apimachinery.patch.strategic_patch import format_go_value
-from orchestrator.apimachinery.quoting import quote
+from orchestrator.apimachinery.quoting import quote, shorten_quotation
 from orchestrator.apimachinery.shapes import Shape
+
+MAX_MISMATCHES: Final = 100
+"""The most mismatches in one message."""
 
 _STRINGS: Final = frozenset(("string", "bytes"))
 _NUMBERS: Final = frozenset(("int32", "int64", "number"))
@@ -25,7 +29,7 @@ _GO: Final = {str: "string", bool: "bool", int: "int64", float: "float64", list:
 
 def describe_type_mismatches(value: Any, shape: Shape) -> str:
     """The error message for an applied configuration; "" if it matches its type."""
-    messages = [f"{path}: {text}" for path, text in _find_mismatches(value, shape, "")]
+    messages = [f"{path}: {text}" for path, text in islice(_find_mismatches(value, shape, ""), MAX_MISMATCHES)]
     return messages[0] if len(messages) == 1 else "\n  ".join(("errors:", *messages)) if messages else ""
 
 
@@ -85,7 +89,7 @@ def _find_list_mismatches(value: Any, shape: Shape, path: str) -> Iterator[tuple
 def _describe_scalar_mismatch(value: Any, kind: str) -> str:
     is_number = isinstance(value, int | float) and not isinstance(value, bool)
     if kind in _STRINGS and not isinstance(value, str):
-        return f"expected string, got &value.valueUnstructured{{Value:{_format_go_literal(value)}}}"
+        return f"expected string, got &value.valueUnstructured{{Value:{shorten_quotation(_format_go_literal(value))}}}"
     if kind in _NUMBERS and not is_number:
         return f"expected numeric (int or float), got {_GO.get(type(value), 'map[string]interface {}')}"
     if kind == "boolean" and not isinstance(value, bool):
@@ -96,7 +100,7 @@ def _describe_scalar_mismatch(value: Any, kind: str) -> str:
 
 
 def _format_value(value: Any) -> str:
-    return value if isinstance(value, str) else format_go_value(value)
+    return shorten_quotation(format_go_value(value))
 
 
 def _format_go_literal(value: Any) -> str:

@@ -8,6 +8,11 @@ from __future__ import annotations
 from typing import Any
 
 from orchestrator.apimachinery.copying import deep_copy
+from orchestrator.apimachinery.limits import (
+    GrowthCounter,
+    LimitError,
+    check_document,
+)
 
 MAX_OPERATIONS = 10_000
 """Maximum number of operations in one patch; Kubernetes' limit."""
@@ -20,12 +25,20 @@ class PatchError(ValueError):
     """The patch does not apply: a test failed or a path does not exist. The API answers 422."""
 
 
+class PatchLimitError(PatchError):
+    """The patch copies too much, or its result is beyond the limits of a document. ``limit`` says which."""
+
+    def __init__(self, limit: LimitError) -> None:
+        super().__init__(str(limit))
+        self.limit = limit
+
+
 class PatchFormatError(PatchError):
     """The patch is malformed. The API answers 400."""
 
 
 def apply(doc: Any, patch: Any) -> Any:
-    """The patched copy of ``doc``. Raises ``PatchError`` or ``PatchFormatError``."""
+    """The patched copy of ``doc``. Raises ``PatchError`` or one of its subclasses."""
     if not isinstance(patch, list) or not all(isinstance(operation, dict) for operation in patch):
         raise PatchFormatError(
             f"error decoding patch: json: cannot unmarshal {_get_json_type_name(patch)} into Go value of type {_GO}"
@@ -34,8 +47,13 @@ def apply(doc: Any, patch: Any) -> Any:
         text = f"The allowed maximum operations in a JSON patch is {MAX_OPERATIONS}, got {len(patch)}"
         raise PatchFormatError(text)
     root = [deep_copy(doc)]
-    for operation in patch:
-        _apply_operation(root, operation)
+    copies = GrowthCounter("the copy operations of a JSON patch")
+    try:
+        for operation in patch:
+            _apply_operation(root, operation, copies)
+        check_document(root[0])  # Operations can nest values, each of which is within the limits, into each other.
+    except LimitError as error:
+        raise PatchLimitError(error) from error
     return root[0]
 
 
@@ -51,7 +69,7 @@ def _get_json_type_name(patch: Any) -> str:
     return "string" if isinstance(patch, str) else "number"
 
 
-def _apply_operation(root: list[Any], operation: dict[str, Any]) -> None:
+def _apply_operation(root: list[Any], operation: dict[str, Any], copies: GrowthCounter) -> None:
     op_name = operation.get("op")
     path = operation.get("path")
     if op_name not in ("add", "remove", "replace", "move", "copy", "test"):
@@ -60,6 +78,8 @@ def _apply_operation(root: list[Any], operation: dict[str, Any]) -> None:
         raise PatchError(f"{op_name} operation failed to decode path: missing value")
     if op_name in ("move", "copy") and not isinstance(operation.get("from"), str):
         raise PatchError(f"{op_name} operation failed to decode from: operation, missing from field: missing value")
+    if op_name == "copy":
+        copies.count_copy(_resolve_source(root, operation, "copy")[2])
     _OPERATIONS[op_name](root, path, operation)
 
 

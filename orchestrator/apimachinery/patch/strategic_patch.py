@@ -11,6 +11,7 @@ from typing import Any
 
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.patch.json_patch import PatchError
+from orchestrator.apimachinery.quoting import shorten_quotation
 from orchestrator.apimachinery.shapes import OMIT_EMPTY, Shape
 
 DIRECTIVE = "$patch"
@@ -33,7 +34,7 @@ def _merge_map(original: Object, patch: Object, type: Shape | None) -> Object:
         if directive == "delete":
             return {}
         if directive != "merge":
-            raise PatchError(f"unknown patch type: {directive} in map: {format_go_value(patch)}")
+            raise PatchError(f"unknown patch type: {quote_go_value(directive)} in map: {quote_go_value(patch)}")
     result = _apply_retain_keys(original, patch)
     orders = {key[len(ORDER_PREFIX) :]: value for key, value in patch.items() if key.startswith(ORDER_PREFIX)}
     for key, value in patch.items():
@@ -55,6 +56,7 @@ def _apply_retain_keys(original: Object, patch: Object) -> Object:
         return dict(original)
     if not isinstance(keep, list):
         raise PatchError("invalid patch format of retainKeys")
+    keep = set(map(_make_hashable, keep))
     stray = [key for key, value in patch.items() if not key.startswith("$") and value is not None and key not in keep]
     if stray:
         raise PatchError("invalid patch format of retainKeys")
@@ -90,6 +92,8 @@ def _merge_field(result: Object, key: str, value: Any, type: Shape | None, order
 def _merge_list(original: list[Any], patch: list[Any], type: Shape | None, order: list[Any] | None) -> list[Any]:
     if type is None or "merge" not in type.strategies:
         return [item if not isinstance(item, dict) else _strip_directives(item) for item in patch]
+    if order is not None and not isinstance(order, list):
+        raise PatchError("invalid patch format of setElementOrder")
     if not any(isinstance(item, dict) for item in (*patch, *original)):
         merged = list({_make_hashable(item): item for item in reversed([*original, *patch])}.values())[::-1]
         return _order_elements(merged, patch if order is None else order, original, _make_hashable)
@@ -101,9 +105,18 @@ def _merge_list(original: list[Any], patch: list[Any], type: Shape | None, order
         return [_strip_directives(item) for item in patch]
     _require_merge_keys(rest, key, type.items)
     merged = _merge_elements(rest, patch, key, type.items)
-    return _order_elements(
-        merged, patch if order is None else order, original, lambda item: _make_hashable(item.get(key))
-    )
+    return _order_elements(merged, patch if order is None else order, original, _make_key_reader(key))
+
+
+def _make_key_reader(key: str) -> Callable[[Any], Any]:
+    """Returns a function that reads the merge key of a list element, in a hashable form."""
+
+    def read_key(item: Any) -> Any:
+        if not isinstance(item, dict):
+            raise PatchError(f"expected a map with the merge key {key}, found {quote_go_value(item)}")
+        return _make_hashable(item.get(key))
+
+    return read_key
 
 
 def _apply_element_directives(original: list[Any], patch: list[Any], key: str) -> tuple[bool, list[Any], list[Any]]:
@@ -111,29 +124,29 @@ def _apply_element_directives(original: list[Any], patch: list[Any], key: str) -
 
     Returns whether to replace the list, the original without deleted elements, and the patch without directives.
     """
-    rest, items, replaced = original, [], False
+    deleted_keys, items, replaced = set(), [], False
     for item in patch:
         if not isinstance(item, dict):
-            lists = f"[{format_go_value(original)} {format_go_value(patch)}]"
-            raise PatchError(f"list element types are not identical: {lists}")
+            raise PatchError(f"list element types are not identical: {quote_go_value([original, patch])}")
         directive = item.get(DIRECTIVE)
         if directive is None:
             items.append(item)
         elif directive == "replace":
             replaced = True
         elif directive == "delete":
-            deleted_key = _get_merge_key(item, key)
-            rest = [existing for existing in rest if key not in existing or existing[key] != deleted_key]
+            deleted_keys.add(_make_hashable(_get_merge_key(item, key)))
         elif directive == "merge":
             raise PatchError("merging not yet supported")
         else:
-            raise PatchError(f"unknown patch type: {directive} in map: {format_go_value(item)}")
+            raise PatchError(f"unknown patch type: {quote_go_value(directive)} in map: {quote_go_value(item)}")
+    read_key = _make_key_reader(key)
+    rest = [item for item in original if read_key(item) not in deleted_keys or key not in item]
     return replaced, rest, items
 
 
 def _get_merge_key(item: Object, key: str) -> Any:
     if key not in item:
-        raise PatchError(f"map: {format_go_value(item)} does not contain declared merge key: {key}")
+        raise PatchError(f"map: {quote_go_value(item)} does not contain declared merge key: {key}")
     return item[key]
 
 
@@ -148,12 +161,11 @@ def _require_merge_keys(original: list[Any], key: str, type: Shape | None) -> No
 
 def _merge_elements(original: list[Any], patch: list[Any], key: str, type: Shape | None) -> list[Any]:
     merged = list(original)
+    positions = {_make_hashable(item[key]): index for index, item in reversed(list(enumerate(merged))) if key in item}
     for item in patch:
-        merge_key = _get_merge_key(item, key)
-        for position, existing in enumerate(merged):
-            if key in existing and existing[key] == merge_key:
-                merged[position] = _merge_map(existing, item, type)
-                break
+        position = positions.setdefault(_make_hashable(_get_merge_key(item, key)), len(merged))
+        if position < len(merged):
+            merged[position] = _merge_map(merged[position], item, type)
         else:
             merged.append(_strip_directives(item))
     return merged
@@ -198,7 +210,7 @@ def _apply_element_order(result: Object, key: str, order: Any, type: Shape | Non
         return
     merge_key = field_type.merge_key
     if merge_key:
-        result[key] = _order_elements(existing, order, existing, lambda item: _make_hashable(item.get(merge_key)))
+        result[key] = _order_elements(existing, order, existing, _make_key_reader(merge_key))
     else:
         result[key] = _order_elements(existing, order, existing, _make_hashable)
 
@@ -208,7 +220,8 @@ def _delete_primitives(result: Object, key: str, values: Any) -> None:
         raise PatchError("invalid patch format of primitive list")
     existing = result.get(key)
     if isinstance(existing, list):
-        result[key] = [item for item in existing if item not in values]
+        deleted = set(map(_make_hashable, values))
+        result[key] = [item for item in existing if _make_hashable(item) not in deleted]
 
 
 def _strip_directives(value: Any) -> Any:
@@ -222,6 +235,11 @@ def _strip_directives(value: Any) -> Any:
     if isinstance(value, list):
         return [_strip_directives(item) for item in value if not (isinstance(item, dict) and DIRECTIVE in item)]
     return value
+
+
+def quote_go_value(value: Any) -> str:
+    """The beginning of a value, for an error message."""
+    return shorten_quotation(format_go_value(value))
 
 
 def format_go_value(value: Any) -> str:

@@ -71,6 +71,9 @@ class Plugin(msgspec.Struct, frozen=True):
     repeatable: bool = False
     """Whether the result depends only on the request and on mirrored objects, so that ``writes.template_cache`` may
     reuse it."""
+    thread_safe: bool = False
+    """Whether ``run`` may run in a worker thread when the write is large or costly. Such a plugin may read the mirror,
+    and uses any other state through ``offloading.call_on_loop``."""
 
 
 def build_builtin_plugins(
@@ -116,6 +119,7 @@ def build_builtin_plugins(
             handles,
             mutates=mutates,
             repeatable=True,
+            thread_safe=True,
         )
         for name, run, handles, mutates in rows
     ]

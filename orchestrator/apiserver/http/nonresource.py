@@ -99,14 +99,16 @@ class ApiDocuments:
         if (response := await forward_if_aggregated(exchange)) is not None:
             return response
         document = await self._build_document(exchange.server, request.path, request.headers.get("Accept", ""))
-        return make_not_found_response() if document is None else _respond_with_document(request, document)
+        if document is None:
+            return make_not_found_response()
+        return await exchange.server.offloader.run(_respond_with_document, request, document)
 
     async def _build_document(self, server: ServerState, path: str, accept: str) -> Document | None:
         """The document at a path. OpenAPI documents are built in a thread, because they would block the event loop."""
         context, config, definitions = server.actor.context, server.config, server.definitions
         catalog, address = await definitions.refresh_catalog(), self._get_address()
         if path.startswith("/openapi"):
-            document = await context.blocking(find_api_document, path, accept, config, address, catalog)
+            document = await server.offloader.run_in_thread(find_api_document, path, accept, config, address, catalog)
         else:
             document = find_api_document(path, accept, config, address, catalog)
         if not definitions.apis:
@@ -117,7 +119,7 @@ class ApiDocuments:
             return documents.add_aggregated_apis(path, document, list(definitions.apis.values()))
         if self._descriptions is None:
             self._descriptions = openapi.OpenApiAggregator(context, server.api, config.front_proxy)
-        json_document = await context.blocking(find_api_document, path, "", config, address, catalog)
+        json_document = await server.offloader.run_in_thread(find_api_document, path, "", config, address, catalog)
         assert json_document is not None
         return await self._descriptions.get_merged_document(json_document, accept, definitions.apis.values())
 

@@ -7,6 +7,7 @@ from typing import Any
 
 from orchestrator.apimachinery import errors
 from orchestrator.apimachinery.field import FieldError, Path, not_supported
+from orchestrator.apimachinery.limits import is_decimal
 from orchestrator.apimachinery.meta import validate_field_manager
 from orchestrator.apimachinery.quoting import quote
 from orchestrator.client.protocol import Options
@@ -26,7 +27,7 @@ def parse_boolean(text: str) -> bool:
 
 
 def parse_integer(text: str) -> int:
-    if not text.lstrip("-").isdecimal():
+    if not is_decimal(text.removeprefix("-")):
         raise errors.bad_request(f"strconv.ParseInt: parsing {quote(text)}: invalid syntax")
     return int(text)
 

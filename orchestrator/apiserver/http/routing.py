@@ -19,6 +19,7 @@ from orchestrator.apiserver.http.definitions import CatalogReplica
 from orchestrator.apiserver.http.limits.slow_readers import SEND_TURN_SECONDS
 from orchestrator.apiserver.http.limits.turns import TimedTurn
 from orchestrator.apiserver.http.paths import ResourcePath, parse_resource_path
+from orchestrator.apiserver.offloading import Offloader
 from orchestrator.client.protocol import Identity
 
 ANY_METHOD = ("*",)
@@ -36,6 +37,7 @@ class ServerState:
     api: Ref[ServerRequest]
     config: ServerConfig
     definitions: CatalogReplica
+    offloader: Offloader
 
 
 @dataclass(slots=True)

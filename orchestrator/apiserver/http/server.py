@@ -87,6 +87,7 @@ from orchestrator.apiserver.http.session_requests import SessionRequests
 from orchestrator.apiserver.http.verbs import OPTIONS_OF, body_kind, verb_of
 from orchestrator.apiserver.http.watch_stream import stream_watch
 from orchestrator.apiserver.http.watching import WatchEventEncoder, WatchSink
+from orchestrator.apiserver.offloading import Offloader
 from orchestrator.apiserver.streaming.routes import STREAMING_ROUTES
 from orchestrator.client.nodes.joining import CLUSTER_INFO_PATH
 from orchestrator.client.protocol import ApiRequest, Options, PatchType, Request, Response, Verb
@@ -157,7 +158,8 @@ class HttpServer(Actor):
         self._authenticator = CallerAuthenticator(self._api, self.context.clock, self._config.keys)
         self._definitions = CatalogReplica(self.context, self._api)
         self._streams = self._definitions.streams
-        self._state = ServerState(self, self._api, self._config, self._definitions)
+        self._offloader = Offloader(self.context.clock)
+        self._state = ServerState(self, self._api, self._config, self._definitions, self._offloader)
         self._bodies = BodyGate(self._api, self.context.random)
         self._slow_readers = SlowReaderMonitor()
         self._server = LimitedWebServer(ignore_disconnects(self._handle_request))
@@ -174,6 +176,7 @@ class HttpServer(Actor):
         await self._server.stop_listening()
         await self._streams.end_all()
         await self._server.close(STOP_SECONDS)
+        self._offloader.close()
 
     async def receive(self, message: Never) -> Any:
         return await super().receive(message)
@@ -283,7 +286,7 @@ class HttpServer(Actor):
             ApiRequest(who, api_request) if audit_state is None else audit_state.build_api_request(who, api_request)
         )
         if verb == Verb.WATCH:
-            encoder = WatchEventEncoder(resource, view, self._cache, self.context.clock.time)
+            encoder = WatchEventEncoder(resource, view, self._cache, self.context.clock.time, self._offloader)
             audit_id = self._generate_audit_id() if audit_state is None else audit_state.origin.audit_id
             sink = self.get_sink_factory(resource)
             result = await stream_watch(exchange, message, encoder, self._slow_readers, audit_id, sink)
@@ -314,7 +317,7 @@ class HttpServer(Actor):
         entry: ListCacheEntry | None = None,
     ) -> web.Response:
         now = self.context.clock.time() if now is None else now
-        return await build_http_response(response, view, resource, self._cache, now, self.context.blocking, entry)
+        return await build_http_response(response, view, resource, self._cache, now, self._offloader, entry)
 
     def get_sink_factory(self, resource: Resource) -> Callable[[asyncio.Queue[Any]], Actor]:
         """The factory of the actor that receives the events of a watch."""
@@ -346,10 +349,12 @@ class HttpServer(Actor):
         async with self._bodies.admit(request, exchange.user, bodiless):
             raw = await read_body(request)
             if kind is not None:
-                body = patch_to_msgpack(raw, kind)
+                body = await self._offloader.run(patch_to_msgpack, raw, kind)
             else:
                 content_type = request.headers.get("Content-Type", "")
-                body = body_to_msgpack(raw, content_type, body_kind(request.method, path, resource))
+                body = await self._offloader.run(
+                    body_to_msgpack, raw, content_type, body_kind(request.method, path, resource)
+                )
         encoded, problems, order = body
         return Request(verb, path.target, encoded, kind, options, problems=problems, order=order)
 

@@ -152,7 +152,7 @@ def _build_openapi_v2_protobuf(catalog: ResourceCatalog) -> Document:
 def _build_openapi_v2(catalog: ResourceCatalog) -> Document:
     from orchestrator.api.openapi import documents
 
-    return build_tagged_document(orjson.dumps(documents.build_openapi_v2(catalog.resources, catalog.schemas)))
+    return build_tagged_document(_encode_in_pieces(documents.build_openapi_v2(catalog.resources, catalog.schemas)))
 
 
 def _build_openapi_v3_root(catalog: ResourceCatalog) -> Document:
@@ -167,7 +167,16 @@ def _build_openapi_v3(catalog: ResourceCatalog, name: str) -> Document | None:
     from orchestrator.api.openapi import documents
 
     content = documents.build_openapi_v3(name, catalog.resources, catalog.schemas)
-    return None if content is None else build_tagged_document(orjson.dumps(content))
+    return None if content is None else build_tagged_document(_encode_in_pieces(content))
+
+
+def _encode_in_pieces(value: object, levels: int = 3) -> bytes:
+    """The JSON of an OpenAPI document, with one call of the encoder for each schema. No thread runs during a call."""
+    if not levels or not isinstance(value, dict):
+        return orjson.dumps(value)
+    return b"{%b}" % b",".join(
+        [orjson.dumps(key) + b":" + _encode_in_pieces(item, levels - 1) for key, item in value.items()]
+    )
 
 
 def version_document(config: ServerConfig, catalog: ResourceCatalog) -> Document:

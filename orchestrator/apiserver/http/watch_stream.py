@@ -12,7 +12,7 @@ from actors import Actor, LoopClock, Mailbox, temporary
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apiserver.http.deadline import REQUEST_SECONDS
 from orchestrator.apiserver.http.encoding.negotiation import JSON, PROTOBUF
-from orchestrator.apiserver.http.encoding.protobuf import WATCH_TYPE, ProtobufFrameWriter
+from orchestrator.apiserver.http.encoding.protobuf import WATCH_TYPE, ProtobufFrameWriter, encode_watch_frame
 from orchestrator.apiserver.http.encoding.responses import FLOW_HEADERS, ResponseFormat
 from orchestrator.apiserver.http.limits.slow_readers import MonitoredStream, SlicingStream, SlowReaderMonitor, Stream
 from orchestrator.apiserver.http.routing import Exchange
@@ -79,7 +79,7 @@ async def stream_watch(
             if is_websocket(request.headers):
                 return await serve_websocket_watch(request, write_events)
             stream = await open_event_stream(request, encoder.view, audit_id, response.flow)
-            await write_events(_wrap_for_format(stream, encoder.view))
+            await write_events(_wrap_for_format(stream, encoder))
             await stream.write_eof()
             return stream
         finally:
@@ -106,11 +106,14 @@ async def send_watch_error(
     if is_websocket(request.headers):
         return await serve_websocket_watch(request, lambda lines: lines.write(encode_error_event(status)))
     stream = await open_event_stream(request, view, audit_id)
-    await _wrap_for_format(stream, view).write(encode_error_event(status))
+    line = encode_error_event(status)
+    await stream.write(encode_watch_frame(line) if view.media.type == PROTOBUF else line)
     await stream.write_eof()
     return stream
 
 
-def _wrap_for_format(stream: web.StreamResponse, view: ResponseFormat) -> Stream:
-    """Returns a stream that takes lines of JSON and writes them in the response format of ``view``."""
-    return ProtobufFrameWriter(stream) if view.media.type == PROTOBUF else SlicingStream(stream)
+def _wrap_for_format(stream: web.StreamResponse, encoder: WatchEventEncoder) -> Stream:
+    """Returns a stream that takes lines of JSON and writes them in the response format of ``encoder``."""
+    if encoder.view.media.type == PROTOBUF:
+        return ProtobufFrameWriter(stream, encoder.offloader)
+    return SlicingStream(stream)

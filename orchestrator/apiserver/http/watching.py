@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import asyncio
 from collections import deque
-from collections.abc import Callable, Iterator
+from collections.abc import AsyncIterator, Callable
 from dataclasses import dataclass
 from typing import Any
 
@@ -25,6 +25,7 @@ from orchestrator.apiserver.http.encoding.responses import ResponseFormat
 from orchestrator.apiserver.http.encoding.tables import build_partial_metadata, build_table
 from orchestrator.apiserver.http.limits.slow_readers import WRITE_BYTES, MonitoredStream
 from orchestrator.apiserver.http.limits.watch_credit import WatchCreditControl
+from orchestrator.apiserver.offloading import Offloader, iter_slices
 from orchestrator.client.protocol import Response
 from orchestrator.store.protocol import (
     DEFAULT_WATCH_CREDIT,
@@ -76,10 +77,13 @@ class WatchEventEncoder:
     view: ResponseFormat
     cache: JsonCache
     now: Any
+    offloader: Offloader
     first: bool = True
 
-    def encode_event(self, kind: bytes, encoded: EncodedObject) -> bytes:
-        return b"".join((b'{"type":"', kind, b'","object":', self.encode_object(encoded), b"}\n"))
+    async def encode_event(self, kind: bytes, encoded: EncodedObject) -> bytes:
+        text = await self.offloader.run(self.encode_object, encoded)
+        self.first = False
+        return b"".join((b'{"type":"', kind, b'","object":', text, b"}\n"))
 
     def encode_object(self, encoded: EncodedObject) -> bytes:
         version = self.view.media.parameters.get("v", "v1")
@@ -95,7 +99,6 @@ class WatchEventEncoder:
                 )
                 if not self.first:
                     table["columnDefinitions"] = None
-                self.first = False
                 table["metadata"] = {"resourceVersion": str(encoded.revision)}
                 return orjson.dumps(table)
             case "PartialObjectMetadata" | "PartialObjectMetadataList":
@@ -118,11 +121,11 @@ class WatchEventEncoder:
                 obj = {"kind": self.resource.kind, "apiVersion": self.resource.api_version, "metadata": metadata}
         return orjson.dumps({"type": "BOOKMARK", "object": obj}) + b"\n"
 
-    def encode_events(self, events: list[Event]) -> Iterator[bytes]:
+    async def encode_events(self, events: list[Event]) -> AsyncIterator[bytes]:
         """The lines of the events, joined to writes of at most ``EVENTS_PER_WRITE`` and about ``WRITE_BYTES``."""
         lines, size = [], 0
         for event in events:
-            lines.append(self.encode_event(_get_event_type(event), _get_event_object(event)))
+            lines.append(await self.encode_event(_get_event_type(event), _get_event_object(event)))
             size += len(lines[-1])
             if size >= WRITE_BYTES or len(lines) == EVENTS_PER_WRITE:
                 yield b"".join(lines)
@@ -181,8 +184,7 @@ class WatchWriter:
 
     async def run(self, stream: MonitoredStream) -> None:
         """Write events until the timeout, the end of the store's watch or the client's disconnect."""
-        for item in self.response.items or ():
-            await stream.write(self.encoder.encode_event(b"ADDED", item))
+        await self._write_initial_events(stream)
         if self.response.items:
             self.response.items.clear()  # The response stays referenced until the watch ends.
         self._current_bytes = 0
@@ -199,6 +201,11 @@ class WatchWriter:
         finally:
             credit.end_turn()
             self.api.tell_nowait(Unwatch(self.response.watch))
+
+    async def _write_initial_events(self, stream: MonitoredStream) -> None:
+        async for batch in iter_slices(self.response.items or (), EncodedObject.count_bytes):
+            for item in batch:
+                await stream.write(await self.encoder.encode_event(b"ADDED", item))
 
     async def _write_live_events(self, stream: MonitoredStream, credit: WatchCreditControl, revision: int) -> None:
         """``revision`` is the revision up to which the client has all events; 0 if only a frame can tell."""
@@ -229,6 +236,6 @@ class WatchWriter:
     async def _write_frame(self, stream: MonitoredStream, credit: WatchCreditControl, frame: Changes) -> None:
         self._current_bytes = len(frame.encoded)
         await credit.begin_frame(self._current_bytes, self.frames.qsize())
-        for data in self.encoder.encode_events(frame.events):
+        async for data in self.encoder.encode_events(frame.events):
             await stream.write(data)
         credit.end_turn()

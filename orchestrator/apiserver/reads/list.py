@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from orchestrator.apimachinery import errors
 from orchestrator.apimachinery.encoded import EncodedObject
+from orchestrator.apimachinery.limits import is_decimal
 from orchestrator.apimachinery.quoting import quote
 from orchestrator.apiserver.call import Call
 from orchestrator.apiserver.keys import object_key
@@ -41,7 +42,7 @@ def validate_list_options(call: Call) -> None:
     if options.send_initial_events:
         raise invalid_options_error("sendInitialEvents: Forbidden: sendInitialEvents is forbidden for list")
     text, match = options.resource_version, options.resource_version_match
-    if text and not text.isdecimal():
+    if text and not is_decimal(text):
         raise errors.bad_request(f"invalid resource version: {format_unparsable_version(text)}")
     message = ""
     if match and not text:
@@ -105,9 +106,7 @@ async def _list_page(storage: StoreClient, call: Call, selectors: RequestSelecto
         fields=selectors.indexed,
     )
     _require_not_older(call, reply.revision)
-    items = [to_encoded_object(value) for value in reply.values]
-    if not selectors.matches_everything:
-        items = [item for item in items if selectors.matches(item)]
+    items = [to_encoded_object(value) for value in await selectors.select_values(reply.values)]
     if not reply.more:
         return Response(200, reply.revision, items=items, stamp=fingerprint_values(reply.values) if from_now else None)
     token = encode_continue_token(reply.revision, reply.values[-1].key, call.prefix)
@@ -135,14 +134,12 @@ async def _list_filtered_page(
         )
         _require_not_older(call, reply.revision)
         revision = reply.revision
-        for value in reply.values:
-            item = to_encoded_object(value)
-            if selectors.matches(item):
-                if len(items) == limit:
-                    token = encode_continue_token(revision, matched_values[-1].key, call.prefix)
-                    return Response(200, revision, items=items, continue_token=token)
-                items.append(item)
-                matched_values.append(value)
+        for value in await selectors.select_values(reply.values):
+            if len(items) == limit:
+                token = encode_continue_token(revision, matched_values[-1].key, call.prefix)
+                return Response(200, revision, items=items, continue_token=token)
+            items.append(to_encoded_object(value))
+            matched_values.append(value)
         if not reply.more:
             return Response(200, revision, items=items)
         after = reply.values[-1].key

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Sequence
 from dataclasses import dataclass, field
 from functools import cached_property
 
@@ -19,7 +20,10 @@ from orchestrator.apimachinery.selectors import (
     parse_label_selector,
 )
 from orchestrator.apiserver.objects import rules_of
+from orchestrator.apiserver.offloading import iter_slices
+from orchestrator.apiserver.storage import to_encoded_object
 from orchestrator.client.protocol import Options
+from orchestrator.store.protocol import Value
 
 NAME = "metadata.name"
 NAMESPACE = "metadata.namespace"
@@ -80,6 +84,15 @@ class RequestSelectors:
             phase = _decode_status_phase(encoded.status).phase if encoded.status else None
             return self.fields.matches({PHASE: phase or ""})
         return self.fields.matches(self._read_selectable_fields(encoded))
+
+    async def select_values(self, values: Sequence[Value]) -> Sequence[Value]:
+        """The values that match. Other tasks run while a long list is searched."""
+        if self.matches_everything:
+            return values
+        selected: list[Value] = []
+        async for batch in iter_slices(values, lambda value: sum(map(len, value.parts))):
+            selected += [value for value in batch if self.matches(to_encoded_object(value))]
+        return selected
 
     def _read_selectable_fields(self, encoded: EncodedObject) -> dict[str, str]:
         obj = encoded.decode()

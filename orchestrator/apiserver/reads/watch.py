@@ -11,6 +11,7 @@ from collections.abc import Awaitable, Callable
 
 from actors import Ref, temporary
 from orchestrator.apimachinery import errors
+from orchestrator.apimachinery.limits import is_decimal
 from orchestrator.apiserver.call import Call
 from orchestrator.apiserver.keys import object_key
 from orchestrator.apiserver.reads.filtering import FilteredWatch
@@ -35,7 +36,7 @@ async def start_watch(storage: StoreClient, spawn: Spawn, call: Call) -> Respons
             selectors.resource, selectors.labels, selectors.fields, call.name, selectors.indexed
         )
     version = call.options.resource_version
-    if version and not version.isdecimal():
+    if version and not is_decimal(version):
         raise errors.bad_request(format_unparsable_version(version))
     if _starts_with_current_state(call):
         return await _watch_with_initial_state(storage, spawn, call, selectors)
@@ -66,9 +67,10 @@ async def _watch_with_initial_state(
         revision, items = named_response.revision, named_response.items or []
     else:
         reply = await storage.range(call.prefix, fields=selectors.indexed)
-        revision, items = reply.revision, [to_encoded_object(value) for value in reply.values]
-        if not selectors.matches_everything:
-            items = [item for item in items if selectors.matches(item)]
+        revision, items = (
+            reply.revision,
+            [to_encoded_object(value) for value in await selectors.select_values(reply.values)],
+        )
     requested = int(call.options.resource_version or 0)
     if requested > revision:
         raise errors.too_large_resource_version(requested, revision)

@@ -2,11 +2,12 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections.abc import Iterable, Sequence
 
 from orchestrator.apimachinery import errors
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.quoting import quote
+from orchestrator.apimachinery.work_budget import charge_work
 from orchestrator.apiserver.authorization.authorizer import Authorizer
 from orchestrator.apiserver.authorization.rbac import (
     RBAC_GROUP,
@@ -14,14 +15,19 @@ from orchestrator.apiserver.authorization.rbac import (
     RequestAttributes,
     find_uncovered_permissions,
 )
+from orchestrator.apiserver.offloading import call_on_loop
 from orchestrator.apiserver.writes.write import Write
+
+MAX_PERMISSIONS = 50_000
+"""The most combinations of verb, group, resource and name that are checked for one role. Their number is a product."""
+PERMISSION_MICROSECONDS = 5
 
 
 def check_role_escalation(authorizer: Authorizer, write: Write) -> None:
     """A role may hold only permissions that its author has, unless the author may ``escalate``. Raises Forbidden."""
     obj, old = write.new, write.old
     assert obj is not None
-    if authorizer.may_grant_anything(write.call.identity) or (
+    if call_on_loop(authorizer.may_grant_anything, write.call.identity) or (
         old is not None and _have_equal_fields(obj, old, "rules", "aggregationRule")
     ):
         return
@@ -41,7 +47,7 @@ def check_binding_escalation(authorizer: Authorizer, write: Write) -> None:
     """
     obj, old = write.new, write.old
     assert obj is not None
-    if authorizer.may_grant_anything(write.call.identity) or (
+    if call_on_loop(authorizer.may_grant_anything, write.call.identity) or (
         old is not None and _have_equal_fields(obj, old, "roleRef", "subjects")
     ):
         return
@@ -50,7 +56,7 @@ def check_binding_escalation(authorizer: Authorizer, write: Write) -> None:
     if _has_rbac_verb(authorizer, write, "bind", plural, role.get("name", "")):
         return
     namespace = write.call.namespace if plural == "roles" else ""
-    rules = authorizer.rbac.get_role_rules(namespace, role.get("name", ""))
+    rules = call_on_loop(authorizer.rbac.get_role_rules, namespace, role.get("name", ""))
     if rules is None:
         raise errors.not_found(RBAC_GROUP, plural.removesuffix("s"), role.get("name", ""))
     _require_permissions(authorizer, write, rules)
@@ -62,18 +68,27 @@ def _have_equal_fields(obj: Object, old: Object, *keys: str) -> bool:
 
 def _has_rbac_verb(authorizer: Authorizer, write: Write, verb: str, plural: str, name: str) -> bool:
     attributes = RequestAttributes(verb, RBAC_GROUP, "v1", plural, "", write.call.namespace, name)
-    return authorizer.rbac.allows(write.call.identity, attributes) is not None
+    return call_on_loop(authorizer.rbac.allows, write.call.identity, attributes) is not None
 
 
-def _require_permissions(authorizer: Authorizer, write: Write, wanted: Iterable[PolicyRule]) -> None:
+def _require_permissions(authorizer: Authorizer, write: Write, wanted: Sequence[PolicyRule]) -> None:
     identity = write.call.identity
-    missing = find_uncovered_permissions(authorizer.rbac.rules_of(identity, write.call.namespace), wanted)
+    count = sum(map(_count_permissions, wanted))
+    if count > MAX_PERMISSIONS:
+        raise write.forbidden(f"granting more than {MAX_PERMISSIONS} permissions needs the verb escalate or bind")
+    owned = call_on_loop(lambda: list(authorizer.rbac.rules_of(identity, write.call.namespace)))
+    charge_work(count * (PERMISSION_MICROSECONDS + len(owned)))
+    missing = find_uncovered_permissions(owned, wanted)[: errors.MAX_CAUSES]
     if not missing:
         return
     groups = " ".join(quote(group) for group in identity.groups)
     lines = "\n".join(_format_rule(rule) for rule in missing)
     attempt = "is attempting to grant RBAC permissions not currently held"
     raise write.forbidden(f"user {quote(identity.user)} (groups=[{groups}]) {attempt}:\n{lines}")
+
+
+def _count_permissions(rule: PolicyRule) -> int:
+    return len(rule.verbs) * (len(rule.paths) + len(rule.groups) * len(rule.resources) * max(len(rule.names), 1))
 
 
 def _format_rule(rule: PolicyRule) -> str:

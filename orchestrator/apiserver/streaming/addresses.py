@@ -7,6 +7,7 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 from typing import Any, NamedTuple
 
 from orchestrator.apimachinery import errors
+from orchestrator.apimachinery.limits import is_decimal
 from orchestrator.apimachinery.quoting import quote
 from orchestrator.apiserver.admission.webhooks.endpoints import SERVICE_NAME
 
@@ -53,7 +54,7 @@ def parse_proxy_target(resource: str, text: str) -> ProxyTarget:
 
 
 def is_number(port: str) -> bool:
-    return port.isascii() and port.isdigit()
+    return is_decimal(port)
 
 
 def select_pod_port(pod: Mapping[str, Any], target: ProxyTarget) -> int:

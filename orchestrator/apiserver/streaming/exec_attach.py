@@ -9,6 +9,7 @@ from multidict import MultiMapping
 
 from orchestrator.apimachinery import errors
 from orchestrator.apimachinery.encoded import Object
+from orchestrator.apimachinery.limits import is_decimal
 from orchestrator.apiserver.frontend_messages import PodLocation
 from orchestrator.apiserver.http.query import parse_boolean
 from orchestrator.apiserver.streaming.sink import KubeletSession
@@ -23,7 +24,7 @@ def parse_connect_options(query: MultiMapping[str], kind: str) -> Object:
     """The options object of a CONNECT request for admission, such as ``PodExecOptions``. It has only the fields that
     are set, and no ``container``."""
     if kind == "portforward":
-        ports = [int(port) for text in query.getall("ports", []) for port in text.split(",") if port.isdigit()]
+        ports = [int(port) for text in query.getall("ports", []) for port in text.split(",") if is_decimal(port)]
         return {"ports": ports} if ports else {}
     if kind not in ("exec", "attach"):
         return {}

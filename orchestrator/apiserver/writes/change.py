@@ -5,10 +5,12 @@ from __future__ import annotations
 from orchestrator.api.schema import Resource
 from orchestrator.apimachinery import errors
 from orchestrator.apimachinery.encoded import EncodedObject, Object, encode, encode_part
+from orchestrator.apimachinery.limits import MAX_BYTES, MAX_VALUES, measure_document, omit_managed_fields
 from orchestrator.apiserver.objects import extract_indexed_fields, rules_of
 from orchestrator.apiserver.storage import to_encoded_object
 from orchestrator.apiserver.writes.equality import is_equal_ignoring_times
 from orchestrator.apiserver.writes.write import Write, diff_parts
+from orchestrator.client.protocol import PatchType
 from orchestrator.store.protocol import Change, Value
 
 
@@ -22,7 +24,7 @@ def set_store_change(write: Write) -> None:
             raise errors.bad_request("resourceVersion should not be set on objects to be created")
         if current is not None:
             raise errors.already_exists(write.resource.group, write.resource.plural, new["metadata"]["name"])
-        write.result = encode(new)
+        write.result = _fit_size_limits(write, encode(new))
         write.change = Change(write.key, write.result.parts(), 0, extract_indexed_fields(stored_resource, new))
     elif is_ready_for_removal(new):
         write.result = to_encoded_object(current) if write.call.subresource else encode(new)
@@ -30,9 +32,33 @@ def set_store_change(write: Write) -> None:
     elif is_equal_ignoring_times(new, old):
         write.result = to_encoded_object(current)
     else:
-        write.result = encoded = _encode_reusing_spec(new, old, current)
+        write.result = encoded = _fit_size_limits(write, _encode_reusing_spec(new, old, current))
         fields = _compute_indexed_fields(write, stored_resource, new)
         write.change = Change(current.key, diff_parts(encoded, current), current.mod_revision, fields)
+
+
+def _fit_size_limits(write: Write, encoded: EncodedObject) -> EncodedObject:
+    """Hold the stored object to the limits of a body, because each patch could otherwise make it larger.
+
+    As upstream, a write other than an apply drops the managed fields of an object that is too large with them. An
+    object that an earlier release stored beyond the limits may be changed, if it does not grow. Raises a 413.
+    """
+    if not _is_too_large(write, write.new, encoded):
+        return encoded
+    if write.call.request.patch_type is not PatchType.APPLY:
+        unmanaged = omit_managed_fields(write.new)
+        if not _is_too_large(write, unmanaged, encoded := encode(unmanaged)):
+            return encoded
+    raise errors.too_large(f"a stored object may have at most {MAX_BYTES} bytes and {MAX_VALUES} values")
+
+
+def _is_too_large(write: Write, obj: Object | None, encoded: EncodedObject) -> bool:
+    size = encoded.count_bytes()
+    if size < MAX_VALUES or (size <= MAX_BYTES and measure_document(obj).values <= MAX_VALUES):
+        return False
+    if write.current is None or write.old is None or size > sum(map(len, write.current.parts)):
+        return True
+    return measure_document(obj).values > max(MAX_VALUES, measure_document(write.old).values)
 
 
 def _is_revision(text: str) -> bool:

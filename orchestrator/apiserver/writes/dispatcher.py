@@ -295,7 +295,7 @@ class RequestDispatcher:
 
     async def _run_handler(self, position: int, call: Call, collector: ReplyBuilder[Any]) -> None:
         try:
-            response = convert_response(call.resource, await self.handlers.select_handler(call)(call))
+            response = await convert_response(call.resource, await self.handlers.select_handler(call)(call))
         except errors.StatusError as error:
             response = error_response(error)
         except AskTimeout:

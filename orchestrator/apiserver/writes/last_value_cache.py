@@ -14,6 +14,7 @@ import msgspec
 from orchestrator.apimachinery.encoded import EncodedObject, Object, decode_part
 from orchestrator.apimachinery.interned import intern_revision
 from orchestrator.apimachinery.metadata import decode_metadata_shallow
+from orchestrator.apiserver.offloading import call_on_loop
 from orchestrator.store.protocol import AFTER, Change, Value
 
 MAX_VALUES = 8192
@@ -95,9 +96,10 @@ class LastValueCache:
         return obj
 
     def _decode_spec(self, rest: bytes) -> Object:
+        return decode_part(rest) if len(rest) > MAX_SPEC_BYTES else call_on_loop(self._decode_cached_spec, rest)
+
+    def _decode_cached_spec(self, rest: bytes) -> Object:
         spec = self._specs.get(rest)
-        if spec is None and len(rest) > MAX_SPEC_BYTES:
-            return decode_part(rest)
         if spec is None:
             spec = self._specs[rest] = decode_part(rest)
             if len(self._specs) > MAX_SPECS:

@@ -16,8 +16,8 @@ from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.field import Path, invalid
 from orchestrator.apimachinery.managed_fields.type_mismatches import describe_type_mismatches
 from orchestrator.apimachinery.patch import json_patch, merge_patch, strategic_patch
-from orchestrator.apimachinery.patch.json_patch import PatchError, PatchFormatError
-from orchestrator.apimachinery.quoting import quote
+from orchestrator.apimachinery.patch.json_patch import PatchError, PatchFormatError, PatchLimitError
+from orchestrator.apimachinery.quoting import quote, shorten_quotation
 from orchestrator.apiserver.call import Call
 from orchestrator.apiserver.go_types import go_type_name
 from orchestrator.apiserver.managed_fields import server_side_apply, track_update_ownership
@@ -121,7 +121,8 @@ def validate_patched_object(
     """A patched document, checked and defaulted like any body. The result shares only its managed fields with ``old``,
     the object before the patch.
 
-    Raises Invalid with the patched object in its text, or with ``document`` where that is a strategic merge patch.
+    Raises Invalid with the beginning of the patched object in its text, or of ``document`` where that is a strategic
+    merge patch.
     """
     if not isinstance(patched, dict):
         raise build_unprocessable_error()
@@ -169,7 +170,7 @@ def _copy_part(part: Any) -> Any:
 
 def build_invalid_patch_error(document: str, reason: str) -> errors.StatusError:
     """The error for a patch whose result does not match the schema of the kind."""
-    field_error = invalid(Path("patch"), document, reason)
+    field_error = invalid(Path("patch"), shorten_quotation(document), reason)
     details = {"causes": [{"reason": "FieldValueInvalid", "message": field_error.body(), "field": "patch"}]}
     return errors.status(422, "Invalid", f' "" is invalid: {field_error}', details)
 
@@ -195,6 +196,8 @@ def apply_patch_document(
                 if not isinstance(patch, dict):
                     raise errors.bad_request(NOT_AN_OBJECT_MESSAGE.format(go_type_name(patch)))
                 return merge_patch.apply(document, patch)
+    except PatchLimitError as error:
+        raise errors.beyond_limit(error.limit) from error
     except PatchError as error:
         if isinstance(error, PatchFormatError) or call.request.patch_type is not PatchType.JSON:
             raise errors.bad_request(str(error)) from error

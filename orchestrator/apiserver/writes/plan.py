@@ -6,15 +6,24 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
+from functools import partial
 from typing import NamedTuple
 
 from orchestrator.api.custom.definition import CustomResource
 from orchestrator.api.schema import Resource
+from orchestrator.apimachinery.work_budget import LOOP_MICROSECONDS
 from orchestrator.apiserver.admission.plugins import Plugin
 from orchestrator.apiserver.conversion.views import find_unprepared_versions
+from orchestrator.apiserver.offloading import call_on_loop
 from orchestrator.apiserver.versions import get_conversion
 from orchestrator.apiserver.writes.change import is_ready_for_removal
 from orchestrator.apiserver.writes.write import StageFunction, WaitCondition, Write, WriteAction
+from orchestrator.store.protocol import Value
+
+BODY_MICROSECONDS_PER_BYTE = 1.0
+EMPTY_PAIR_MICROSECONDS = 60
+"""Two empty objects in a row take two bytes, but each gets defaults and errors."""
+STORED_MICROSECONDS_PER_BYTE = 0.3
 
 
 class WriteStage(NamedTuple):
@@ -27,6 +36,14 @@ class WriteStage(NamedTuple):
     run: StageFunction
     applies: bool = True
     wait_condition: WaitCondition | None = None
+    thread_safe: bool = False
+    """Whether ``run`` may run in a worker thread: it reaches the server's state only through ``call_on_loop``."""
+
+    def build_step(self) -> tuple[WaitCondition | None, StageFunction]:
+        """The entry for ``WritePlan.steps``, whose synchronous function may be called from a worker thread."""
+        if self.wait_condition is not None:
+            return partial(call_on_loop, self.wait_condition), self.run
+        return None, self.run if self.thread_safe else partial(call_on_loop, self.run)
 
 
 class WriteProfile(NamedTuple):
@@ -58,6 +75,15 @@ class WriteProfile(NamedTuple):
     @property
     def reinvokes_webhooks(self) -> bool:
         return any(plugin.again is not None for plugin in self.plugins)
+
+
+def is_too_large_for_loop(write: Write, current: Value | None) -> bool:
+    """Whether the sizes of the body and of the ``current`` object alone make the write a heavy one."""
+    body = write.call.request.body
+    cost = len(body) * BODY_MICROSECONDS_PER_BYTE + body.count(b"\x80\x80") * EMPTY_PAIR_MICROSECONDS
+    if current is not None:
+        cost += sum(map(len, current.parts)) * STORED_MICROSECONDS_PER_BYTE
+    return cost > LOOP_MICROSECONDS
 
 
 def needs_external_plugin(plugins: Sequence[Plugin], write: Write) -> bool:

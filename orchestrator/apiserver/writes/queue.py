@@ -7,6 +7,8 @@
   is never a reason to refuse: the write starts again from a fresh read.
 - A write that waits for an external service, such as a webhook, leaves the queue. When it returns, it goes on if its
   object is still at the revision that it saw; else it starts again.
+- A heavy write, whose stages are too long for the event loop, leaves its batch but keeps its key. It continues in a
+  batch of its own, whose stages run in a thread.
 - Single requests do not wait behind bursts of bulk requests: single and bulk requests have separate queues (``Lane``).
   Each processes a bounded number of batches at a time; a batch is a group of writes that are committed together.
 """
@@ -16,14 +18,18 @@ from __future__ import annotations
 import asyncio
 from collections import deque
 from collections.abc import Iterable, Sequence
+from contextlib import nullcontext
+from dataclasses import dataclass, field
 
 from actors import Context
 from orchestrator.apimachinery import errors
+from orchestrator.apimachinery.work_budget import BudgetSpent, WorkBudget
 from orchestrator.apiserver.admission.prefetch import PrefetchRequest, build_prefetch_request, iter_prefetch_keys
 from orchestrator.apiserver.mirror import ObjectMirror
 from orchestrator.apiserver.storage import StoreClient
 from orchestrator.apiserver.writes.commit import RETRY_SECONDS
 from orchestrator.apiserver.writes.last_value_cache import LastValueCache
+from orchestrator.apiserver.writes.plan import is_too_large_for_loop
 from orchestrator.apiserver.writes.stages import WritePipeline
 from orchestrator.apiserver.writes.template_cache import WriteTemplateCache
 from orchestrator.apiserver.writes.write import Operation, Write
@@ -57,6 +63,20 @@ class Lane:
         """Whether ``WriteQueue._start_batches`` is already scheduled for this lane."""
         self.prepare_lock = asyncio.Lock()
         """Held while a batch is prepared, because interleaving two batches would delay both."""
+
+
+@dataclass(slots=True)
+class BatchOutcome:
+    """The writes of a batch after their stages."""
+
+    prepared: list[Write] = field(default_factory=list)
+    """The writes that are ready for the commit."""
+    retries: list[Write] = field(default_factory=list)
+    """The writes that start again from a fresh read."""
+    suspended: list[Write] = field(default_factory=list)
+    """The writes that wait for an external service."""
+    heavy: list[Write] = field(default_factory=list)
+    """The writes that continue in a thread."""
 
 
 class WriteQueue:
@@ -163,6 +183,7 @@ class WriteQueue:
             waiters
             and waiters[0].plan.can_chain
             and waiters[0].single is first.single
+            and not is_too_large_for_loop(waiters[0], self._last_values.get(key))
             and count < MAX_COALESCED_UPDATES
         ):
             lane.ready.append(waiters.popleft())
@@ -174,31 +195,47 @@ class WriteQueue:
         """Process the writes of a batch. Returns when each write has its response or has left the batch."""
         try:
             while batch:
-                batch = await self._prepare_and_commit(lane, batch)
+                batch = self._detach_heavy_writes(await self._prepare_and_commit(lane, batch))
         finally:
             lane.batches_in_flight -= 1
         self._schedule_dispatch(lane)
 
-    async def _prepare_and_commit(self, lane: Lane, batch: list[Write]) -> list[Write]:
-        """Prepare and commit. Returns the writes that have to start again."""
+    def _detach_heavy_writes(self, writes: list[Write]) -> list[Write]:
+        """Start a batch for the heavy writes of each key. Returns the other writes."""
+        by_key: dict[str | int, list[Write]] = {}
+        for position, write in enumerate(writes):
+            if write.is_heavy:
+                by_key.setdefault(position if write.queue_key[-1] == "/" else write.queue_key, []).append(write)
+        for batch in by_key.values():
+            self._start_task(self._run_heavy_batch(batch), "heavy write")
+        return [write for write in writes if not write.is_heavy]
+
+    async def _run_heavy_batch(self, batch: list[Write]) -> None:
+        while batch:
+            batch = await self._prepare_and_commit(None, batch)
+
+    async def _prepare_and_commit(self, lane: Lane | None, batch: list[Write]) -> list[Write]:
+        """Prepare and commit. Returns the writes that need another round. Heavy writes have no ``lane``."""
         # copied now: a write that leaves the queue may re-enter it with another key before this round ends
         keys = [write.queue_key for write in batch]
-        retries: list[Write] = []
-        suspended: list[Write] = []
+        outcome = BatchOutcome()
+        retries = outcome.retries
         try:
             await self._load_current_values(batch)
-            prepared = await self._prepare_batch(lane, batch, retries, suspended)
-            retries += await self._stages.charge_and_commit(prepared)
+            async with lane.prepare_lock if lane is not None else nullcontext():
+                await self._prepare_batch(batch, outcome, in_thread=lane is None)
+            retries += await self._stages.charge_and_commit(outcome.prepared)
         except Exception as bug:
             self._log.exception("a round of writes failed", writes=len(batch))
             retries.clear()
-            suspended_ids = set(map(id, suspended))
+            suspended_ids = set(map(id, outcome.suspended + outcome.heavy))
             for write in batch:
                 if id(write) not in suspended_ids and write.is_pending:
                     write.reject(errors.internal(str(bug)))
-        retry_ids = set(map(id, retries))
         for write in retries:
             write.restart()
+        retries += outcome.heavy
+        retry_ids = set(map(id, retries))
         for write, key in zip(batch, keys, strict=True):
             if id(write) not in retry_ids:
                 self._release_key(key)
@@ -235,54 +272,70 @@ class WriteQueue:
         for write in uncached_writes:
             write.set_fresh_value(values_by_key.get(write.key))
 
-    async def _prepare_batch(
-        self, lane: Lane, batch: Sequence[Write], retries: list[Write], suspended: list[Write]
-    ) -> list[Write]:
-        """Run the stages of each write, and return the writes that are ready for the commit.
-
-        ``retries`` receives the writes that need a fresh read first, and ``suspended`` the writes that wait for an
-        external service.
-        """
-        prepared: list[Write] = []
+    async def _prepare_batch(self, batch: Sequence[Write], outcome: BatchOutcome, *, in_thread: bool) -> None:
+        """Run the stages of each write, and enter the write in ``outcome`` unless it is refused."""
+        prepared = outcome.prepared
         last_prepared: dict[str, Write] = {}  # for each key that several updates share, the last one prepared
         shared_keys = (
             {write.queue_key for write in batch} & self._extra_key_holders.keys() if self._extra_key_holders else None
         )
         monotonic = self._clock.monotonic
-        async with lane.prepare_lock:
-            slice_start = monotonic()
-            for write in batch:
-                if shared_keys and write.queue_key in last_prepared:
-                    write.chain_after(last_prepared[write.queue_key])
-                try:
-                    template_spec = write.plan.template_spec
-                    if template_spec is not None and self._templates.apply_template(write):
-                        prepared.append(write)
-                    elif not self._stages.run_inline_stages(write):
-                        if write.predecessor is not None:
-                            retries.append(write)  # an external service must not see an uncommitted object
-                        elif self._suspend_for_external_call(write):
-                            suspended.append(write)
-                    elif write.is_result_reliable:
-                        if template_spec is not None:
-                            self._templates.record_template(write)
-                        prepared.append(write)
-                    else:
-                        retries.append(write)
-                except errors.StatusError as error:
-                    if write.fresh or write.current is None:
-                        write.reject(error)
-                    else:
-                        retries.append(write)
-                except Exception as bug:
-                    self._log.exception("a write handler failed", verb=str(write.call.verb), key=write.key)
-                    write.reject(errors.internal(str(bug)))
-                if shared_keys and write.queue_key in shared_keys and prepared and prepared[-1] is write:
-                    last_prepared[write.queue_key] = write
-                if monotonic() - slice_start >= PREPARE_SECONDS:
-                    await asyncio.sleep(0)
-                    slice_start = monotonic()
-        return prepared
+        slice_start = monotonic()
+        for write in batch:
+            if shared_keys and write.queue_key in last_prepared:
+                write.chain_after(last_prepared[write.queue_key])
+            try:
+                if in_thread:
+                    self._sort_write(write, outcome, is_complete=await self._stages.run_heavy_stages(write))
+                else:
+                    self._prepare_on_loop(write, outcome)
+            except errors.StatusError as error:
+                if write.fresh or write.current is None:
+                    write.reject(error)
+                else:
+                    outcome.retries.append(write)
+            except Exception as bug:
+                self._log.exception("a write handler failed", verb=str(write.call.verb), key=write.key)
+                write.reject(errors.internal(str(bug)))
+            if shared_keys and write.queue_key in shared_keys and prepared and prepared[-1] is write:
+                last_prepared[write.queue_key] = write
+            if monotonic() - slice_start >= PREPARE_SECONDS:
+                await asyncio.sleep(0)
+                slice_start = monotonic()
+
+    def _prepare_on_loop(self, write: Write, outcome: BatchOutcome) -> None:
+        """Run the stages of a write, unless the write is or turns out to be heavy. Raises ``StatusError``."""
+        if write.is_heavy or is_too_large_for_loop(write, write.current):
+            if write.predecessor is not None:
+                write.restart()
+        elif write.plan.template_spec is not None and self._templates.apply_template(write):
+            outcome.prepared.append(write)
+            return
+        else:
+            try:
+                with WorkBudget():
+                    is_complete = self._stages.run_inline_stages(write)
+            except BudgetSpent:
+                write.restart()
+            else:
+                self._sort_write(write, outcome, is_complete=is_complete)
+                return
+        write.is_heavy = True
+        outcome.heavy.append(write)
+
+    def _sort_write(self, write: Write, outcome: BatchOutcome, *, is_complete: bool) -> None:
+        """Decide what follows the stages. A write that is not complete has stopped at an external service."""
+        if not is_complete:
+            if write.predecessor is not None:
+                outcome.retries.append(write)  # an external service must not see an uncommitted object
+            elif self._suspend_for_external_call(write):
+                outcome.suspended.append(write)
+        elif write.is_result_reliable:
+            if write.plan.template_spec is not None and not write.is_heavy:
+                self._templates.record_template(write)
+            outcome.prepared.append(write)
+        else:
+            outcome.retries.append(write)
 
     def _suspend_for_external_call(self, write: Write) -> bool:
         """Let the write wait for an external service. Meanwhile it holds neither its key, nor a place in the queue, nor

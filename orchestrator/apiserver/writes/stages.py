@@ -8,7 +8,6 @@ admission stages, by ``WritePipeline.admit_without_storing``. What each kind of 
 
 from __future__ import annotations
 
-import asyncio
 import random
 from collections.abc import Sequence
 from functools import partial
@@ -19,6 +18,7 @@ from orchestrator.api.schema import Resource
 from orchestrator.apimachinery.copying import deep_copy
 from orchestrator.apimachinery.encoded import Object, encode
 from orchestrator.apimachinery.meta import generate_name, rfc3339
+from orchestrator.apimachinery.work_budget import BudgetSpent, WorkBudget
 from orchestrator.apiserver.admission.plugins import Plugin
 from orchestrator.apiserver.admission.quota import QuotaAdmission
 from orchestrator.apiserver.authorization.authorizer import is_node_restricted
@@ -27,9 +27,10 @@ from orchestrator.apiserver.conversion.converter import WebhookConverter
 from orchestrator.apiserver.conversion.views import prepare_views
 from orchestrator.apiserver.keys import object_key
 from orchestrator.apiserver.objects import rules_of
+from orchestrator.apiserver.offloading import Offloader, call_on_loop
 from orchestrator.apiserver.registry.claim_status import is_claim_status
 from orchestrator.apiserver.registry.ephemeral import keep_only_ephemeral_changes
-from orchestrator.apiserver.registry.kinds import KindChecks
+from orchestrator.apiserver.registry.kinds import RBAC, KindChecks
 from orchestrator.apiserver.registry.resize import keep_only_resize_changes
 from orchestrator.apiserver.uids import new_uid
 from orchestrator.apiserver.versions import get_conversion, stored_resource
@@ -42,6 +43,7 @@ from orchestrator.apiserver.writes.plan import (
     WriteProfile,
     WriteStage,
     has_conversion_webhook,
+    is_too_large_for_loop,
     list_validated_resources,
     needs_external_plugin,
     needs_new_object_converted,
@@ -51,7 +53,7 @@ from orchestrator.apiserver.writes.plan import (
     should_run_again,
 )
 from orchestrator.apiserver.writes.template_cache import TEMPLATE_SPECS
-from orchestrator.apiserver.writes.validation import needs_sliced_validation, validate_in_time_slices, validate_write
+from orchestrator.apiserver.writes.validation import validate_write
 from orchestrator.apiserver.writes.write import Auditor, Operation, Write, WriteAction, WritePlan
 from orchestrator.client.protocol import Verb
 
@@ -69,6 +71,7 @@ class WritePipeline:
         committer: WriteCommitter,
         rng: random.Random,
         converter: WebhookConverter,
+        offloader: Offloader,
         auditors: Sequence[Auditor] = (),
     ) -> None:
         self._kinds = kinds
@@ -80,9 +83,7 @@ class WritePipeline:
         self._random = rng
         self._converter = converter
         self._auditors = tuple(auditors)
-        self._slow_validation_lock = asyncio.Lock()
-        """Held while an object with slow validation rules is validated, so that only one such validation runs at a
-        time."""
+        self._offloader = offloader
         self._plans: dict[tuple[str, str, str, str, Verb, bool], WritePlan] = {}
 
     def get_plan(
@@ -109,7 +110,7 @@ class WritePipeline:
             if (restricted or not plugin.of_nodes) and plugin.handles(action.operation, resource, subresource)
         )
         profile = WriteProfile(action, resource, subresource, plugins)
-        steps = tuple((stage.wait_condition, stage.run) for stage in self._list_stages(profile) if stage.applies)
+        steps = tuple(stage.build_step() for stage in self._list_stages(profile) if stage.applies)
         reusable = not isinstance(resource, CustomResource) and all(
             plugin.repeatable or plugin.concerns_alike(action.operation, resource, subresource) for plugin in plugins
         )
@@ -148,45 +149,48 @@ class WritePipeline:
         external_mutators = profile.select_plugins(mutates=True, outside=True)
         validators = profile.select_plugins(mutates=False, outside=False)
         external_validators = profile.select_plugins(mutates=False, outside=True)
-        is_custom, is_converted = isinstance(profile.resource, CustomResource), has_conversion_webhook(profile)
+        is_converted = has_conversion_webhook(profile)
+        pure_stage = partial(WriteStage, thread_safe=True)
         is_claim = is_claim_status(profile.resource, profile.subresource)
         return (
-            WriteStage(self._decode_old_object),
+            pure_stage(self._decode_old_object),
             WriteStage(self._convert_old_by_webhook, is_converted, needs_old_object_converted),
-            WriteStage(self._build_requested_object, action.verb is not None),
-            WriteStage(partial(_run_admission_plugins, mutators), bool(mutators)),
+            pure_stage(self._build_requested_object, action.verb is not None),
+            pure_stage(partial(_run_admission_plugins, mutators), bool(mutators)),
             WriteStage(
                 partial(self._run_external_mutators, external_mutators),
                 bool(external_mutators),
                 partial(needs_external_plugin, external_mutators),
             ),
-            WriteStage(partial(self._rerun_builtin_mutators, mutators), profile.repeats_mutation),
+            pure_stage(partial(self._rerun_builtin_mutators, mutators), profile.repeats_mutation),
             WriteStage(
                 partial(self._rerun_external_mutators, plugins),
                 profile.reinvokes_webhooks,
                 partial(needs_reinvocation, plugins),
             ),
             WriteStage(self._apply_to_stored_object, action.apply_to_stored is not None),
-            WriteStage(self._prepare_for_storage, action.prepares),
-            WriteStage(self._convert_to_stored_version, action.encodes and profile.has_other_stored_version),
+            WriteStage(self._assign_name_and_uid, action.prepares),
+            pure_stage(self._prepare_for_storage, action.prepares),
+            WriteStage(self._kind_checks.check_write, action.prepares, thread_safe=profile.resource.group == RBAC),
+            WriteStage(self._reserve_allocations, action.prepares),
+            pure_stage(self._convert_to_stored_version, action.encodes and profile.has_other_stored_version),
             WriteStage(self._fetch_claim_permissions, is_claim, self._needs_claim_permission_fetch),
             WriteStage(self._check_claim_permissions, is_claim),
-            WriteStage(validate_write, action.prepares and not is_custom),
-            WriteStage(self._validate_in_time_slices, action.prepares and is_custom, needs_sliced_validation),
+            pure_stage(validate_write, action.prepares),
             WriteStage(
                 partial(self._convert_for_validators, plugins),
                 is_converted,
                 partial(needs_policy_versions_converted, plugins),
             ),
-            WriteStage(partial(_run_admission_plugins, validators), bool(validators)),
+            pure_stage(partial(_run_admission_plugins, validators), bool(validators)),
             WriteStage(
                 partial(_run_external_plugins, external_validators),
                 bool(external_validators),
                 partial(needs_external_plugin, external_validators),
             ),
-            WriteStage(self._convert_custom_to_stored, action.encodes and profile.needs_storage_conversion),
+            pure_stage(self._convert_custom_to_stored, action.encodes and profile.needs_storage_conversion),
             WriteStage(self._convert_new_by_webhook, action.encodes and is_converted, needs_new_object_converted),
-            WriteStage(set_store_change, action.encodes),
+            pure_stage(set_store_change, action.encodes),
         )
 
     # How a write is led through its stages
@@ -206,6 +210,10 @@ class WritePipeline:
             write.stage += 1
         return True
 
+    async def run_heavy_stages(self, write: Write) -> bool:
+        """Like ``run_inline_stages``, in a worker thread."""
+        return await self._offloader.run_in_thread(self.run_inline_stages, write)
+
     async def run_external_stage(self, write: Write) -> None:
         """Run the stage that waits outside, at which ``run_inline_stages`` stopped. Raises ``StatusError``."""
         _, run = write.plan.steps[write.stage]
@@ -219,13 +227,24 @@ class WritePipeline:
         restricted = is_node_restricted(call.identity)
         plan = self.get_plan(action, call.resource, call.subresource, call.verb, restricted=restricted)
         write = Write(call, action, plan, call.key)
+        write.is_heavy = is_too_large_for_loop(write, None)
         try:
-            while not self.run_inline_stages(write):
+            while not await self._run_stages_without_storing(write):
                 await self.run_external_stage(write)
         finally:
             if call.record is not None and write.annotations:
                 call.record.annotations |= write.annotations
         return write.new or {}
+
+    async def _run_stages_without_storing(self, write: Write) -> bool:
+        if not write.is_heavy:
+            try:
+                with WorkBudget():
+                    return self.run_inline_stages(write)
+            except BudgetSpent:
+                write.restart()
+                write.is_heavy = True
+        return await self.run_heavy_stages(write)
 
     async def charge_and_commit(self, writes: list[Write]) -> list[Write]:
         """Charge quotas for a turn's writes, then commit them and respond. Returns those that must start again."""
@@ -291,12 +310,11 @@ class WritePipeline:
             write.converted_result = encode({**converted_old, "metadata": present_metadata})
 
     def _prepare_for_storage(self, write: Write) -> None:
-        """Set the fields that only the server may set, and reserve addresses and ports."""
+        """Set the fields that only the server may set."""
         obj, old = write.new, write.old
         assert obj is not None
         rules = rules_of(write.resource)
         if old is None:
-            self._assign_name_and_uid(write, obj)
             rules.prepare_create(obj)
         elif write.call.subresource in ("status", "approval"):
             rules.prepare_status(obj, old)
@@ -306,13 +324,17 @@ class WritePipeline:
             elif write.call.subresource == "resize":
                 keep_only_resize_changes(obj, old)
             rules.prepare_update(obj, old)
-        self._kind_checks.check_write(write)
+
+    def _reserve_allocations(self, write: Write) -> None:
         write.allocation_epoch = self._committer.allocation_epoch
         write.release_allocations = self._kind_checks.reserve_allocations(write)
 
-    def _assign_name_and_uid(self, write: Write, obj: Object) -> None:
+    def _assign_name_and_uid(self, write: Write) -> None:
         """Give a new object its name, where the caller left that to the server, and its uid."""
-        metadata, resource = obj["metadata"], write.resource
+        if write.old is not None:
+            return
+        assert write.new is not None
+        metadata, resource = write.new["metadata"], write.resource
         if not metadata.get("name") and metadata.get("generateName"):
             metadata["name"] = generate_name(metadata["generateName"], self._random)
             write.name_generated = True
@@ -350,10 +372,6 @@ class WritePipeline:
         if field_errors := self._kind_checks.claim_status.find_missing_permissions(write):
             validate_write(write, field_errors)
 
-    async def _validate_in_time_slices(self, write: Write) -> None:
-        async with self._slow_validation_lock:
-            await validate_in_time_slices(write)
-
     def _convert_custom_to_stored(self, write: Write) -> None:
         """Convert ``old`` and ``new`` of a custom kind to their stored form, unless a webhook has yet to convert
         ``new``."""
@@ -385,7 +403,10 @@ def _is_converted_by_webhook(write: Write) -> bool:
 
 def _run_admission_plugins(plugins: Sequence[Plugin], write: Write) -> None:
     for plugin in plugins:
-        plugin.run(write)
+        if plugin.thread_safe:
+            plugin.run(write)
+        else:
+            call_on_loop(plugin.run, write)
 
 
 async def _run_external_plugins(plugins: Sequence[Plugin], write: Write) -> None:

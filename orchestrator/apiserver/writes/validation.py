@@ -1,12 +1,9 @@
-"""Validates an object by the rules of its kind. The rules of a custom kind may take a second, so they run in short time
-slices."""
+"""Validates an object by the rules of its kind."""
 
 from __future__ import annotations
 
-import asyncio
 from collections.abc import Sequence
 
-from orchestrator.api.custom.expressions import SlicedEvaluation, SliceExhausted
 from orchestrator.apimachinery import errors
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.field import FieldError
@@ -49,27 +46,3 @@ def _collect_field_errors(write: Write, new: Object, old: Object | None) -> list
     if write.resource.group == EVENTS_GROUP:
         rules = rules_of(write.resource)  # This group refuses changes that the core group allows.
     return rules.validate_update(new, old)
-
-
-def needs_sliced_validation(write: Write) -> bool:
-    """Try to validate a custom object in one slice. Returns True if it needs ``validate_in_time_slices``. Raises
-    Invalid."""
-    try:
-        with SlicedEvaluation():
-            validate_write(write)
-    except SliceExhausted:
-        return True
-    return False
-
-
-async def validate_in_time_slices(write: Write) -> None:
-    """Run ``validate_write`` in time slices, and let other requests run after each slice."""
-    slices = SlicedEvaluation()
-    while True:
-        try:
-            with slices:
-                validate_write(write)
-            return
-        except SliceExhausted:
-            for _ in slices.evaluate_remaining():
-                await asyncio.sleep(0)

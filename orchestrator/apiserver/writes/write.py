@@ -121,6 +121,8 @@ class Write(msgspec.Struct, gc=False, eq=False):
     """The path of the actor that asks, where the trace of the message does not name it."""
     single: bool = False
     """Whether the write was requested alone, not in a batch."""
+    is_heavy: bool = False
+    """Whether the stages are too long for the event loop, so that they run in a thread. It stays set at a restart."""
     attempts: int = 0
     stage: int = 0
     """The next stage: a position in ``plan``."""

@@ -59,7 +59,7 @@ def render_go_template(template: str, document: Object) -> list[str]:
     from orchestrator.apimachinery.gotemplate import Template, TemplateError
 
     try:
-        rendered = Template(template, {"base64decode": _decode_base64}).render(document)
+        rendered = Template(template, {"base64decode": _decode_base64}).render(document, max_steps=None)
     except TemplateError as error:
         raise CommandError(f"go-template: {error}", code=2) from error
     return [rendered.removesuffix("\n")] if rendered else []

@@ -50,6 +50,9 @@ class VirtualTimer:
 class VirtualClock:
     """A ``Clock`` whose time advances only on demand: a cluster's methods use ``passing()`` while they wait."""
 
+    is_simulated = True
+    """Tells actors that computations take no time on this clock, so that they need no thread."""
+
     def __init__(self, epoch: float = EPOCH) -> None:
         self._epoch = epoch
         self._now = 0.0

@@ -7,7 +7,8 @@ from typing import Any
 import pytest
 
 from orchestrator.api.cel.names import escape_field_name
-from orchestrator.api.custom.expressions import CelValidator, SlicedEvaluation, SliceExhausted
+from orchestrator.api.custom.expressions import CelValidator
+from orchestrator.apimachinery.work_budget import BudgetSpent, WorkBudget
 
 
 def rule_errors(rule: str, new: Any, old: Any = None, *, kind: str = "object", **rule_fields: Any) -> list[str]:
@@ -240,18 +241,15 @@ def test_all_rules_together_may_not_cost_too_much() -> None:
 
 
 @pytest.mark.parametrize("count", [3, 20])
-def test_rules_in_slices_find_the_same(count: int) -> None:
+def test_rules_that_spend_the_budget_of_the_loop_are_interrupted_and_can_run_again(count: int) -> None:
     """With three rules the budget is enough."""
     rules = [{"rule": f"self.n.all(a, self.n.all(b, a < b + 1000 + {index}))"} for index in range(count)]
     schema = {"type": "object", **INTEGER_LIST, "x-kubernetes-validations": [*rules, {"rule": "self.n.size() == 7"}]}
-    expressions, value, slices = CelValidator(schema), {"n": list(range(350))}, SlicedEvaluation()
-    with pytest.raises(SliceExhausted), slices:
+    expressions, value = CelValidator(schema), {"n": list(range(350))}
+    with pytest.raises(BudgetSpent), WorkBudget():
         expressions.validate(value, None)
-    pauses = len(list(slices.evaluate_remaining()))
-    with slices:
-        errors = expressions.validate(value, None)
-    assert list(map(str, errors)) == list(map(str, expressions.validate(value, None)))
-    assert pauses >= 2
+    errors = expressions.validate(value, None)
+    assert list(map(str, errors)) == list(map(str, CelValidator(schema).validate(value, None)))
 
 
 class AccessCountingDict(dict[str, Any]):

@@ -6,6 +6,7 @@ from ipaddress import IPv4Address, IPv4Interface, IPv6Address, IPv6Interface, ip
 
 from orchestrator.api.cel.errors import EvaluationError
 from orchestrator.api.cel.library.overloads import declare_function, declare_method
+from orchestrator.apimachinery.limits import is_decimal
 from orchestrator.apimachinery.quoting import quote
 
 Address = IPv4Address | IPv6Address
@@ -36,7 +37,7 @@ def _explain_invalid_ip(text: str) -> str:
     if "." not in text or ":" in text:
         return "unable to parse IP"
     parts = text.split(".")
-    if not all(part.isdecimal() and part.isascii() for part in parts):
+    if not all(is_decimal(part) for part in parts):
         return "unexpected character" if all(parts) else "IPv4 field must have at least one digit"
     if any(len(part) > 1 and part[0] == "0" for part in parts):
         return "IPv4 field has octet with leading zero"
@@ -50,7 +51,7 @@ def parse_cidr(text: str) -> Network:
     reason = ""
     if not slash:
         reason = "no '/'"
-    elif not length.isdecimal() or not length.isascii() or (len(length) > 1 and length[0] == "0"):
+    elif not is_decimal(length) or (len(length) > 1 and length[0] == "0"):
         reason = f"bad bits after slash: {quote(length)}"
     try:
         if not reason:

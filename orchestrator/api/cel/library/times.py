@@ -13,6 +13,7 @@ from orchestrator.api.cel.errors import EvaluationError
 from orchestrator.api.cel.library.overloads import Overload, declare_method
 from orchestrator.api.cel.values import NANO, Duration, Timestamp
 from orchestrator.apimachinery.durations import parse_nanoseconds
+from orchestrator.apimachinery.limits import is_decimal
 
 _EPOCH = datetime(1970, 1, 1, tzinfo=UTC)
 _FIRST = int((datetime(1, 1, 1, tzinfo=UTC) - _EPOCH).total_seconds()) * NANO
@@ -80,7 +81,7 @@ def _load_time_zone(name: str) -> tzinfo:
     """The time zone for a name such as ``+02:00``, ``UTC`` or ``Europe/Paris``."""
     if ":" in name:
         hours, _, minutes = name.lstrip("+-").partition(":")
-        if hours.isdecimal() and minutes.isdecimal() and int(hours) < 24 and int(minutes) < 60:
+        if is_decimal(hours) and is_decimal(minutes) and int(hours) < 24 and int(minutes) < 60:
             offset = timedelta(hours=int(hours), minutes=int(minutes))
             return timezone(-offset if name[0] == "-" else offset)
     elif name in ("", "UTC"):

@@ -11,6 +11,7 @@ from orchestrator.api.cel.errors import EvaluationError
 from orchestrator.api.cel.library.overloads import declare_function, declare_method
 from orchestrator.api.cel.types import SEMVER
 from orchestrator.api.cel.values import TYPES
+from orchestrator.apimachinery.limits import is_decimal
 
 _IDENTIFIER = r"(?:0|[1-9]\d*|\d*[A-Za-z-][0-9A-Za-z-]*)"
 _match_semver = re.compile(
@@ -59,7 +60,7 @@ def _parse_version(text: str, normalize: bool = False) -> SemanticVersion:
             "No Major.Minor.Patch elements found" if missing else f"invalid semantic version {text!r}"
         )
     parts = match[4].split(".") if match[4] else []
-    prerelease = tuple((0, int(part), "") if part.isdigit() else (1, 0, part) for part in parts)
+    prerelease = tuple((0, int(part), "") if is_decimal(part) else (1, 0, part) for part in parts)
     return SemanticVersion((int(match[1]), int(match[2]), int(match[3])), prerelease)
 
 

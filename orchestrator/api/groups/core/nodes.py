@@ -18,6 +18,7 @@ from orchestrator.apimachinery.field import (
     FieldError,
     Path,
     duplicate,
+    enumerate_repeats,
     forbidden,
     invalid,
     not_supported,
@@ -120,8 +121,8 @@ def _validate_status_update(new: Object, old: Object) -> list[FieldError]:
     if status.get("declaredFeatures") != before.get("declaredFeatures"):
         errors.extend(_validate_declared_features(status))
     if (addresses := status.get("addresses") or []) != before.get("addresses"):
-        for position, address in enumerate(addresses):
-            if address in addresses[:position]:
+        for position, address, is_repeat in enumerate_repeats(addresses):
+            if is_repeat:
                 errors.append(duplicate(Path("status", "addresses").index(position), address))
     return errors
 

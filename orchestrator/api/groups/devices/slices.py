@@ -24,6 +24,7 @@ from orchestrator.apimachinery.field import (
     FieldError,
     Path,
     duplicate,
+    enumerate_repeats,
     invalid,
     required,
     too_long,
@@ -213,8 +214,8 @@ def _validate_binding_conditions(device: Object, path: Path) -> Iterator[FieldEr
     for key, texts in (("bindingConditions", ready), ("bindingFailureConditions", failed)):
         place = path.child(key)
         yield from validate_list(texts, MAX_CONDITIONS, place, partial(validate_name, rule=check_label_key))
-        for position, text in enumerate(texts):
-            if text in texts[:position]:
+        for position, text, is_repeat in enumerate_repeats(texts):
+            if is_repeat:
                 yield duplicate(place.index(position), text)
             if texts is failed and text in ready:
                 yield invalid(place.index(position), text, f"{key} must not overlap with bindingConditions")

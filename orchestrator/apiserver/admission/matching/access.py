@@ -6,6 +6,7 @@ from orchestrator.api.admission.expressions import AccessDecider
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apiserver.authorization.authorizer import Authorizer
 from orchestrator.apiserver.authorization.rbac import RequestAttributes
+from orchestrator.apiserver.offloading import call_on_loop
 from orchestrator.apiserver.writes.write import Write
 from orchestrator.client.protocol import Identity
 
@@ -19,7 +20,8 @@ def make_access_checker(authorizer: Authorizer, write: Write) -> AccessDecider:
     def decide(access_check: Object) -> str | None:
         account = access_check.get("serviceAccount")
         identity = _build_account_identity(account) if account else write.call.identity
-        return authorizer.allows(identity, RequestAttributes(**{name: access_check.get(name, "") for name in FIELDS}))
+        attributes = RequestAttributes(**{name: access_check.get(name, "") for name in FIELDS})
+        return call_on_loop(authorizer.allows, identity, attributes)
 
     return decide
 

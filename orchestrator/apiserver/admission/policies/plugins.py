@@ -34,6 +34,7 @@ class PolicyAdmission:
                 mutates=True,
                 reinvokes=True,
                 concerns_alike=partial(configurations.is_selection_cacheable, MUTATING),
+                thread_safe=True,
             ),
             Plugin(
                 "ValidatingAdmissionPolicy",
@@ -43,5 +44,6 @@ class PolicyAdmission:
                     invocation.resource for invocation in selection.iter_invocations(VALIDATING, write)
                 ],
                 concerns_alike=partial(configurations.is_selection_cacheable, VALIDATING),
+                thread_safe=True,
             ),
         )

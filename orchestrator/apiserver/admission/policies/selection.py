@@ -25,6 +25,7 @@ from orchestrator.apiserver.admission.policies.configurations import (
 )
 from orchestrator.apiserver.admission.policies.parameters import BadParameters, ParameterResolver
 from orchestrator.apiserver.mirror import ObjectMirror
+from orchestrator.apiserver.offloading import call_on_loop
 from orchestrator.apiserver.writes.write import Write
 
 
@@ -50,6 +51,12 @@ class PolicySelector:
         self._parameters = parameters
 
     def iter_invocations(self, phase: PolicyPhase, write: Write) -> Iterator[PolicyInvocation]:
+        """Yield the invocations one by one, so that selectors see earlier mutations. A worker thread may call this."""
+        invocations = self._select_invocations(phase, write)
+        while (invocation := call_on_loop(next, invocations, None)) is not None:
+            yield invocation
+
+    def _select_invocations(self, phase: PolicyPhase, write: Write) -> Iterator[PolicyInvocation]:
         if is_delete_without_admission(write):
             return
         call = write.call

@@ -51,7 +51,7 @@ class MutatingWebhookPlugin:
         for invocation in self._selection.find_covering_webhooks(MUTATING, write):
             key = invocation.webhook.configuration, invocation.webhook.name
             await self._selection.prepare_conversions(write, [invocation])
-            if (first or key in invoked.to_reinvoke) and self._selection.is_selected(write, invocation):
+            if (first or key in invoked.to_reinvoke) and await self._selection.is_selected(write, invocation):
                 if await self._call_and_patch(write, invocation, 0 if first else 1):
                     invoked.mark_object_changed()
                 if invocation.webhook.reinvoked:

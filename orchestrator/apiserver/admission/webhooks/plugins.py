@@ -17,6 +17,7 @@ from orchestrator.apiserver.admission.webhooks.validating import ValidatingWebho
 from orchestrator.apiserver.authorization.authorizer import Authorizer
 from orchestrator.apiserver.conversion.converter import WebhookConverter
 from orchestrator.apiserver.mirror import ObjectMirror
+from orchestrator.apiserver.offloading import Offloader
 
 
 class WebhookAdmission:
@@ -31,9 +32,10 @@ class WebhookAdmission:
         authorizer: Authorizer,
         source: random.Random,
         changed: Callable[[], None],
+        offloader: Offloader,
     ) -> None:
         configurations = WebhookRegistry(mirror, kinds, changed)
-        selection = WebhookSelector(configurations, mirror, kinds, authorizer, converter)
+        selection = WebhookSelector(configurations, mirror, kinds, authorizer, converter, offloader)
         caller = WebhookCaller(client, source)
         mutating, validating = (
             MutatingWebhookPlugin(selection, caller, kinds),

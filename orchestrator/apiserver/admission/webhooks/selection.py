@@ -23,6 +23,7 @@ from orchestrator.apiserver.authorization.authorizer import Authorizer
 from orchestrator.apiserver.conversion.converter import WebhookConverter
 from orchestrator.apiserver.conversion.views import get_prepared_view, needs_webhook_conversion, prepare_views
 from orchestrator.apiserver.mirror import ObjectMirror
+from orchestrator.apiserver.offloading import Offloader
 from orchestrator.apiserver.writes.write import Write
 
 
@@ -36,7 +37,9 @@ class WebhookSelector:
         kinds: ResourceCatalog,
         authorizer: Authorizer,
         converter: WebhookConverter,
+        offloader: Offloader,
     ) -> None:
+        self._offloader = offloader
         self._configurations = configurations
         self._mirror = mirror
         self._kinds = kinds
@@ -44,9 +47,16 @@ class WebhookSelector:
         self._converter = converter
 
     def has_matching_webhook(self, plural: str, write: Write) -> bool:
-        """Whether any webhook of these configurations is to be called, or refuses the write by its conditions."""
+        """Whether any webhook of these configurations is to be called, or refuses the write by its conditions.
+
+        The conditions of a heavy write are left to ``is_selected``, which can evaluate them in a thread.
+        """
         try:
-            return any(self.is_selected(write, invocation) for invocation in self.find_covering_webhooks(plural, write))
+            return any(
+                self._matches_label_selectors(write, invocation)
+                and (write.is_heavy or self._meets_conditions(write, invocation))
+                for invocation in self.find_covering_webhooks(plural, write)
+            )
         except errors.StatusError:
             return True
 
@@ -56,16 +66,18 @@ class WebhookSelector:
             return ()
         return self._configurations.find_matches(plural, operation_of(write), write.resource, write.call.subresource)
 
-    def is_selected(self, write: Write, invocation: WebhookInvocation) -> bool:
+    async def is_selected(self, write: Write, invocation: WebhookInvocation) -> bool:
         """Whether the webhook's selectors and match conditions select the write.
 
         Raises Forbidden if a match condition fails and the webhook's policy is to refuse then.
         """
         return self._matches_label_selectors(write, invocation) and (
-            not invocation.webhook.conditions or self._meets_conditions(write, invocation)
+            await self._offloader.run(self._meets_conditions, write, invocation)
         )
 
     def _meets_conditions(self, write: Write, invocation: WebhookInvocation) -> bool:
+        if not invocation.webhook.conditions:
+            return True
         values = {
             "object": self.view_for_webhook(write, write.new, invocation),
             "oldObject": self.view_for_webhook(write, old_object_of(write), invocation),

@@ -36,7 +36,7 @@ class ValidatingWebhookPlugin:
         selected = [
             invocation
             for invocation in selection.find_covering_webhooks(VALIDATING, write)
-            if selection.is_selected(write, invocation)
+            if await selection.is_selected(write, invocation)
         ]
         if len(selected) == 1:
             await self._call_webhook(write, selected[0], 0, *self._encode_objects(write, selected[0]))

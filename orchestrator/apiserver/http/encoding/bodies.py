@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
 from typing import Any, NamedTuple
 
 import msgspec
@@ -11,12 +10,17 @@ from orchestrator.api.codec import jsontext, protobuf
 from orchestrator.api.codec.jsontext import BodyParseError, ParsedBody
 from orchestrator.api.codec.protobuf import ProtobufError
 from orchestrator.apimachinery import errors
+from orchestrator.apimachinery.limits import MAX_BYTES, MAX_VALUES, LimitError, check_document
+from orchestrator.apimachinery.quoting import MAX_QUOTED_BYTES
+from orchestrator.apimachinery.work_budget import charge_work
 from orchestrator.apiserver.go_types import TYPE_META, go_type_name
 from orchestrator.apiserver.http.encoding.negotiation import ACCEPTED_BODIES, JSON, PROTOBUF, YAML, parse_media_type
 from orchestrator.client.protocol import PatchType
 
-MAX_BODY_BYTES = 3 * 1024 * 1024
-"""Upstream's limit for request bodies."""
+MAX_BODY_BYTES = MAX_BYTES
+MICROSECONDS_PER_BYTE = {JSON: 0.5, PROTOBUF: 1.0}
+"""The estimated time to parse a body of tiny values and to find its duplicate keys."""
+YAML_MICROSECONDS_PER_BYTE = 3.0
 
 _encode = msgspec.msgpack.Encoder().encode
 PATCH_TYPES = {f"application/{kind}": kind for kind in PatchType}
@@ -52,8 +56,8 @@ def body_to_msgpack(body: bytes, content_type: str, resource_kind: str) -> Encod
         raise errors.unsupported_media_type(ACCEPTED_BODIES)
     try:
         parsed = _parse_body(body, kind)
-    except errors.StatusError as error:
-        raise unrecognized_body_error(body, kind, resource_kind, error.message) from error
+    except (BodyParseError, ProtobufError) as error:
+        raise unrecognized_body_error(body, kind, resource_kind, str(error)) from error
     if resource_kind and not isinstance(parsed.value, dict):
         reason = f"json: cannot unmarshal {go_type_name(parsed.value)} into {TYPE_META}"
         raise unrecognized_body_error(body, JSON, resource_kind, reason)
@@ -64,7 +68,10 @@ def body_to_msgpack(body: bytes, content_type: str, resource_kind: str) -> Encod
 def unrecognized_body_error(body: bytes, kind: str, resource_kind: str, reason: str) -> errors.StatusError:
     """The error for a body that is not an object."""
     must = f" (must be of type {resource_kind})" if resource_kind else ""
-    body_text = body.decode("utf-8", "replace") if kind == JSON and body.lstrip().startswith(b"{") else body.hex()
+    start = body[:MAX_QUOTED_BYTES]
+    body_text = start.decode("utf-8", "replace") if kind == JSON and body.lstrip().startswith(b"{") else start.hex()
+    if len(body) > MAX_QUOTED_BYTES:
+        body_text += " ..."
     if kind == JSON:
         reason = "couldn't get version/kind; json parse error: " + GO_MESSAGES.get(
             reason.partition(": line")[0], reason
@@ -82,29 +89,31 @@ GO_MESSAGES = {
 def patch_to_msgpack(body: bytes, kind: PatchType) -> EncodedBody:
     try:
         parsed = _parse_body(body, YAML if kind is PatchType.APPLY else JSON)
-    except errors.StatusError as error:
-        raise malformed_patch_error(kind, error) from error
+    except BodyParseError as error:
+        raise malformed_patch_error(kind, str(error)) from error
     return EncodedBody(encode_msgpack(parsed.value), tuple(parsed.duplicates))
 
 
-def malformed_patch_error(kind: PatchType, error: errors.StatusError) -> errors.StatusError:
+def malformed_patch_error(kind: PatchType, reason: str) -> errors.StatusError:
     """The error for a malformed patch. As upstream, each patch type has its own message."""
     if kind is PatchType.MERGE:
         return errors.bad_request("invalid JSON patch")
     if kind is PatchType.APPLY:
-        return errors.bad_request(f"error encoding patch: {error.message}")
-    return errors.bad_request(
-        f"error decoding patch: {GO_MESSAGES.get(error.message.partition(': line')[0], error.message)}"
-    )
+        return errors.bad_request(f"error encoding patch: {reason}")
+    return errors.bad_request(f"error decoding patch: {GO_MESSAGES.get(reason.partition(': line')[0], reason)}")
 
 
 def _parse_body(body: bytes, kind: str) -> ParsedBody:
+    """Raises the parser's error for a malformed body, and ``StatusError`` for a body beyond the limits."""
+    charge_work(len(body) * MICROSECONDS_PER_BYTE.get(kind, YAML_MICROSECONDS_PER_BYTE))
     try:
-        if kind == PROTOBUF:
-            return ParsedBody(protobuf.decode(body), [])
-        return _select_parser(kind)(body)
-    except (BodyParseError, ProtobufError) as error:
-        raise errors.bad_request(str(error)) from error
+        if kind == JSON:
+            return jsontext.parse_strict(body)
+        parsed = ParsedBody(protobuf.decode(body), []) if kind == PROTOBUF else _parse_yaml(body)
+        check_document(parsed.value)
+    except LimitError as error:
+        raise errors.beyond_limit(error) from error
+    return parsed
 
 
 def encode_msgpack(value: Any) -> bytes:
@@ -115,9 +124,7 @@ def encode_msgpack(value: Any) -> bytes:
         raise errors.bad_request(f"the body of the request holds a number out of range: {error}") from error
 
 
-def _select_parser(kind: str) -> Callable[[bytes], ParsedBody]:
-    if kind == JSON:
-        return jsontext.parse_strict
+def _parse_yaml(body: bytes) -> ParsedBody:
     from orchestrator.api.codec import yamltext  # deferred: the import takes 40 ms
 
-    return yamltext.parse_strict
+    return yamltext.parse_strict(body, MAX_VALUES)

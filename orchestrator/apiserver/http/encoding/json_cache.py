@@ -3,7 +3,9 @@
 from __future__ import annotations
 
 import re
+from collections.abc import Callable
 from functools import lru_cache
+from typing import TypeVar
 
 import msgspec
 import orjson
@@ -11,6 +13,7 @@ import orjson
 from orchestrator.apimachinery.encoded import EncodedObject, Object, decode_part
 from orchestrator.apimachinery.managed_fields.field_sets import sort_field_set
 from orchestrator.apimachinery.metadata import decode_metadata_shallow
+from orchestrator.apimachinery.work_budget import charge_work
 
 MAX_BYTES = 8 * 1024 * 1024
 """Maximum size of the cached JSON. A full cache drops its older half."""
@@ -25,6 +28,11 @@ MAX_ENTRIES = 2048
 """The maximum number of cached ``managedFields`` entries, about 1 KB each. A kubelet's entry differs for each pod."""
 MAX_STATUSES = 2048
 """The maximum number of cached statuses, below 1 KB each. The event for a removal repeats the object's last status."""
+MICROSECONDS_PER_BYTE = 0.03
+"""The estimated time to encode a stored object as JSON."""
+SORT_MICROSECONDS_PER_BYTE = 0.2
+MAX_PART_BYTES = 16 * 1024
+"""A larger part of an object bypasses the caches of parts, which count entries and not bytes."""
 EMPTY_BYTES = 2
 """The length of ``{}``."""
 
@@ -49,8 +57,22 @@ object read with a new schema.
 """
 
 
+T = TypeVar("T")
+
+
+def _cache_small_parts(entries: int) -> Callable[[Callable[[bytes], T]], Callable[[bytes], T]]:
+    def decorate(encode: Callable[[bytes], T]) -> Callable[[bytes], T]:
+        encode_cached = lru_cache(entries)(encode)
+        return lambda part: encode_cached(part) if len(part) <= MAX_PART_BYTES else encode(part)
+
+    return decorate
+
+
 class JsonCache:
-    """Cached JSON in two generations. A full young generation becomes the old one; unused old entries are dropped."""
+    """Cached JSON in two generations. A full young generation becomes the old one; unused old entries are dropped.
+
+    Worker threads use the cache without a lock. A race can only drop entries early or miscount one entry's bytes.
+    """
 
     def __init__(self, limit: int = MAX_BYTES) -> None:
         self._limit = limit // 2
@@ -75,6 +97,7 @@ class JsonCache:
 
 def to_json(encoded: EncodedObject) -> bytes:
     """Like ``orjson.dumps(ordered(encoded.decode()))``, but encodes parts that pods of one template share only once."""
+    charge_work(encoded.count_bytes() * MICROSECONDS_PER_BYTE)
     head, tail = _encode_non_metadata_fields(encoded.rest)
     metadata = metadata_json(encoded)
     if encoded.status:
@@ -91,7 +114,7 @@ def metadata_json(encoded: EncodedObject) -> bytes:
     return metadata[:-1] + (b"," if len(metadata) > EMPTY_BYTES else b"") + revision
 
 
-@lru_cache(MAX_METADATA)
+@_cache_small_parts(MAX_METADATA)
 def _encode_metadata(part: bytes) -> bytes:
     """Metadata as JSON. Caches each ``managedFields`` entry: they take most of the bytes and are equal for replicas."""
     metadata = decode_metadata_shallow(part)
@@ -113,23 +136,24 @@ def _join_json_array(texts: list[bytes]) -> orjson.Fragment:
     return orjson.Fragment(b"[" + b",".join(texts) + b"]")
 
 
-@lru_cache(MAX_ENTRIES)
+@_cache_small_parts(MAX_ENTRIES)
 def _encode_managed_entry(entry: bytes) -> bytes:
     decoded = decode_part(entry)
     fields = decoded.get("fieldsV1")
     if fields and len(_PLAIN_KEYS(entry)) == entry.count(b"k:{"):
         decoded["fieldsV1"] = orjson.Fragment(orjson.dumps(fields, option=orjson.OPT_SORT_KEYS))
     elif fields:
+        charge_work(len(entry) * SORT_MICROSECONDS_PER_BYTE)
         decoded["fieldsV1"] = sort_field_set(fields)
     return _copy_without_spare_capacity(orjson.dumps(decoded))
 
 
-@lru_cache(MAX_STATUSES)
+@_cache_small_parts(MAX_STATUSES)
 def _encode_status(status: bytes) -> bytes:
     return _copy_without_spare_capacity(orjson.dumps(decode_part(status)))
 
 
-@lru_cache(MAX_RESTS)
+@_cache_small_parts(MAX_RESTS)
 def _encode_non_metadata_fields(rest: bytes) -> tuple[bytes, bytes]:
     """The JSON before the metadata (kind and apiVersion) and after it (all other fields)."""
     obj = decode_part(rest)

@@ -11,7 +11,10 @@ from aiohttp import web
 from orchestrator.api.codec import protobuf_writer
 from orchestrator.api.codec.wire import encode_delimited_field, encode_string_field
 from orchestrator.api.schema import Resource, load_schema
+from orchestrator.apimachinery.work_budget import charge_work
+from orchestrator.apiserver.http.encoding.conversion import PROTOBUF_MICROSECONDS_PER_BYTE
 from orchestrator.apiserver.http.encoding.negotiation import PROTOBUF, MediaType
+from orchestrator.apiserver.offloading import Offloader
 
 WATCH_TYPE = f"{PROTOBUF};stream=watch"
 
@@ -24,10 +27,6 @@ def has_protobuf(resource: Resource, media: MediaType) -> bool:
     return all(load_schema().has_type(resource.group, resource.version, kind) for kind in kinds)
 
 
-def json_to_protobuf(body: bytes) -> bytes:
-    return protobuf_writer.encode(orjson.loads(body))
-
-
 def encode_watch_frame(line: bytes) -> bytes:
     """The frame of a watch event: its size in four bytes, then a ``WatchEvent`` with the object in an envelope."""
     event = orjson.loads(line)
@@ -37,11 +36,17 @@ def encode_watch_frame(line: bytes) -> bytes:
     return struct.pack(">I", len(message)) + message
 
 
+def _encode_watch_frames(lines: bytes) -> bytes:
+    charge_work(len(lines) * PROTOBUF_MICROSECONDS_PER_BYTE)
+    return b"".join(map(encode_watch_frame, lines.splitlines()))
+
+
 class ProtobufFrameWriter:
     """Wraps a streaming response: ``write`` takes lines of JSON and sends them as protobuf frames."""
 
-    def __init__(self, stream: web.StreamResponse) -> None:
+    def __init__(self, stream: web.StreamResponse, offloader: Offloader) -> None:
+        self._offloader = offloader
         self._stream = stream
 
     async def write(self, lines: bytes, /) -> None:
-        await self._stream.write(b"".join(map(encode_watch_frame, lines.splitlines())))
+        await self._stream.write(await self._offloader.run(_encode_watch_frames, lines))

@@ -2,10 +2,9 @@
 
 from __future__ import annotations
 
-import asyncio
 import gzip
-from collections.abc import Awaitable, Callable
-from typing import Any
+from collections.abc import Callable, Sequence
+from functools import partial
 
 import msgspec
 import orjson
@@ -15,11 +14,13 @@ from orchestrator.api.custom.definition import CustomResource
 from orchestrator.api.schema import Resource
 from orchestrator.apimachinery import errors
 from orchestrator.apimachinery.encoded import EncodedObject, Object
+from orchestrator.apimachinery.work_budget import charge_work
+from orchestrator.apiserver.http.encoding.conversion import json_to_protobuf, json_to_yaml
 from orchestrator.apiserver.http.encoding.json_cache import JsonCache, put_type_meta_first
 from orchestrator.apiserver.http.encoding.list_cache import ListCacheEntry
 from orchestrator.apiserver.http.encoding.negotiation import JSON, PROTOBUF, YAML, MediaType
-from orchestrator.apiserver.http.encoding.protobuf import json_to_protobuf
 from orchestrator.apiserver.http.encoding.tables import build_list_metadata, build_partial_metadata, build_table
+from orchestrator.apiserver.offloading import Offloader, iter_slices
 from orchestrator.client.protocol import Response
 
 GZIP_FROM_BYTES = 128 * 1024
@@ -28,10 +29,8 @@ GZIP_HEADERS = {"Content-Encoding": "gzip", "Vary": "Accept-Encoding"}
 
 FLOW_HEADERS = ("X-Kubernetes-PF-FlowSchema-UID", "X-Kubernetes-PF-PriorityLevel-UID")
 """Headers with the uids of the FlowSchema and the PriorityLevelConfiguration that applied to the request."""
-LIST_ITEMS = 64
-"""Number of items encoded before yielding to the event loop: encoding a list of all pods can take seconds."""
-Blocking = Callable[..., Awaitable[Any]]
-"""The type of ``Context.blocking``, which runs a function in a thread."""
+GZIP_MICROSECONDS_PER_BYTE = 0.03
+INDENT_MICROSECONDS_PER_BYTE = 0.01
 
 _decode = msgspec.msgpack.Decoder().decode
 
@@ -51,10 +50,10 @@ async def build_http_response(
     resource: Resource,
     cache: JsonCache,
     now: float,
-    blocking: Blocking,
+    offloader: Offloader,
     entry: ListCacheEntry | None = None,
 ) -> web.Response:
-    """The HTTP response to a resource request. Large bodies are compressed in a thread, by ``blocking``."""
+    """The HTTP response to a resource request."""
     headers = {}
     if response.code >= 400 or response.body:
         document: Object = _decode(response.body)
@@ -65,19 +64,12 @@ async def build_http_response(
             raise errors.not_acceptable((JSON, YAML, PROTOBUF))
         body = orjson.dumps(document)
     elif response.items is not None:
-        body = await _encode_list(response, view, resource, cache, now, entry)
+        body = await _encode_list(response, view, resource, cache, now, entry, offloader)
     elif response.object is not None:
-        body = _encode_object(response.object, view, resource, cache, now)
+        body = await offloader.run(_encode_object, response.object, view, resource, cache, now)
     else:
         body = b"{}"
-    if view.media.type == PROTOBUF:
-        content_type, body = await blocking(_convert_body_format, body, view)
-    else:
-        content_type, body = _convert_body_format(body, view)
-    if _should_compress(body, view):
-        body = await blocking(_compress_body, body)
-        headers |= GZIP_HEADERS
-    http_response = web.Response(status=response.code, body=body, content_type=content_type, headers=headers)
+    http_response = await offloader.run(build_document_response, response.code, body, view, headers)
     if response.flow is not None:
         http_response.headers.update(zip(FLOW_HEADERS, response.flow, strict=True))
     for warning in response.warnings:
@@ -90,20 +82,19 @@ def build_document_response(code: int, body: bytes, view: ResponseFormat, header
     content_type, body = _convert_body_format(body, view)
     if _should_compress(body, view):
         body = _compress_body(body)
-        headers |= GZIP_HEADERS
+        headers = headers | GZIP_HEADERS
     return web.Response(status=code, body=body, content_type=content_type, headers=headers)
 
 
 def _convert_body_format(body: bytes, view: ResponseFormat) -> tuple[str, bytes]:
     """The content type, and the JSON body converted to it."""
     if view.media.type == YAML:
-        import yaml  # deferred: the import takes 30 ms
-
-        return YAML, yaml.safe_dump(orjson.loads(body), sort_keys=True).encode()
+        return YAML, json_to_yaml(body)
     if view.media.type == PROTOBUF:
         return PROTOBUF, json_to_protobuf(body)
     if view.pretty:
-        return JSON, orjson.dumps(orjson.loads(body), option=orjson.OPT_INDENT_2)
+        charge_work(len(body) * INDENT_MICROSECONDS_PER_BYTE)
+        return JSON, msgspec.json.format(body, indent=2)
     return JSON, body
 
 
@@ -112,6 +103,7 @@ def _should_compress(body: bytes, view: ResponseFormat) -> bool:
 
 
 def _compress_body(body: bytes) -> bytes:
+    charge_work(len(body) * GZIP_MICROSECONDS_PER_BYTE)
     return gzip.compress(body, 1, mtime=0)
 
 
@@ -141,42 +133,55 @@ async def _encode_list(
     cache: JsonCache,
     now: float,
     entry: ListCacheEntry | None,
+    offloader: Offloader,
 ) -> bytes:
     items = response.items or []
     version = view.media.parameters.get("v", "v1")
     metadata = build_list_metadata(response)
     if view.media.as_kind == "Table":
-        table = build_table(resource, items[:LIST_ITEMS], now, include=view.include, version=version)
-        for start in range(LIST_ITEMS, len(items), LIST_ITEMS):
-            await asyncio.sleep(0)
-            batch = items[start : start + LIST_ITEMS]
-            table["rows"] += build_table(resource, batch, now, include=view.include, version=version)["rows"]
-        return orjson.dumps(table | {"metadata": metadata})
+        build = partial(build_table, resource, now=now, include=view.include, version=version)
+        head = await offloader.run(build, []) | {"metadata": metadata}
+        del head["rows"]
+        rows = await _encode_slices(items, lambda batch: orjson.dumps(build(batch)["rows"])[1:-1], offloader)
+        return _join_list(head, b"rows", rows)
     if view.media.as_kind.startswith("PartialObjectMetadata"):
         head = {"kind": "PartialObjectMetadataList", "apiVersion": f"meta.k8s.io/{version}", "metadata": metadata}
-        return orjson.dumps(head | {"items": [build_partial_metadata(item, version) for item in items]})
+        return _join_list(
+            head, b"items", await _encode_slices(items, partial(_encode_metadata_items, version), offloader)
+        )
     head = {"kind": resource.list_kind, "apiVersion": resource.api_version, "metadata": metadata}
     if isinstance(resource, CustomResource):
         metadata.setdefault("continue", "")
-    encoded_items = (entry and entry.get_items_if_current(response.stamp)) or await _encode_list_items(
-        items, resource, cache
+    encoded_items = (entry and entry.get_items_if_current(response.stamp)) or await _encode_slices(
+        items, partial(_encode_list_items, resource, cache), offloader
     )
     if entry is not None:
         entry.store(response.stamp, encoded_items)
-    return b"".join((orjson.dumps(head)[:-1], b',"items":[', encoded_items, b"]}"))
+    return _join_list(head, b"items", encoded_items)
 
 
-async def _encode_list_items(items: list[EncodedObject], resource: Resource, cache: JsonCache) -> bytes:
+def _join_list(head: Object, key: bytes, encoded_items: bytes) -> bytes:
+    return b"".join((orjson.dumps(head)[:-1], b',"', key, b'":[', encoded_items, b"]}"))
+
+
+async def _encode_slices(
+    items: list[EncodedObject], encode: Callable[[Sequence[EncodedObject]], bytes], offloader: Offloader
+) -> bytes:
+    """The JSON of all items, separated by commas. ``encode`` returns that text for one slice."""
+    return b",".join(
+        [await offloader.run(encode, batch) async for batch in iter_slices(items, EncodedObject.count_bytes)]
+    )
+
+
+def _encode_metadata_items(version: str, items: Sequence[EncodedObject]) -> bytes:
+    return orjson.dumps([build_partial_metadata(item, version) for item in items])[1:-1]
+
+
+def _encode_list_items(resource: Resource, cache: JsonCache, items: Sequence[EncodedObject]) -> bytes:
     custom = isinstance(resource, CustomResource)
     # Items of a typed list have no kind and apiVersion: the first two keys of the cached JSON, cut off here.
     skipped = 1 if custom else len(orjson.dumps({"kind": resource.kind, "apiVersion": resource.api_version}))
-    encoded_items: list[bytes] = []
-    for start in range(0, len(items), LIST_ITEMS):
-        if start:
-            await asyncio.sleep(0)
-        batch = items[start : start + LIST_ITEMS]
-        encoded_items += [b"{" + cache.get(item, resource.api_version)[skipped:] for item in batch]
-    return b",".join(encoded_items)
+    return b",".join([b"{" + cache.get(item, resource.api_version)[skipped:] for item in items])
 
 
 def build_status_response(status: Object, view: ResponseFormat) -> web.Response:

@@ -10,9 +10,13 @@ from orchestrator.api.groups.apps import TEMPLATE_GENERATION
 from orchestrator.api.schema import Resource
 from orchestrator.apimachinery.encoded import EncodedObject, Object
 from orchestrator.apimachinery.tables import build_row, column_definitions, partial_object_metadata
+from orchestrator.apimachinery.work_budget import charge_work
 from orchestrator.apiserver.http.encoding.json_cache import metadata_json
 from orchestrator.apiserver.objects import rules_of
 from orchestrator.client.protocol import Response
+
+ROW_MICROSECONDS_PER_BYTE = 0.05
+"""The estimated time to build the row of a stored object."""
 
 
 def build_table(
@@ -25,6 +29,7 @@ def build_table(
     columns: bool = True,
 ) -> Object:
     """A Table of the objects. ``include``: the part of each object in its row (Metadata, Object or None)."""
+    charge_work(sum(map(EncodedObject.count_bytes, items)) * ROW_MICROSECONDS_PER_BYTE)
     kind_rules = rules_of(resource)
     rows = [
         _build_table_row(kind_rules.row(obj, now), obj, include, version) for obj in (item.decode() for item in items)

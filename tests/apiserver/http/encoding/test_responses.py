@@ -10,20 +10,21 @@ from typing import Any
 import orjson
 import pytest
 
+from actors import LoopClock
 from orchestrator.api.schema import load_schema
 from orchestrator.apimachinery.encoded import encode
 from orchestrator.apiserver.http.encoding.json_cache import JsonCache, to_json
 from orchestrator.apiserver.http.encoding.negotiation import JSON, MediaType
 from orchestrator.apiserver.http.encoding.responses import (
     GZIP_FROM_BYTES,
-    LIST_ITEMS,
     ResponseFormat,
     build_http_response,
 )
 from orchestrator.apiserver.http.encoding.tables import build_partial_metadata
+from orchestrator.apiserver.offloading import SLICE_ITEMS, Offloader
 from orchestrator.client.protocol import Response
 
-ITEMS = LIST_ITEMS * 10 + 1
+ITEMS = SLICE_ITEMS * 10 + 1
 
 
 def make_list_response() -> Response:
@@ -33,13 +34,14 @@ def make_list_response() -> Response:
     return Response(200, 7, items=[encode(obj, 7) for obj in maps])
 
 
-class BlockingCallCounter:
+class BlockingCallCounter(Offloader):
     """Counts the functions that are run in a thread."""
 
     def __init__(self) -> None:
+        super().__init__(LoopClock())
         self.blocked = 0
 
-    async def blocking(self, function: Callable[..., bytes], *args: Any) -> bytes:
+    async def run_in_thread(self, function: Callable[..., bytes], *args: Any) -> bytes:
         self.blocked += 1
         return function(*args)
 
@@ -57,7 +59,7 @@ async def encode_list(view: ResponseFormat, counter: BlockingCallCounter) -> tup
     resource = load_schema().resource("", "v1", "configmaps")
     assert resource is not None
     task = asyncio.create_task(count_turns())
-    response = await build_http_response(make_list_response(), view, resource, JsonCache(), 0.0, counter.blocking)
+    response = await build_http_response(make_list_response(), view, resource, JsonCache(), 0.0, counter)
     task.cancel()
     assert isinstance(response.body, bytes)
     packed = response.headers.get("Content-Encoding") == "gzip"
@@ -70,7 +72,7 @@ async def test_a_list_is_written_in_chunks_and_is_complete(form: str) -> None:
     body, turns = await encode_list(ResponseFormat(MediaType(JSON, {"as": form, "v": "v1"} if form else {})), counter)
     row_names = [row["object"]["metadata"]["name"] for row in body["rows"]] if form else None
     assert (row_names or [item["metadata"]["name"] for item in body["items"]]) == [f"c-{n}" for n in range(ITEMS)]
-    assert turns >= ITEMS // LIST_ITEMS
+    assert turns >= ITEMS // SLICE_ITEMS
     assert counter.blocked == 0
 
 

@@ -1,0 +1,54 @@
+"""Converts a response from JSON to YAML or protobuf. A list is converted item by item, to bound memory and C calls."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from typing import Any
+
+import msgspec
+import orjson
+
+from orchestrator.api.codec import protobuf_writer
+from orchestrator.apimachinery.encoded import Object
+from orchestrator.apimachinery.work_budget import charge_work
+
+YAML_MICROSECONDS_PER_BYTE = 2.0
+PROTOBUF_MICROSECONDS_PER_BYTE = 1.0
+
+_split_fields = msgspec.json.Decoder(dict[str, msgspec.Raw]).decode
+_split_items = msgspec.json.Decoder(list[msgspec.Raw]).decode
+
+
+def json_to_yaml(body: bytes) -> bytes:
+    charge_work(len(body) * YAML_MICROSECONDS_PER_BYTE)
+    pieces: list[bytes] = []
+    for key, value in sorted(_decode_lazily(body).items()):
+        if isinstance(value, Iterator):
+            pieces.append(f"{key}:\n".encode())
+            pieces += (_dump_yaml([item]) for item in value)
+        else:
+            pieces.append(_dump_yaml({key: value}))
+    return b"".join(pieces) or b"{}\n"
+
+
+def json_to_protobuf(body: bytes) -> bytes:
+    charge_work(len(body) * PROTOBUF_MICROSECONDS_PER_BYTE)
+    return protobuf_writer.encode(_decode_lazily(body))
+
+
+def _decode_lazily(body: bytes) -> Object:
+    """Decode an object. The items of a list or the rows of a table, if there are any, become an iterator."""
+    obj: Object = {}
+    for key, text in _split_fields(body).items():
+        view = memoryview(text)
+        if key in ("items", "rows") and view[:2] == b"[{":
+            obj[key] = (orjson.loads(memoryview(item)) for item in _split_items(view))
+        else:
+            obj[key] = orjson.loads(view)
+    return obj
+
+
+def _dump_yaml(value: Any) -> bytes:
+    import yaml  # deferred: the import takes 30 ms
+
+    return yaml.dump(value, Dumper=yaml.CSafeDumper, sort_keys=True).encode()
