@@ -60,10 +60,14 @@ simulate-store: $(DEV) ## simulate 400,000 groups of stores or SEEDS=N; resumes 
 simulate-cluster: $(DEV) ## simulate 10,000 clusters or SEEDS=N; resumes from its record in bench/results
 	@$(BIN)/python -m tests.cluster.explore --seeds $(or $(SEEDS),10000) --jobs $(or $(JOBS),2) --summary bench/results/swarm.json
 
+fuzz-%: $(DEV) ## fuzz a parser for ten minutes: bodies, protobuf, patches, cel, selectors, spdy, templates, jsonpath
+	@$(BIN)/python -m pip install --quiet "atheris>=3,<4"
+	@$(BIN)/python -m tests.fuzz $* $(ARGS)
+
 prove-%: $(DEV) ## run and record a long randomized test: actors, powercut, members, scheduler, chaos, placement
 	@$(BIN)/python tools/prove.py $*
 
-bench-%: $(DEV) ## run a benchmark: reconcile, scheduler, store, api, etcd, containers, actors, start, embedding, rules, endpoints, router, soak, idle
+bench-%: $(DEV) ## run a benchmark: reconcile, scheduler, store, api, etcd, containers, actors, start, embedding, rules, endpoints, router, soak, idle, stalls
 	@$(BIN)/python -m bench.$*
 
 ##@ Outside suites
