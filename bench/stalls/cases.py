@@ -94,7 +94,8 @@ def create_with_aliases(name: str, size: int) -> Calls:
 @case("create: duplicate and unknown fields", 120_000)
 def create_with_unknown_fields(name: str, size: int) -> Calls:
     fields = "".join(f',"u{number // 2}":[]' for number in range(size))
-    yield HttpCall("POST", build_path(name, "configmaps"), f'{{"metadata":{{"name":"a"}}{fields}}}'.encode())
+    body = f'{{"metadata":{{"name":"a"}}{fields}}}'.encode()
+    yield HttpCall("POST", build_path(name, "configmaps?fieldValidation=Strict"), body, code=400)
 
 
 @case("create: invalid containers", 249_000)

@@ -29,6 +29,9 @@ GZIP_HEADERS = {"Content-Encoding": "gzip", "Vary": "Accept-Encoding"}
 
 FLOW_HEADERS = ("X-Kubernetes-PF-FlowSchema-UID", "X-Kubernetes-PF-PriorityLevel-UID")
 """Headers with the uids of the FlowSchema and the PriorityLevelConfiguration that applied to the request."""
+MAX_WARNING_CHARACTERS = 4096
+"""The total length of a response's warnings. Beyond it, each is cut to ``CUT_WARNING_CHARACTERS``, as upstream."""
+CUT_WARNING_CHARACTERS = 256
 GZIP_MICROSECONDS_PER_BYTE = 0.03
 INDENT_MICROSECONDS_PER_BYTE = 0.01
 
@@ -72,9 +75,22 @@ async def build_http_response(
     http_response = await offloader.run(build_document_response, response.code, body, view, headers)
     if response.flow is not None:
         http_response.headers.update(zip(FLOW_HEADERS, response.flow, strict=True))
-    for warning in response.warnings:
+    for warning in _truncate_warnings(response.warnings):
         http_response.headers.add("Warning", f'299 - "{escape_header_text(warning)}"')
     return http_response
+
+
+def _truncate_warnings(warnings: Sequence[str]) -> Sequence[str]:
+    if sum(map(len, warnings)) <= MAX_WARNING_CHARACTERS:
+        return warnings
+    kept: list[str] = []
+    length = 0
+    for warning in warnings:
+        if length >= MAX_WARNING_CHARACTERS:
+            break
+        kept.append(warning[:CUT_WARNING_CHARACTERS])
+        length += len(kept[-1])
+    return kept
 
 
 def build_document_response(code: int, body: bytes, view: ResponseFormat, headers: dict[str, str]) -> web.Response:

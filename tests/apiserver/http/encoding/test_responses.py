@@ -17,6 +17,7 @@ from orchestrator.apiserver.http.encoding.json_cache import JsonCache, to_json
 from orchestrator.apiserver.http.encoding.negotiation import JSON, MediaType
 from orchestrator.apiserver.http.encoding.responses import (
     GZIP_FROM_BYTES,
+    MAX_WARNING_CHARACTERS,
     ResponseFormat,
     build_http_response,
 )
@@ -93,3 +94,15 @@ def test_the_metadata_alone_has_the_same_bytes_as_in_the_object() -> None:
     shared = alone[alone.index(b'"metadata":') : -1]
     assert b'"resourceVersion":"7"' in shared
     assert shared in to_json(encoded)
+
+
+async def test_warnings_beyond_a_total_length_are_cut_and_dropped() -> None:
+    async def send(*warnings: str) -> list[int]:
+        response, view = Response(200, warnings=warnings), ResponseFormat(MediaType(JSON, {}))
+        resource = load_schema().resource("", "v1", "configmaps")
+        sent = await build_http_response(response, view, resource, JsonCache(), 0.0, BlockingCallCounter())
+        return [header.count("x") for header in sent.headers.getall("Warning")]
+
+    assert await send("x" * MAX_WARNING_CHARACTERS) == [MAX_WARNING_CHARACTERS]
+    assert await send("x" * MAX_WARNING_CHARACTERS, "x") == [256, 1]
+    assert await send(*["x" * 128] * 1000) == [128] * 32
