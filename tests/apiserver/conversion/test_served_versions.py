@@ -123,8 +123,8 @@ async def test_a_scale_reads_and_writes_the_requested_version(v1: WidgetClient, 
 async def test_a_collection_is_deleted_in_any_version(v1: WidgetClient, v2: WidgetClient) -> None:
     for name in "ab":
         await v1.create(name, hostPort=f"{name}:1")
-    removed = body_of(await v2.ask(Verb.DELETECOLLECTION, options=Options(field_selector="spec.host=a")))
-    assert [item["spec"]["host"] for item in removed["items"]] == ["a"]
+    removed = await v2.ask(Verb.DELETECOLLECTION, options=Options(field_selector="spec.host=a"))
+    assert [item.decode()["spec"]["host"] for item in removed.items or ()] == ["a"]
     assert [item.decode_metadata()["name"] for item in (await v1.list()).items or ()] == ["b"]
 
 
