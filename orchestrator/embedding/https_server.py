@@ -89,7 +89,7 @@ class NotifyingWatcher(DelayedWatcher):
         self._on_events = on_events
 
     async def receive(self, message: object) -> Any:
-        if isinstance(message, Changes) and message.events:
+        if isinstance(message, Changes) and message.has_events:
             self._on_events()
         return await super().receive(message)
 

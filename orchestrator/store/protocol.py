@@ -263,6 +263,11 @@ class Changes(Shared, dict=True, wire_name="orchestrator.store.protocol.Changes"
     encoded: memoryview
     """MessagePack of the events."""
 
+    @property
+    def has_events(self) -> bool:
+        """Unlike ``events``, this property does not decode and keep a copy of the events."""
+        return len(self.encoded) > 1  # An empty list takes one byte.
+
     @cached_property
     def events(self) -> list[Event]:
         return _decode_events(self.encoded)
