@@ -256,6 +256,11 @@ def test_a_reader_is_offered_no_changes(browser: Browser, daemon: Daemon) -> Non
     page.wait_for_load_state("networkidle")
     for name in ("Scale", "Restart", "Pause", "Delete"):
         expect(page.get_by_role("button", name=name, exact=True)).to_have_count(0)
+    with page.expect_response("**/podium/v1/logout") as logout:
+        page.get_by_role("button", name="Log out").click()
+    expect(page.get_by_label("Or paste a bearer token")).to_be_visible()
+    credentials = {"Authorization": logout.value.request.headers["authorization"]}
+    assert context.request.get(f"https://127.0.0.1:{daemon.port}/api/v1/pods", headers=credentials).status == 401
     context.close()
 
 

@@ -101,7 +101,8 @@ class ConnectionTable:
 
     def _choose_eviction(self) -> AcceptedSocket:
         """The oldest unidentified connection of the address that has the most."""
-        return next(iter(max(self._unidentified.values(), key=len)))
+        busiest_connections = max(self._unidentified.values(), key=len)
+        return next(iter(busiest_connections))
 
     def _remove(self, connection: AcceptedSocket) -> None:
         if self._by_descriptor.get(connection.fileno()) is connection:

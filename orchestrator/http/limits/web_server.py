@@ -105,7 +105,7 @@ class LimitedConnection(web.RequestHandler):
             server,
             loop=asyncio.get_running_loop(),
             logger=_log,
-            access_log=None,
+            access_log=None,  # type: ignore[arg-type]  # aiohttp documents None but does not declare it.
             auto_decompress=False,
             read_bufsize=BUFFER_BYTES,
             max_line_size=MAX_HEAD_BYTES,
