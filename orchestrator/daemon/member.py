@@ -43,7 +43,8 @@ def resolve_member_config(config: ClusterConfig) -> ClusterConfig:
     if has_lost_log(config.data_dir):
         raise StartError(f"member {state.member} has lost its log, and with it its votes; {REJOIN_HINT}")
     try:
-        config, address = apply_member_state(config, state), locate_member(state, config.listen[0]).machine_address
+        address = locate_member(state, config.listen[0]).machine_address
+        config = apply_member_state(config, state)
     except (ConfigError, ValueError) as error:
         raise StartError(f"member {state.member} cannot start: {error}") from error
     if not address:

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable, Collection
 from functools import partial
 from itertools import count
+from typing import Any
 
 from actors import Actor, ActorError, Ref, Refused
 from orchestrator.apimachinery.errors import StatusError
@@ -103,7 +104,10 @@ class MemberAdmission(Actor):
             raise Refused(CONFLICT, f"the control plane has {MAX_MEMBERS} members, which is the limit")
         number = choose_member_number(addresses, [*roster, *removed_members, *replaced_members])
         await self._store.ask(MemberAdd(number, request.address), ASK_SECONDS)
-        fields = {"address": request.address, "node_names": (request.node_name,) if request.node_name else ()}
+        fields: dict[str, Any] = {
+            "address": request.address,
+            "node_names": (request.node_name,) if request.node_name else (),
+        }
         await update_roster(self._store, partial(replace_record_fields, member=number, **fields))
         return Admission(
             member=number,

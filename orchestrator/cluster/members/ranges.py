@@ -62,7 +62,11 @@ class RangePlanner:
         ipv6_defaults = [
             derive_ipv6_subnet(f"{config.data_dir}{suffix}", ipv6_subnet) for suffix in ("", f"#{config.member}")
         ]
-        candidates = [*filter(None, preferred), *self._list_unrouted_subnets(pool), *ipv6_defaults]
+        candidates: list[Network] = [
+            *(network for network in preferred if network),
+            *self._list_unrouted_subnets(pool),
+            *ipv6_defaults,
+        ]
         ranges = []
         for version in (4,) if config.service_ipv6 is None else (4, 6):
             free = (network for network in candidates if network.version == version and not _overlaps(network, used))
@@ -83,7 +87,7 @@ class RangePlanner:
 
 
 def _overlaps(network: Network, others: Iterable[Network]) -> bool:
-    return any(other.version == network.version and other.overlaps(network) for other in others)  # type: ignore[arg-type]
+    return any(other.version == network.version and other.overlaps(network) for other in others)
 
 
 def needs_ranges(config: ClusterConfig) -> bool:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Collection
 from functools import partial
-from typing import Never
+from typing import Any, Never
 
 import msgspec
 
@@ -48,7 +48,10 @@ class MemberRegistrar(Actor):
         self._data_dir = config.data_dir
         self._peers = peers
         self._proxies = proxies
-        self._own_fields = {"address": peers.listen_addresses[0], "node_names": tuple(list_node_names(config))}
+        self._own_fields: dict[str, Any] = {
+            "address": peers.listen_addresses[0],
+            "node_names": tuple(list_node_names(config)),
+        }
         self._applied_roster: Roster = {}
         self._last_failure = ""
 
