@@ -4,6 +4,7 @@ import random
 
 import pytest
 
+from orchestrator.api.cel.dynamic import compile_dynamic
 from orchestrator.apimachinery import jsonpath
 from orchestrator.apimachinery.field_selectors import parse_field_selector
 from orchestrator.apimachinery.gotemplate import Template, TemplateError
@@ -69,3 +70,11 @@ def test_the_values_that_a_jsonpath_visits_are_limited():
     assert len(jsonpath.find(f"[{','.join('0' * limit)}]", [1])) == limit
     with pytest.raises(jsonpath.PathError, match="visits"):
         jsonpath.find(f"[{','.join('0' * (limit + 1))}]", [1])
+
+
+@pytest.mark.parametrize(
+    "call",
+    ["semver(n + '.0.0')", "quantity(n)", "int(n)", "duration(n + 's')", "ip(n + '.1.1.1')", "cidr('10.0.0.0/' + n)"],
+)
+def test_thousands_of_digits_are_an_error_of_the_expression(call):
+    assert compile_dynamic(call, "n").evaluate("9" * 5000).error

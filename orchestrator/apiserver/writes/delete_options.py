@@ -8,7 +8,7 @@ from orchestrator.api.codec.type_check import check_and_prune
 from orchestrator.api.schema import load_schema
 from orchestrator.apimachinery import errors
 from orchestrator.apimachinery.encoded import Object
-from orchestrator.apimachinery.quoting import quote
+from orchestrator.apimachinery.quoting import quote, shorten_quotation
 from orchestrator.apiserver.call import Call
 from orchestrator.apiserver.go_types import TYPE_META, go_type_name
 from orchestrator.client.protocol import Options
@@ -17,11 +17,15 @@ ORPHAN = "orphan"
 FOREGROUND = "foregroundDeletion"
 FINALIZER_BY_POLICY = {"Orphan": ORPHAN, "Foreground": FOREGROUND, "Background": ""}
 """Propagation policies and the finalizer that stands for each."""
+MAX_OPTIONS_BYTES = 64 * 1024
+"""The maximum size of DeleteOptions as MessagePack. They are checked on the event loop, and have few fields."""
 
 
 def parse_delete_options(call: Call) -> Options:
     """The options of the query, overridden by those of the body. Raises BadRequest, Invalid."""
     options = call.options
+    if len(call.request.body) > MAX_OPTIONS_BYTES:
+        raise errors.too_large(f"limit for DeleteOptions is {MAX_OPTIONS_BYTES}")
     body = call.decode_body()
     if body is not None:
         options = merge_body_options(options, validate_delete_options(body))
@@ -39,6 +43,7 @@ def validate_delete_options(body: Any) -> Object:
         raise errors.bad_request(f"couldn't get version/kind; json parse error: {detail}")
     kind, version = body.get("kind") or "DeleteOptions", body.get("apiVersion") or "v1"
     if kind != "DeleteOptions":
+        kind, version = shorten_quotation(str(kind)), shorten_quotation(str(version))
         scheme_text = f'for version "{version}" in scheme "pkg/runtime/scheme.go:111"'
         raise errors.bad_request(f'no kind "{kind}" is registered {scheme_text}')
     result = check_and_prune(body, load_schema().type("", "v1", "DeleteOptions"))

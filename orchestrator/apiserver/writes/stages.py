@@ -278,7 +278,7 @@ class WritePipeline:
         write.new = write.action.verb(write.call, write.old, self._kinds)
 
     async def _run_external_mutators(self, plugins: Sequence[Plugin], write: Write) -> None:
-        before = deep_copy(write.new)
+        before = await self._offloader.run_in_thread(deep_copy, write.new) if write.is_heavy else deep_copy(write.new)
         await _run_external_plugins(plugins, write)
         write.reinvokes = write.reinvokes or write.new != before
 

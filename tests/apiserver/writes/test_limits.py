@@ -10,9 +10,10 @@ from orchestrator.apimachinery.patch.json_patch import MAX_OPERATIONS
 from orchestrator.apiserver.config import ServerConfig
 from orchestrator.apiserver.http.encoding.bodies import body_to_msgpack
 from orchestrator.apiserver.registry.escalation import MAX_PERMISSIONS
-from orchestrator.client.protocol import Options, PatchType
+from orchestrator.apiserver.writes.delete_options import MAX_OPTIONS_BYTES
+from orchestrator.client.protocol import Options, PatchType, Verb
 from orchestrator.store.protocol import Batch, Change, Get
-from tests.apiserver.harness import body_of, config_map, encode, install_crd, pod, start_api_server
+from tests.apiserver.harness import body_of, config_map, encode, install_crd, pod, request, start_api_server
 from tests.apiserver.http.encoding.test_bodies import nest
 
 ANYTHING = {"type": "object", "x-kubernetes-preserve-unknown-fields": True}
@@ -135,6 +136,13 @@ async def test_the_permissions_that_the_escalation_check_expands_are_limited():
         names = [str(number) for number in range(MAX_PERMISSIONS + 1)]
         assert (await api.as_("ann").create("roles", role("a", [rule(names[1:])]))).code == 201
         assert (await api.as_("ann").create("roles", role("b", [rule(names)]))).code == 403
+
+
+@pytest.mark.parametrize(("size", "code"), [(MAX_OPTIONS_BYTES, 200), (MAX_OPTIONS_BYTES + 1, 413)])
+async def test_the_size_of_delete_options_is_limited(size, code):
+    async with start_api_server() as api:
+        await api.create("configmaps", config_map("a"))
+        assert (await api.ask(request(Verb.DELETE, "configmaps", "a", body={"a": "x" * (size - 6)}))).code == code
 
 
 SECRET = "a-password-of-more-than-thirty-bytes-tiger-lily"

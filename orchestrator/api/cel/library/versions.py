@@ -54,7 +54,7 @@ def _normalize_version(text: str) -> str:
 
 def _parse_version(text: str, normalize: bool = False) -> SemanticVersion:
     match = _match_semver(_normalize_version(text) if normalize else text)
-    if match is None:
+    if match is None or not all(map(is_decimal, match.groups()[:3])):
         missing = text.count(".") < 2
         raise EvaluationError(
             "No Major.Minor.Patch elements found" if missing else f"invalid semantic version {text!r}"

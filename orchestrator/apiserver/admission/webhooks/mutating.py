@@ -19,6 +19,7 @@ from orchestrator.apiserver.admission.webhooks.calling import WebhookCaller
 from orchestrator.apiserver.admission.webhooks.configurations import MUTATING, Webhook, WebhookInvocation
 from orchestrator.apiserver.admission.webhooks.denials import unexpected_patch_error
 from orchestrator.apiserver.admission.webhooks.selection import WebhookSelector
+from orchestrator.apiserver.offloading import Offloader
 from orchestrator.apiserver.writes.write import Write
 
 MUTATION, PATCH = "mutation.webhook.admission.k8s.io", "patch.webhook.admission.k8s.io"
@@ -28,7 +29,10 @@ MUTATION, PATCH = "mutation.webhook.admission.k8s.io", "patch.webhook.admission.
 class MutatingWebhookPlugin:
     """The admission plugin that calls mutating webhooks. Each server has one."""
 
-    def __init__(self, selection: WebhookSelector, caller: WebhookCaller, kinds: ResourceCatalog) -> None:
+    def __init__(
+        self, selection: WebhookSelector, caller: WebhookCaller, kinds: ResourceCatalog, offloader: Offloader
+    ) -> None:
+        self._offloader = offloader
         self._selection = selection
         self._caller = caller
         self._kinds = kinds
@@ -70,7 +74,10 @@ class MutatingWebhookPlugin:
         if patch:
             if new is None:
                 raise unexpected_patch_error(webhook.name)
-            mutated = apply_admission_patch(self._kinds, new, patch, invocation.resource, write.call.subresource)
+            run = self._offloader.run_in_thread if write.is_heavy else self._offloader.run
+            mutated = await run(
+                apply_admission_patch, self._kinds, new, patch, invocation.resource, write.call.subresource
+            )
             changed = mutated != new
             write.new = await self._selection.convert_to_requested_version(write, mutated)
             write.annotate(f"{PATCH}/{place}", _format_audit_annotation(webhook, patch=patch, patchType="JSONPatch"))

@@ -38,7 +38,7 @@ class WebhookAdmission:
         selection = WebhookSelector(configurations, mirror, kinds, authorizer, converter, offloader)
         caller = WebhookCaller(client, source)
         mutating, validating = (
-            MutatingWebhookPlugin(selection, caller, kinds),
+            MutatingWebhookPlugin(selection, caller, kinds, offloader),
             ValidatingWebhookPlugin(selection, caller),
         )
         self.enabled_plugins = (
