@@ -11,6 +11,7 @@ from __future__ import annotations
 
 import asyncio
 import threading
+import traceback
 from collections.abc import AsyncIterator, Callable, Sequence
 from concurrent import futures
 from contextlib import suppress
@@ -72,6 +73,9 @@ class Offloader:
         _worker.offloader = self
         try:
             return function(*args)
+        except Exception as error:
+            traceback.clear_frames(error.__traceback__)  # Otherwise the loop would have to free all local values.
+            raise
         finally:
             _worker.offloader = None
 

@@ -11,6 +11,7 @@ from orchestrator.api.pod.resource_validation import validate_resize_policy, val
 from orchestrator.api.pod.restart_validation import validate_restart
 from orchestrator.api.pod.security_validation import validate_container_security
 from orchestrator.apimachinery.encoded import Object
+from orchestrator.apimachinery.errors import MAX_CAUSES
 from orchestrator.apimachinery.field import (
     FieldError,
     Path,
@@ -87,6 +88,8 @@ def validate_containers(spec: Object, volumes: dict[str, Object], path: Path) ->
 
 
 def _validate_common_fields(container: Object, pod: _PodContext, path: Path, errors: list[FieldError]) -> None:
+    if len(errors) >= MAX_CAUSES:  # The response omits further errors.
+        return
     name = container.get("name")
     if not name:
         errors.append(required(path.child("name")))
