@@ -1,7 +1,7 @@
 """How long the largest requests hold the event loop: ``python -m bench.stalls [WORD...]``.
 
-Each case gets a new daemon with a memory cap of 1 GiB, and runs at a tenth of its largest size and at that size. Words
-select the cases whose titles contain one of them; without words, the results are written to ``results/stalls.json``.
+One daemon with a memory cap of 1 GiB serves each case at a tenth of its largest size and at that size. Words select the
+cases whose titles contain one of them; without words, the results are written to ``results/stalls.json``.
 """
 
 from __future__ import annotations
@@ -14,11 +14,12 @@ import subprocess
 import sys
 import tempfile
 import time
+from contextlib import closing
 from pathlib import Path
 from typing import Any
 from urllib.parse import urlsplit
 
-from bench.stalls.cases import CASES, HttpCall
+from bench.stalls.cases import CASES, HttpCall, create_namespace
 from bench.store.machine import machine_info
 
 RESULTS = Path(__file__).parents[1] / "results/stalls.json"
@@ -35,6 +36,7 @@ class MeasuredDaemon:
         command = [sys.executable, "-m", "bench.stalls.daemon", str(directory)]
         self._process = subprocess.Popen(command, stdout=subprocess.PIPE, text=True)
         self._read_line("Ctrl-C")
+        self._preparations: set[int] = set()
         context = ssl.create_default_context(cafile=directory / "pki/ca.crt")
         context.load_cert_chain(directory / "pki/admin.crt", directory / "pki/admin.key")
         url = urlsplit(json.loads((directory / "daemon.json").read_text())["url"])
@@ -57,6 +59,12 @@ class MeasuredDaemon:
         if response.status != call.code and (call.code or response.status >= 300):
             raise SystemExit(f"{call.method} {call.path[:80]}: {response.status} {content[:300]!r}")
 
+    def prepare(self, call: HttpCall) -> None:
+        """Send a request unless an earlier case has sent it."""
+        if (key := hash(repr(call))) not in self._preparations:
+            self._preparations.add(key)
+            self.send(call)
+
     def take_report(self) -> dict[str, int]:
         time.sleep(SETTLE_SECONDS)
         self._process.send_signal(signal.SIGUSR1)
@@ -73,31 +81,27 @@ class MeasuredDaemon:
         return next(line for line in self._process.stdout if line.startswith(prefix))
 
 
-def measure_case(title: str) -> dict[str, Any]:
+def measure_case(daemon: MeasuredDaemon, title: str) -> dict[str, Any]:
     build_calls, largest = CASES[title]
     reports = []
-    with tempfile.TemporaryDirectory() as directory:
-        daemon = MeasuredDaemon(Path(directory))
-        try:
-            for size in (largest // 10, largest):
-                daemon.send(HttpCall("POST", "/api/v1/namespaces", {"metadata": {"name": f"n{size}"}}))
-                *preparations, measured = build_calls(f"n{size}", size)
-                for call in preparations:
-                    daemon.send(call)
-                daemon.take_report()
-                daemon.send(measured)
-                reports.append(daemon.take_report())
-        finally:
-            daemon.close()
+    for size in (largest // 10, largest):
+        name = f"case-{list(CASES).index(title)}-{size}"
+        *preparations, measured = create_namespace(name), *build_calls(name, size)
+        for call in preparations:
+            daemon.prepare(call)
+        daemon.take_report()
+        daemon.send(measured)
+        reports.append(daemon.take_report())
     return {"size": largest, **reports[1], "cpu_ms_at_a_tenth": reports[0]["cpu_ms"]}
 
 
 def main(words: list[str]) -> int:
     results = {}
-    for title in CASES:
-        if not words or any(word in title for word in words):
-            results[title] = measure_case(title)
-            print(f"{title:<42}", *(f"{name}={value}" for name, value in results[title].items()), flush=True)
+    with tempfile.TemporaryDirectory() as directory, closing(MeasuredDaemon(Path(directory))) as daemon:
+        for title in CASES:
+            if not words or any(word in title for word in words):
+                results[title] = measure_case(daemon, title)
+                print(f"{title:<42}", *(f"{name}={value}" for name, value in results[title].items()), flush=True)
     if not words:
         RESULTS.write_text(json.dumps({"machine": machine_info(), "cases": results}, indent=1) + "\n")
     longest = max(result["stall_ms"] for result in results.values())

@@ -47,6 +47,10 @@ def build_path(name: str, resource: str) -> str:
     return f"/api/v1/namespaces/{name}/{resource}"
 
 
+def create_namespace(name: str) -> HttpCall:
+    return HttpCall("POST", "/api/v1/namespaces", {"metadata": {"name": name}})
+
+
 def build_config_map(name: str, keys: int) -> dict[str, Any]:
     data = {f"k{number}": "v" for number in range(keys)}
     return {"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": name}, "data": data}
@@ -188,7 +192,8 @@ def list_with_selector(name: str, size: int) -> Calls:
 @case("list as YAML: objects of 10 kB", 2000, "GET", "", YAML)
 @case("list as indented JSON: objects of 10 kB", 2000, "GET", "?pretty=true", JSON)
 def read_list(name: str, size: int, method: str, query: str, media_type: str) -> Calls:
-    path = build_path(name, "podtemplates")
+    yield create_namespace(f"lists-{size}")  # These cases share their objects.
+    path = build_path(f"lists-{size}", "podtemplates")
     template = json.dumps(build_template("NAME", 20, "v" * 400))
     for number in range(size):
         yield HttpCall("POST", path, template.replace("NAME", f"a{number}").encode())
