@@ -69,6 +69,7 @@ class KeyRenewer(Actor):
         self._list_members = list_members
         self._on_change = on_change
         self._problem = ""
+        self._checked_at = time.monotonic()
         self._published_kubeconfig = pki.kubeconfig
         self._published_auth_config = {} if self._keyring.was_rotated else self._build_auth_config()
         self._confirmations: dict[int, tuple[Keyring, float]] = {}
@@ -88,7 +89,8 @@ class KeyRenewer(Actor):
     async def receive(self, message: CheckKeys | OfferKeyring | ReportKeys) -> Any:
         match message:
             case CheckKeys():
-                await self._check_keys()
+                if time.monotonic() - self._checked_at >= CHECK_SECONDS / 2:  # Virtual time passes much faster.
+                    await self._check_keys()
                 self.context.send_after(CHECK_SECONDS, CheckKeys())
             case OfferKeyring(keyring=encoded):
                 await self.context.blocking(self._merge_keyring, msgspec.json.decode(encoded, type=Keyring))
@@ -102,6 +104,7 @@ class KeyRenewer(Actor):
 
     async def _check_keys(self) -> None:
         """Renew what is due. After a failure the keys in memory stay in use, and the next check tries again."""
+        self._checked_at = time.monotonic()
         try:
             # TLS compares certificates with the machine's clock, also if the cluster's clock is virtual.
             snapshot = await self.context.blocking(renew_keys, self._config, time.time(), self._pki.snapshot)
