@@ -2,6 +2,8 @@
 
 The command works on the files, so the cluster may run or be stopped. A running daemon adopts changed files within
 seconds, and passes rotated keys on to the members on other machines.
+
+Modules: ``check``, ``rotate`` and ``folders`` (finds the key directories).
 """
 
 from __future__ import annotations
@@ -53,9 +55,3 @@ def run(options: argparse.Namespace) -> int:
         raise CommandError(f"podium certificate: {error}") from error
     except OSError as error:
         raise CommandError(f"podium certificate: {error.filename or contents.path}: {error.strerror}") from error
-
-
-def list_key_folders(contents: datadir.DataDirContents) -> list[Path]:
-    """The key directories of all daemons, and that from which a group of members founds further members."""
-    folders = dict.fromkeys(folder / "pki" for folder in (*contents.daemon_dirs, contents.path))
-    return [folder for folder in folders if folder.is_dir()]

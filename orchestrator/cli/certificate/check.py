@@ -9,7 +9,7 @@ from pathlib import Path
 from typing import NamedTuple
 
 from orchestrator.apimachinery.timestamps import rfc3339
-from orchestrator.cli.certificate import list_key_folders
+from orchestrator.cli.certificate.folders import list_key_folders
 from orchestrator.cli.errors import CommandError
 from orchestrator.cli.show.table import format_table
 from orchestrator.daemon.datadir import DataDirContents, DataDirKind

@@ -11,7 +11,7 @@ from functools import partial
 from pathlib import Path
 from typing import Any
 
-from orchestrator.cli.certificate import list_key_folders
+from orchestrator.cli.certificate.folders import list_key_folders
 from orchestrator.cli.errors import CommandError
 from orchestrator.cli.hints import format_podium_command
 from orchestrator.cli.remote.access import load_access

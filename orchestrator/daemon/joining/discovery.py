@@ -61,11 +61,11 @@ def refresh_cluster_info(urls: Sequence[str], authorities: str) -> tuple[Cluster
             return _fetch_cluster_info(url, authorities)
         except ServerUnreachable as error:
             failure = error
-        except JoinError:
+        except JoinError as error:
             known_hashes = {compute_ca_hash(pem) for pem in split_certificates(authorities)}
             if pinned := _select_authorities(_fetch_cluster_info(url, None)[0].authority, known_hashes):
                 return _fetch_cluster_info(url, pinned)
-            failure = JoinError(f"{url} has an authority that this node does not know; reset the node and join again")
+            failure = error
     raise failure
 
 
@@ -85,7 +85,7 @@ def confirm_server(urls: Sequence[str], authority: str) -> str:
     errors = []
     for url in urls:
         try:
-            _fetch_cluster_info(url, ssl.create_default_context(cadata=authority))
+            refresh_cluster_info([url], authority)
             return url
         except JoinError as error:
             errors.append(str(error))
