@@ -243,6 +243,7 @@ def configure_logging(data_dir: Path | None = None) -> None:
         del sys.modules["rich"]
     else:
         sys.modules["rich"] = rich
+    log_file = DaemonLogFile(data_dir, STANDARD_STREAMS) if data_dir else None
     structlog.configure(
         processors=[
             structlog.processors.add_log_level,
@@ -250,7 +251,7 @@ def configure_logging(data_dir: Path | None = None) -> None:
             structlog.processors.format_exc_info,
             structlog.processors.LogfmtRenderer(key_order=["timestamp", "level", "event"], bool_as_flag=False),
         ],
-        logger_factory=BestEffortLogger(sys.stderr.fileno(), data_dir and DaemonLogFile(data_dir, STANDARD_STREAMS)),
+        logger_factory=BestEffortLogger(sys.stderr.fileno(), log_file),
         cache_logger_on_first_use=True,
     )
 
@@ -347,7 +348,7 @@ def explain_start_failure(error: BaseException, directory: Path) -> str:
             return str(cause)
         cause = cause.__cause__
     reason = _describe_root_cause(error)
-    if not isinstance(error, ConfigError) and is_disk_full(directory, 2 * RESERVE_BYTES):
+    if not isinstance(error, ConfigError) and is_disk_full(directory):
         return f"the disk of {directory} is full ({reason}); free {2 * RESERVE_BYTES >> 20} MiB"
     if not isinstance(error, ConfigError) and str(directory) not in reason:
         reason = f"cannot use {directory}: {reason}; make it usable or choose another with --data-dir"

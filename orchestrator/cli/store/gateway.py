@@ -60,6 +60,8 @@ def stream_response(
                 raise CommandError(f"podium store: {document.get('error', document)}")
             yield document
     except (OSError, http.client.HTTPException, ValueError) as error:
+        if isinstance(error, ConnectionRefusedError) and not options.endpoint:  # A crash has left the socket behind.
+            raise CommandError(f"podium store: no store runs in {options.data_dir}; its last process crashed") from None
         raise CommandError(f"podium store: cannot ask {_describe_endpoint(options)}: {error}") from error
     finally:
         connection.close()
