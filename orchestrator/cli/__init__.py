@@ -13,7 +13,7 @@ In reading order:
 - ``main`` (runs one command), ``commands`` (lists the commands), ``errors``, ``hints`` (commands that messages suggest)
 - ``up`` with ``background``, ``last_start``, ``members/`` and ``demo``; ``status`` with ``status_view``; ``down``,
   ``reset``, ``service/``
-- ``token`` with ``joining_roles``, ``join``, ``joined_status`` (nodes on other machines)
+- ``token`` with ``joining_roles``, ``join`` with ``join_options``, ``joined_status`` (nodes on other machines)
 - ``kubeconfig``, ``ui``, ``version``, ``controller``, ``test``, ``fork``, ``simulate``, ``bench``, ``image/``,
   ``backup/``, ``certificate/``, ``store/``
 - ``verb/``, ``remote/`` (requests to a cluster), ``show/``, ``describe/`` and ``live/`` (output)

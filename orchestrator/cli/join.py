@@ -7,7 +7,6 @@ import asyncio
 import socket
 import time
 from collections.abc import Sequence
-from dataclasses import replace
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 from urllib.parse import urlsplit
@@ -17,10 +16,10 @@ import msgspec
 from orchestrator.cli.background import launch_daemon
 from orchestrator.cli.errors import CommandError
 from orchestrator.cli.hints import format_podium_command
+from orchestrator.cli.join_options import choose_node_name, load_node_config, require_token
 from orchestrator.cli.token import parse_token
 from orchestrator.client.nodes.joining import CA_HASH_PATTERN, NODE_NAME_SYNTAX
-from orchestrator.cluster.config import DEFAULT_PORT, RUNTIMES, ClusterConfig, document, load
-from orchestrator.cluster.errors import ConfigError
+from orchestrator.cluster.config import DEFAULT_PORT, RUNTIMES, document
 from orchestrator.cluster.host.addresses import resolve_local_address
 from orchestrator.daemon import datadir
 
@@ -185,22 +184,6 @@ def reload_node_settings(membership: Membership, options: argparse.Namespace, da
     return msgspec.structs.replace(membership, settings=document(load_node_config(options, data_dir)) | runtime_setting)
 
 
-def require_token(options: argparse.Namespace) -> None:
-    if not (options.server and options.token and options.ca_hash):
-        raise CommandError(
-            "podium join: expected the server, --token and --ca-hash: `podium token create` on the server prints "
-            "the whole command",
-            code=2,
-        )
-
-
-def choose_node_name(options: argparse.Namespace) -> str:
-    name = options.node_name or socket.gethostname().lower()
-    if NODE_NAME_SYNTAX.fullmatch(name) is None:
-        raise CommandError(f"podium join: the host name {name!r} cannot name a node: choose one with --node-name", 2)
-    return name
-
-
 def join_with_token(options: argparse.Namespace, data_dir: Path) -> None:
     """Join with a token. Raises ``JoinError``."""
     from orchestrator.daemon.joining.bootstrap import join_cluster
@@ -216,18 +199,6 @@ def join_with_token(options: argparse.Namespace, data_dir: Path) -> None:
             f"podium join: cannot use {data_dir}: {error.strerror}; choose another with --data-dir"
         ) from error
     asyncio.run(join_cluster(data_dir, membership, options.token))
-
-
-def load_node_config(options: argparse.Namespace, data_dir: Path) -> ClusterConfig:
-    config = ClusterConfig(data_dir=data_dir)
-    try:
-        if options.config:
-            config = load(options.config, config)
-        if options.runtime:
-            config = replace(config, runtime=options.runtime)
-    except ConfigError as error:
-        raise CommandError(f"podium join: {error}", code=2) from error
-    return config
 
 
 def build_membership(options: argparse.Namespace, data_dir: Path, url: str, cluster: Any) -> Membership:

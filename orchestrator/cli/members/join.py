@@ -10,9 +10,10 @@ from urllib.parse import urlsplit
 import msgspec
 
 from orchestrator.apimachinery.addresses import format_url_host
-from orchestrator.cli import join, last_start, up
+from orchestrator.cli import last_start, up
 from orchestrator.cli.errors import CommandError
 from orchestrator.cli.hints import format_podium_command
+from orchestrator.cli.join_options import choose_node_name, load_node_config, require_token
 from orchestrator.cli.members.admission import build_member_state, prepare_member_directory, request_admission
 from orchestrator.cli.store import gateway
 from orchestrator.client.kubeconfig import ClusterAccess
@@ -86,8 +87,8 @@ def _select_start_options(options: argparse.Namespace) -> argparse.Namespace:
 
 def _admit_machine(options: argparse.Namespace, data_dir: Path) -> None:
     """Everything that can be checked on this machine is checked before the cluster is changed."""
-    join.require_token(options)
-    config, node_name = join.load_node_config(options, data_dir), join.choose_node_name(options)
+    require_token(options)
+    config, node_name = load_node_config(options, data_dir), choose_node_name(options)
     url, cluster = discover_first_reachable_server(options.server, options.ca_hash)
     host = options.node_ip or find_source_address(urlsplit(url).hostname or "")
     if not resolve_local_address(host):
