@@ -183,15 +183,20 @@ def _list_laggards(daemon_dir: Path, authority_id: str) -> list[str]:
 
 
 def _wait_for_adoption(daemon_dir: Path) -> None:
-    """Wait until a running daemon uses the changed files. It checks them before it sends its status."""
+    """Wait until a running daemon uses the changed files. It checks them before it sends its status.
+
+    A rewritten kubeconfig is tried too, because an HTTPS server in a worker process adopts the files a little later.
+    """
     deadline = time.monotonic() + ADOPTION_SECONDS
     while True:
+        kubeconfig = (daemon_dir / "kubeconfig").read_bytes()
         try:
             problem = _fetch_certificate_status(daemon_dir).get("problem")
         except CommandError as error:  # The daemon may have switched keys before it has rewritten the kubeconfig.
             problem = str(error)
-        if not problem:
+        if not problem and kubeconfig == (daemon_dir / "kubeconfig").read_bytes():
             return
+        problem = problem or "its kubeconfig keeps changing"
         if time.monotonic() > deadline:
             raise PkiError(f"the files are changed, but the daemon in {daemon_dir} does not use them yet: {problem}")
         time.sleep(POLL_SECONDS)
