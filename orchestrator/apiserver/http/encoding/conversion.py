@@ -41,7 +41,7 @@ def _decode_lazily(body: bytes) -> Object:
     obj: Object = {}
     for key, text in _split_fields(body).items():
         view = memoryview(text)
-        if key in ("items", "rows") and view[:2] == b"[{":
+        if key in ("items", "rows") and bytes(view[:2]) == b"[{":
             obj[key] = (orjson.loads(memoryview(item)) for item in _split_items(view))
         else:
             obj[key] = orjson.loads(view)
