@@ -18,7 +18,7 @@ from orchestrator.api.cel.values import reset_step_count
 from orchestrator.apimachinery.work_budget import BudgetSpent, charge_work, get_work_budget
 
 TOO_EXPENSIVE = "operation cancelled: actual cost limit exceeded"
-COST_MICROSECONDS = 0.3
+COST_MICROSECONDS = 0.7
 """The estimated time for one unit of CEL cost."""
 EVALUATION_MICROSECONDS = 3
 CHARACTER_MICROSECONDS = 10
