@@ -2,7 +2,9 @@
 
 import asyncio
 import resource
+import select
 import socket
+import time
 from contextlib import suppress
 
 import pytest
@@ -18,11 +20,10 @@ async def settle():
 
 async def run_until(condition):
     """Run the event loop until ``condition()`` holds, without moving its clock."""
-    for _ in range(100_000):
-        if condition():
-            return
+    give_up_at = time.monotonic() + 120
+    while not condition():
+        assert time.monotonic() < give_up_at, "the condition never held"
         await asyncio.sleep(0)
-    raise AssertionError("the condition never held")
 
 
 class ManualTime:
@@ -76,6 +77,13 @@ class RawClient:
             pass
         self._is_closed = True
         return self.received
+
+    async def wait_for_response(self):
+        """Wait until the response has begun and fills the buffers, without reading it."""
+        poller = select.poll()
+        poller.register(self._socket, select.POLLIN)
+        await run_until(lambda: poller.poll(0))
+        await settle()
 
     async def read_status(self):
         await run_until(lambda: b"\r\n" in self.read())

@@ -91,7 +91,9 @@ async def test_clients_that_do_not_read_are_cut_to_the_budget(query, headers, is
     async with start_secured_server() as server:
         token = await server.create_user("ann", "cluster-admin")
         await create_large_objects(server, 0 if is_live else 16)
-        clients = [await server.send_head(token, "GET", CONFIG_MAPS + query, *headers) for _ in range(6)]
+        clients = server.clients
+        for _ in range(6):
+            await (await server.send_head(token, "GET", CONFIG_MAPS + query, *headers)).wait_for_response()
         await create_large_objects(server, 16 if is_live else 0)
         for _ in range(2):
             await server.time.advance(CHECK_SECONDS)
