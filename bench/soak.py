@@ -16,7 +16,7 @@ import sys
 import tempfile
 import time
 from contextlib import suppress
-from itertools import pairwise
+from itertools import groupby, pairwise
 from pathlib import Path
 from typing import Any
 
@@ -116,10 +116,11 @@ async def run_soak(data_dir: Path, writes: int) -> list[Sample]:
 def summarize_samples(samples: list[Sample]) -> dict[str, Any]:
     quarter = len(samples) // 4
     quarters = [samples[start * quarter : (start + 1) * quarter if start < 3 else None] for start in range(4)]
-    pairs = list(pairwise(samples))
+    # The log shrinks after each snapshot, possibly over several samples.
+    shrinks = [later["log_bytes"] < earlier["log_bytes"] for earlier, later in pairwise(samples)]
     return {
         "writes": samples[-1]["writes"],
-        "snapshots": sum(later["log_bytes"] < earlier["log_bytes"] / 2 for earlier, later in pairs),
+        "snapshots": sum(is_shrinking for is_shrinking, _ in groupby(shrinks)),
         "history_rotations": len({sample["oldest_recorded_revision"] for sample in samples}) - 1,
         "peaks_by_quarter": {name: [max(sample[name] for sample in part) for part in quarters] for name in CURVES},
     }
