@@ -10,6 +10,7 @@ import signal
 import subprocess
 import sys
 from collections import Counter
+from pathlib import Path
 
 import pytest
 
@@ -38,6 +39,19 @@ kind: Service
 metadata: {name: web}
 spec: {selector: {app: web}, ports: [{port: 80, targetPort: 8080}]}
 """
+
+
+def find_process_trees(text):
+    """The processes whose command line contains ``text``, and their descendants."""
+    parents, pids = {}, []
+    for folder in Path("/proc").glob("[0-9]*"):
+        with contextlib.suppress(OSError):
+            parents[int(folder.name)] = int((folder / "stat").read_bytes().rpartition(b")")[2].split()[1])
+            if text.encode() in (folder / "cmdline").read_bytes():
+                pids.append(int(folder.name))
+    for pid in pids:  # The list grows during the loop.
+        pids += [child for child, parent in parents.items() if parent == pid and child not in pids]
+    return pids
 
 
 class Site:
@@ -70,9 +84,11 @@ class Site:
         """Cut the machine off, so that its connections fall silent, and kill its daemon and its pods."""
         machine = self.machines[name]
         machine.unplug()
-        for pid in subprocess.run(["ip", "netns", "pids", machine.name], capture_output=True).stdout.split():
+        listing = subprocess.run(["ip", "netns", "pids", machine.name], capture_output=True, check=True)
+        # Pods have network namespaces of their own, but the command line of a pod's shim names the data directory.
+        for pid in [*map(int, listing.stdout.split()), *find_process_trees(f"{self.folder / name}/nodes/")]:
             with contextlib.suppress(ProcessLookupError):
-                os.kill(int(pid), signal.SIGKILL)
+                os.kill(pid, signal.SIGKILL)
 
     def change_address(self, name, address):
         script = f"ip -4 addr flush dev eth0; ip addr add {address}/24 dev eth0; ip route add default via {NEAR}.1"
