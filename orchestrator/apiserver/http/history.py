@@ -29,7 +29,7 @@ READ = (Verb.GET, Verb.LIST)
 MEASURED = "metrics.k8s.io"
 
 
-ResourceHandler = Callable[[Exchange, ResourcePath, FoundRevision], Awaitable[web.StreamResponse]]
+ResourceHandler = Callable[[Exchange, ResourcePath, str], Awaitable[web.StreamResponse]]
 
 
 async def serve_historical_read(
@@ -48,13 +48,19 @@ async def serve_historical_read(
             raise errors.no_such_route()
         document_request = request.clone(rel_url=request.rel_url.with_path(f"/{rest}"))
         return await serve_document(replace(exchange, request=document_request))
-    past: FoundRevision = await exchange.server.api.ask(FindRevision(text), REQUEST_SECONDS)
+    if path is not None:
+        return await serve_resource(exchange, path, text)
+    past = await find_revision(exchange, text)
+    body = {"revision": past.revision, "time": rfc3339_micro(past.at)}
+    return web.Response(body=orjson.dumps(body), content_type="application/json")
+
+
+async def find_revision(exchange: Exchange, moment: str) -> FoundRevision:
+    """Find the revision that ``moment`` names in the recorded history. Raises ``StatusError``."""
+    past: FoundRevision = await exchange.server.api.ask(FindRevision(moment), REQUEST_SECONDS)
     if past.status is not None:
         raise errors.from_status(past.status)
-    if path is None:
-        body = {"revision": past.revision, "time": rfc3339_micro(past.at)}
-        return web.Response(body=orjson.dumps(body), content_type="application/json")
-    return await serve_resource(exchange, path, past)
+    return past
 
 
 def require_historical_read(verb: Verb, group: str, subresource: str) -> None:

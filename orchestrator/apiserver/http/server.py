@@ -24,7 +24,7 @@ from orchestrator.apimachinery import errors
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.quoting import quote
 from orchestrator.apiserver.config import ServerConfig
-from orchestrator.apiserver.frontend_messages import FoundRevision, ServerRequest
+from orchestrator.apiserver.frontend_messages import ServerRequest
 from orchestrator.apiserver.http.aggregated import forward_if_aggregated
 from orchestrator.apiserver.http.audit import CURRENT
 from orchestrator.apiserver.http.cluster_info import serve_cluster_info
@@ -41,7 +41,7 @@ from orchestrator.apiserver.http.encoding.list_cache import ListCache, ListCache
 from orchestrator.apiserver.http.encoding.negotiation import JSON, PROTOBUF, YAML, negotiate_media_type
 from orchestrator.apiserver.http.encoding.protobuf import has_protobuf
 from orchestrator.apiserver.http.encoding.responses import ResponseFormat, build_http_response
-from orchestrator.apiserver.http.history import AT, require_historical_read, serve_historical_read
+from orchestrator.apiserver.http.history import AT, find_revision, require_historical_read, serve_historical_read
 from orchestrator.apiserver.http.identity import CallerAuthenticator
 from orchestrator.apiserver.http.limits.bodies import BodyGate, WriteRefused, read_body
 from orchestrator.apiserver.http.limits.slow_readers import (
@@ -248,9 +248,9 @@ class HttpServer(Actor):
         return await self.serve_resource(exchange, path)
 
     async def serve_resource(
-        self, exchange: Exchange, path: ResourcePath, moment: FoundRevision | None = None
+        self, exchange: Exchange, path: ResourcePath, moment: str | None = None
     ) -> web.StreamResponse:
-        """Serve a request for a resource. With ``moment``, the resource is read at that earlier revision."""
+        """Serve a request for a resource. With ``moment``, the resource is read at that earlier time."""
         request, who, target = exchange.request, exchange.user, path.target
         resource = await self._definitions.find_resource(target)
         if resource is None:
@@ -270,13 +270,16 @@ class HttpServer(Actor):
             raise errors.not_acceptable((JSON, YAML))
         try:
             api_request = await self._decode_request(exchange, verb, path, resource)
+            if moment is not None:  # The history is not searched for a caller who may not read the resource.
+                await self._bodies.authorize(who, api_request)
         except WriteRefused as refusal:
             self._observe_request(verb, path, refusal.response, 0.0)
             return await self._encode_response(refusal.response, view, resource)
         if verb in (Verb.LIST, Verb.WATCH):
             exchange.turn = await self._slow_readers.take_turn(who.user, BUILD_TURN_SECONDS)
-        if moment is not None:
-            api_request = with_past_revision(api_request, moment.revision)
+        past = None if moment is None else await find_revision(exchange, moment)
+        if past is not None:
+            api_request = with_past_revision(api_request, past.revision)
         audit_state, entry = CURRENT.get(), None
         # The list cache is bypassed when auditing, because the audit log may record the items.
         if verb is Verb.LIST and audit_state is None and not view.media.as_kind:
@@ -296,7 +299,7 @@ class HttpServer(Actor):
         self._observe_request(verb, path, response, self.context.clock.monotonic() - began)
         if deprecated := get_deprecation_warning(resource):
             response = msgspec.structs.replace(response, warnings=(deprecated, *response.warnings))
-        return await self._encode_response(response, view, resource, None if moment is None else moment.at, entry)
+        return await self._encode_response(response, view, resource, None if past is None else past.at, entry)
 
     def _observe_request(self, verb: Verb, path: ResourcePath, response: Response, seconds: float) -> None:
         target = path.target

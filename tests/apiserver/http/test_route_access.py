@@ -91,7 +91,9 @@ def read_events(folder):
 async def create_secret(server):
     """Create the Secret, and return its revision."""
     secret = {"metadata": {"name": "vault"}, "data": {"password": SECRET_VALUE}}
-    return str((await server.api.create("secrets", secret)).revision)
+    response = await server.api.create("secrets", secret)
+    assert response.code == 201
+    return str(response.revision)
 
 
 async def create_credentials(server, admin):
@@ -167,3 +169,10 @@ async def test_a_policy_for_secrets_records_every_route_that_shows_a_secret(tmp_
     assert {event["requestURI"] for event in reads} == set(paths)
     users = {(event["user"]["username"], event["impersonatedUser"]["username"], *event["sourceIPs"]) for event in reads}
     assert users == {("system:serviceaccount:default:ann", "eve", "127.0.0.1")}
+
+
+async def test_a_historical_read_is_authorized_before_the_history_is_searched():
+    async with start_secured_server() as server:
+        path = f"/podium/v1/at/no-moment{SECRET}"
+        assert (await server.call(await server.create_user("nobody"), path))[0] == 403
+        assert (await server.call(await server.create_user("admin", "cluster-admin"), path))[0] == 400

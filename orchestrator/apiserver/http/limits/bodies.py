@@ -64,7 +64,7 @@ class BodyGate:
     async def admit(self, request: web.BaseRequest, identity: Identity, write: Request) -> AsyncIterator[None]:
         """A context in which to read and decode the body that ``write`` lacks. Raises ``WriteRefused`` or
         TooManyRequests."""
-        await self._authorize(identity, write)
+        await self.authorize(identity, write)
         if _has_small_body(request):
             yield
             return
@@ -79,7 +79,8 @@ class BodyGate:
             await self._ask_permission(AuthorizeWrite(identity, write, seat))
             yield
 
-    async def _authorize(self, identity: Identity, write: Request) -> None:
+    async def authorize(self, identity: Identity, write: Request) -> None:
+        """Check a request before costly work is done for it. Raises ``WriteRefused``."""
         target, now = write.target, asyncio.get_running_loop().time()
         key = (
             identity.user,
