@@ -30,6 +30,7 @@ from importlib import import_module
 from typing import TYPE_CHECKING
 
 import actors.compiled  # noqa: F401 - ``actors.compiled.IN_USE`` is released API
+from actors._core.custom_types import register_type
 from actors.actor import Actor
 from actors.blocking import BlockingPool, Run
 from actors.clock import Clock, Handle, LoopClock
@@ -87,12 +88,12 @@ from actors.supervision import (
     unlimited,
 )
 from actors.system import System
-from actors.timer import ReceiveTimeout, Timer
+from actors.timer import ReceiveTimeout, Reminder, Timer
 from actors.trace import Trace
 from actors.watchdog import Hold, Holds, HoldStatistics, Watchdog
 
 if TYPE_CHECKING:
-    from actors.job import Job, JobRules, JobState, JobStatus, submit
+    from actors.job import Job, JobRules, JobState, JobStatus, list_jobs, submit
     from actors.jobs import Jobs
 
 __all__ = [
@@ -145,6 +146,7 @@ __all__ = [
     "ReceiveTimeout",
     "Ref",
     "Refused",
+    "Reminder",
     "Restart",
     "RoundRobin",
     "Router",
@@ -184,9 +186,11 @@ __all__ = [
     "drop_oldest",
     "fail",
     "keep_latest",
+    "list_jobs",
     "one_for_all",
     "one_for_one",
     "permanent",
+    "register_type",
     "rest_for_one",
     "submit",
     "temporary",
@@ -200,7 +204,10 @@ sys.modules.update(
     {module.__name__.replace(".patterns.", "."): module for module in (groups, machine, many, pool, stream, topic)}
 )
 
-_LAZY_MODULES = {"Jobs": "jobs", **dict.fromkeys(("Job", "JobRules", "JobState", "JobStatus", "submit"), "job")}
+_LAZY_MODULES = {
+    "Jobs": "jobs",
+    **dict.fromkeys(("Job", "JobRules", "JobState", "JobStatus", "list_jobs", "submit"), "job"),
+}
 """The module of each rarely used name. The module is imported only when the name is first used."""
 
 

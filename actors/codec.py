@@ -18,6 +18,7 @@ import msgpack
 import msgspec
 
 from actors._core.call import read_call
+from actors._core.custom_types import decode_custom_value, encode_custom_value
 from actors.errors import Unpackable
 from actors.message import Ask, Message, Shared, Turn, find_type, register_type_table, reply_type, type_name
 from actors.trace import Trace
@@ -83,6 +84,7 @@ class Codec:
         self._pack = msgpack.Packer().pack
         self.encode_raw = msgspec.msgpack.Encoder(enc_hook=_encode_extension).encode
         self._decoders: dict[type[Message], Callable[[bytes], Any]] = {}
+        self._value_decoders: dict[Any, Callable[[bytes], Any]] = {}
         self.reply_decoders: dict[type[Message], Callable[[bytes], Any]] = {}
         self._routes_by_type: dict[type[Message], Route] = {}
         self.routes: Routes = {}  # All envelopes of one message type share a ``Route``.
@@ -93,6 +95,7 @@ class Codec:
 
     def clear_caches(self) -> None:
         self._decoders.clear()
+        self._value_decoders.clear()
         self.reply_decoders.clear()
         self._routes_by_type.clear()
         for routes in (self.routes, *self.tables.values()):
@@ -227,18 +230,28 @@ class Codec:
         return decode(frame[2])
 
     def decode_value(self, body: bytes) -> Any:
-        return self._build_decoder(Any)(body)
+        return self.get_value_decoder(Any)(body)
 
     def decode_as(self, type_: Any, body: bytes) -> Any:
         """Decode a value of any type that msgspec knows. Raises ``msgspec.MsgspecError``."""
-        return self._build_decoder(type_)(body)
+        return self.get_value_decoder(type_)(body)
+
+    def get_value_decoder(self, type_: Any) -> Callable[[bytes], Any]:
+        """The decoder for values of ``type_``. Raises ``TypeError`` if msgspec does not support the type."""
+        try:
+            decode = self._value_decoders.get(type_)
+        except TypeError:  # The annotation has metadata that is not hashable.
+            return self._build_decoder(type_)
+        if decode is None:
+            decode = self._value_decoders[type_] = self._build_decoder(type_)
+        return decode
 
     def decode_header(self, receiver: str, frame: Frame) -> Header:
         route = self.resolve_route(frame[0])
         return Header(receiver, route.type_name, self.decode_sender(frame[0]), *read_call(frame[1]))
 
     def _build_decoder(self, type_: Any) -> Callable[[bytes], Any]:
-        return msgspec.msgpack.Decoder(type_, ext_hook=self._decode_extension).decode
+        return msgspec.msgpack.Decoder(type_, ext_hook=self._decode_extension, dec_hook=decode_custom_value).decode
 
     def _decode_extension(self, code: int, data: memoryview) -> Any:
         if code == REF:
@@ -319,4 +332,4 @@ def _build_shared_decoder(
 def _encode_extension(value: Any) -> Any:
     if isinstance(value, Address):
         return msgspec.msgpack.Ext(REF, value.address)
-    raise TypeError(f"expected a type that msgspec can encode or a Ref, found {type(value).__qualname__}")
+    return encode_custom_value(value)

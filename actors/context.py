@@ -26,7 +26,7 @@ from actors.patterns.stream import CAPACITY, CREDIT, Stream
 from actors.ref import Ref
 from actors.statistics import Statistics
 from actors.supervision import ChildSpec, DynamicSupervisor, Keyed, Supervisor
-from actors.timer import Alarm, IdleTimeout, Timer
+from actors.timer import Alarm, IdleTimeout, Reminder, Timer
 from actors.trace import Trace
 
 if TYPE_CHECKING:
@@ -355,13 +355,30 @@ class Context:
         """Call the actor's ``apply(event)``, and store the event instead of all ``Durable`` fields."""
         self._require_saver().record(event)
 
+    def remind(self, name: str, seconds: float, message: Tell, *, every: float | None = None) -> None:
+        """Receive ``message`` after ``seconds``, and then every ``every`` seconds, even after a restart of the program.
+
+        The reminder is stored together with the actor's ``Durable`` fields, replaces a reminder of the same ``name``,
+        and starts the actor's key when it is due. Raises ``Unpackable``, and ``Refused`` with the code "full" if the
+        store has no room for further reminders of this actor.
+        """
+        self._require_saver().reminders.set(name, seconds, message, every)
+
+    def cancel_reminder(self, name: str) -> bool:
+        """Delete a reminder, even if its message is already queued. Returns False if there is no such reminder."""
+        return self._require_saver().reminders.cancel(name)
+
+    def reminders(self) -> dict[str, Reminder]:
+        """The actor's reminders by name."""
+        return self._require_saver().reminders.describe()
+
     def progress(self, value: Any) -> None:
         """In a worker of ``Jobs``: report how far the current job is, as a number, a text or another value."""
         assert self._cell.parent is not None, "only the root has no parent"
         self._cell.parent.ref.tell_nowait(Progress(self.path, value))
 
     def erase(self) -> None:
-        """Delete the actor's stored state, and end it normally after the current handler."""
+        """Delete the actor's stored state and reminders, and end it normally after the current handler."""
         self._require_saver().erase()
         self.stop()
 

@@ -24,7 +24,7 @@ class DeadLetter(msgspec.Struct, frozen=True):
 
     ``reason`` is "missing", "stopped", "dropped", "full" (the mailbox had no room), "undecodable", "unknown type",
     "expired", "late" or "idle" (the actor of a key was stopped before its timer with ``activity=False`` was due). A
-    message for another node can also have the reason "disconnected".
+    message for another node can also have the reason "disconnected", and that of a reminder the reason "refused".
     """
 
     header: Header

@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, Any, Generic, TypeVar
 import msgspec
 
 from actors.errors import Refused
-from actors.message import Ask, type_name
+from actors.message import Ask, find_type, type_name
 from actors.supervision import Backoff
 
 if TYPE_CHECKING:
@@ -121,6 +121,26 @@ class Cancel(Ask[bool], wire_name="actors.job.Cancel"):
     id: str
 
 
+class Retry(Ask[bool], wire_name="actors.job.Retry"):
+    """To a ``Jobs`` actor: run a failed or cancelled job again."""
+
+    id: str
+
+
+class Discard(Ask[bool], wire_name="actors.job.Discard"):
+    """To a ``Jobs`` actor: delete a job that has ended."""
+
+    id: str
+
+
+class ListJobs(Ask[list[tuple[str, str]]], wire_name="actors.job.ListJobs"):
+    """To a ``Jobs`` actor: reply with the IDs and message types of submitted jobs. Created by ``list_jobs``."""
+
+    state: JobState | None
+    after: str | None
+    limit: int
+
+
 class Job(Generic[R]):
     """A job of the ``Jobs`` actor ``ref``. ``kind`` is the job's message type, which determines the result type.
 
@@ -152,8 +172,30 @@ class Job(Generic[R]):
         """End the job, also if a worker has begun it. Returns False if it had ended before."""
         return await self.ref.ask(Cancel(self.id))
 
+    async def retry(self) -> bool:
+        """Run a failed or cancelled job again, with all its attempts. Returns False for a job in any other state."""
+        return await self.ref.ask(Retry(self.id))
+
+    async def discard(self) -> bool:
+        """Delete the job and its result now. Returns False if the job has not ended."""
+        return await self.ref.ask(Discard(self.id))
+
     def __repr__(self) -> str:
         return f"Job({self.ref!r}, {self.id!r}, {self.kind.__qualname__})"
+
+
+async def list_jobs(
+    ref: Ref[Any], state: JobState | None = None, *, after: str | None = None, limit: int = 1000
+) -> list[Job[Any]]:
+    """Return up to ``limit`` submitted jobs of the ``Jobs`` actor ``ref`` in ``state``, ordered by their IDs.
+
+    To get the next page, pass the ID of the last job as ``after``.
+    """
+    jobs = []
+    for id, name in await ref.ask(ListJobs(state, after, limit)):
+        kind: Any = find_type(name) or Ask
+        jobs.append(Job(ref, id, kind))
+    return jobs
 
 
 async def submit(

@@ -16,13 +16,12 @@ from actors._core.asks import OK
 from actors._core.call import PLAIN, read_call
 from actors._core.cell import State
 from actors._core.owned import ELSEWHERE, call_when_asker_leaves
+from actors.durable.job_store import JobStore
 from actors.durable.journal import JournalEntry, wait_for_commit
-from actors.durable.key import state_key
-from actors.durable.store import Change
-from actors.durable.wakeups import WakeupMark
-from actors.errors import ActorError, Refused, StoreFailed
-from actors.exit import CRASHED, SHUTDOWN, Exit, describe_error
-from actors.job import Cancel, Inspect, JobRecord, JobRules, JobState, Result, Submit
+from actors.durable.schedule import Schedule, ScheduleTimer
+from actors.errors import ActorError, Refused
+from actors.exit import SHUTDOWN, Exit, describe_error
+from actors.job import Cancel, Discard, Inspect, JobRecord, JobRules, JobState, ListJobs, Result, Retry, Submit
 from actors.message import Progress, Tell, find_type
 from actors.patterns.pool import MIN_SECONDS, Pool, PoolSize, PoolStatistics, PoolStatus, Shrink
 from actors.ref import Down, Ref
@@ -82,23 +81,19 @@ class Jobs(Pool):
         self._ended: list[tuple[float, str]] = []  # a heap of (time, job ID) of submitted jobs that have ended
         self._jobs_by_worker: dict[str, ActiveJob] = {}  # the running jobs, by the path of their worker
         self._attempts: set[asyncio.Task[None]] = set()
-        self._unfinished_ids: set[str] = set()  # of the stored jobs
+        self._delayed = Schedule()  # the jobs that wait for their start time or their next attempt
+        self._store: JobStore | None = None
         self._last_number = 0
         self._next_start_time = 0.0
         self._begin_scheduled = self._forget_scheduled = False  # whether a ``Begin`` and a ``Forget`` are scheduled
 
     async def start(self) -> None:
         await super().start()
+        self._delay_timer = ScheduleTimer(self.context._cell, self._delayed, self._signal_due_jobs)
         journal = self.context.system.journal
         if journal is not None:
-            self._prefix = f"{state_key(self.context._cell)}//"
-            self._wakeup_mark = WakeupMark(self.context._cell, journal)
-            await self._wakeup_mark.load()
-            decode = self.context.system.codec.decode_as
-            records = [decode(JobRecord, state) for _, state in await journal.scan(self._prefix)]
-            self._unfinished_ids = {record.id for record in records if not record.state.ended}
-            self._update_wakeup_mark()
-            for record in sorted(records, key=lambda record: record.number):
+            self._store = JobStore(self.context._cell, journal)
+            for record in await self._store.load():
                 self._restore_job(record)
         self._start_ready_jobs()
 
@@ -136,6 +131,12 @@ class Jobs(Pool):
                 return self._require_job(id).record.status(self._jobs[id].progress)
             case Cancel(id):
                 return self._cancel_job(self._require_job(id))
+            case Retry(id):
+                return self._retry_ended_job(self._require_job(id))
+            case Discard(id):
+                return self._discard_job(self._require_job(id))
+            case ListJobs():
+                return self._list_jobs(message)
             case Progress(worker, value):
                 if worker in self._jobs_by_worker:
                     self._jobs_by_worker[worker].progress = value
@@ -166,6 +167,9 @@ class Jobs(Pool):
         has_store = self.context.system.journal is not None
         unstored_jobs = (job for job in self._jobs.values() if not has_store or job.message is not None)
         return bool(self._attempts) or any(not job.record.state.ended for job in unstored_jobs)
+
+    def _keeps_key_active(self) -> bool:
+        return any(job.waiting_asks for job in self._jobs.values())
 
     # Accepting jobs
 
@@ -217,11 +221,17 @@ class Jobs(Pool):
     # Starting jobs
 
     def _schedule_job(self, record: JobRecord) -> None:
-        seconds = record.due - self.context.clock.time()
-        if seconds > 0:
-            self.context.signal_after(max(MIN_SECONDS, seconds), Due(record.id, record.number, record.attempts))
+        if record.due > self.context.clock.time():
+            self._delayed.set(record.id, record.due)
+            self._delay_timer.update()
         else:
             self._make_ready(record)
+
+    def _signal_due_jobs(self) -> None:
+        while (id := self._delayed.pop_due(self.context.clock.time())) is not None:
+            record = self._jobs[id].record
+            self.context.signal_after(0.0, Due(id, record.number, record.attempts))
+        self._delay_timer.update()
 
     def _make_ready(self, record: JobRecord) -> None:
         heapq.heappush(self._ready, (-record.priority, record.number, record.id))
@@ -348,6 +358,8 @@ class Jobs(Pool):
             return
         record.state, record.result, record.refusal = state, result, error
         record.ended = self.context.clock.time()
+        self._delayed.set(record.id, None)
+        self._delay_timer.update()
         pending_write = self._store_job(job)
         if pending_write is None:
             self._reply_to_waiting_asks(job)
@@ -404,40 +416,51 @@ class Jobs(Pool):
                 self.context.signal_after(max(MIN_SECONDS, remaining), Forget())
                 return
             heapq.heappop(self._ended)
-            del self._jobs[id]
-            if self.context.system.journal is not None:
-                self.context.system.journal.write(Change(self._prefix + id, b""))
+            job = self._jobs.get(id)
+            if job is not None and job.record.ended == ended_at:  # Otherwise the job was retried or discarded.
+                self._delete_job(id)
+
+    # Managing ended jobs
+
+    def _list_jobs(self, request: ListJobs) -> list[tuple[str, str]]:
+        records = (job.record for job in self._jobs.values() if job.message is None)
+        matches = (
+            (record.id, record.type)
+            for record in records
+            if request.state in (None, record.state) and (request.after is None or record.id > request.after)
+        )
+        return heapq.nsmallest(request.limit, matches)
+
+    def _retry_ended_job(self, job: ActiveJob) -> Any:
+        record = job.record
+        if record.state not in (JobState.FAILED, JobState.CANCELLED):
+            return False
+        del self._jobs[record.id]  # A new record keeps a cancelled attempt that is still ending from affecting the job.
+        job = self._register_job(JobRecord(record.id, 0, record.type, record.body, record.priority))
+        self._store_job(job)
+        self._make_ready(job.record)
+        self._start_ready_jobs()
+        return self._reply_when_stored(job, True)
+
+    def _discard_job(self, job: ActiveJob) -> Any:
+        if not job.record.state.ended:
+            return False
+        self._delete_job(job.record.id)
+        return self._reply_when_stored(job, True)
+
+    def _delete_job(self, id: str) -> None:
+        del self._jobs[id]
+        if self._store is not None:
+            self._store.delete(id)
 
     # The store
 
     def _store_job(self, job: ActiveJob) -> JournalEntry | None:
         """Store the record of a submitted job. Returns the change that is not stored yet, if any."""
-        journal = self.context.system.journal
-        if journal is None or job.message is not None:
-            return None
-        state = self.context.system.codec.encode_value(job.record)
-        if not job.record.state.ended:  # The mark is written before the first job, and deleted after the last job.
-            self._unfinished_ids.add(job.record.id)
-            self._update_wakeup_mark()
-        entry = journal.write(Change(self._prefix + job.record.id, state))
-        entry.callbacks.append(self._crash_on_store_failure)
-        if job.record.state.ended:
-            self._unfinished_ids.discard(job.record.id)
-            self._update_wakeup_mark()
-        return entry
-
-    def _update_wakeup_mark(self) -> None:
-        entry = self._wakeup_mark.update(bool(self._unfinished_ids))
-        if entry is not None:
-            entry.callbacks.append(self._crash_on_store_failure)
+        return None if self._store is None or job.message is not None else self._store.write(job.record)
 
     def _find_pending_write(self, job: ActiveJob) -> JournalEntry | None:
-        journal = self.context.system.journal
-        return (
-            None
-            if journal is None or job.message is not None
-            else journal.find_pending_entry(self._prefix + job.record.id)
-        )
+        return None if self._store is None or job.message is not None else self._store.find_pending(job.record.id)
 
     def _reply_when_stored(self, job: ActiveJob, reply: Any) -> Any:
         """Reply when the changes of the job are stored."""
@@ -453,8 +476,3 @@ class Jobs(Pool):
             return reply
 
         return self.context.later(reply_after_commit(), "store a job")
-
-    def _crash_on_store_failure(self, failure: StoreFailed | None) -> None:
-        """Crash if a write to the store failed, so that the next instance starts from the stored jobs."""
-        if failure is not None:
-            self.context.end(Exit(CRASHED, f"its jobs were not stored: {failure}"))

@@ -7,6 +7,8 @@ import math
 from collections.abc import Callable
 from typing import TYPE_CHECKING, Any
 
+import msgspec
+
 from actors._core import current
 from actors._core.call import PLAIN, TickCall, encode_call
 from actors._core.cell import OwnedTimer, State
@@ -24,6 +26,17 @@ RECHECK_SECONDS = 0.01
 
 class ReceiveTimeout(Tell, wire_name="actors.timer.ReceiveTimeout"):
     """No message arrived for the time set by ``context.receive_timeout``."""
+
+
+class Reminder(msgspec.Struct, frozen=True):
+    """The status of a reminder, as ``context.reminders`` reports it."""
+
+    due: float
+    """The Unix time of the next delivery."""
+    every: float | None
+    """The period in seconds, or None if the reminder is delivered once."""
+    failures: int
+    """The number of consecutive deliveries that have failed."""
 
 
 def _call_later(cell: Cell, seconds: float, function: Callable[[], object]) -> Handle:

@@ -135,6 +135,7 @@ class Cell:
         "scheduled",
         "signals",
         "spec",
+        "start_failed",
         "started",
         "stash",
         "state",
@@ -166,6 +167,7 @@ class Cell:
         self.interrupted = False  # a signal, a pause or the instance's end must be handled before the next message
         self.stop_ordered = False  # whether a stop was ordered, which rules out restarts
         self.started = 0.0
+        self.start_failed = False  # whether the last attempt to start an instance failed
         self.dead: asyncio.Future[None] | None = None
         self.handler_ended: asyncio.Future[None] | None = None
         self.pending_replies = 0
@@ -216,6 +218,7 @@ class Cell:
         if self.state is not STARTING:
             raise self._build_transition_error(RUNNING)
         self.state = RUNNING
+        self.start_failed = False
         self.worker = self.asking = self.trace = None
         if self.handler_ended is not None:
             self.release_worker()
@@ -293,6 +296,7 @@ class Cell:
 
     def fail_restart(self, exit_: Exit) -> None:
         """The start of the next instance failed, which counts as a crash after a lifetime of 0 seconds."""
+        self.start_failed = True
         self.crashes += 1
         self.system.crashes += 1
         if self.state is STARTING:  # In any other state the actor was stopped during the start.

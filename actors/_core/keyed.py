@@ -13,7 +13,7 @@ from actors._core.cell import Cell, State
 from actors._core.drain import count_handled_remotely, has_placed_actors, has_work_or_timers, walk_subtree
 from actors._core.owned import start_background
 from actors._core.restart_manager import RestartManager
-from actors.errors import ActorError, StartFailed
+from actors.errors import ActorError, StartFailed, StateUnreadable
 from actors.exit import CRASHED, IDLE, MOVED, NORMAL, SHUTDOWN, Exit
 from actors.log import log
 from actors.ref import key_of_name
@@ -102,7 +102,9 @@ class KeyedRestartManager(RestartManager):
             exit_ = Exit(CRASHED, failure.error)
             cell.fail_restart(exit_)
             log.error("actor did not start", actor=cell.path, error=failure.error, exc_info=failure.trace)
-            await self._repair_child(cell, exit_, should_restart_after(cell.spec.restart, exit_))
+            # A restart would read the same state. The waiting askers get the cause, and the next message tries again.
+            may_recover = not isinstance(failure.__cause__, StateUnreadable)
+            await self._repair_child(cell, exit_, may_recover and should_restart_after(cell.spec.restart, exit_))
         else:
             self._get_restart_state(cell).task = None
             self._set_idle_timeout(cell)

@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING, Any
 import anyio
 
 from actors._core import current
+from actors._core.call import read_call
 from actors._core.cell import Cell, Instance, State
 from actors._core.hook_task import HookTask
 from actors._core.owned import get_task_name
@@ -144,6 +145,8 @@ def mark_dead(cell: Cell, exit_: Exit) -> None:
     if cell.hook_task is not None:
         cell.hook_task.abort()
     for frame in cell.box.drain():
+        if cell.start_failed and not cell.stop_ordered and (correlation := read_call(frame[1])[0]):
+            system.answer_down(correlation, cell, exit_)
         system.dead_letters.publish(cell.path, frame, "stopped")
     cell.notify_watchers(exit_, False)
     if cell.parent is not None and cell.parent.restart_manager is not None:

@@ -3,9 +3,12 @@
 Modules in reading order:
 
 - One actor: ``fields`` (finds the durable fields of a class), ``hooks`` (adds loading and saving to ``start`` and
-  ``stop``), ``key`` (where the state is stored), ``saver`` (loads and saves the state of one instance).
+  ``stop``), ``key`` (where the state is stored), ``saver`` (saves after each message and holds replies back),
+  ``state`` (snapshots and events), ``snapshot`` (encodes the fields), ``read_back`` (refuses values that would not be
+  read back).
+- Stored work: ``schedule`` (due times on the wall clock), ``reminders``, ``job_store`` (the records of ``Jobs``).
 - One system: ``journal`` (commits the changes of all actors together), ``claims`` (the keys that it holds in a shared
-  database), ``wakeups`` (starts the keys that have stored work).
+  database), ``wakeups`` (starts the keys whose stored work is due).
 - Databases: ``store`` (their interface), ``sqlite``, ``etcd`` with ``etcd_client``, ``postgres``, and ``parent`` (a
   worker process uses the store of its parent).
 """

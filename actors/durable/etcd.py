@@ -72,6 +72,8 @@ class EtcdStore:
 class EtcdSession:
     """The store of one system."""
 
+    max_change_bytes = MAX_BYTES
+
     def __init__(self, store: EtcdStore, node: str) -> None:
         self.lease_seconds = store.lease_seconds
         self._client = EtcdClient(store.endpoints, store.tls, store.lease_seconds / 4)

@@ -26,12 +26,15 @@ def _wrap_lifecycle_hooks(cls: Any, fields: DurableFields) -> None:
     inner_start, inner_stop = cls.start, cls.stop
 
     async def start(self: Any) -> None:
-        if not hasattr(self.context, "_saver"):  # otherwise called by ``start`` of a subclass
-            from actors.durable.saver import StateSaver  # needed only here
+        if hasattr(self.context, "_saver"):  # called by ``start`` of a subclass
+            await inner_start(self)
+            return
+        from actors.durable.saver import StateSaver  # needed only here
 
-            self.context._saver = StateSaver(self.context._cell, self, fields)
-            await self.context._saver.load()
+        saver = self.context._saver = StateSaver(self.context._cell, self, fields)
+        await saver.load()
         await inner_start(self)
+        saver.finish_start()
 
     async def stop(self: Any, exit: Exit) -> None:
         saver = getattr(self.context, "_saver", None)

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import math
 from collections.abc import Callable, Coroutine, Sequence
 from typing import Any
 
@@ -19,11 +20,19 @@ CommitCallback = Callable[[StoreFailed | None], object]
 class JournalEntry:
     """The changes of one actor in one commit."""
 
-    __slots__ = ("callbacks", "change")
+    __slots__ = ("callbacks", "change", "marks")
 
     def __init__(self, change: Change) -> None:
         self.change = change
         self.callbacks: list[CommitCallback] = []
+        self.marks: dict[str, Change] = {}  # changes of wake-up marks, which are committed together with ``change``
+
+    def list_changes(self) -> list[Change]:
+        """New marks come first and deleted marks last, because a store may split a large commit."""
+        if not self.marks:
+            return [self.change]
+        marks = self.marks.values()
+        return [*(mark for mark in marks if mark.state), self.change, *(mark for mark in marks if not mark.state)]
 
     def run_callbacks(self, failure: StoreFailed | None) -> None:
         for callback in self.callbacks:
@@ -44,6 +53,10 @@ class Journal:
         self._loads: dict[str, asyncio.Future[Stored]] = {}
         self._task: asyncio.Task[None] | None = None  # exists only while there are changes
         self._loader: asyncio.Task[None] | None = None  # exists only while there are loads
+        self.max_change_bytes: float = getattr(store, "max_change_bytes", math.inf)
+        self.mark_scanner: Any = None  # created by ``wakeups`` for the first ``Keyed``
+        self.due_marks: dict[str, list[str]] = {}
+        """The store keys of the due wake-up marks that the last scan found, by the state key of their actor."""
         self.lease = 1
         """The number of the lease in a shared store. States loaded under an earlier one are not saved any more."""
 
@@ -113,13 +126,15 @@ class Journal:
         """The latest changes of ``key`` that are not stored yet."""
         return self._queued.get(key) or self._writing.get(key)
 
-    def write(self, change: Change) -> JournalEntry:
-        """Include ``change`` in the next commit."""
+    def write(self, change: Change, marks: Sequence[Change] = ()) -> JournalEntry:
+        """Include ``change`` in the next commit, together with the changes of its actor's wake-up mark."""
         entry = self._queued.get(change.key)
         if entry is None:
             entry = self._queued[change.key] = JournalEntry(change)
         else:
             entry.change.add(change)
+        for mark in marks:
+            entry.marks[mark.key] = mark
         if self._task is None:
             self._task = self._create_task(self._run_pending_commits(), "commit the state of actors")
         return entry
@@ -128,24 +143,24 @@ class Journal:
         try:
             while self._queued:
                 self._writing, self._queued = self._queued, {}
-                await self._commit_batch([entry.change for entry in self._writing.values()])
+                await self._commit_batch(list(self._writing.values()))
         finally:
             self._task = None
 
-    async def _commit_batch(self, changes: Sequence[Change]) -> None:
-        """Commit ``changes`` together, or each by itself if that fails: the error may be in one of them."""
+    async def _commit_batch(self, entries: Sequence[JournalEntry]) -> None:
+        """Commit ``entries`` together, or each by itself if that fails: the error may be in one of them."""
         failure = None
         try:
-            await self._store.commit(changes)
+            await self._store.commit([change for entry in entries for change in entry.list_changes()])
         except StoreFailed as error:
             failure = error
-        for number, change in enumerate(changes, 1):
-            if failure is not None and len(changes) > 1:
-                await self._commit_batch([change])
+        for number, entry in enumerate(entries, 1):
+            if failure is not None and len(entries) > 1:
+                await self._commit_batch([entry])
                 continue
-            entry = self._writing.pop(change.key)
+            del self._writing[entry.change.key]
             entry.run_callbacks(failure)
-            if failure is not None and (later := self._queued.pop(change.key, None)) is not None:
+            if failure is not None and (later := self._queued.pop(entry.change.key, None)) is not None:
                 later.run_callbacks(failure)  # It was made on top of the change that is lost.
             if number % NOTIFICATIONS_PER_TURN == 0:
                 await asyncio.sleep(0)

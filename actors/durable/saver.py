@@ -10,28 +10,24 @@ import asyncio
 from collections.abc import Awaitable, Callable, Coroutine
 from typing import TYPE_CHECKING, Any
 
-import msgspec
-
 from actors._core.asks import OK
-from actors._core.call import read_call
-from actors._core.cell import Cell
+from actors._core.call import TickCall, read_call
+from actors._core.cell import Cell, State
 from actors._core.owned import ELSEWHERE, Later
 from actors.codec import Frame
-from actors.durable.fields import DurableFields, event_name, set_defaults
+from actors.durable.fields import DurableFields
 from actors.durable.journal import Journal, JournalEntry, wait_for_commit
 from actors.durable.key import state_key
-from actors.durable.store import Change, Stored
-from actors.errors import MailboxFull, Refused, StateUnreadable, StoreFailed, Unpackable
-from actors.exit import CRASHED, MOVED, Exit
+from actors.durable.reminders import Delivery, Reminders
+from actors.durable.state import ActorState
+from actors.durable.store import Change
+from actors.durable.wakeups import WakeupMark
+from actors.errors import MailboxFull, Refused, StateUnreadable, StoreFailed
+from actors.exit import CRASHED, MOVED, Exit, describe_error
 
 if TYPE_CHECKING:
     from actors._core.cell import Instance
 
-MIN_EVENT_BYTES = 64 << 10
-"""Events are replaced by a snapshot when they take more than the last snapshot, but not before this size.
-
-Recovery thus reads at most as many events as state, and all snapshots together write no more than the events.
-"""
 MAX_PENDING_EVENTS = 1024
 """Events of one actor that wait for a commit. Beyond that its handler waits, too."""
 
@@ -45,13 +41,12 @@ class StateSaver:
         self._cell = cell
         self._key = state_key(cell)
         self._actor = actor
-        self._fields = fields
         self._journal: Journal = cell.system.journal
         self._lease = self._journal.lease
         self._handler: Callable[[Any], Awaitable[Any]] = cell.receive
-        self._last_snapshot = b""  # the last snapshot
-        self._events: list[bytes] = []  # recorded since the last save
-        self._event_count = self._event_bytes = 0  # stored since the last snapshot
+        self._state = ActorState(cell, self._key, actor, fields, self._create_reminders)
+        self._mark: WakeupMark | None = None  # created on first use
+        self._handling = False  # whether ``start`` or a handler runs, whose changes may be incomplete
         self.ending = False  # ``stop`` has begun
         self._entry: JournalEntry | None = None  # the last changes that were not stored immediately
         self._erased = False
@@ -60,97 +55,75 @@ class StateSaver:
     async def load(self) -> None:
         """Set the fields and save them after each message from now on. Raises ``StateUnreadable``, ``StoreFailed``."""
         stored = await self._journal.load(self._key)
-        set_defaults(self._actor, self._fields.types)
+        self._state.set_defaults()
+        self._handling = True
         try:
-            self._restore_fields(stored)
-        except (msgspec.MsgspecError, TypeError, ValueError) as error:
-            raise StateUnreadable(self._cell.path, str(error)) from error
+            self._state.restore(stored)
+        except Exception as error:
+            if stored.state is None and not stored.events:
+                raise
+            cause = str(error) if isinstance(error, ValueError | TypeError) else describe_error(error)
+            raise StateUnreadable(self._cell.path, cause) from error
+        if self._state.reminders is not None or self._key in self._journal.due_marks:
+            self._write_change(self._state.collect_reminder_change([]))  # The mark is rewritten, or deleted if stale.
         self._cell.receive = self.receive
         self._saving_disabled = False
+
+    def finish_start(self) -> None:
+        """Check the fields after ``start``, and save the reminders that it has set. Raises ``Unpackable``."""
+        self._handling = False
+        self._state.check_fields()
+        if self._state.reminders is not None and self._state.reminders.unsaved:
+            self.save()
 
     def set_handler(self, handler: Callable[[Any], Awaitable[Any]]) -> None:
         """Replace the handler of messages."""
         self._handler = handler
 
-    def _restore_fields(self, stored: Stored) -> None:
-        codec, actor = self._cell.system.codec, self._actor
-        if stored.state is not None:
-            migrate = getattr(actor, "migrate", None)
-            body = stored.state if migrate is None else codec.encode(migrate(codec.decode_value(stored.state)))
-            for name, raw in msgspec.msgpack.decode(body, type=dict[str, msgspec.Raw]).items():
-                if name in self._fields.types:
-                    setattr(actor, name, self._decode_stored_value(name, self._fields.types[name], raw))
-        self._last_snapshot = stored.state or self._encode_snapshot()
-        for event in stored.events:
-            name, raw = msgspec.msgpack.decode(event, type=tuple[str, msgspec.Raw])
-            event_types = self._fields.events or {}
-            if name not in event_types:
-                raise ValueError(f"expected an event among {', '.join(event_types) or 'none'}, found {name}")
-            actor.apply(self._decode_stored_value(name, event_types[name], raw))  # type: ignore[attr-defined]
-            self._event_count += 1
-            self._event_bytes += len(event)
-
-    def _decode_stored_value(self, name: str, type_: Any, raw: msgspec.Raw) -> Any:
-        try:
-            return self._cell.system.codec.decode_as(type_, bytes(raw))
-        except msgspec.MsgspecError as error:
-            raise ValueError(f"{name}: {error}") from error
-
-    def _encode_snapshot(self) -> bytes:
-        actor, codec = self._actor, self._cell.system.codec
-        values = {name: getattr(actor, name) for name in self._fields.types}
-        try:
-            return codec.encode_raw(values)
-        except Exception:
-            for name, value in values.items():
-                try:
-                    codec.encode_raw(value)
-                except Exception as error:
-                    raise Unpackable(type(actor).__qualname__, name, str(error)) from error
-            raise
-
     def record(self, event: Any) -> None:
         """Apply ``event`` and store it with the next save."""
-        name = event_name(type(event))
-        if type(event) is not (self._fields.events or {}).get(name):
-            raise TypeError(f"{type(self._actor).__qualname__}.apply does not take {type(event).__qualname__}")
-        body = self._cell.system.codec.encode_value((name, event))
-        self._actor.apply(event)  # type: ignore[attr-defined]
-        self._events.append(body)
+        self._state.record(event)
+
+    @property
+    def reminders(self) -> Reminders:
+        """The actor's reminders."""
+        return self._state.require_reminders()
+
+    def _create_reminders(self) -> Reminders:
+        # Half of a change is left for the fields, which are in the same snapshot.
+        return Reminders(self._cell, self._journal.max_change_bytes / 2, self._save_reminders_between_messages)
+
+    def _save_reminders_between_messages(self) -> None:
+        if not self._handling and not self._saving_disabled:
+            try:
+                self.save()
+            except Exception as error:
+                self._discard_changes(error)
+                self._cell.end(Exit(CRASHED, describe_error(error)), error)
 
     def save(self) -> JournalEntry | None:
         """Write what has changed. Returns the changes that are not stored yet, if any."""
         if self._saving_disabled:
             raise RuntimeError(f"{self._cell.path} has ended, so that nothing is saved any more")
-        change = None if self._erased else self._collect_change()
+        change = None if self._erased else self._state.collect_change()
         return self._journal.find_pending_entry(self._key) if change is None else self._write_change(change)
 
     def _write_change(self, change: Change) -> JournalEntry:
         if self._journal.lease != self._lease:
             raise StoreFailed(self._key, "the lease under which the state was loaded is over")
-        entry = self._journal.write(change)
+        entry = self._journal.write(change, self._move_mark())
         if entry is not self._entry:
             self._entry = entry
             entry.callbacks.append(self._crash_on_store_failure)
         return entry
 
-    def _collect_change(self) -> Change | None:
-        if self._fields.events is None:
-            state = self._encode_snapshot()
-            if state == self._last_snapshot:
-                return None
-        elif self._events:
-            events, self._events = self._events, []
-            self._event_bytes += sum(map(len, events))
-            if self._event_bytes <= max(MIN_EVENT_BYTES, len(self._last_snapshot)):
-                first, self._event_count = self._event_count, self._event_count + len(events)
-                return Change(self._key, None, events, first)
-            self._event_count = self._event_bytes = 0
-            state = self._encode_snapshot()
-        else:
-            return None
-        self._last_snapshot = state
-        return Change(self._key, state)
+    def _move_mark(self) -> list[Change]:
+        reminders = self._state.reminders
+        if self._mark is None:
+            if reminders is None and self._key not in self._journal.due_marks:
+                return []
+            self._mark = WakeupMark(self._cell, self._journal, self._key)
+        return self._mark.move(None if reminders is None or self._erased else reminders.find_wakeup())
 
     async def commit(self) -> None:
         """Save, and wait until everything is stored. Raises ``StoreFailed``."""
@@ -161,8 +134,8 @@ class StateSaver:
 
     def erase(self) -> None:
         """Delete the stored state. Later changes are not saved."""
-        self._write_change(Change(self._key, b""))
         self._erased = True
+        self._write_change(Change(self._key, b""))
 
     def end(self, exit_: Exit) -> None:
         """Save what ``stop`` has changed, unless the instance ended abnormally."""
@@ -181,16 +154,54 @@ class StateSaver:
     async def receive(self, message: Any) -> Any:
         """Let the handler handle ``message``. Its reply leaves when the state is stored."""
         frame = self._cell.frame
+        delivery = self._find_delivery(frame)
+        self._handling = True
         try:
-            result = await self._handler(message)
+            try:
+                result = await self._handler(message)
+            except (Refused, MailboxFull) as refusal:
+                self._finish_delivery(delivery, frame, refusal)
+                await self.commit()
+                raise
+            if result.__class__ is Later and result.to is None:
+                return self._defer_reply(result, delivery, frame)
+            self._finish_delivery(delivery, frame)
+            return await self._save_and_reply(frame, result)
         except (Refused, MailboxFull):
-            await self.commit()
             raise
-        except BaseException:
-            self._saving_disabled = True
+        except BaseException as error:
+            self._discard_changes(error, delivery)
             raise
-        if result.__class__ is Later and result.to is None:
-            return Later(self._reply_later(result.reply), result.name, while_asked=result.while_asked)
+        finally:
+            self._handling = False
+
+    def _find_delivery(self, frame: Frame | None) -> Delivery | None:
+        """The delivery of one of this instance's reminders that ``frame`` belongs to, if any."""
+        timer: object = frame[1].timer if frame is not None and isinstance(frame[1], TickCall) else None
+        return timer if isinstance(timer, Delivery) and timer.reminders is self._state.reminders else None
+
+    def _finish_delivery(
+        self, delivery: Delivery | None, frame: Frame | None, refusal: Refused | MailboxFull | None = None
+    ) -> None:
+        if delivery is None or frame is None or delivery.stashed:
+            return
+        if isinstance(refusal, MailboxFull):
+            delivery.reminders.retry(delivery)
+            return
+        if refusal is not None:
+            self._cell.system.dead_letters.publish(self._cell.path, frame, "refused")
+        delivery.reminders.complete(delivery)
+
+    def _discard_changes(self, error: BaseException, delivery: Delivery | None = None) -> None:
+        """Save nothing further, except that the reminder of ``delivery`` has failed. The instance must then end."""
+        may_write = not self._saving_disabled and not self._erased and self._journal.lease == self._lease
+        self._saving_disabled = True
+        if delivery is not None and may_write and isinstance(error, Exception):
+            delivery.reminders.roll_back()
+            delivery.reminders.retry(delivery)
+            self._write_change(self._state.collect_reminder_change([]))
+
+    async def _save_and_reply(self, frame: Frame | None, result: Any) -> Any:
         replies_now = frame is not None and result is not ELSEWHERE and result.__class__ is not Later
         correlation = read_call(frame[1])[0] if frame is not None and replies_now else 0
         if not correlation:
@@ -207,13 +218,38 @@ class StateSaver:
         entry.callbacks.append(lambda failure: self._send_committed_reply(frame, correlation, body, failure))
         return ELSEWHERE
 
-    async def _reply_later(self, reply: Coroutine[Any, Any, Any] | asyncio.Future[Any]) -> Any:
+    def _defer_reply(self, later: Later, delivery: Delivery | None, frame: Frame | None) -> Later:
+        """Save the changes of the handler now, so that they can be told apart from those of ``later``."""
         try:
-            result = await reply
-        except Refused:
-            await self.commit()
+            self.save()
+        except BaseException:
+            if isinstance(later.reply, Coroutine):
+                later.reply.close()
             raise
-        await self.commit()
+        return Later(self._reply_later(later.reply, delivery, frame), later.name, while_asked=later.while_asked)
+
+    async def _reply_later(self, reply: Awaitable[Any], delivery: Delivery | None, frame: Frame | None) -> Any:
+        try:
+            try:
+                result = await reply
+            except Refused as refusal:
+                self._finish_delivery(delivery, frame, refusal)
+                await self.commit()
+                raise
+            self._finish_delivery(delivery, frame)
+            await self.commit()
+        except Refused:
+            raise
+        except Exception as error:
+            if not self._saving_disabled and (delivery is not None or self._state.has_unsaved_changes()):
+                self._discard_changes(error, delivery)
+                self._cell.end(Exit(CRASHED, f"{describe_error(error)} (in a later reply)"), error)
+            raise
+        except asyncio.CancelledError as error:
+            # As in a handler, a cancellation discards changes only if the instance ends, not if the asker leaves.
+            if self._cell.state is not State.RUNNING and self._state.has_unsaved_changes():
+                self._discard_changes(error)
+            raise
         return result
 
     def _release_asker(self, frame: Frame, correlation: int) -> None:

@@ -1,61 +1,178 @@
-"""Marks in the store for actors that have unfinished work there, so that their keys start without a message.
+"""Marks in the store that start a key without a message when its stored work is due.
 
-The actor of a key is normally created by a message. When its system has stopped or is lost, no message may ever come.
-An actor with stored work therefore keeps a mark, and each ``Keyed`` regularly starts the keys that have a mark.
+The actor of a key is normally created by a message, which may never come. An actor with reminders or unfinished jobs
+therefore keeps one mark with its earliest due time. Each system scans the marks and starts the keys that are due.
+
+The store key of a mark is ``//wake/<due time in binary digits>/<key of the actor's state>``. A few prefixes therefore
+cover all marks up to a given time, and a scan does not have to read the marks that are due later.
 """
 
 from __future__ import annotations
 
+import asyncio
 from collections.abc import Callable
+from typing import NamedTuple
+
+import msgspec
 
 from actors._core.cell import Cell
-from actors.durable.journal import Journal, JournalEntry
-from actors.durable.key import _find_parent_process_key, state_key
+from actors._core.lifecycle import wait_until_done
+from actors._core.runtime import Runtime
+from actors.clock_jumps import MAX_SKEW_SECONDS
+from actors.durable.journal import NOTIFICATIONS_PER_TURN, Journal
+from actors.durable.key import _find_parent_process_key
+from actors.durable.schedule import Schedule
 from actors.durable.store import Change
 from actors.errors import StoreFailed
 from actors.log import log
 from actors.supervision import Keyed
 
 PREFIX = "//wake/"
-"""The store key of a mark is this prefix and the key of the actor's state. No state has a key that begins like this."""
-MARK = b"\x01"
+"""No state has a key that begins like this."""
+BUCKET_SECONDS = 8
+BUCKET_DIGITS = 32
 SCAN_SECONDS = 10.0
-"""The interval at which a ``Keyed`` looks for marks."""
+"""The interval at which a system looks for marks."""
+FULL_SCAN_MARKS = 256
+"""Up to this number of marks, reading all of them in one call is cheaper than a call for each prefix."""
+FULL_SCAN_SECONDS = 3600.0
+"""The interval at which all marks are read even if there are more."""
+
+
+class Wakeup(NamedTuple):
+    """The value of a mark. Both fields are Unix times."""
+
+    due: float
+    set_time: float = 0.0
+    """For a periodic reminder, when ``due`` was set. An earlier clock reading means that the clock was set back."""
+
+
+_decode_wakeup = msgspec.msgpack.Decoder(Wakeup).decode
 
 
 class WakeupMark:
     """The mark of one actor. An actor that cannot belong to a key stores no mark."""
 
-    def __init__(self, cell: Cell, journal: Journal) -> None:
+    def __init__(self, cell: Cell, journal: Journal, state_key: str) -> None:
+        self._state_key = state_key
+        self._is_needed = _may_belong_to_key(cell)
+        self._wakeup: Wakeup | None = None
+        # A crash in the middle of a move leaves two marks. The scan finds the extra mark, and the next move deletes it.
+        self._stored_keys = journal.due_marks.pop(self._state_key, [])
+
+    def move(self, wakeup: Wakeup | None) -> list[Change]:
+        """Return the changes that set the mark to ``wakeup``, or delete it."""
+        if not self._is_needed or (wakeup == self._wakeup and (wakeup is not None or not self._stored_keys)):
+            return []
+        keys = [] if wakeup is None else [f"{PREFIX}{_format_bucket(wakeup.due)}/{self._state_key}"]
+        changes = [Change(key, msgspec.msgpack.encode(wakeup)) for key in keys]
+        changes += [Change(key, b"") for key in self._stored_keys if key not in keys]
+        self._wakeup, self._stored_keys = wakeup, keys
+        return changes
+
+
+class MarkScanner:
+    """Starts the due keys of all ``Keyed`` actors of one system. Its task runs while there is such an actor."""
+
+    def __init__(self, system: Runtime, journal: Journal) -> None:
+        self._system = system
         self._journal = journal
-        self._key = PREFIX + state_key(cell) if _may_belong_to_key(cell) else None
-        self._is_set = False
+        self._wakers: dict[str, Callable[[str], object]] = {}  # by the state key of each ``Keyed``
+        self._task: asyncio.Task[None] | None = None
+        self._rescan: asyncio.Future[None] = system.loop.create_future()
+        self._next_full_scan = 0.0  # on the monotonic clock
 
-    async def load(self) -> None:
-        """Read whether the mark is set. Raises ``StoreFailed``."""
-        if self._key is not None:
-            self._is_set = bool((await self._journal.load(self._key)).state)
+    async def serve(self, keyed: Cell, wake: Callable[[str], object]) -> None:
+        """Until cancelled, call ``wake`` with the name of each child of ``keyed`` with a due mark at or below it."""
+        key = _find_parent_process_key(keyed) or keyed.path
+        self._wakers[key] = wake
+        self._request_scan()
+        if self._task is None:
+            self._system.clock_jumps.add_listener(self._on_clock_jump)
+            self._task = self._system.create_task(self._run_scans(), f"{self._system.name}: wake keys")
+        try:
+            await self._system.loop.create_future()
+        finally:
+            self._wakers.pop(key, None)
+            if not self._wakers and self._task is not None:
+                self._system.clock_jumps.remove_listener(self._on_clock_jump)
+                self._task.cancel()
+                self._task = None
 
-    def update(self, has_work: bool) -> JournalEntry | None:
-        """Set or delete the mark. Returns the pending write, or None if nothing changes."""
-        if self._key is None or has_work == self._is_set:
-            return None
-        self._is_set = has_work
-        return self._journal.write(Change(self._key, MARK if has_work else b""))
+    def _on_clock_jump(self, seconds: float) -> None:
+        self._next_full_scan = 0.0
+        self._request_scan()
+
+    def _request_scan(self) -> None:
+        if not self._rescan.done():
+            self._rescan.set_result(None)
+
+    async def _run_scans(self) -> None:
+        while True:
+            self._rescan = self._system.loop.create_future()
+            next_scan = self._system.clock.monotonic() + SCAN_SECONDS
+            try:
+                schedule = await self._scan_marks()
+            except StoreFailed as failure:
+                log.warning("keys with stored work are not started yet", error=str(failure))
+                schedule = Schedule()
+            await self._wake_due_keys(schedule, next_scan)
+
+    async def _scan_marks(self) -> Schedule:
+        """The state keys that are due before the next scan."""
+        clock = self._system.clock
+        now = self._system.clock_jumps.time()
+        if clock.monotonic() >= self._next_full_scan:
+            marks = await self._journal.scan(PREFIX)
+            self._next_full_scan = clock.monotonic() + FULL_SCAN_SECONDS if len(marks) > FULL_SCAN_MARKS else 0.0
+        else:
+            prefixes = _list_prefixes_before(now + SCAN_SECONDS + BUCKET_SECONDS)
+            marks = [mark for prefix in prefixes for mark in await self._journal.scan(prefix)]
+        schedule, due_marks = Schedule(), dict[str, list[str]]()
+        for mark_key, value in reversed(marks):  # The earliest mark of an actor is set last.
+            wakeup, key = _decode_wakeup(value), mark_key[len(PREFIX) + BUCKET_DIGITS + 1 :]
+            due = now if wakeup.set_time > now + MAX_SKEW_SECONDS else wakeup.due
+            if due <= now + SCAN_SECONDS:
+                schedule.set(key, due)
+                due_marks.setdefault(key, []).append(mark_key)
+        self._journal.due_marks = due_marks
+        return schedule
+
+    async def _wake_due_keys(self, schedule: Schedule, next_scan: float) -> None:
+        clock, woken_count = self._system.clock, 0
+        while True:
+            while (key := schedule.pop_due(clock.time())) is not None:
+                self._wake_ancestors(key)
+                woken_count += 1
+                if woken_count % NOTIFICATIONS_PER_TURN == 0:
+                    await asyncio.sleep(0)
+            first, remaining = schedule.find_first(), max(0.0, next_scan - clock.monotonic())
+            seconds = remaining if first is None else min(remaining, max(0.0, first[0] - clock.time()))
+            if await wait_until_done(clock, seconds, [self._rescan]) or seconds == remaining:
+                return
+
+    def _wake_ancestors(self, key: str) -> None:
+        while key:
+            key, _, name = key.rpartition("/")
+            if key in self._wakers:
+                self._wakers[key](name)
 
 
 async def wake_marked_keys(keyed: Cell, journal: Journal, wake: Callable[[str], object]) -> None:
-    """Call ``wake`` with the name of each child of ``keyed`` that has a mark at or below it, now and then regularly."""
-    prefix = f"{PREFIX}{_find_parent_process_key(keyed) or keyed.path}/"
-    while True:
-        try:
-            marks = await journal.scan(prefix)
-        except StoreFailed as failure:
-            log.warning("keys with stored work are not started yet", actor=keyed.path, error=str(failure))
-        else:
-            for key, _ in marks:
-                wake(key.removeprefix(prefix).partition("/")[0])
-        await keyed.system.clock.sleep(SCAN_SECONDS)
+    """Until cancelled, let the scanner of the system start the due keys of ``keyed`` by calling ``wake``."""
+    if journal.mark_scanner is None:
+        journal.mark_scanner = MarkScanner(keyed.system, journal)
+    await journal.mark_scanner.serve(keyed, wake)
+
+
+def _format_bucket(time: float) -> str:
+    return f"{min(max(0, int(time // BUCKET_SECONDS)), 2**BUCKET_DIGITS - 1):0{BUCKET_DIGITS}b}"
+
+
+def _list_prefixes_before(time: float) -> list[str]:
+    """The prefixes that together cover all buckets before the bucket of ``time``, in order."""
+    digits = _format_bucket(time)
+    return [f"{PREFIX}{digits[:index]}0" for index, digit in enumerate(digits) if digit == "1"]
 
 
 def _may_belong_to_key(cell: Cell) -> bool:

@@ -28,6 +28,7 @@ from actors import (
     temporary,
 )
 from tests.actors.power_cut_scenarios import check_jobs_survive_power_cuts, check_state_survives_power_cuts
+from tests.actors.reminder_scenario import check_reminders_take_effect_once
 from tests.actors.remote_scenario import run_remote_scenario
 from tests.actors.scene import FAST, Scene
 from tests.actors.service_scenario import check_nothing_is_lost
@@ -352,4 +353,5 @@ SCENARIOS = (
     check_jobs_survive_power_cuts,
     check_remote_messaging,
     check_nothing_is_lost,
+    check_reminders_take_effect_once,
 )

@@ -151,6 +151,7 @@ STEPS = [
     ),
     Step("week", "full", f"{EXAMPLES} -x --keep-duplicates $(yes examples/operators/test_tokens.py | head -n 100)"),
     Step("starts", "full", "python -m tests.cli.starts --runs 1000", serial=True),
+    Step("kill-reservations", "full", "python -m tests.actors.reservation_kills --kills 50"),
     Step("kill-machines", "full", "python -m tests.actors.machines --seconds 600", serial=True),
     Step("endurance", "full", "python -m tests.oracle.generated.endurance --seed 1 --requests 100000"),
 ]

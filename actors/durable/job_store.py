@@ -1,0 +1,68 @@
+"""The stored jobs of one ``Jobs`` actor, and the mark that starts its key when the next job is due."""
+
+from __future__ import annotations
+
+from actors._core.cell import Cell
+from actors.durable.journal import Journal, JournalEntry
+from actors.durable.key import state_key
+from actors.durable.schedule import Schedule
+from actors.durable.store import Change
+from actors.durable.wakeups import Wakeup, WakeupMark
+from actors.errors import StoreFailed
+from actors.exit import CRASHED, Exit
+from actors.job import JobRecord
+
+
+class JobStore:
+    """Stores each job of the current instance of ``cell`` under a key of its own."""
+
+    def __init__(self, cell: Cell, journal: Journal) -> None:
+        self._cell = cell
+        self._actor = cell.actor
+        self._journal = journal
+        self._prefix = f"{state_key(cell)}//"
+        self._mark = WakeupMark(cell, journal, self._prefix)
+        self._unfinished = Schedule()
+
+    async def load(self) -> list[JobRecord]:
+        """All stored jobs in the order of their submission. Raises ``StoreFailed``."""
+        decode = self._cell.system.codec.decode_as
+        records = [decode(JobRecord, state) for _, state in await self._journal.scan(self._prefix)]
+        for record in records:
+            self._unfinished.set(record.id, None if record.state.ended else record.due)
+        self._move_mark()
+        return sorted(records, key=lambda record: record.number)
+
+    def write(self, record: JobRecord) -> JournalEntry:
+        """Store ``record`` with the next commit."""
+        state = self._cell.system.codec.encode_value(record)
+        first = self._unfinished.find_first()
+        self._unfinished.set(record.id, None if record.state.ended else record.due)
+        if not record.state.ended and (first is None or record.due < first[0]):
+            self._move_mark()  # The mark is advanced before a job is stored, and postponed after a job is stored.
+        entry = self._write_change(Change(self._prefix + record.id, state))
+        self._move_mark()
+        return entry
+
+    def delete(self, id: str) -> None:
+        """Delete a job that has ended."""
+        self._write_change(Change(self._prefix + id, b""))
+
+    def find_pending(self, id: str) -> JournalEntry | None:
+        """The latest change of a job that is not stored yet."""
+        return self._journal.find_pending_entry(self._prefix + id)
+
+    def _move_mark(self) -> None:
+        first = self._unfinished.find_first()
+        for mark in self._mark.move(None if first is None else Wakeup(first[0])):
+            self._write_change(mark)
+
+    def _write_change(self, change: Change) -> JournalEntry:
+        entry = self._journal.write(change)
+        entry.callbacks.append(self._crash_on_store_failure)
+        return entry
+
+    def _crash_on_store_failure(self, failure: StoreFailed | None) -> None:
+        """End the instance if a write has failed, so that the next instance starts from the stored jobs."""
+        if failure is not None and self._cell.actor is self._actor:
+            self._cell.end(Exit(CRASHED, f"its jobs were not stored: {failure}"))

@@ -1,0 +1,191 @@
+"""The stored state of one instance: its fields, events and reminders, and the changes that bring the store up to date.
+
+The store holds a snapshot and the events after it. Besides the application's events there are two of the library, so
+that an actor with many reminders need not rewrite all of them for each message.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from typing import Any
+
+import msgspec
+
+from actors._core.cell import Cell
+from actors.durable.fields import DurableFields, event_name, set_defaults
+from actors.durable.read_back import check_read_back
+from actors.durable.reminders import ReminderRecord, Reminders
+from actors.durable.snapshot import EncodedFields, FieldCodec, join_snapshot, split_snapshot
+from actors.durable.store import Change, Stored
+from actors.errors import Unpackable
+from actors.log import log
+
+MIN_EVENT_BYTES = 64 << 10
+"""Events are replaced by a snapshot when they take more than the last snapshot, but not before this size.
+
+Recovery thus reads at most as many events as state, and all snapshots together write no more than the events.
+"""
+INLINE_REMINDER_BYTES = 4 << 10
+"""While its reminders take no more than this, an actor without events writes a snapshot for each change."""
+MAX_CHECKED_EVENTS = 16
+"""A message that records more events is stored as a snapshot, which is cheaper than checking the fields each time."""
+REMINDERS = "//reminders"
+"""In a snapshot, the map of all reminders. As an event, the map of changed reminders, with nil for a deleted one."""
+FIELDS = "//fields"
+"""The event that replaces all fields."""
+
+_decode_event = msgspec.msgpack.Decoder(tuple[str, msgspec.Raw]).decode
+_decode_reminders = msgspec.msgpack.Decoder(dict[str, ReminderRecord | None]).decode
+_encode = msgspec.msgpack.encode
+
+
+class ActorState:
+    """The state of ``actor``, which is stored under ``key``."""
+
+    def __init__(
+        self, cell: Cell, key: str, actor: Any, fields: DurableFields, create_reminders: Callable[[], Reminders]
+    ) -> None:
+        self._codec = cell.system.codec
+        self._key = key
+        self._actor = actor
+        self._fields = fields
+        self._field_codec = FieldCodec(self._codec, actor, fields.types)
+        self._create_reminders = create_reminders
+        self.reminders: Reminders | None = None
+        self._expected_fields: EncodedFields = {}  # what loading the stored and the recorded events would produce
+        self._needs_snapshot = False  # whether the recorded events may not describe all changes
+        self._events: list[bytes] = []  # recorded since the last save
+        self._event_count = self._event_bytes = 0  # stored since the last snapshot
+        self._snapshot_bytes = 0
+
+    def require_reminders(self) -> Reminders:
+        """The actor's reminders. Most actors have none, so the object is created on first use."""
+        if self.reminders is None:
+            self.reminders = self._create_reminders()
+        return self.reminders
+
+    # Loading
+
+    def restore(self, stored: Stored) -> None:
+        """Set the fields and reminders from ``stored``. Raises any exception of decoding, migration and ``apply``."""
+        fields = None if stored.state is None else split_snapshot(stored.state)
+        reminders = _decode_reminders(fields.pop(REMINDERS)) if fields and REMINDERS in fields else {}
+        events: list[tuple[str, bytes]] = []
+        for name, raw in map(_decode_event, stored.events):
+            if name == REMINDERS:
+                reminders |= _decode_reminders(raw)
+            elif name == FIELDS:
+                fields = split_snapshot(bytes(raw))
+            else:
+                events.append((name, bytes(raw)))
+        if fields is not None:
+            self._field_codec.restore(fields)
+        for name, body in events:
+            self._replay_event(name, body)
+        self._event_count, self._event_bytes = len(stored.events), sum(map(len, stored.events))
+        self._snapshot_bytes = len(stored.state or b"")
+        self._expected_fields = self._field_codec.encode()
+        if any(reminders.values()):
+            self.require_reminders().restore({name: record for name, record in reminders.items() if record})
+
+    def set_defaults(self) -> None:
+        """Give each field that the constructor has not set its default. Raises ``TypeError``."""
+        set_defaults(self._actor, self._fields.types)
+
+    def _replay_event(self, name: str, body: bytes) -> None:
+        if hasattr(self._actor, "migrate_event"):
+            migrated = self._actor.migrate_event(name, self._codec.decode_value(body))
+            if not isinstance(migrated, list):
+                raise ValueError(f"expected migrate_event to return a list of (name, data), found {migrated!r}")
+            events = [(new_name, self._codec.encode(data)) for new_name, data in migrated]
+        else:
+            events = [(name, body)]
+        event_types = self._fields.events or {}
+        for current_name, current_body in events:
+            if current_name not in event_types:
+                raise ValueError(f"expected an event among {', '.join(event_types) or 'none'}, found {current_name}")
+            try:
+                event = self._codec.decode_as(event_types[current_name], current_body)
+            except msgspec.MsgspecError as error:
+                raise ValueError(f"{current_name}: {error}") from error
+            self._actor.apply(event)
+
+    def check_fields(self) -> None:
+        """Raise ``Unpackable`` if the fields could not be stored. Fields that stored events have built are exempt."""
+        if self._fields.events is None or not self._event_count:
+            self._field_codec.prepare(self._field_codec.encode())
+
+    # Saving
+
+    def record(self, event: Any) -> None:
+        """Apply ``event`` and include it in the next change. Raises ``TypeError`` and ``Unpackable``."""
+        name = event_name(type(event))
+        if type(event) is not (self._fields.events or {}).get(name):
+            raise TypeError(f"{type(self._actor).__qualname__}.apply does not take {type(event).__qualname__}")
+        body = self._codec.encode_value(event)
+        try:
+            check_read_back(self._codec, type(event), event, body)
+        except ValueError as error:
+            raise Unpackable(type(event).__qualname__, "", str(error)) from error
+        if not self._needs_snapshot:
+            self._needs_snapshot = len(self._events) >= MAX_CHECKED_EVENTS or self._have_fields_changed()
+        self._actor.apply(event)
+        self._events.append(_encode((name, msgspec.Raw(body))))
+        if not self._needs_snapshot:
+            self._expected_fields = self._field_codec.encode()
+
+    def _have_fields_changed(self) -> bool:
+        return self._field_codec.encode() != self._expected_fields
+
+    def has_unsaved_changes(self) -> bool:
+        """Whether ``collect_change`` would return a change, or raise."""
+        try:
+            return bool(self._events or (self.reminders and self.reminders.unsaved) or self._have_fields_changed())
+        except Unpackable:
+            return True
+
+    def collect_change(self) -> Change | None:
+        """The change since the last call, if any. Raises ``Unpackable`` if the fields would not be read back."""
+        fields, reminders = self._field_codec.encode(), self.reminders
+        fields_changed = self._needs_snapshot or fields != self._expected_fields
+        if not fields_changed and not self._events and not (reminders and reminders.unsaved):
+            return None
+        if self._fields.events is not None:
+            writes_snapshot = fields_changed
+        else:
+            writes_snapshot = reminders is None or reminders.size <= INLINE_REMINDER_BYTES
+        if writes_snapshot:
+            return self._build_snapshot_change(fields)
+        if fields_changed:
+            self._events.append(_encode((FIELDS, msgspec.Raw(join_snapshot(self._field_codec.prepare(fields))))))
+            self._expected_fields = fields
+        events, self._events = self._events, []
+        change = self.collect_reminder_change(events)
+        if self._event_bytes > max(MIN_EVENT_BYTES, self._snapshot_bytes):
+            try:
+                return self._build_snapshot_change(fields)
+            except Unpackable as error:  # The events still restore the state.
+                log.error("events are not replaced by a snapshot", actor=self._key, error=str(error))
+                self._snapshot_bytes = 2 * self._event_bytes
+        return change
+
+    def collect_reminder_change(self, events: list[bytes]) -> Change:
+        """A change that appends ``events`` and the changed reminders, and leaves the stored fields as they are."""
+        reminders = self.reminders
+        if reminders is not None and reminders.unsaved:
+            events.append(_encode((REMINDERS, {name: reminders.records.get(name) for name in reminders.unsaved})))
+            reminders.unsaved.clear()
+        first, self._event_count = self._event_count, self._event_count + len(events)
+        self._event_bytes += sum(map(len, events))
+        return Change(self._key, None, events, first)
+
+    def _build_snapshot_change(self, fields: EncodedFields) -> Change:
+        stored_fields = self._field_codec.prepare(fields)
+        if self.reminders is not None:
+            self.reminders.unsaved.clear()
+            if self.reminders.records:
+                stored_fields = {**stored_fields, REMINDERS: _encode(self.reminders.records)}
+        snapshot = join_snapshot(stored_fields)
+        self._expected_fields, self._needs_snapshot, self._events = fields, False, []
+        self._event_count, self._event_bytes, self._snapshot_bytes = 0, 0, len(snapshot)
+        return Change(self._key, snapshot)
