@@ -6,7 +6,7 @@ The library is independent of ``orchestrator``, which is built on it. The number
 - The API: ``message`` (message types), ``actor`` (the base class), ``context`` (what an actor can do), ``ref``
   (addresses), ``system`` (starts and stops everything), ``errors``.
 - Message delivery: ``codec`` (frames), ``trace`` (what caused a message), ``mailbox`` (bounds and overflow policies),
-  ``dead_letters``.
+  ``dead_letters``, ``encoding/`` (pydantic models and registered types).
 - Life cycle: ``supervision`` (child specs and strategies as data), ``exit`` (why an instance ended), ``timer``,
   ``clock``, ``clock_jumps``.
 - ``_core/``: the private implementation, which runs handlers, and starts, restarts and stops actors.
@@ -30,7 +30,6 @@ from importlib import import_module
 from typing import TYPE_CHECKING
 
 import actors.compiled  # noqa: F401 - ``actors.compiled.IN_USE`` is released API
-from actors._core.custom_types import register_type
 from actors.actor import Actor
 from actors.blocking import BlockingPool, Run
 from actors.clock import Clock, Handle, LoopClock
@@ -38,6 +37,7 @@ from actors.codec import Header
 from actors.context import Context
 from actors.dead_letters import DeadLetter
 from actors.durable import Durable
+from actors.encoding.custom_types import register_type
 from actors.errors import (
     ActorError,
     AskCycle,

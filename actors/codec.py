@@ -18,7 +18,7 @@ import msgpack
 import msgspec
 
 from actors._core.call import read_call
-from actors._core.custom_types import decode_custom_value, encode_custom_value
+from actors.encoding.custom_types import decode_custom_value, encode_custom_value
 from actors.errors import Unpackable
 from actors.message import Ask, Message, Shared, Turn, find_type, register_type_table, reply_type, type_name
 from actors.trace import Trace

@@ -6,7 +6,6 @@ Modules in reading order:
   (the tasks that run handlers), ``parked`` (how idle workers wait), ``current`` (the running actor), ``accepted`` (the
   message types of an actor), ``variables`` (the context variables of an actor), ``call`` (the header of an ask),
   ``asks`` (pending replies), ``task_asks`` (asks in the tasks of a handler), ``heap`` (keeps freed memory).
-- Encoding: ``custom_types`` (registered types), ``pydantic_models``.
 - Life cycle: ``instances`` (creates them), ``lifecycle`` (starts and stops them), ``hook_task`` (runs their ``start``
   and ``stop``), ``restart_manager`` (restarts them),
   ``keyed`` (an actor for each key), ``links``, ``owned`` (an actor's tasks), ``abandon`` (work that nobody waits for).

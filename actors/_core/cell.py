@@ -59,7 +59,8 @@ class Watcher(Protocol):
 class OwnedTimer(Protocol):
     """A timer of an instance. ``_counts_as_work`` tells whether the pending timer prevents the idle stop of a key."""
 
-    _counts_as_work: bool
+    @property
+    def _counts_as_work(self) -> bool: ...
 
     def _expire(self) -> None:
         """Called when the instance ends."""

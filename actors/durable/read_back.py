@@ -7,8 +7,8 @@ import reprlib
 from collections.abc import Callable, Iterable
 from typing import Any
 
-from actors._core.custom_types import is_pydantic_model
 from actors.codec import Codec
+from actors.encoding.custom_types import is_pydantic_model
 
 
 def check_read_back(codec: Codec, annotation: Any, value: Any, body: bytes) -> None:
@@ -43,8 +43,8 @@ def _find_difference(value: Any, decoded: Any, encode: Callable[[Any], bytes]) -
         return f"a value of type {type(value).__qualname__} would be read back as {type(decoded).__qualname__}"
     if _are_equal(value, decoded):
         return None
-    has_no_equality = type(value).__eq__ is object.__eq__ or not _are_equal(value, value)
-    if has_no_equality and encode(value) == encode(decoded):
+    has_no_equality = not any("__eq__" in vars(cls) for cls in type(value).__mro__[:-1])
+    if (has_no_equality or not _are_equal(value, value)) and encode(value) == encode(decoded):
         return None
     return f"{reprlib.repr(value)} would be read back as {reprlib.repr(decoded)}"
 

@@ -209,7 +209,7 @@ class Reminders:
             return
         call = TickCall(encode_call((0, 0.0, None)))
         delivery = self._queued = self._deliveries[name] = Delivery(self, name, record)
-        call.timer = delivery  # type: ignore[assignment]
+        call.timer = delivery
         if cell.timers is None:
             cell.timers = {}
         cell.timers[delivery] = None

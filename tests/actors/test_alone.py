@@ -67,4 +67,5 @@ def test_both_distributions_have_the_same_version_and_bounds() -> None:
     assert alone["requires-python"] == whole["requires-python"]
     assert [line.partition(">")[0] for line in alone["dependencies"]] == ["anyio", "msgpack", "msgspec"]
     optional = [line for lines in alone["optional-dependencies"].values() for line in lines]
-    assert {*alone["dependencies"], *optional} <= {*whole["dependencies"], *whole["optional-dependencies"]["postgres"]}
+    extras = whole["optional-dependencies"]
+    assert {*alone["dependencies"], *optional} <= {*whole["dependencies"], *extras["postgres"], *extras["pydantic"]}

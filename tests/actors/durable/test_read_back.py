@@ -18,7 +18,7 @@ from typing import Any
 import msgspec
 import pydantic
 import pytest
-from hypothesis import given, settings
+from hypothesis import HealthCheck, given, settings
 from hypothesis import strategies as st
 
 from actors import Actor, ActorError, Ask, Down, Durable, Keyed, Refused, StartFailed, System, register_type, unlimited
@@ -147,7 +147,9 @@ def test_any_state_is_refused_or_read_back_equal() -> None:
             outcomes["stored"] += 1
             assert await read_value(store, list[annotation], []) == [value]
 
-    @settings(max_examples=300, deadline=None, derandomize=True, database=None)
+    @settings(
+        max_examples=300, deadline=None, derandomize=True, database=None, suppress_health_check=[HealthCheck.too_slow]
+    )
     @given(TYPED_VALUES)
     def check_example(typed_value: tuple[Any, Any]) -> None:
         run(check(*typed_value))

@@ -8,11 +8,12 @@ from __future__ import annotations
 from pathlib import PurePath
 from typing import Any
 
-from pydantic import BaseModel, RootModel
-from pydantic_core import to_jsonable_python
+from pydantic import BaseModel, RootModel, TypeAdapter
 
 UNSET_KEY = "//unset"
 """The key under which an encoded model lists the fields that are not in its ``model_fields_set``."""
+
+_any_adapter: TypeAdapter[Any] = TypeAdapter(Any)
 
 
 def dump_model(model: BaseModel, registered_types: tuple[type, ...]) -> Any:
@@ -50,6 +51,6 @@ def _convert_values(value: Any, registered_types: tuple[type, ...]) -> Any:
     if hasattr(value, "get_secret_value"):
         return _convert_values(value.get_secret_value(), registered_types)
     try:
-        return to_jsonable_python(value)
+        return _any_adapter.dump_python(value, mode="json")
     except ValueError:  # The codec encodes a ``Ref``, and reports any other type.
         return value

@@ -29,7 +29,7 @@ def encode_custom_value(value: Any) -> Any:
         if cls in _encoders:
             return _encoders[cls](value)
     if is_pydantic_model(type(value)):
-        from actors._core.pydantic_models import dump_model  # pydantic is optional
+        from actors.encoding.pydantic_models import dump_model  # pydantic is optional
 
         return dump_model(value, tuple(_encoders))
     raise TypeError(f"expected a type that msgspec can encode or a Ref, found {type(value).__qualname__}")
@@ -41,7 +41,7 @@ def decode_custom_value(annotation: Any, data: Any) -> Any:
     if cls in _decoders:
         return _decoders[cls](data)
     if is_pydantic_model(cls):
-        from actors._core.pydantic_models import load_model  # pydantic is optional
+        from actors.encoding.pydantic_models import load_model  # pydantic is optional
 
         return load_model(cls, data)
     return data
