@@ -120,6 +120,7 @@ CONTROLLERS: list[ControllerEntry] = [
     ControllerEntry("taint-eviction", "nodes.taint_eviction:TaintEvictionController", "node-controller"),
     ControllerEntry("pod-garbage-collector", "nodes.pod_gc:PodGarbageCollector", "pod-garbage-collector"),
     ControllerEntry("disruption", "workloads.disruption:DisruptionController", "disruption-controller"),
+    ControllerEntry("stale-disruption", "nodes.stale_disruption:StaleDisruptionController", "disruption-controller"),
     ControllerEntry("resourcequota", "accounts.resource_quota:ResourceQuotaController", "resourcequota-controller"),
     ControllerEntry(
         "ttl-after-finished", "jobs.ttl_after_finished:TtlAfterFinishedController", "ttl-after-finished-controller"

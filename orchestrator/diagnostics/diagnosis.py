@@ -137,6 +137,7 @@ def _explain_missing_object(kind: Kind, name: str, namespace: str) -> Search[Roo
     field_selector = f"involvedObject.name={name},involvedObject.kind={kind.kind}"
     events = yield from list_objects(EVENTS, namespace or "default", fields=field_selector)
     ended = [event for event in events if event.get("reason") in REMOVAL_REASONS]
+    ended = [event for event in ended if not event.get("message", "").startswith("Cancelling deletion")]
     if not ended:
         deleted = yield from explain_deleted(object_name, where, (yield from list_versions(kind, name, namespace)))
         if deleted is not None:

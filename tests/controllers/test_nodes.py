@@ -3,7 +3,10 @@
 from __future__ import annotations
 
 import asyncio
+import math
 from typing import Any
+
+import pytest
 
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.errors import StatusError
@@ -11,8 +14,10 @@ from orchestrator.apimachinery.timestamps import rfc3339
 from orchestrator.client.kinds import LEASES, NODES, PODS
 from orchestrator.controllers.nodes.lifecycle import NodeLifecycleController
 from orchestrator.controllers.nodes.pod_gc import PodGarbageCollector, select_surplus_pods
+from orchestrator.controllers.nodes.stale_disruption import StaleDisruptionController
 from orchestrator.controllers.nodes.taint_eviction import TaintEvictionController
 from orchestrator.controllers.nodes.taints import compute_toleration_seconds
+from orchestrator.controllers.nodes.zones import compute_taint_intervals
 from tests.controllers.harness import ControllerHarness, bare_pod, ready_status
 from tests.controllers.views import view
 
@@ -73,13 +78,14 @@ async def test_a_node_without_heartbeats_is_tainted_and_its_pods_unready() -> No
 
 async def test_pods_stay_ready_on_a_node_that_reports_its_container_runtime_down() -> None:
     async with ControllerHarness.start() as harness:
-        await harness.client.create(NODES, node("one"))
+        for name in ("one", "two"):
+            await harness.client.create(NODES, node(name))
         await create_ready_pod(harness, "web-1", "one")
         await harness.start_controller(NodeLifecycleController)
-        await advance_with_heartbeats(harness, 10, "one")
+        await advance_with_heartbeats(harness, 10, "one", "two")
         down = {"type": "Ready", "status": "False", "reason": "KubeletNotReady"}
         await harness.client.patch(NODES, "one", "", {"status": {"conditions": [down]}}, subresource="status")
-        await advance_with_heartbeats(harness, 30, "one")
+        await advance_with_heartbeats(harness, 30, "one", "two")
         assert get_taints(await harness.client.get(NODES, "one")) == {
             (NOT_READY, "NoSchedule"),
             (NOT_READY, "NoExecute"),
@@ -195,3 +201,92 @@ async def test_pods_of_a_removed_node_are_deleted_after_the_quarantine() -> None
 def test_only_the_oldest_finished_pods_are_surplus() -> None:
     pods = [view({"metadata": {"name": f"p{n}", "creationTimestamp": rfc3339(100 + n)}, "spec": {}}) for n in (3, 1, 2)]
     assert [pod.name for pod in select_surplus_pods(pods, limit=1)] == ["p1", "p2"]
+
+
+REPAIR_TAINT = {"key": "repair", "effect": "NoExecute"}
+REPAIR_TOLERATION = {"key": "repair", "operator": "Exists", "tolerationSeconds": 60}
+
+
+@pytest.mark.parametrize("taint", [REPAIR_TAINT, REPAIR_TAINT | {"timeAdded": "2020-01-01T00:00:00Z"}])
+async def test_a_toleration_counts_from_the_arrival_of_the_pod_on_the_tainted_node(taint: Object) -> None:
+    async with ControllerHarness.start() as harness:
+        await harness.client.create(NODES, node("one") | {"spec": {"taints": [taint]}})
+        await harness.start_controller(TaintEvictionController)
+        await harness.settle(100.0)
+        await create_ready_pod(harness, "web", "one", tolerations=[REPAIR_TOLERATION])
+        await harness.settle(55.0)
+        assert len(await harness.objects(PODS)) == 1
+        await harness.settle(10.0)
+        assert await harness.objects(PODS) == []
+
+
+async def test_a_pod_is_evicted_when_its_unlimited_toleration_becomes_limited() -> None:
+    async with ControllerHarness.start() as harness:
+        await harness.client.create(NODES, node("one") | {"spec": {"taints": [REPAIR_TAINT]}})
+        await create_ready_pod(harness, "web", "one", tolerations=[{"key": "repair", "operator": "Exists"}])
+        await harness.start_controller(TaintEvictionController)
+        await harness.settle(100.0)
+        await harness.client.patch(PODS, "web", "default", {"spec": {"tolerations": [REPAIR_TOLERATION]}})
+        await harness.settle(65.0)
+        assert await harness.objects(PODS) == []
+
+
+def test_only_the_first_matching_toleration_counts() -> None:
+    assert compute_toleration_seconds([{"operator": "Exists"}, REPAIR_TOLERATION], [("repair", "", "")]) is None
+
+
+async def count_evicting_nodes(harness: ControllerHarness) -> int:
+    return sum((UNREACHABLE, "NoExecute") in get_taints(obj) for obj in await harness.objects(NODES))
+
+
+async def test_lost_nodes_are_tainted_one_at_a_time_and_not_while_all_are_lost() -> None:
+    async with ControllerHarness.start() as harness:
+        for name in "abc":
+            await harness.client.create(NODES, node(name))
+        await harness.start_controller(NodeLifecycleController)
+        await advance_with_heartbeats(harness, 40, "a")
+        await harness.settle(7.0)
+        assert await count_evicting_nodes(harness) == 1
+        await advance_with_heartbeats(harness, 20, "a")
+        assert await count_evicting_nodes(harness) == 2
+        await harness.settle(60.0)
+        assert await count_evicting_nodes(harness) == 0
+        await harness.client.patch(NODES, "a", "", {"status": node("a")["status"]}, subresource="status")
+        await advance_with_heartbeats(harness, 30, "a")
+        assert await count_evicting_nodes(harness) == 2
+
+
+@pytest.mark.parametrize(
+    ("node_count", "unready_count", "interval"), [(3, 2, 10), (6, 3, 10), (5, 3, math.inf), (60, 40, 100), (5, 5, 10)]
+)
+def test_an_unhealthy_zone_slows_or_stops_evictions(node_count: int, unready_count: int, interval: float) -> None:
+    labels = {"topology.kubernetes.io/zone": "east"}
+    nodes = [view({"metadata": {"name": f"n{number}", "labels": labels}}) for number in range(node_count)]
+    intervals = compute_taint_intervals([*nodes, view(node("west"))], {f"n{number}" for number in range(unready_count)})
+    assert intervals == {("", "east"): interval, ("", ""): 10}
+
+
+async def test_a_new_node_without_a_status_is_not_tainted_for_a_minute_and_keeps_the_taints_of_users() -> None:
+    async with ControllerHarness.start() as harness:
+        taint = {"key": "node.kubernetes.io/disk-pressure", "effect": "NoExecute"}
+        await harness.client.create(NODES, node("one") | {"spec": {"taints": [taint]}, "status": {}})
+        await harness.start_controller(NodeLifecycleController)
+        await harness.settle(55.0)
+        assert get_taints(await harness.client.get(NODES, "one")) == {(taint["key"], "NoExecute")}
+        await harness.settle(15.0)
+        assert (UNREACHABLE, "NoSchedule") in get_taints(await harness.client.get(NODES, "one"))
+
+
+@pytest.mark.parametrize(("reason", "status"), [("EvictionByEvictionAPI", "False"), ("TerminationByKubelet", "True")])
+async def test_a_disruption_that_does_not_happen_is_withdrawn_after_two_minutes(reason: str, status: str) -> None:
+    async with ControllerHarness.start() as harness:
+        await create_ready_pod(harness, "web", "one")
+        await harness.start_controller(StaleDisruptionController)
+        timestamp = rfc3339(harness.system.clock.time())
+        condition = {"type": "DisruptionTarget", "status": "True", "reason": reason, "lastTransitionTime": timestamp}
+        await harness.client.patch(
+            PODS, "web", "default", {"status": {"conditions": [condition]}}, subresource="status"
+        )
+        for seconds, expected in ((110.0, "True"), (15.0, status)):
+            await harness.settle(seconds)
+            assert (await harness.client.get(PODS, "web", "default"))["status"]["conditions"][0]["status"] == expected

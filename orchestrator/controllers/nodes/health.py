@@ -20,13 +20,22 @@ from orchestrator.controllers.nodes.taints import (
 
 HEARTBEAT_CONDITIONS = ("Ready", "MemoryPressure", "DiskPressure", "PIDPressure")
 """The conditions that become Unknown when a node sends no heartbeats."""
-_MANAGED_TAINT_KEYS = frozenset((NOT_READY, UNREACHABLE, UNSCHEDULABLE, *TAINT_BY_CONDITION.values()))
+_EVICTION_TAINTS = frozenset(((NOT_READY, NO_EXECUTE), (UNREACHABLE, NO_EXECUTE)))
+_MANAGED_TAINTS = _EVICTION_TAINTS | {
+    (key, NO_SCHEDULE) for key in (NOT_READY, UNREACHABLE, UNSCHEDULABLE, *TAINT_BY_CONDITION.values())
+}
+"""The key and effect of the taints that follow a node's conditions. All other taints belong to users."""
 
 
 def get_ready_status(node: View) -> str:
-    """The status of the Ready condition."""
+    """The status of the Ready condition; "" for a node that has not reported it yet."""
     condition = conditions.find(node.status.get("conditions") or [], "Ready")
-    return str(condition["status"]) if condition is not None else "Unknown"
+    return str(condition["status"]) if condition is not None else ""
+
+
+def has_eviction_taint(node: View) -> bool:
+    """Whether the node has the NoExecute taint of an unready or unreachable node."""
+    return any((taint["key"], taint.get("effect")) in _EVICTION_TAINTS for taint in get_taints(node))
 
 
 def build_unknown_conditions(node: View, now: float) -> list[Object] | None:
@@ -49,12 +58,11 @@ def build_unknown_conditions(node: View, now: float) -> list[Object] | None:
 def compute_desired_taints(node: View, status: str, now: float, *, evict: bool) -> list[Object] | None:
     """The taints that the node's conditions call for; None when it has them.
 
-    ``status`` is the status of the Ready condition. Without ``evict`` there is no NoExecute taint: with no ready node
-    in the cluster, evicted pods could not run elsewhere.
+    ``status`` is the status of the Ready condition. Without ``evict`` there is no NoExecute taint.
     """
     current = get_taints(node)
     desired: list[tuple[str, str]] = []
-    if status != "True":
+    if status not in ("True", ""):
         key = NOT_READY if status == "False" else UNREACHABLE
         desired.append((key, NO_SCHEDULE))
         if evict:
@@ -70,7 +78,7 @@ def compute_desired_taints(node: View, status: str, now: float, *, evict: bool) 
     retained = [
         taint
         for taint in current
-        if taint["key"] not in _MANAGED_TAINT_KEYS or (taint["key"], taint.get("effect")) in desired
+        if (taint["key"], taint.get("effect")) not in _MANAGED_TAINTS or (taint["key"], taint.get("effect")) in desired
     ]
     present = {(taint["key"], taint.get("effect")) for taint in retained}
     added = [_build_taint(key, effect, now) for key, effect in desired if (key, effect) not in present]

@@ -1,8 +1,8 @@
 """Node lifecycle: a node without heartbeats for 40 s becomes Ready=Unknown and tainted, and its pods not ready.
 
 A heartbeat is a renewed Lease or a new node status. Its age is counted from the time when this controller saw it, so
-that neither a wrong clock on the node nor a restart of the controller makes a node look dead. While no node is ready,
-missing heartbeats lead to no evictions.
+that neither a wrong clock on the node nor a restart of the controller makes a node look dead. ``zones`` limits how fast
+unready nodes get the taint that evicts their pods. While no node is ready, no node has that taint.
 """
 
 from __future__ import annotations
@@ -32,10 +32,14 @@ from orchestrator.controllers.nodes.health import (
     compute_desired_taints,
     find_pods_still_ready,
     get_ready_status,
+    has_eviction_taint,
 )
+from orchestrator.controllers.nodes.zones import NORMAL_INTERVAL_SECONDS, Zone, compute_taint_intervals, get_zone
 
 GRACE_SECONDS = 40.0
 """Time without heartbeats after which a node counts as lost (kube-controller-manager's node-monitor-grace-period)."""
+STARTUP_GRACE_SECONDS = 60.0
+"""The same time for a new node that has not reported its Ready condition yet."""
 PERIOD_SECONDS = 5.0
 """Interval at which the heartbeats of all nodes are checked."""
 LEASE_NAMESPACE = "kube-node-lease"
@@ -62,6 +66,12 @@ class NodeLifecycleController(Controller, kind=NODES):
         super().__init__(*args, **options)
         self._heartbeats: dict[str, ObservedHeartbeat] = {}
         self._silent_nodes: set[str] = set()
+        self._unready_nodes: set[str] = set()
+        """The nodes that were not ready when they were last reconciled."""
+        self._nodes_to_evict: set[str] = set()
+        """The unready nodes that the rate limit of their zone has allowed to get the NoExecute taint."""
+        self._zone_tainted_at: dict[Zone, float] = {}
+        self._is_cluster_down = False
         self._last_monitored = math.inf
         self._check_timer: Timer | None = None
         """The timer of the periodic check of all nodes' heartbeats. It runs only while there are nodes."""
@@ -106,6 +116,25 @@ class NodeLifecycleController(Controller, kind=NODES):
             self._silent_nodes.discard(name)
         for name in sorted(before ^ self._silent_nodes):
             self.queue.add(name)
+        self._select_nodes_to_evict(now)
+
+    def _select_nodes_to_evict(self, now: float) -> None:
+        """Let unready nodes get the NoExecute taint at the rate of their zones, and enqueue the nodes that change."""
+        nodes, unready_names = self.cache(NODES), self._unready_nodes | self._silent_nodes
+        intervals = compute_taint_intervals(nodes.list(), unready_names) if unready_names else {}
+        self._is_cluster_down = intervals is None
+        for node in filter(None, map(nodes.get_key, sorted(unready_names))):
+            if intervals is None:
+                self._nodes_to_evict.discard(node.name)
+                if has_eviction_taint(node):
+                    self.queue.add(node.name)
+            elif node.name not in self._nodes_to_evict and not has_eviction_taint(node):
+                zone = get_zone(node)
+                interval = intervals.get(zone, NORMAL_INTERVAL_SECONDS)
+                if interval < math.inf and now - self._zone_tainted_at.get(zone, -math.inf) >= interval:
+                    self._zone_tainted_at[zone] = now
+                    self._nodes_to_evict.add(node.name)
+                    self.queue.add(node.name)
 
     def _extend_deadlines_after_stall(self, now: float) -> None:
         """A late check means that this process was stalled and received nothing: extend the deadline of all nodes."""
@@ -127,12 +156,16 @@ class NodeLifecycleController(Controller, kind=NODES):
             self._silent_nodes.discard(node.name)
             return
         previous.status, previous.heartbeat = status, reported
-        if now - previous.at >= GRACE_SECONDS:
+        if now - previous.at >= GRACE_SECONDS and (
+            get_ready_status(node) or now - previous.at >= STARTUP_GRACE_SECONDS
+        ):
             self._silent_nodes.add(node.name)
 
     async def reconcile(self, key: str) -> Outcome:
         node = self.cache(NODES).get_key(key)
         if node is None:
+            self._unready_nodes.discard(key)
+            self._nodes_to_evict.discard(key)
             return DONE
         self._start_check_timer()
         now = self.now()
@@ -143,23 +176,32 @@ class NodeLifecycleController(Controller, kind=NODES):
             if failures and failures[0][1] != "NotFound":
                 return retry(failures[0][2])
             self.event(NODES, node, "NodeNotReady", f"Node {key} status is now: NodeNotReady")
-        state = "Unknown" if key in self._silent_nodes else get_ready_status(node)
-        desired_taints = compute_desired_taints(node, state, now, evict=state == "False" or self._is_any_node_ready())
-        if desired_taints is not None:
-            change = {"metadata": {"uid": node.uid}, "spec": {"taints": desired_taints or None}}
-            failures = list_failed_writes(
-                await self.write(key, NODES, [patch(NODES, key, "", change, want=ResponseDetail.REVISION)])
-            )
-            if failures and failures[0][1] != "NotFound":
-                return retry(failures[0][2])
+            return DONE  # The new conditions trigger the next reconcile, which sets the taints.
+        state = get_ready_status(node)
+        if failure := await self._update_taints(node, state, now):
+            return retry(failure)
         # A kubelet that reports itself not ready, because its container runtime is down, still reports its pods.
         return await self._mark_pods_unready(key, now) if state == "Unknown" else DONE
 
-    def _is_any_node_ready(self) -> bool:
-        return any(
-            node.name not in self._silent_nodes and get_ready_status(node) == "True"
-            for node in self.cache(NODES).list()
-        )
+    async def _update_taints(self, node: View, state: str, now: float) -> str:
+        """Write the taints that the node's conditions call for. Returns the message of an error, or ""."""
+        if state in ("True", ""):
+            self._unready_nodes.discard(node.name)
+            self._nodes_to_evict.discard(node.name)
+        else:
+            self._unready_nodes.add(node.name)
+        evict = not self._is_cluster_down and (node.name in self._nodes_to_evict or has_eviction_taint(node))
+        taints = compute_desired_taints(node, state, now, evict=evict)
+        if taints is None:
+            return ""
+        # The patch replaces the whole list, so without the resourceVersion it could drop a taint that a user added.
+        change = {
+            "metadata": {"uid": node.uid, "resourceVersion": str(node.revision)},
+            "spec": {"taints": taints or None},
+        }
+        request = patch(NODES, node.name, "", change, want=ResponseDetail.REVISION)
+        failures = list_failed_writes(await self.write(node.name, NODES, [request]))
+        return failures[0][2] if failures and failures[0][1] not in ("NotFound", "Conflict") else ""
 
     async def _mark_pods_unready(self, key: str, now: float) -> Outcome:
         """Mark the pods of a silent node as not ready, because its kubelet cannot."""

@@ -1,11 +1,14 @@
-"""Taint eviction: deletes pods from nodes with NoExecute taints once their toleration has run out."""
+"""Taint eviction: deletes pods from nodes with NoExecute taints once their toleration has run out.
+
+As in Kubernetes, ``tolerationSeconds`` counts from the moment when this controller sees the pod on the tainted node.
+Most taints have no ``timeAdded``, and a pod can be younger than the taint.
+"""
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable
-from typing import ClassVar
+from collections.abc import Iterable
+from typing import Any, ClassVar
 
-from orchestrator.apimachinery.timestamps import parse_time
 from orchestrator.client.kinds import NODES, PODS
 from orchestrator.client.requests import delete
 from orchestrator.client.view import View
@@ -20,24 +23,15 @@ REASON = "DeletionByTaintManager"
 MESSAGE = "Taint manager: deleting due to NoExecute taint"
 
 
-def compute_eviction_time(
-    view: View, node: View, now: float, correct_timestamp: Callable[[float], float] = float
-) -> float | None:
-    """When the pod must be deleted; None if it may stay. Toleration counts from the newest taint."""
-    no_execute_taints = node.memoize(list_no_execute_taints)
-    if not no_execute_taints or view.deleting or get_pod_info(view).finished:
-        return None
-    seconds = compute_toleration_seconds(view.spec.get("tolerations") or (), no_execute_taints)
-    if seconds is None:
-        return None
-    since = max((correct_timestamp(parse_time(added)) for _, _, added in no_execute_taints if added), default=now)
-    return since + seconds if seconds else now
-
-
 class TaintEvictionController(Controller, kind=PODS):
     """Deletes pods that no longer tolerate their node's taints."""
 
     workers: ClassVar[int] = 64
+
+    def __init__(self, *args: Any, **options: Any) -> None:
+        super().__init__(*args, **options)
+        self._deadlines: dict[str, tuple[str, float]] = {}
+        """By the key of a pod that awaits eviction: the pod's uid, and the monotonic time of the eviction."""
 
     def watches(self) -> list[WatchedKind]:
         return [
@@ -46,10 +40,12 @@ class TaintEvictionController(Controller, kind=PODS):
         ]
 
     def _keys_for_pod(self, old: View | None, new: View | None) -> Iterable[str]:
-        if new is None or new.deleting or (old is not None and old.encoded.rest == new.encoded.rest):
+        if new is None:
+            return (old.key,) if old is not None and old.key in self._deadlines else ()
+        if new.deleting or (old is not None and old.encoded.rest == new.encoded.rest and old.uid == new.uid):
             return ()
         name = get_pod_info(new).node
-        if not name or (old is not None and get_pod_info(old).node == name):
+        if not name:
             return ()
         node = self.cache(NODES).get("", name)
         return (new.key,) if node is not None and node.memoize(list_no_execute_taints) else ()
@@ -62,14 +58,30 @@ class TaintEvictionController(Controller, kind=PODS):
 
     async def reconcile(self, key: str) -> Outcome:
         view = self.cache(PODS).get_key(key)
-        node = self.cache(NODES).get("", get_pod_info(view).node) if view is not None else None
-        if view is None or node is None:
+        if view is None or view.deleting:
+            self._deadlines.pop(key, None)
             return DONE
-        evict_at = compute_eviction_time(view, node, self.now(), self.correct_timestamp)
-        if evict_at is None:
+        node = self.cache(NODES).get("", get_pod_info(view).node)
+        taints = node.memoize(list_no_execute_taints) if node is not None else ()
+        seconds = compute_toleration_seconds(view.spec.get("tolerations") or (), taints)
+        if seconds is None:
+            if self._deadlines.pop(key, None) is not None:
+                self.event(PODS, view, "TaintManagerEviction", f"Cancelling deletion of Pod {key}")
             return DONE
-        if evict_at > self.now():
-            return requeue_after(evict_at - self.now())
+        if seconds and (remaining := self._schedule_eviction(view, seconds)) > 0:
+            return requeue_after(remaining)
+        return await self._evict_pod(key, view)
+
+    def _schedule_eviction(self, view: View, seconds: float) -> float:
+        """Return the seconds until the pod's eviction. An eviction that is already scheduled keeps its time."""
+        now = self.context.clock.monotonic()
+        uid, deadline = self._deadlines.get(view.key, ("", 0.0))
+        if uid != view.uid:
+            deadline = now + seconds
+            self._deadlines[view.key] = view.uid, deadline
+        return deadline - now
+
+    async def _evict_pod(self, key: str, view: View) -> Outcome:
         self.event(PODS, view, "TaintManagerEviction", f"Marking for deletion Pod {key}")
         await self.client.batch([build_disruption_patch(view, REASON, MESSAGE, self.now())])
         (response,) = await self.client.batch([delete(PODS, view.name, view.namespace, uid=view.uid)])

@@ -49,14 +49,16 @@ def tolerates(toleration: Object, key: str, value: str, effect: str) -> bool:
 def compute_toleration_seconds(
     tolerations: Sequence[Object], node_taints: Iterable[tuple[str, str, str]]
 ) -> float | None:
-    """How long a pod may stay: 0 if it does not tolerate some taint, None if it tolerates all without a limit."""
+    """How long a pod may stay: 0 if it does not tolerate some taint, None if it tolerates all without a limit.
+
+    Only the first toleration that matches a taint counts.
+    """
     shortest: float | None = None
     for key, value, _ in node_taints:
-        matching = [toleration for toleration in tolerations if tolerates(toleration, key, value, NO_EXECUTE)]
-        if not matching:
+        matching = next((entry for entry in tolerations if tolerates(entry, key, value, NO_EXECUTE)), None)
+        if matching is None:
             return 0.0
-        for toleration in matching:
-            seconds = toleration.get("tolerationSeconds")
-            if seconds is not None:
-                shortest = max(0.0, float(seconds) if shortest is None else min(shortest, float(seconds)))
+        seconds = matching.get("tolerationSeconds")
+        if seconds is not None:
+            shortest = max(0.0, float(seconds) if shortest is None else min(shortest, float(seconds)))
     return shortest
