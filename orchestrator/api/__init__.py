@@ -17,8 +17,9 @@ In reading order:
 - ``admission/``: the expressions of admission webhooks and policies
 - ``custom/``: kinds that CustomResourceDefinitions add
 - ``discovery``, ``openapi/``: documents that tell clients what is served
-- ``volumes``, ``usage``, ``quota_scopes``: annotations of volumes, the objects of ``metrics.k8s.io``, and the scopes of
-  ResourceQuotas
+- ``volumes``, ``usage``: annotations of volumes, and the objects of ``metrics.k8s.io``
+- ``pod_totals``, ``quota_usage``, ``quota_scopes``: the resources of a whole pod, what an object is charged in a
+  ResourceQuota, and the scopes of ResourceQuotas
 
 The next folder on the path of a request is ``orchestrator/apiserver``.
 """

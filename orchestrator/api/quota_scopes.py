@@ -4,9 +4,8 @@ from __future__ import annotations
 
 from collections.abc import Collection, Iterator
 
+from orchestrator.api.pod.qos import qos_class
 from orchestrator.apimachinery.encoded import Object
-
-BEST_EFFORT_WITHOUT = ("cpu", "memory")
 
 
 def is_in_quota_scope(quota: Object, kind: str, spec: Object, status: Object) -> bool:
@@ -30,9 +29,9 @@ def _includes_pod(term: Object, spec: Object) -> bool:
         case "NotTerminating":
             return spec.get("activeDeadlineSeconds") is None
         case "BestEffort":
-            return _is_best_effort(spec)
+            return qos_class(spec) == "BestEffort"
         case "NotBestEffort":
-            return not _is_best_effort(spec)
+            return qos_class(spec) != "BestEffort"
         case "PriorityClass":
             return _term_matches_names(term, {spec["priorityClassName"]} if spec.get("priorityClassName") else set())
         case "CrossNamespacePodAffinity":
@@ -75,13 +74,3 @@ def _iter_pod_affinity_terms(spec: Object) -> Iterator[Object]:
         yield from terms.get("requiredDuringSchedulingIgnoredDuringExecution") or ()
         for weighted in terms.get("preferredDuringSchedulingIgnoredDuringExecution") or ():
             yield weighted["podAffinityTerm"]
-
-
-def _is_best_effort(spec: Object) -> bool:
-    containers = [*(spec.get("containers") or ()), *(spec.get("initContainers") or ())]
-    parts = [
-        (container.get("resources") or {}).get(part) or {}
-        for container in containers
-        for part in ("requests", "limits")
-    ]
-    return not any(name in part for part in parts for name in BEST_EFFORT_WITHOUT)

@@ -10,6 +10,6 @@ server passes its plugins to ``ApiServer``.
 calls the servers that MutatingWebhookConfigurations and ValidatingWebhookConfigurations name. Both select requests with
 ``matching/``.
 
-``prefetch`` finds the objects that the plugins will look up. ``quota`` (with ``usage``) charges all writes of a turn at
+``prefetch`` finds the objects that the plugins will look up. ``quota`` charges all writes of a turn at
 once.
 """

@@ -9,10 +9,11 @@ from __future__ import annotations
 from collections import defaultdict
 from collections.abc import Awaitable, Callable, Sequence
 
+from orchestrator.api.quota_scopes import is_in_quota_scope
+from orchestrator.api.quota_usage import Usage, compute_quota_usage, find_unspecified_resources
 from orchestrator.apimachinery import errors
 from orchestrator.apimachinery.encoded import Object, encode_part
 from orchestrator.apimachinery.quantity import Quantity
-from orchestrator.apiserver.admission.usage import Usage, compute_quota_usage, matches_scopes
 from orchestrator.apiserver.keys import object_key
 from orchestrator.apiserver.mirror import ObjectMirror
 from orchestrator.apiserver.writes.write import Write
@@ -21,6 +22,8 @@ from orchestrator.store.protocol import Change
 MAX_CHARGES = 8
 """The most attempts to update a quota's status before the write is refused as a conflict."""
 
+Charge = tuple[Write, str, Usage]
+"""A write, the uid of a quota, and what the write adds to the usage of that quota."""
 Commit = Callable[[Sequence[Change]], Awaitable[bool]]
 """Commits changes and returns whether all succeeded. If not, the mirror has the current objects (``writes.commit``)."""
 
@@ -48,12 +51,13 @@ class QuotaAdmission:
         """Charge the writes of one namespace. Returns those that were refused."""
         refused: list[Write] = []
         for _ in range(MAX_CHARGES):
-            changes, exceeding = _plan_charges(self._mirror, namespace, writes)
+            changes, exceeding, charges = _plan_charges(self._mirror, namespace, writes)
             for write, error in exceeding:
                 write.reject(error)
                 refused.append(write)
                 writes.remove(write)
             if not changes or await self._commit(changes):
+                _remember_charges(charges)
                 return refused
         for write in writes:
             write.reject(errors.conflict("", "resourcequotas", "", "the quota changes too often to be charged"))
@@ -70,11 +74,12 @@ def _is_charged(write: Write) -> bool:
 
 def _plan_charges(
     mirror: ObjectMirror, namespace: str, writes: list[Write]
-) -> tuple[list[Change], list[tuple[Write, errors.StatusError]]]:
-    """The new statuses of the quotas, and the writes that exceed one."""
+) -> tuple[list[Change], list[tuple[Write, errors.StatusError]], list[Charge]]:
+    """The new statuses of the quotas, the writes that exceed a quota, and the charges of the other writes."""
     quotas = list(mirror.items("", "resourcequotas", namespace))
     used = [_parse_used_amounts(quota) for quota in quotas]
     touched: set[int] = set()
+    charges: list[Charge] = []
     refused: list[tuple[Write, errors.StatusError]] = []
     for write in writes:
         assert write.new is not None
@@ -89,18 +94,37 @@ def _plan_charges(
         for position, added in charged:
             if not write.call.options.dry_run and _add_usage(used[position], added):
                 touched.add(position)
-    return [_build_status_change(quotas[position], used[position]) for position in sorted(touched)], refused
+                charges.append((write, quotas[position]["metadata"]["uid"], added))
+    return [_build_status_change(quotas[position], used[position]) for position in sorted(touched)], refused, charges
+
+
+def _remember_charges(charges: list[Charge]) -> None:
+    """Record the charges in their writes, so that a write that starts again after a conflict is not charged twice."""
+    for write, quota_uid, added in charges:
+        earlier = write.quota_charges = write.quota_charges or {}
+        total = earlier.setdefault(quota_uid, {})
+        for name, amount in added.items():
+            total[name] = total[name] + amount if name in total else amount
 
 
 def _compute_usage_delta(write: Write, quota: Object) -> Usage:
     """What a write adds to the usage of a quota. A change may bring an object into the quota's scopes."""
     assert write.new is not None
-    if not matches_scopes(quota, write.new):
+    if not _matches_scopes(quota, write.new):
         return {}
-    added = compute_quota_usage(write.resource, write.new)
-    if write.old is None or not matches_scopes(quota, write.old):
-        return added
-    return _subtract_usage(added, compute_quota_usage(write.resource, write.old))
+    resource = f"{write.resource.plural}.{write.resource.group}".removesuffix(".")
+    added = compute_quota_usage(resource, write.new)
+    if write.old is not None and _matches_scopes(quota, write.old):
+        added = _subtract_usage(added, compute_quota_usage(resource, write.old))
+    return (
+        _subtract_usage(added, write.quota_charges.get(quota["metadata"]["uid"], {})) if write.quota_charges else added
+    )
+
+
+def _matches_scopes(quota: Object, obj: Object) -> bool:
+    return is_in_quota_scope(
+        quota.get("spec") or {}, obj.get("kind") or "", obj.get("spec") or {}, obj.get("status") or {}
+    )
 
 
 def _build_status_change(quota: Object, used: Usage) -> Change:
@@ -140,12 +164,9 @@ def _add_usage(used: Usage, added: Usage) -> bool:
 def _check_quota_exceeded(write: Write, quota: Object, used: Usage, added: Usage) -> errors.StatusError | None:
     assert write.new is not None
     hard = _get_hard_limits(quota)
-    usage = compute_quota_usage(write.resource, write.new)
-    missing = sorted(item for item in hard if item not in usage and _is_required_resource(write, item))
-    if missing:
-        return write.forbidden(
-            f"failed quota: {quota['metadata']['name']}: must specify {_format_missing_resources(missing, write.new)}"
-        )
+    if write.resource.kind == "Pod" and (unspecified := find_unspecified_resources(hard, write.new["spec"])):
+        text = "; ".join(f"{name} for: {','.join(sorted(containers))}" for name, containers in unspecified.items())
+        return write.forbidden(f"failed quota: {quota['metadata']['name']}: must specify {text}")
     exceeded = sorted(
         item
         for item, value in added.items()
@@ -158,19 +179,3 @@ def _check_quota_exceeded(write: Write, quota: Object, used: Usage, added: Usage
     limit = ",".join(f"{item}={Quantity.parse(hard[item])}" for item in exceeded)
     reason = f"exceeded quota: {quota['metadata']['name']}, requested: {requested}, used: {used_text}, limited: {limit}"
     return write.forbidden(reason)
-
-
-def _is_required_resource(write: Write, item: str) -> bool:
-    return write.resource.kind == "Pod" and item in (
-        "cpu",
-        "memory",
-        "requests.cpu",
-        "requests.memory",
-        "limits.cpu",
-        "limits.memory",
-    )
-
-
-def _format_missing_resources(missing: list[str], pod: Object) -> str:
-    names = ",".join(container["name"] for container in pod["spec"].get("containers") or ())
-    return "; ".join(f"{item} for: {names}" for item in missing)

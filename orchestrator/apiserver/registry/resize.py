@@ -6,11 +6,11 @@ from collections.abc import Iterator
 
 from orchestrator.api.pod.qos import qos_class
 from orchestrator.api.pod.validation import validate_changed_pod
+from orchestrator.api.pod_totals import sum_pod_resources
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.field import FieldError, Path, forbidden, invalid
 from orchestrator.apimachinery.meta import MIRROR
 from orchestrator.apimachinery.quantity import Quantity
-from orchestrator.apiserver.admission.limit_ranger import sum_pod_resources
 from orchestrator.apiserver.keys import object_key
 from orchestrator.apiserver.storage import StoreClient, to_encoded_object
 from orchestrator.apiserver.writes.write import Write

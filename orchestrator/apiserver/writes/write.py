@@ -12,6 +12,7 @@ import msgspec
 
 from actors import Trace
 from orchestrator.api.custom.catalog import ResourceCatalog
+from orchestrator.api.quota_usage import Usage
 from orchestrator.api.schema import Resource
 from orchestrator.apimachinery import errors
 from orchestrator.apimachinery.encoded import EncodedObject, Object
@@ -123,6 +124,8 @@ class Write(msgspec.Struct, gc=False, eq=False):
     """Whether the write was requested alone, not in a batch."""
     is_heavy: bool = False
     """Whether the stages are too long for the event loop, so that they run in a thread. It stays set at a restart."""
+    quota_charges: dict[str, Usage] | None = None
+    """What earlier attempts were charged, by the uid of the quota. It stays set at a restart."""
     attempts: int = 0
     stage: int = 0
     """The next stage: a position in ``plan``."""

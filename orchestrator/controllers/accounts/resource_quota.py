@@ -7,14 +7,15 @@ the quota for ``SETTLE_SECONDS``, and from caches that were brought up to date a
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections.abc import Iterable, Mapping
 from typing import Any, ClassVar
 
-from orchestrator.api.quota_scopes import collect_attributes_classes
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.quantity import Quantity
+from orchestrator.client.cache import Index
 from orchestrator.client.kinds import (
     CONFIGMAPS,
+    CUSTOMRESOURCEDEFINITIONS,
     PERSISTENTVOLUMECLAIMS,
     PODS,
     REPLICATIONCONTROLLERS,
@@ -24,9 +25,9 @@ from orchestrator.client.kinds import (
     Kind,
 )
 from orchestrator.client.requests import update_status
-from orchestrator.client.served_kinds import list_built_in_kinds
+from orchestrator.client.served_kinds import list_built_in_kinds, list_custom_kinds
 from orchestrator.client.subscription import IdleFilteredKeys
-from orchestrator.client.view import View
+from orchestrator.client.view import PartDecoder, View
 from orchestrator.controllers.accounts.quota_usage import compute_usage, get_counted_resource
 from orchestrator.controllers.framework.controller import Controller
 from orchestrator.controllers.framework.keys import WatchedKind, own_keys
@@ -49,6 +50,7 @@ class ResourceQuotaController(Controller, kind=RESOURCEQUOTAS):
     def __init__(self, *args: Any, **options: Any) -> None:
         super().__init__(*args, **options)
         self._kinds = {kind.label: kind for kind in COUNTED_KINDS}
+        self._watched_custom_kinds: set[Kind] = set()
         self._charged: dict[str, tuple[int, float]] = {}
         """For each quota's key: its last revision, and the monotonic time at which to bring the caches up to date (0:
         already done)."""
@@ -60,8 +62,12 @@ class ResourceQuotaController(Controller, kind=RESOURCEQUOTAS):
         ]
         return [WatchedKind(RESOURCEQUOTAS, self._keys_for_quota, {"namespace": _index_by_namespace}), *counted]
 
+    def reads(self) -> Mapping[Kind, Mapping[str, Index]]:
+        return {CUSTOMRESOURCEDEFINITIONS: {}}
+
     def _keys_for_quota(self, old: View | None, new: View | None) -> Iterable[str]:
-        return own_keys(old, new)
+        """The quota itself; a deleted quota also lowers the count of quotas in the others of its namespace."""
+        return own_keys(old, new) if new is not None else [*own_keys(old, new), *self._keys_for_freed_usage(old, new)]
 
     def _has_no_quotas(self) -> bool:
         return self.cache(RESOURCEQUOTAS).empty("namespace")
@@ -82,7 +88,7 @@ class ResourceQuotaController(Controller, kind=RESOURCEQUOTAS):
         objects: dict[str, list[View]] = {}
         for label in sorted({get_counted_resource(name) for name in hard} - {""}):
             objects[label] = await self._list_counted_objects(label, quota.namespace)
-        status = {"hard": hard, "used": compute_usage(hard, objects, quota.spec)}
+        status = {"hard": hard, "used": compute_usage(quota.spec, objects, self.now())}
         wait = await self._seconds_until_settled(key, quota.revision)
         if wait and _lowers_usage(status["used"], quota.status.get("used") or {}):
             return requeue_after(wait)
@@ -115,8 +121,20 @@ class ResourceQuotaController(Controller, kind=RESOURCEQUOTAS):
         if kind is None:
             kind = await self._watch_counted_kind(label)
             if kind is None:
-                return []
+                return await self._list_custom_objects(label, namespace)
         return list(self.cache(kind).list(namespace))
+
+    async def _list_custom_objects(self, label: str, namespace: str) -> list[View]:
+        """List a custom kind from the server, because its cache would stall if the definition were deleted."""
+        kinds = list_custom_kinds(self.cache(CUSTOMRESOURCEDEFINITIONS).list())
+        kind = next((candidate for candidate in kinds if candidate.label == label and candidate.namespaced), None)
+        if kind is None:
+            return []
+        if kind not in self._watched_custom_kinds:
+            self._watched_custom_kinds.add(kind)
+            await self.informers.subscribe(kind, self.context.ref, self._keys_for_freed_usage, tag=label)
+        decoder = PartDecoder()
+        return [View(encoded, decoder) for encoded in (await self.client.list(kind, namespace)).items]
 
     async def _watch_counted_kind(self, label: str) -> Kind | None:
         """Start watching another kind that a quota counts, such as ``count/deployments.apps``."""
@@ -142,8 +160,20 @@ def _index_by_namespace(view: View) -> Iterable[str]:
 
 
 def _may_free_quota(old: View, new: View) -> bool:
-    if new.rest.get("kind") == PODS.kind:
-        return (get_pod_info(new).finished and not get_pod_info(old).finished) or new.generation != old.generation
-    if new.rest.get("kind") == PERSISTENTVOLUMECLAIMS.kind:
-        return collect_attributes_classes(new.spec, new.status) != collect_attributes_classes(old.spec, old.status)
-    return False
+    kind = new.rest.get("kind")
+    if kind == PODS.kind:
+        if get_pod_info(new).finished != get_pod_info(old).finished or new.generation != old.generation:
+            return True
+        return new.generation > 1 and _list_actual_resources(new) != _list_actual_resources(old)
+    if kind == PERSISTENTVOLUMECLAIMS.kind:
+        return new.spec != old.spec or new.status != old.status
+    return kind == SERVICES.kind and new.spec != old.spec
+
+
+def _list_actual_resources(pod: View) -> list[Object | None]:
+    """The resources that the pod's containers have now. They change when a resize is complete."""
+    return [
+        entry.get("resources")
+        for key in ("containerStatuses", "initContainerStatuses")
+        for entry in pod.status.get(key) or ()
+    ]

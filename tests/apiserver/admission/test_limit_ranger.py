@@ -2,7 +2,7 @@ from __future__ import annotations
 
 from typing import Any
 
-from orchestrator.apiserver.admission.limit_ranger import sum_pod_resources
+from orchestrator.api.pod_totals import sum_pod_resources
 
 
 def container(cpu: str, **fields: Any) -> dict[str, Any]:
