@@ -26,6 +26,10 @@ def build_goal_predicate(goal: Goal) -> GoalPredicate:
     return lambda obj: obj is not None and _has_current_condition(obj, name, wanted or "True")
 
 
+def is_condition_goal(goal: Goal) -> bool:
+    return isinstance(goal, str) and goal.partition("=")[0] not in ("exists", "deleted", "phase")
+
+
 def _has_current_condition(obj: Object, name: str, wanted: str) -> bool:
     current = find_condition(obj, name)
     if current is None or current.get("status") != wanted:

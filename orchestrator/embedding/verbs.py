@@ -16,14 +16,14 @@ from actors.testing.loop import DeterministicLoop
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.errors import StatusError
 from orchestrator.client.errors import TransportError
-from orchestrator.client.kinds import CUSTOMRESOURCEDEFINITIONS, LEASES, Kind
+from orchestrator.client.kinds import CUSTOMRESOURCEDEFINITIONS, HORIZONTALPODAUTOSCALERS, LEASES, Kind
 from orchestrator.client.reflector import WatchQuery
 from orchestrator.cluster.identities import ADMIN_IDENTITY
 from orchestrator.embedding import kind_names, watching
 from orchestrator.embedding.errors import NotServed, TimeIsReal
 from orchestrator.embedding.evidence import gather_evidence
 from orchestrator.embedding.fields import Fields, wrap_as_fields
-from orchestrator.embedding.goal import Goal, build_goal_predicate, describe_goal
+from orchestrator.embedding.goal import Goal, build_goal_predicate, describe_goal, is_condition_goal
 from orchestrator.embedding.https_server import EmbeddedServer
 from orchestrator.embedding.https_setup import set_kubeconfig_namespace
 from orchestrator.embedding.injection.control_routes import ClusterControlRoutes
@@ -198,6 +198,8 @@ class ClusterVerbs(FaultyCluster):
         object. Raises ``Unmet``, whose message says what was missing.
         """
         kind, name = await self._resolve_kind_and_name(what, "")
+        if kind.label == HORIZONTALPODAUTOSCALERS.label and is_condition_goal(goal):
+            kind = HORIZONTALPODAUTOSCALERS  # autoscaling/v1 has no conditions.
         clock, is_met = self.system.clock, build_goal_predicate(goal)
         start_time = clock.monotonic()
         deadline = start_time + timeout

@@ -173,7 +173,7 @@ def test_scaling_up_waits_for_its_stabilization_window() -> None:
 @pytest.mark.parametrize(
     ("current", "wanted", "replicas", "reason"),
     [
-        (1, 20, 5, "ScaleUpLimit"),
+        (1, 20, 4, "ScaleUpLimit"),
         (6, 20, 12, "ScaleUpLimit"),
         (12, 30, 20, "TooManyReplicas"),
         (3, 0, 1, "TooFewReplicas"),
@@ -391,9 +391,12 @@ async def test_autoscalers_at_rest_are_compared_together_and_not_evaluated() -> 
         full = autoscaler([cpu_metric({"type": "Utilization", "averageUtilization": 10})])
         full["metadata"]["name"], full["spec"]["maxReplicas"] = "full", 2
         full["spec"]["scaleTargetRef"]["name"] = "full"
+        await client.create(DEPLOYMENTS, deployment("full", replicas=2))
+        original = await client.get(PODS, "one", "default")
         await client.create(
-            DEPLOYMENTS, deployment(replicas=2) | {"metadata": {"name": "full", "namespace": "default"}}
+            PODS, plain_pod("three") | {"metadata": {"name": "three", "labels": {"app": "full"}}}, "default"
         )
+        await client.patch(PODS, "three", "default", {"status": original["status"]}, subresource="status")
         await client.create(HORIZONTALPODAUTOSCALERS, full)
         await system.clock.sleep(1200.0)
         reconciled_keys.clear()

@@ -55,7 +55,7 @@ async def test_a_percentage_refers_to_the_size_of_the_workloads() -> None:
         assert (status["expectedPods"], status["desiredHealthy"], status["disruptionsAllowed"]) == (4, 2, 2)
 
 
-async def test_a_percentage_of_pods_without_a_workload_fails() -> None:
+async def test_pods_without_a_workload_are_not_among_the_expected_pods() -> None:
     async with ControllerHarness.start() as harness:
         await harness.start_controller(DisruptionController)
         await harness.client.create(PODS, bare_pod("alone", {"app": "web"}))
@@ -63,7 +63,11 @@ async def test_a_percentage_of_pods_without_a_workload_fails() -> None:
         await harness.settle()
         status = await get_budget_status(harness)
         assert status["disruptionsAllowed"] == 0
-        assert status["conditions"][0]["reason"] == "SyncFailed"
+        assert status["conditions"][0]["reason"] == "InsufficientPods"
+        await create_ready_replicas(harness, 3)
+        status = await get_budget_status(harness)
+        assert (status["expectedPods"], status["desiredHealthy"]) == (3, 2)
+        assert status["disruptionsAllowed"] > 0
 
 
 async def test_an_evicted_pod_counts_as_unhealthy_for_two_minutes() -> None:

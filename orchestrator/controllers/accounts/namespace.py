@@ -1,12 +1,13 @@
 """Namespace: deletes the content of a namespace that is being deleted, pods first, and then its finalizer.
 
-Until the namespace is empty, its conditions report what remains and which finalizers hold it.
+Until the namespace is empty, its conditions report what remains and which finalizers hold it. The namespace also
+stays while an aggregated API is unavailable, because that API may have objects in it.
 """
 
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from typing import ClassVar
 
 import msgspec
@@ -16,7 +17,7 @@ from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.errors import StatusError
 from orchestrator.apimachinery.timestamps import parse_time
 from orchestrator.client.cache import Index
-from orchestrator.client.kinds import CUSTOMRESOURCEDEFINITIONS, EVENTS, NAMESPACES, PODS, Kind
+from orchestrator.client.kinds import APISERVICES, CUSTOMRESOURCEDEFINITIONS, EVENTS, NAMESPACES, PODS, Kind
 from orchestrator.client.requests import update, update_status
 from orchestrator.client.served_kinds import list_built_in_kinds, list_custom_kinds
 from orchestrator.client.view import View, decode_metadata
@@ -38,18 +39,18 @@ class RemainingContent(msgspec.Struct, frozen=True):
     """The number of remaining objects of each kind, by ``Kind.label``."""
     finalizers: dict[str, int]
     failures: list[str]
+    unavailable_apis: list[str] = []
+    """The group versions of the aggregated APIs whose content is unknown."""
 
     @property
     def empty(self) -> bool:
-        return not self.resources and not self.failures
+        return not self.resources and not self.failures and not self.unavailable_apis
 
 
 def build_terminating_status(namespace: View, remaining: RemainingContent, now: float) -> Object:
     """Pure: the status with conditions that report the progress of the deletion."""
     desired = [
-        _make_condition(
-            "NamespaceDeletionDiscoveryFailure", False, "ResourcesDiscovered", "All resources successfully discovered"
-        ),
+        _build_discovery_condition(remaining.unavailable_apis),
         _make_condition(
             "NamespaceDeletionGroupVersionParsingFailure",
             False,
@@ -71,6 +72,27 @@ ConditionFields = tuple[str, bool, str, str]
 
 def _make_condition(condition_type: str, value: bool, reason: str, message: str) -> ConditionFields:
     return condition_type, value, reason, message
+
+
+def list_unavailable_apis(api_services: Iterable[View]) -> list[str]:
+    """Pure: the group versions of the aggregated APIs that are not available."""
+    return sorted(
+        f"{view.spec['group']}/{view.spec['version']}"
+        for view in api_services
+        if view.spec.get("service") and not conditions.is_true(view.status.get("conditions") or (), "Available")
+    )
+
+
+def _build_discovery_condition(unavailable_apis: Sequence[str]) -> ConditionFields:
+    condition_type = "NamespaceDeletionDiscoveryFailure"
+    if not unavailable_apis:
+        return condition_type, False, "ResourcesDiscovered", "All resources successfully discovered"
+    causes = ", ".join(f"{api}: stale GroupVersion discovery: {api}" for api in unavailable_apis)
+    text = (
+        f"Discovery failed for some groups, {len(unavailable_apis)} failing: "
+        f"unable to retrieve the complete list of server APIs: {causes}"
+    )
+    return condition_type, True, "DiscoveryFailed", text
 
 
 def _build_failure_condition(failures: Sequence[str]) -> ConditionFields:
@@ -114,7 +136,7 @@ class NamespaceController(Controller, kind=NAMESPACES):
         return [WatchedKind(NAMESPACES, own_keys)]
 
     def reads(self) -> Mapping[Kind, Mapping[str, Index]]:
-        return {CUSTOMRESOURCEDEFINITIONS: {}}
+        return {CUSTOMRESOURCEDEFINITIONS: {}, APISERVICES: {}}
 
     async def reconcile(self, key: str) -> Outcome:
         namespace = self.cache(NAMESPACES).get_key(key)
@@ -151,9 +173,9 @@ class NamespaceController(Controller, kind=NAMESPACES):
 
     async def _delete_content(self, name: str) -> RemainingContent:
         """Delete the pods, then, once none is left, everything else. Returns what remains."""
-        remaining = RemainingContent({}, {}, [])
+        remaining = RemainingContent({}, {}, [], list_unavailable_apis(self.cache(APISERVICES).list()))
         await self._delete_all_of_kind(PODS, name, remaining)
-        if remaining.empty:
+        if not remaining.resources:
             kinds = [*list_built_in_kinds(), EVENTS, *list_custom_kinds(self.cache(CUSTOMRESOURCEDEFINITIONS).list())]
             for kind in kinds:
                 if kind.namespaced and kind != PODS:

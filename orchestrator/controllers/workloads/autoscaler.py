@@ -21,7 +21,7 @@ from orchestrator.apimachinery.quantity import NANO, Quantity
 from orchestrator.apimachinery.selectors import Selector, parse_label_selector
 from orchestrator.apimachinery.timestamps import rfc3339
 from orchestrator.client.cache import Index
-from orchestrator.client.kinds import HORIZONTALPODAUTOSCALERS, PODS, Kind
+from orchestrator.client.kinds import CUSTOMRESOURCEDEFINITIONS, HORIZONTALPODAUTOSCALERS, PODS, Kind
 from orchestrator.client.requests import update, update_status
 from orchestrator.client.view import View
 from orchestrator.controllers.framework.controller import Controller
@@ -55,6 +55,7 @@ from orchestrator.controllers.workloads.autoscaler_target import (
     CACHED_TARGET_KINDS,
     PodsByLabel,
     ScaleTarget,
+    SelectedPods,
     parse_scale,
     read_workload_scale,
     resolve_target_kind,
@@ -65,7 +66,6 @@ PERIOD_SECONDS = 15.0
 MEASUREMENT_CACHE_SECONDS = 1.0
 """Autoscalers that run within this time share one measurement."""
 NO_READINGS: MetricReadings = {}
-BY_TARGET = "scale-target"
 STEADY_CHECK_KEY = ""
 """A special queue key that triggers the comparison of the inputs of all ``SteadyInputs`` autoscalers."""
 
@@ -116,9 +116,13 @@ def plan_scale(
     readings: MetricReadings = NO_READINGS,
     *,
     idle: bool = False,
+    rivals: Sequence[str] = (),
 ) -> AutoscalerPlan:
-    """Pure: the new scale and the conditions that explain it. ``idle``: an autoscaler has scaled the target to zero."""
-    able = (ABLE, True, READY, "recommended size matches current size")
+    """Pure: the new scale and the conditions that explain it.
+
+    ``idle``: an autoscaler has scaled the target to zero. ``rivals``: the other autoscalers that select the same pods.
+    """
+    able = (ABLE, True, "SucceededGetScale", "the HPA controller was able to get the target's current scale")
     min_replicas, max_replicas = spec.get("minReplicas", 1), spec["maxReplicas"]
     if target.replicas == 0 and not (idle and (min_replicas or can_scale_from_zero(spec))):
         text = "scaling is disabled since the replica count of the target is zero"
@@ -127,13 +131,18 @@ def plan_scale(
         return AutoscalerPlan(max_replicas, None, "Current number of replicas above Spec.MaxReplicas", (), [able])
     if 0 < target.replicas < min_replicas:
         return AutoscalerPlan(min_replicas, None, "Current number of replicas below Spec.MinReplicas", (), [able])
+    if not target.selector:
+        text = "the HPA target's scale is missing a selector"
+        return AutoscalerPlan(None, None, "", (), [able, (ACTIVE, False, "InvalidSelector", text)])
+    if rivals:
+        text = f"pods by selector {target.selector} are controlled by more than one HPA (e.g. [{' '.join(rivals)}])"
+        return AutoscalerPlan(None, None, "", (), [able, (ACTIVE, False, "AmbiguousSelector", text)])
     recommendation = recommend_replicas(spec, target, pods, measured, now, readings)
     active = (ACTIVE, *recommendation.active_condition)
     if recommendation.replicas is None:
         return AutoscalerPlan(None, None, "", recommendation.metrics, [able, active])
     stable = stabilize_recommendation(spec, target.replicas, recommendation.replicas, history.recommendations, now)
-    if stable.reason:
-        able = (ABLE, True, stable.reason, stable.message)
+    able = (ABLE, True, stable.reason or READY, stable.message or "recommended size matches current size")
     verdict = apply_scaling_limits(spec, target.replicas, stable.replicas, history.changes, now)
     within = (LIMITED, False, "DesiredWithinRange", "the desired count is within the acceptable range")
     bound = (LIMITED, True, verdict.reason, verdict.message) if verdict.reason else within
@@ -222,6 +231,7 @@ class AutoscalerController(Controller, kind=HORIZONTALPODAUTOSCALERS):
         self._measured: Mapping[str, Measurement] = {}
         self._measured_at = -math.inf
         self._pods: PodsByLabel | None = None
+        self._selected_pods = SelectedPods()
         self._unchanged: dict[str, tuple[View, ScaleTarget, AutoscalerPlan]] = {}
         # By uid: the last inputs and plan that led to no write. With the same ones there is nothing to do.
         self._steady: dict[str, SteadyInputs] = {}
@@ -236,7 +246,7 @@ class AutoscalerController(Controller, kind=HORIZONTALPODAUTOSCALERS):
         return [WatchedKind(self.kind, _keys_if_spec_changed)]
 
     def reads(self) -> Mapping[Kind, Mapping[str, Index]]:
-        return {PODS: {}, self.kind: {BY_TARGET: _index_by_target}} | {kind: {} for kind in CACHED_TARGET_KINDS}
+        return {kind: {} for kind in (PODS, CUSTOMRESOURCEDEFINITIONS, *CACHED_TARGET_KINDS)}
 
     def _handle_clock_jump(self, seconds: float) -> None:
         self._histories.clear()  # As after a restart, the stabilization windows begin again.
@@ -247,6 +257,7 @@ class AutoscalerController(Controller, kind=HORIZONTALPODAUTOSCALERS):
             return await self._requeue_changed_autoscalers()
         view = self.cache(self.kind).get_key(key)
         if view is None or view.deleting:
+            self._selected_pods.forget_autoscaler(key)
             live_uids = {autoscaler.uid for autoscaler in self.cache(self.kind).list()}
             self._histories = {uid: history for uid, history in self._histories.items() if uid in live_uids}
             self._unchanged = {uid: last for uid, last in self._unchanged.items() if uid in live_uids}
@@ -263,29 +274,22 @@ class AutoscalerController(Controller, kind=HORIZONTALPODAUTOSCALERS):
         """Scale the target if necessary. Returns the new status."""
         now = self.now()
         reference = view.spec["scaleTargetRef"]
-        kind = resolve_target_kind(reference)
+        kind = resolve_target_kind(reference, self.cache(CUSTOMRESOURCEDEFINITIONS).list())
         try:
             target = await self._read_target_scale(kind, reference["name"], view.namespace)
         except StatusError as error:
+            self._selected_pods.forget_autoscaler(view.key)
             text = f"the HPA controller was unable to get the target's current scale: {error}"
             self.event(self.kind, view, "FailedGetScale", str(error), warning=True)
             return self._build_status(view, None, None, [(ABLE, False, "FailedGetScale", text)], (), now)
         history = self._histories.setdefault(view.uid, ScalingHistory([TimedReplicas(now, target.replicas)]))
         history.drop_expired(now)
-        if not target.selector:
-            no_selector_condition = (ACTIVE, False, "InvalidSelector", "the HPA target's scale is missing a selector")
-            return self._build_status(view, target, None, [no_selector_condition], (), now)
-        rivals = self.cache(self.kind).by_index(BY_TARGET, *_index_by_target(view))
-        if len(rivals) > 1:
-            names = " ".join(sorted(rival.key for rival in rivals))
-            text = f"pods by selector {target.selector} are controlled by more than one HPA (e.g. [{names}])"
-            self.event(self.kind, view, "AmbiguousSelector", text, warning=True)
-            return self._build_status(view, target, None, [(ACTIVE, False, "AmbiguousSelector", text)], (), now)
         measured = await self._get_pod_usage()
-        pods = self._select_pods(parse_label_selector(target.selector), view.namespace)
+        pods = self._select_pods(parse_label_selector(target.selector), view.namespace) if target.selector else ()
+        rivals = self._find_rivals(view, pods)
         readings = await read_aggregated_metrics(view.spec, view.namespace, target.selector, self._read_metrics)
         idle = conditions.is_true(view.status.get("conditions") or (), SCALED_TO_ZERO)
-        planned = plan_scale(view.spec, target, pods, measured, history, now, readings, idle=idle)
+        planned = plan_scale(view.spec, target, pods, measured, history, now, readings, idle=idle, rivals=rivals)
         if planned.recommended is not None:
             history.record_recommendation(now, planned.recommended)
         status = view.status
@@ -299,6 +303,14 @@ class AutoscalerController(Controller, kind=HORIZONTALPODAUTOSCALERS):
         if planned.recommended is not None and planned.is_stable_at(target.replicas) and not readings:
             self._record_steady_inputs(view, kind, target, planned.recommended, pods, measured)
         return status
+
+    def _find_rivals(self, view: View, pods: Sequence[View]) -> list[str]:
+        """The keys of the other autoscalers that select any of these pods. Steady rivals are evaluated again."""
+        rivals = sorted(self._selected_pods.record_pods(view.key, pods))
+        for rival in filter(None, map(self.cache(self.kind).get_key, rivals)):
+            if self._steady.pop(rival.uid, None) is not None:
+                self.queue.add(rival.key)
+        return rivals
 
     async def _requeue_changed_autoscalers(self) -> Outcome:
         """Reconcile the steady autoscalers whose inputs changed since their last evaluation."""
@@ -350,6 +362,7 @@ class AutoscalerController(Controller, kind=HORIZONTALPODAUTOSCALERS):
         for condition_type, is_true, reason, message in new_conditions:
             if condition_type == ACTIVE and not is_true and reason != "ScalingDisabled":
                 self.event(self.kind, view, reason, message, warning=True)
+                self.event(self.kind, view, "FailedComputeMetricsReplicas", message, warning=True)
         replicas = target.replicas if planned.replicas is None else planned.replicas
         if replicas != target.replicas:
             new_conditions[0] = await self._write_scale(view, kind, target, replicas, planned.rescale_reason)
@@ -420,9 +433,9 @@ class AutoscalerController(Controller, kind=HORIZONTALPODAUTOSCALERS):
                 merged_conditions, conditions.make(condition_type, value, reason, message, now)
             )
         status: Object = {"observedGeneration": view.generation, "conditions": list(merged_conditions)}
-        if running := target.running if target is not None else before.get("currentReplicas"):
+        if current := target.replicas if target is not None else before.get("currentReplicas"):
             # Omit a zero: the server drops it, so the stored status would always differ.
-            status["currentReplicas"] = running
+            status["currentReplicas"] = current
         status["desiredReplicas"] = before.get("desiredReplicas", 0) if replicas is None else replicas
         if metrics:
             status["currentMetrics"] = list(metrics)
@@ -459,11 +472,6 @@ def seconds_until_next_period(now: float) -> float:
     """
     wait = PERIOD_SECONDS - now % PERIOD_SECONDS
     return wait if wait >= 1.0 else wait + PERIOD_SECONDS
-
-
-def _index_by_target(view: View) -> tuple[str]:
-    reference = view.spec["scaleTargetRef"]
-    return (f"{view.namespace}/{reference['kind']}/{reference['name']}",)
 
 
 def _keys_if_spec_changed(old: View | None, new: View | None) -> Iterable[str]:

@@ -18,7 +18,9 @@ UP_RULES: Object = {
     ],
 }
 DOWN_RULES: Object = {"selectPolicy": "Max", "policies": [{"type": "Percent", "value": 100, "periodSeconds": 15}]}
-"""The defaults for an autoscaler without ``behavior``."""
+"""The defaults for the rules that ``behavior`` leaves out."""
+MIN_SCALE_UP_LIMIT = 4
+"""An autoscaler without ``behavior`` may double its replicas in one step, or scale up to this number."""
 DOWN_WINDOW_SECONDS = 300
 """The default stabilization window for scaling down."""
 MAX_HISTORY_SECONDS = 3600.0
@@ -86,7 +88,7 @@ def stabilize_recommendation(
     down_window = DOWN_WINDOW_SECONDS if down_window is None else down_window
     least = min([recommended, *_list_replicas_since(recommendations, now - up_window)])
     greatest = max([recommended, *_list_replicas_since(recommendations, now - down_window)])
-    replicas = min(max(current, least), greatest)
+    replicas = min(max(current, least), greatest) if spec.get("behavior") else greatest
     if replicas == recommended:
         return LimitedReplicas(replicas)
     if replicas < recommended:
@@ -101,7 +103,10 @@ def apply_scaling_limits(
     up, down = get_scaling_rules(spec)
     min_replicas, max_replicas = spec.get("minReplicas", 1), spec["maxReplicas"]
     if recommended > current:
-        ceiling = max(current, _compute_scale_up_limit(up, current, changes, now))
+        if spec.get("behavior"):
+            ceiling = max(current, _compute_scale_up_limit(up, current, changes, now))
+        else:
+            ceiling = max(2 * current, MIN_SCALE_UP_LIMIT)
         if recommended > min(ceiling, max_replicas):
             if max_replicas <= ceiling:
                 return _limit_to_maximum(max_replicas)

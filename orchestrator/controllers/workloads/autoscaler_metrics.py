@@ -11,6 +11,7 @@ from collections.abc import Callable, Iterable, Mapping, Sequence
 
 import msgspec
 
+from orchestrator.api.pod_totals import sum_pod_resources
 from orchestrator.api.usage import Measurement, ResourceAmount
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.quantity import NANO, Quantity, QuantityFormat
@@ -238,10 +239,13 @@ _ResourceRequests = Mapping[str, int]
 
 
 def _read_pod_requests(view: View) -> tuple[_ResourceRequests, Mapping[str, _ResourceRequests]]:
-    """The requests of the pod as a whole, and of each container by name."""
-    return _parse_requests(view.spec), {
-        container["name"]: _parse_requests(container) for container in view.spec["containers"]
-    }
+    """The requests of a pod that has pod-level requests, and those of each container and sidecar by name."""
+    spec = view.spec
+    sidecars = [
+        container for container in spec.get("initContainers") or () if container.get("restartPolicy") == "Always"
+    ]
+    pod_level = _parse_requests({"resources": sum_pod_resources(spec)}) if _parse_requests(spec) else {}
+    return pod_level, {container["name"]: _parse_requests(container) for container in (*spec["containers"], *sidecars)}
 
 
 def _parse_requests(spec: Object) -> _ResourceRequests:
@@ -253,6 +257,8 @@ def _sum_requests(view: View, query: _ResourceMetric) -> int:
     pod_level, containers = view.memoize(_read_pod_requests)
     if query.resource in pod_level and not query.container:
         return pod_level[query.resource]
+    if query.container and query.container not in containers:
+        raise _build_metric_error(query, f"container {query.container} not found in Pod {view.name}")
     total = 0
     for name, requests in containers.items():
         if query.container in ("", name):

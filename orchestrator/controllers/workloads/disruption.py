@@ -6,22 +6,22 @@ for at most two minutes.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Mapping, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 
 import msgspec
 
 from orchestrator.apimachinery import conditions
 from orchestrator.apimachinery.encoded import Object
+from orchestrator.apimachinery.errors import StatusError
 from orchestrator.apimachinery.selectors import Selector, from_label_selector
 from orchestrator.apimachinery.timestamps import parse_time, predates_clock_change
 from orchestrator.client.cache import Index
 from orchestrator.client.kinds import (
+    CUSTOMRESOURCEDEFINITIONS,
     DEPLOYMENTS,
     PODDISRUPTIONBUDGETS,
     PODS,
     REPLICASETS,
-    REPLICATIONCONTROLLERS,
-    STATEFULSETS,
     Kind,
 )
 from orchestrator.client.requests import update_status
@@ -31,12 +31,13 @@ from orchestrator.controllers.framework.controller import Controller
 from orchestrator.controllers.framework.keys import WatchedKind, own_keys
 from orchestrator.controllers.framework.outcome import DONE, Outcome, list_failed_writes, requeue_after, retry
 from orchestrator.controllers.framework.pods import get_pod_info
+from orchestrator.controllers.workloads.autoscaler_target import CACHED_TARGET_KINDS, parse_scale, resolve_target_kind
 from orchestrator.controllers.workloads.rollout import resolve_int_or_percent
 
 DELETION_SECONDS = 120.0
 """If an evicted pod is not deleted within this time, it counts as healthy again."""
-ScaleLookup = Callable[[View], tuple[str, int] | None]
-"""Returns uid and size of the workload that controls a pod; None for a pod without such a workload."""
+RETRY_SECONDS = 15.0
+"""The delay before a budget is computed again if the size of a workload could not be read."""
 
 
 class DisruptionPlan(msgspec.Struct, frozen=True):
@@ -48,11 +49,14 @@ def selector_of(view: View) -> Selector:
     return from_label_selector(view.spec.get("selector"))
 
 
-def plan_budget_status(budget: View, pods: Sequence[View], find_scale: ScaleLookup, now: float) -> DisruptionPlan:
-    try:
-        expected, desired = _count_expected_and_desired(budget.spec, pods, find_scale)
-    except LookupError as missing:
-        return DisruptionPlan(_build_sync_failed_status(budget, str(missing), now), None)
+def needs_workload_sizes(spec: Object) -> bool:
+    """Whether the budget is relative to the replicas of the workloads that control its pods."""
+    return spec.get("maxUnavailable") is not None or isinstance(spec.get("minAvailable"), str)
+
+
+def plan_budget_status(budget: View, pods: Sequence[View], replicas: int, now: float) -> DisruptionPlan:
+    """Pure: the budget's status. ``replicas`` is the total size of the pods' workloads, if the budget needs it."""
+    expected, desired = _count_expected_and_desired(budget.spec, len(pods), replicas)
     disrupted, requeue_seconds = _prune_disrupted_pods(budget, pods, now)
     healthy = sum(1 for view in pods if get_pod_info(view).ready and not view.deleting and view.name not in disrupted)
     allowed = max(0, healthy - desired) if expected > 0 else 0
@@ -72,26 +76,14 @@ def plan_budget_status(budget: View, pods: Sequence[View], find_scale: ScaleLook
     return DisruptionPlan(status, requeue_seconds)
 
 
-def _count_expected_and_desired(spec: Object, pods: Sequence[View], find_scale: ScaleLookup) -> tuple[int, int]:
+def _count_expected_and_desired(spec: Object, pod_count: int, replicas: int) -> tuple[int, int]:
     """The expected number of pods, and how many of them must stay healthy."""
     min_available, max_unavailable = spec.get("minAvailable"), spec.get("maxUnavailable")
     if max_unavailable is not None:
-        expected = _count_expected_pods(pods, find_scale)
-        return expected, max(0, expected - resolve_int_or_percent(max_unavailable, expected, round_up=True))
+        return replicas, max(0, replicas - resolve_int_or_percent(max_unavailable, replicas, round_up=True))
     if isinstance(min_available, str):
-        expected = _count_expected_pods(pods, find_scale)
-        return expected, resolve_int_or_percent(min_available, expected, round_up=True)
-    return len(pods), int(min_available or 0)
-
-
-def _count_expected_pods(pods: Sequence[View], find_scale: ScaleLookup) -> int:
-    sizes: dict[str, int] = {}
-    for view in pods:
-        workload = find_scale(view)
-        if workload is None:
-            raise LookupError(f"found no controller ref for pod {view.name!r}")
-        sizes[workload[0]] = workload[1]
-    return sum(sizes.values())
+        return replicas, resolve_int_or_percent(min_available, replicas, round_up=True)
+    return (0, 0) if min_available is None else (pod_count, min_available)
 
 
 def _prune_disrupted_pods(budget: View, pods: Sequence[View], now: float) -> tuple[dict[str, str], float | None]:
@@ -125,7 +117,7 @@ class DisruptionController(Controller, kind=PODDISRUPTIONBUDGETS):
         ]
 
     def reads(self) -> Mapping[Kind, Mapping[str, Index]]:
-        return {kind: {} for kind in (DEPLOYMENTS, REPLICASETS, REPLICATIONCONTROLLERS, STATEFULSETS)}
+        return {kind: {} for kind in (*CACHED_TARGET_KINDS, CUSTOMRESOURCEDEFINITIONS)}
 
     def _has_no_budgets(self) -> bool:
         return self.cache(PODDISRUPTIONBUDGETS).empty("namespace")
@@ -143,28 +135,69 @@ class DisruptionController(Controller, kind=PODDISRUPTIONBUDGETS):
             )
         ]
 
-    def _find_workload_scale(self, view: View) -> tuple[str, int] | None:
-        owner = view.owner
-        if owner is None:
+    async def _sum_workload_sizes(self, pods: Sequence[View]) -> int:
+        """The total replicas of the workloads that control the pods. Raises ``LookupError`` if a size is unknown."""
+        pods_by_owner = {pod.owner.uid: pod for pod in pods if pod.owner is not None}
+        return sum(dict([await self._read_workload_size(pod) for pod in pods_by_owner.values()]).values())
+
+    async def _read_workload_size(self, pod: View) -> tuple[str, int]:
+        """The uid and the replicas of the workload that controls the pod."""
+        reference = next(entry for entry in pod.metadata["ownerReferences"] if entry.get("controller"))
+        kind = resolve_target_kind(reference, self.cache(CUSTOMRESOURCEDEFINITIONS).list())
+        if kind in CACHED_TARGET_KINDS and (workload := self._find_cached_owner(pod, kind)) is not None:
+            deployment = self._find_cached_owner(workload, DEPLOYMENTS) if kind == REPLICASETS else None
+            workload = deployment or workload
+            return workload.uid, workload.spec.get("replicas", 1)
+        try:
+            scale = await self.client.get(kind, reference["name"], pod.namespace, subresource="scale")
+        except StatusError as error:
+            if error.code != 404:
+                raise LookupError(str(error)) from error
+            if reference["name"] not in str(error):  # The subresource is missing, not the object.
+                raise LookupError(f"{kind.label} does not implement the scale subresource") from error
+        else:
+            if scale["metadata"].get("uid") == reference["uid"]:
+                return reference["uid"], parse_scale(scale).replicas
+        raise LookupError(f'found no controllers for pod "{pod.name}"')
+
+    def _find_cached_owner(self, view: View, kind: Kind) -> View | None:
+        if view.owner is None:
             return None
-        for kind in (REPLICASETS, STATEFULSETS, REPLICATIONCONTROLLERS, DEPLOYMENTS):
-            if owner.kind != kind.kind:
-                continue
-            workload = self.cache(kind).get(view.namespace, owner.name)
-            if workload is None or workload.uid != owner.uid:
-                return None
-            parent = self._find_workload_scale(workload) if kind == REPLICASETS else None
-            return parent or (workload.uid, workload.spec.get("replicas", 1))
-        return None
+        owner = self.cache(kind).get(view.namespace, view.owner.name)
+        return owner if owner is not None and owner.uid == view.owner.uid else None
+
+    async def _plan_status(self, budget: View, pods: Sequence[View]) -> DisruptionPlan:
+        if not needs_workload_sizes(budget.spec):
+            return plan_budget_status(budget, pods, 0, self.now())
+        try:
+            replicas = await self._sum_workload_sizes(pods)
+        except LookupError as error:
+            return DisruptionPlan(_build_sync_failed_status(budget, str(error), self.now()), RETRY_SECONDS)
+        return plan_budget_status(budget, pods, replicas, self.now())
+
+    def _record_events(self, budget: View, pods: Sequence[View], status: Object) -> None:
+        """Record the Events that explain a new status."""
+        condition = conditions.find(status["conditions"], "DisruptionAllowed") or {}
+        if not pods:
+            self.event(self.kind, budget, "NoPods", "No matching pods found")
+        elif condition.get("reason") == "SyncFailed":
+            text = f"Failed to calculate the number of expected pods: {condition['message']}"
+            self.event(self.kind, budget, "CalculateExpectedPodCountFailed", text, warning=True)
+        elif needs_workload_sizes(budget.spec) and any(pod.owner is None for pod in pods):
+            text = (
+                "Some selected pods have no controller, so they are missing from the expected pods. "
+                "To account for these pods, set .spec.minAvailable to an integer."
+            )
+            self.event(self.kind, budget, "UnmanagedPods", text, warning=True)
 
     async def reconcile(self, key: str) -> Outcome:
         budget = self.cache(PODDISRUPTIONBUDGETS).get_key(key)
         if budget is None:
             return DONE
-        selector = budget.memoize(selector_of)
-        pods = [view for view in self.cache(PODS).select(selector, budget.namespace) if not get_pod_info(view).finished]
-        planned = plan_budget_status(budget, pods, self._find_workload_scale, self.now())
+        pods = self.cache(PODS).select(budget.memoize(selector_of), budget.namespace)
+        planned = await self._plan_status(budget, pods)
         if planned.status != budget.status:
+            self._record_events(budget, pods, planned.status)
             writes = [update_status(PODDISRUPTIONBUDGETS, budget, planned.status)]
             errors = list_failed_writes(await self.write(key, PODDISRUPTIONBUDGETS, writes))
             if errors and errors[0][1] != "NotFound":
@@ -182,7 +215,7 @@ def _affects_budget(old: View | None, new: View | None) -> bool:
     before, after = get_pod_info(old), get_pod_info(new)
     return (
         before.ready != after.ready
-        or before.finished != after.finished
+        or old.owner != new.owner
         or old.deleting != new.deleting
         or old.meta.labels != new.meta.labels
     )
