@@ -227,7 +227,7 @@ async def test_an_ignored_failure_is_replaced_and_not_counted() -> None:
             await list_active_pods(harness),
             conditions=[{"type": "DisruptionTarget", "status": "True"}],
         )
-        await harness.settle()
+        await harness.settle(11.0)
         assert len(await list_active_pods(harness)) == 1
         assert (await get_job_status(harness)).get("failed", 0) == 0
 

@@ -26,6 +26,8 @@ from orchestrator.api.table_cells import (
     name_of,
     parse_columns,
 )
+from orchestrator.apimachinery import conditions
+from orchestrator.apimachinery.durations import parse_go_duration
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.field import (
     IMMUTABLE,
@@ -317,28 +319,27 @@ def _validate_managed_by(name: str, path: Path) -> list[FieldError]:
 
 
 def _validate_template_update(after: Object, before: Object, old: Object) -> list[FieldError]:
-    """The pod template is immutable, except in a suspended job. There the container resources may change, and so may
-    the scheduling constraints if the job has no ``startTime`` yet."""
+    """The pod template is immutable, except in a suspended job without active pods. There the labels, annotations,
+    container resources and scheduling constraints may change."""
     new_template, old_template, path = (
         after.get("template") or {},
         before.get("template") or {},
         _SPEC.child("template"),
     )
-    if not before.get("suspend"):
+    status = old.get("status") or {}
+    has_stopped = not status.get("startTime") or conditions.is_true(status.get("conditions") or (), "Suspended")
+    if not before.get("suspend") or not has_stopped or status.get("active"):
         return validate_immutable(path, new_template, old_template)
-    never_started = not (old.get("status") or {}).get("startTime")
-    if _extract_immutable_pod_fields(new_template, never_started=never_started) != _extract_immutable_pod_fields(
-        old_template, never_started=never_started
-    ):
+    if _extract_immutable_pod_fields(new_template) != _extract_immutable_pod_fields(old_template):
         return [invalid(path.child("spec"), new_template.get("spec"), IMMUTABLE)]
     return []
 
 
-def _extract_immutable_pod_fields(template: Object, *, never_started: bool) -> Object:
+def _extract_immutable_pod_fields(template: Object) -> Object:
     spec = template.get("spec") or {}
-    mutable_keys = {"nodeSelector", "tolerations", "schedulingGates"} if never_started else set()
+    mutable_keys = {"nodeSelector", "tolerations", "schedulingGates"}
     fixed = {key: value for key, value in spec.items() if key not in mutable_keys}
-    if never_started and spec.get("affinity") is not None:
+    if spec.get("affinity") is not None:
         fixed["affinity"] = {key: value for key, value in spec["affinity"].items() if key != "nodeAffinity"} or None
     for key in ("containers", "initContainers"):
         containers = [
@@ -354,7 +355,7 @@ def _load_time_zones() -> frozenset[str]:
     return frozenset(available_timezones())
 
 
-_CRON_FIELD_RANGES = ((0, 59), (0, 23), (1, 31), (1, 12), (0, 7))
+_CRON_FIELD_RANGES = ((0, 59), (0, 23), (1, 31), (1, 12), (0, 6))
 _CRON_FIELD_NAMES = {
     3: ["jan", "feb", "mar", "apr", "may", "jun", "jul", "aug", "sep", "oct", "nov", "dec"],
     4: ["sun", "mon", "tue", "wed", "thu", "fri", "sat"],
@@ -365,9 +366,7 @@ _DESCRIPTORS = ("@yearly", "@annually", "@monthly", "@weekly", "@daily", "@midni
 def find_schedule_error(schedule: str) -> str:
     """The error in a cron schedule, worded as by the Go library that Kubernetes uses; "" if it is valid."""
     if schedule.startswith("@"):
-        if schedule in _DESCRIPTORS or schedule.startswith("@every "):
-            return ""
-        return f"unrecognized descriptor: {schedule}"
+        return _find_descriptor_error(schedule)
     parts = schedule.split()
     if len(parts) != 5:
         return f"expected exactly 5 fields, found {len(parts)}: [{' '.join(parts)}]"
@@ -376,6 +375,17 @@ def find_schedule_error(schedule: str) -> str:
             error = _find_cron_range_error(expression, position)
             if error:
                 return error
+    return ""
+
+
+def _find_descriptor_error(schedule: str) -> str:
+    if not schedule.startswith("@every "):
+        return "" if schedule in _DESCRIPTORS else f"unrecognized descriptor: {schedule}"
+    duration = schedule.removeprefix("@every ")
+    try:
+        parse_go_duration(duration)
+    except ValueError:
+        return f'failed to parse duration {schedule}: time: invalid duration "{duration}"'
     return ""
 
 

@@ -34,6 +34,8 @@ def validate_job_status(new: Object, old: Object) -> list[FieldError]:
     errors.extend(_validate_counters_never_decrease(status, before, spec))
     lost = [name for name in _TERMINAL if name in old_conditions and name not in new_conditions]
     errors.extend(invalid(_CONDITIONS, OMITTED, f"cannot disable the terminal {name}=True condition") for name in lost)
+    if "SuccessCriteriaMet" in old_conditions - new_conditions:
+        errors.append(invalid(_CONDITIONS, OMITTED, "cannot disable the SuccessCriteriaMet=True condition"))
     return errors
 
 

@@ -78,10 +78,15 @@ class _TallyBuilder:
         self.uncounted_uids = {uid for uids in self.uncounted.values() for uid in uids}
         self.completed = job_indexes.parse_indexes(status.get("completedIndexes"))
         self.failed_indexes = job_indexes.parse_indexes(status.get("failedIndexes"))
+        for indexes in (self.completed, self.failed_indexes):  # An Indexed Job may have been scaled down.
+            indexes -= {index for index in indexes if not self._is_in_range(index)}
         self.release: list[View] = []
         self.newly_ended: list[tuple[View, FailureVerdict | None]] = []
         self.fatal = ""
         self.waiting = False
+
+    def _is_in_range(self, index: int | None) -> bool:
+        return index is not None and index < (self.job_info.completions or 0)
 
     def add_pod(self, view: View) -> None:
         has_succeeded, has_failed = has_pod_succeeded(view), counts_as_failed(view, self.job_info)
@@ -98,18 +103,21 @@ class _TallyBuilder:
             self.release.append(view)
         elif len(self.uncounted_uids) >= MAX_UNCOUNTED:
             self.waiting = True
+        elif self.job_info.indexed and not self._is_in_range(get_completion_index(view)):
+            self.release.append(view)
         elif has_succeeded and self.job_info.indexed:
             self._complete_index(view)
         elif has_succeeded:
             self._add_uncounted("succeeded", view, None)
         elif verdict is not None and verdict.action == IGNORE:
+            self.newly_ended.append((view, verdict))  # An ignored failure still delays the next pod.
             self.release.append(view)
         else:
             self._add_failure(view, verdict)
 
     def _complete_index(self, view: View) -> None:
         index = get_completion_index(view)
-        if index is not None and index < (self.job_info.completions or 0) and index not in self.completed:
+        if index is not None and index not in self.completed:
             self.completed.add(index)
             self.newly_ended.append((view, None))
         self.release.append(view)

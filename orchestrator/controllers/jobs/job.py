@@ -43,6 +43,8 @@ from orchestrator.controllers.jobs.pod import (
 from orchestrator.controllers.jobs.result import COMPLETE, is_job_finished
 
 BY_TRACKING_JOB = "job-tracking"
+ORPHANS_KEY = "/orphans"
+"""A queue key that names no Job. It stands for the pods that have lost their owner but still have the finalizer."""
 MAX_POD_EVENTS = 25
 """The most pods of one batch that get an Event each. The recorder would drop further Events about one object."""
 
@@ -50,7 +52,9 @@ MAX_POD_EVENTS = 25
 @mark_metadata_index
 def index_tracked_pods(view: View) -> Iterable[str]:
     """Index: pods with the Job finalizer, by the key of their Job."""
-    key = owner_key(view, JOBS) if has_tracking_finalizer(view) else ""
+    if not has_tracking_finalizer(view):
+        return ()
+    key = ORPHANS_KEY if view.owner is None else owner_key(view, JOBS)
     return (key,) if key else ()
 
 
@@ -69,6 +73,7 @@ class JobController(Controller, kind=JOBS):
         return [
             WatchedKind(JOBS, own_keys),
             WatchedKind(PODS, keys, {ORPHANS: index_orphans, BY_TRACKING_JOB: index_tracked_pods}),
+            WatchedKind(PODS, _keys_if_tracked_orphan),
         ]
 
     async def reconcile(self, key: str) -> Outcome:
@@ -104,7 +109,8 @@ class JobController(Controller, kind=JOBS):
 
     def _correct_deadline(self, job: View, job_info: JobInfo) -> JobInfo:
         """Lengthen or shorten the active deadline by the jumps of the clock since the Job started."""
-        if job_info.deadline is None or not job.status.get("startTime"):
+        suspended = conditions.is_true(job.status.get("conditions") or (), "Suspended")
+        if job_info.deadline is None or suspended or not job.status.get("startTime"):
             return job_info
         started = parse_time(job.status["startTime"])
         return msgspec.structs.replace(
@@ -144,18 +150,18 @@ class JobController(Controller, kind=JOBS):
             manifest = build_job_pod(job, snapshot.job_info, reference, missing.index, missing.failures)
             want = ResponseDetail.OBJECT if number < MAX_POD_EVENTS else ResponseDetail.REVISION
             writes.append(create(PODS, manifest, job.namespace, want=want))
-        writes += [_build_untrack_patch(view) for view in planned.discard if has_tracking_finalizer(view)]
-        first_delete = len(writes)
+        # A surplus pod that was deleted with its finalizer would count as failed.
+        untracked = await self._remove_finalizers(key, filter(has_tracking_finalizer, planned.discard))
+        if untracked.retry:
+            return untracked.reason
         deleted = [*planned.delete, *planned.discard]
         writes += [delete(PODS, view.name, view.namespace, uid=view.uid) for view in deleted]
         if not writes:
             return ""
         responses = await self.write(key, PODS, writes)
-        return self._record_pod_events(job, responses, len(planned.create), first_delete, deleted)
+        return self._record_pod_events(job, responses, len(planned.create), deleted)
 
-    def _record_pod_events(
-        self, job: View, responses: list[Response], created: int, first_delete: int, deleted: list[View]
-    ) -> str:
+    def _record_pod_events(self, job: View, responses: list[Response], created: int, deleted: list[View]) -> str:
         first_error = ""
         failures = {position: (reason, message) for position, reason, message in list_failed_writes(responses)}
         for position, response in enumerate(responses):
@@ -167,8 +173,8 @@ class JobController(Controller, kind=JOBS):
             elif position < created and response.object is not None:
                 name = response.object.decode_metadata()["name"]
                 self.event(JOBS, job, "SuccessfulCreate", f"Created pod: {name}")
-            elif position >= first_delete and not reason:
-                self.event(JOBS, job, "SuccessfulDelete", f"Deleted pod: {deleted[position - first_delete].name}")
+            elif position >= created and not reason:
+                self.event(JOBS, job, "SuccessfulDelete", f"Deleted pod: {deleted[position - created].name}")
         return first_error
 
     # -- status ---------------------------------------------------------------------------------------------------
@@ -202,6 +208,10 @@ class JobController(Controller, kind=JOBS):
             self.event(JOBS, job, "Completed", "Job completed")
         else:
             self.event(JOBS, job, result.reason, result.message, warning=True)
+
+
+def _keys_if_tracked_orphan(old: View | None, new: View | None) -> Iterable[str]:
+    return (ORPHANS_KEY,) if new is not None and new.owner is None and has_tracking_finalizer(new) else ()
 
 
 def _build_untrack_patch(view: View) -> Request:

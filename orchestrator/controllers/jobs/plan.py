@@ -35,7 +35,7 @@ class JobPlan(msgspec.Struct):
 
     create: list[MissingPod] = []
     delete: list[View] = []
-    """Running pods of a Job with a result: they are deleted and counted."""
+    """Running pods of a failed Job: they are deleted and counted."""
     discard: list[View] = []
     """Surplus running pods: they are deleted and not counted."""
     release: list[View] = []
@@ -70,7 +70,10 @@ def plan_job(snapshot: JobSnapshot, failures: JobBackoff) -> JobPlan:
         planned.release = [view for view in snapshot.pods if has_tracking_finalizer(view)]
         return planned
     if planned.result is not None:
-        planned.delete = snapshot.live
+        if planned.result.type == COMPLETE:
+            planned.discard = snapshot.live
+        else:
+            planned.delete = snapshot.live
         waits_for = snapshot.live or snapshot.terminating or snapshot.tally.has_uncounted_pods
         planned.can_finish = not waits_for
     elif snapshot.job_info.suspended:
@@ -197,7 +200,7 @@ def _compute_conditions(snapshot: JobSnapshot, planned: JobPlan, status: Object)
     now, job_conditions = snapshot.now, list(snapshot.job.status.get("conditions") or ())
     if planned.result is None:
         job_conditions = _update_suspended_condition(snapshot, job_conditions, status)
-    elif "startTime" not in status and not snapshot.job_info.suspended:
+    elif "startTime" not in status and not (snapshot.job_info.suspended and snapshot.job_info.completions == 0):
         status["startTime"] = rfc3339(now)
     if planned.result is not None and not snapshot.job.deleting:
         result = planned.result
@@ -213,6 +216,7 @@ def _update_suspended_condition(snapshot: JobSnapshot, job_conditions: list[Obje
     was_suspended = conditions.is_true(job_conditions, "Suspended")
     timestamp = rfc3339(snapshot.now)
     if snapshot.job_info.suspended:
+        status.pop("startTime", None)
         suspended_condition = conditions.make("Suspended", True, "JobSuspended", "Job suspended", snapshot.now)
         return (
             job_conditions

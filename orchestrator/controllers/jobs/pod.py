@@ -18,6 +18,8 @@ INDEX_FAILURES_ANNOTATION = "batch.kubernetes.io/job-index-failure-count"
 INDEX_IGNORED_ANNOTATION = "batch.kubernetes.io/job-index-ignored-failure-count"
 INDEX_VARIABLE = "JOB_COMPLETION_INDEX"
 MAX_HOSTNAME = 63
+MAX_GENERATED_PREFIX = 58
+"""The API server truncates a longer ``generateName``, which would cut off the index."""
 
 
 class JobInfo(msgspec.Struct, frozen=True):
@@ -113,9 +115,11 @@ def get_end_time(view: View, now: float) -> float:
     if finish_times:
         return max(finish_times)
     ready_condition = find_pod_condition(view, "Ready")
-    if ready_condition is not None and ready_condition.lastTransitionTime:
+    if ready_condition is not None and ready_condition.status == "False" and ready_condition.lastTransitionTime:
         return parse_time(ready_condition.lastTransitionTime)
-    return parse_time(view.meta.deletionTimestamp) if view.meta.deletionTimestamp else now
+    if view.meta.deletionTimestamp:
+        return parse_time(view.meta.deletionTimestamp) - (view.meta.deletionGracePeriodSeconds or 0)
+    return now
 
 
 def build_job_pod(
@@ -123,8 +127,9 @@ def build_job_pod(
 ) -> Object:
     """A new pod; ``index`` None without indexes. ``failures``: the counted and ignored failures of the index."""
     template = owner.spec.get("template") or {}
-    base = owner.name if index is None else f"{owner.name}-{index}"
-    manifest = pod_from_template(template, owner.namespace, reference, generate_name=f"{base[: MAX_HOSTNAME - 6]}-")
+    suffix = "-" if index is None else f"-{index}-"
+    prefix = owner.name[: MAX_GENERATED_PREFIX - len(suffix)] + suffix
+    manifest = pod_from_template(template, owner.namespace, reference, generate_name=prefix)
     metadata = manifest["metadata"]
     metadata["finalizers"] = [*metadata.get("finalizers", ()), TRACKING_FINALIZER]
     if index is None:

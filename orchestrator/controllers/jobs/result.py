@@ -77,8 +77,6 @@ def _check_failed_indexes(job_info: JobInfo, pod_tally: PodTally) -> JobResult |
     if job_info.max_failed_indexes is not None and len(pod_tally.failed_indexes) > job_info.max_failed_indexes:
         text = "Job has exceeded the specified maximal number of failed indexes"
         return JobResult(FAILED, "MaxFailedIndexesExceeded", text)
-    if job_info.success_rules and job_policy.match_success_policy(job_info.success_rules, pod_tally.completed):
-        return None
     if len(pod_tally.failed_indexes | pod_tally.completed) >= (job_info.completions or 0):
         return JobResult(FAILED, "FailedIndexes", "Job has failed indexes")
     return None
@@ -114,4 +112,6 @@ def seconds_until_deadline(job: View, job_info: JobInfo, now: float) -> float | 
     started = job.status.get("startTime")
     if job_info.deadline is None or job_info.suspended or not started:
         return None
+    if conditions.is_true(job.status.get("conditions") or (), "Suspended"):
+        return job_info.deadline  # The Job is being resumed, which resets its start time.
     return parse_time(started) + job_info.deadline - now

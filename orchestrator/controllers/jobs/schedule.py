@@ -36,7 +36,8 @@ MAX_CACHED_SCHEDULES = 1024
 _BOUNDS = ((0, 59), (0, 23), (1, 31), (1, 12), (0, 7))
 _WEEKDAY_FIELD = 4
 _LAST_WEEKDAY = 6
-"""An open-ended range of weekdays ends at 6, Saturday, because 7 is only another number for Sunday (0)."""
+"""An open-ended range of weekdays ends at 6, Saturday, because 7 is only another number for Sunday (0). The API server
+refuses 7, but CronJobs that earlier releases stored may use it."""
 _NAMES = {
     3: ("", "jan", "feb", "mar", "apr", "may", "jun", "jul", "aug", "sep", "oct", "nov", "dec"),
     _WEEKDAY_FIELD: ("sun", "mon", "tue", "wed", "thu", "fri", "sat"),

@@ -11,6 +11,7 @@ from orchestrator.kubelet.pods.resize import resources_to_api, without_inherited
 from orchestrator.kubelet.pods.restart import next_restart_time, should_restart
 from orchestrator.kubelet.runtime.runtime import RunState
 from orchestrator.kubelet.runtime.runtime import RuntimeContainer as Seen
+from orchestrator.kubelet.status.phase import compute_phase
 
 LOST_EXIT_CODE = 137
 """The exit code that is reported for a container whose exit was not observed."""
@@ -108,6 +109,8 @@ def _current_and_last_state(
         return {"waiting": _waiting_state(local_state, now, waiting)}, {}
     end = {"terminated": terminated_state(current, runtime)}
     if observed.terminating_since is not None or observed.verdict is not None:
+        return end, {}
+    if init and compute_phase(pod, observed) in ("Succeeded", "Failed"):  # A finished pod restarts no sidecar.
         return end, {}
     if local_state is not None and local_state.failure is not None:
         return {"waiting": _waiting_state(local_state, now, waiting)}, end
