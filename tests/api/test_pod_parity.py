@@ -58,7 +58,7 @@ def test_an_invalid_image_has_no_implied_tag(image: str) -> None:
 
 def test_a_disabled_field_is_dropped_unless_the_stored_pod_has_it() -> None:
     old, _ = create_pod({"lifecycle": {"stopSignal": "SIGINT"}}, volumes=[{"name": "v", "emptyDir": {"mode": 1}}])
-    assert old["spec"]["containers"][0]["lifecycle"] == {"stopSignal": "SIGINT"}
+    assert "lifecycle" not in old["spec"]["containers"][0]
     assert old["spec"]["volumes"][0]["emptyDir"] == {}
     old["spec"]["volumes"][0]["emptyDir"] = {"mode": 1}
     new = deep_copy(old)

@@ -1,7 +1,7 @@
 """Drops the fields of pod specs whose feature gates are off by default in Kubernetes.
 
 This runs after field tracking, as upstream. A stored object keeps the fields that it already has: otherwise every
-update of it would change an immutable spec. ``lifecycle.stopSignal`` is not dropped, because Podium's nodes honour it.
+update of it would change an immutable spec.
 """
 
 from __future__ import annotations
@@ -47,6 +47,8 @@ class DisabledFields:
         for holder, key in _find_disabled_fields(self._get_pod_spec(obj)):
             if key not in retained:
                 del holder[key]
+                if key == "stopSignal" and not holder:
+                    _drop_lifecycle(self._get_pod_spec(obj), holder)
 
 
 POD_DISABLED_FIELDS = DisabledFields(("spec",))
@@ -64,6 +66,14 @@ def _find_disabled_fields(spec: Object) -> list[FieldLocation]:
     return locations
 
 
+def _drop_lifecycle(spec: Object, lifecycle: Object) -> None:
+    """Remove a ``lifecycle`` that has lost its only field from its container."""
+    for key in _LISTS:
+        for container in spec.get(key) or ():
+            if container.get("lifecycle") is lifecycle:
+                del container["lifecycle"]
+
+
 def _find_in_container(container: Object) -> Iterator[FieldLocation]:
     for mount in container.get("volumeMounts") or ():
         if "bindMountOptions" in mount:
@@ -72,6 +82,8 @@ def _find_in_container(container: Object) -> Iterator[FieldLocation]:
         if probe := container.get(key):
             yield from _find_in_handler(probe)
     if lifecycle := container.get("lifecycle"):
+        if "stopSignal" in lifecycle:
+            yield lifecycle, "stopSignal"
         for key in ("postStart", "preStop"):
             yield from _find_in_handler(lifecycle.get(key) or {})
 

@@ -27,7 +27,6 @@ Recorded = tuple[Case, dict[str, Any]]
 WAIT_SECONDS = 30
 KNOWN_DIFFERENCES = Path(__file__).parent / "known.txt"
 MESSAGE_DIFFERENCE = re.compile(r"body\.message: |body\.details\.causes")
-GENERATION = re.compile(r"body\.metadata\.\S*generation: ")
 SAMPLE = Path(__file__).parent / "sample.jsonl.gz"
 """Requests with the responses of a real kube-apiserver, which the unit tests send to Podium."""
 ALLOCATED_PORT_FIELDS = frozenset(("nodePort", "healthCheckNodePort"))
@@ -212,10 +211,6 @@ def is_reworded(lines: list[str]) -> bool:
 def is_unlisted(case: Case, lines: list[str], known: list[re.Pattern[str]]) -> bool:
     """Whether the response differs in a way that is not in the list. One that is refused is listed by its message."""
     relevant = [line for line in lines if line.startswith("body.message: ")] or lines
-    if any(
-        "stopSignal" in line for line in relevant
-    ):  # A template that keeps the field has changed, as known.txt says.
-        relevant = [line for line in relevant if not GENERATION.match(line)]
     return not all(any(pattern.search(f"{case.name}: {line}") for pattern in known) for line in relevant)
 
 
