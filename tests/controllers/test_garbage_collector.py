@@ -155,3 +155,20 @@ async def test_a_cycle_of_blocking_owners_is_deleted() -> None:
         await harness.client.delete(CONFIGMAPS, "one", "default", propagation="Foreground")
         await harness.settle(5.0)
         assert await list_names(harness) == []
+
+
+async def test_a_waiting_owner_loses_its_non_blocking_and_its_new_dependents() -> None:
+    async with ControllerHarness.start() as harness:
+        await harness.start_controller(GarbageCollector)
+        owner = await create_owned(harness, "owner")
+        await create_owned(harness, "blocking", owner)
+        await harness.client.patch(
+            CONFIGMAPS, "blocking", "default", {"metadata": {"finalizers": ["example.com/hold"]}}
+        )
+        await create_owned(harness, "non-blocking", owner, block=False)
+        await harness.client.delete(CONFIGMAPS, "owner", "default", propagation="Foreground")
+        await harness.settle()
+        assert await list_names(harness) == ["blocking", "owner"]
+        await create_owned(harness, "late", owner)
+        await harness.settle()
+        assert await list_names(harness) == ["blocking", "owner"]

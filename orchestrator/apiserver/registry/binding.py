@@ -48,6 +48,7 @@ def bind_pod(write: Write, kinds: ResourceCatalog) -> None:
     spec = {key: value for key, value in pod["spec"].items() if key != "schedulingGates"}
     rest["spec"] = spec | {"nodeName": node}
     status = with_scheduled_condition(pod.get("status") or {}, rfc3339(write.call.now))
+    status.pop("nominatedNodeName", None)
     encoded = EncodedObject(encode_part(metadata), encode_part(status), encode_part(rest))
     fields = current.fields | {"spec.nodeName": node}
     write.result = encoded

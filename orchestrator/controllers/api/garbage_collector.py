@@ -31,6 +31,8 @@ ORPHAN = "orphan"
 BY_OWNER_UID = "owners"
 MAX_ABSENT = 4096
 """The most uids of absent owners that are cached, so that the dependents of one owner cause a single lookup."""
+UNKNOWN_KIND_SECONDS = 60.0
+"""The interval at which an owner of an unknown kind is looked up again, because its definition may come later."""
 DEFINITIONS_KEY = "definitions"
 """A special queue key whose reconcile starts watches for the kinds of new CustomResourceDefinitions."""
 
@@ -152,13 +154,15 @@ class GarbageCollector(Controller, kind=CUSTOMRESOURCEDEFINITIONS):
             self._absent_owners.popitem(last=False)
 
     def _needs_work(self, old: View | None, new: View) -> bool:
-        """Whether an existing object is being deleted with a GC finalizer, or has an owner that is not cached."""
+        """Whether an existing object is being deleted with a GC finalizer, or has an owner that is not cached or
+        that waits for its dependents."""
         if is_deleting_dependents(new) or is_orphaning_dependents(new):
             return old is None or not old.deleting or old.meta.finalizers != new.meta.finalizers
         references = new.meta.ownerReferences
         if not references or (old is not None and old.meta.ownerReferences == references):
             return False
-        return any(self._find_cached_owner(new, reference) is None for reference in references)
+        owners = (self._find_cached_owner(new, reference) for reference in references)
+        return any(owner is None or is_deleting_dependents(owner[1]) for owner in owners)
 
     def _dependent_keys(self, uid: str) -> list[str]:
         return [f"{label} {view.key}" for label, view in self._list_dependents(uid)]
@@ -182,8 +186,11 @@ class GarbageCollector(Controller, kind=CUSTOMRESOURCEDEFINITIONS):
         labels = [label for label, uids in self._owner_indexes.items() if uid in uids]
         return [(label, view) for label in labels for view in self.caches[label].by_index(BY_OWNER_UID, uid)]
 
+    def _find_owner_kind(self, reference: Owner) -> Kind | None:
+        return self._kinds_by_name.get((reference.apiVersion.rpartition("/")[0], reference.kind))
+
     def _find_cached_owner(self, view: View, reference: Owner) -> tuple[Kind, View] | None:
-        kind = self._kinds_by_name.get((reference.apiVersion.rpartition("/")[0], reference.kind))
+        kind = self._find_owner_kind(reference)
         cache = self.caches.get(kind.label) if kind is not None else None
         if kind is None or cache is None:
             return None
@@ -207,7 +214,11 @@ class GarbageCollector(Controller, kind=CUSTOMRESOURCEDEFINITIONS):
         if not kind.namespaced and (misplaced := self._find_namespaced_owner(view)) is not None:
             self._report_invalid_namespace(kind, view, misplaced)
             return DONE
-        return await self._collect_or_prune_owners(key, kind, view, await self._classify_owners(kind, view))
+        owners = await self._classify_owners(kind, view)
+        outcome = await self._collect_or_prune_owners(key, kind, view, owners)
+        if outcome == DONE and any(self._find_owner_kind(reference) is None for reference in owners.solid):
+            return requeue_after(UNKNOWN_KIND_SECONDS)
+        return outcome
 
     async def _watch_custom_kinds(self) -> Outcome:
         """Watch new custom kinds. If the watched version of a kind is no longer served, switch to another version."""
@@ -227,7 +238,7 @@ class GarbageCollector(Controller, kind=CUSTOMRESOURCEDEFINITIONS):
     def _find_namespaced_owner(self, view: View) -> Owner | None:
         """The first namespaced owner of a cluster-scoped object. An object with such an owner is never collected."""
         for reference in view.meta.ownerReferences:
-            kind = self._kinds_by_name.get((reference.apiVersion.rpartition("/")[0], reference.kind))
+            kind = self._find_owner_kind(reference)
             if kind is not None and kind.namespaced:
                 return reference
         return None
@@ -257,13 +268,13 @@ class GarbageCollector(Controller, kind=CUSTOMRESOURCEDEFINITIONS):
 
     def _is_in_other_namespace(self, reference: Owner) -> bool:
         """Whether the owner is in another namespace than the object that names it."""
-        kind = self._kinds_by_name.get((reference.apiVersion.rpartition("/")[0], reference.kind))
+        kind = self._find_owner_kind(reference)
         cache = self.caches.get(kind.label) if kind is not None else None
         return cache is not None and any(candidate.uid == reference.uid for candidate in cache.list())
 
     async def _owner_exists(self, view: View, reference: Owner) -> bool:
         """Ask the server. The owner of an unknown kind counts as existing."""
-        kind = self._kinds_by_name.get((reference.apiVersion.rpartition("/")[0], reference.kind))
+        kind = self._find_owner_kind(reference)
         if kind is None:
             return True
         try:
@@ -295,17 +306,14 @@ class GarbageCollector(Controller, kind=CUSTOMRESOURCEDEFINITIONS):
         return await self._delete_object(key, kind, view, choose_propagation_policy(view))
 
     async def _finish_foreground_deletion(self, key: str, kind: Kind, view: View) -> Outcome:
-        blocking = [
-            (label, dependent)
-            for label, dependent in self._list_dependents(view.uid)
-            if any(owner.uid == view.uid and owner.blockOwnerDeletion for owner in dependent.meta.ownerReferences)
-        ]
-        if not blocking:
-            return await self._patch_object(key, kind, view, build_remove_finalizer_patch(view, FOREGROUND))
-        for label, dependent in blocking:
+        dependents = self._list_dependents(view.uid)
+        for label, dependent in dependents:
             if not dependent.deleting:
                 self.queue.add(f"{label} {dependent.key}")
-        return DONE
+        references = (reference for _, dependent in dependents for reference in dependent.meta.ownerReferences)
+        if any(reference.uid == view.uid and reference.blockOwnerDeletion for reference in references):
+            return DONE
+        return await self._patch_object(key, kind, view, build_remove_finalizer_patch(view, FOREGROUND))
 
     async def _orphan_dependents(self, key: str, kind: Kind, view: View) -> Outcome:
         dependents = self._list_dependents(view.uid)

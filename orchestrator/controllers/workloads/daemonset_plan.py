@@ -50,9 +50,10 @@ def take_snapshot(
 ) -> DaemonSetSnapshot:
     pods_by_node: dict[str, list[View]] = {}
     for view in pods:
-        pods_by_node.setdefault(get_target_node(view), []).append(view)
+        if not (view.deleting and get_pod_info(view).finished):  # Only a finalizer keeps such a pod.
+            pods_by_node.setdefault(get_target_node(view), []).append(view)
     for views in pods_by_node.values():
-        views.sort(key=lambda view: (get_creation_time(view), view.name))
+        views.sort(key=lambda view: (not get_pod_info(view).node, get_creation_time(view), view.name))
     fits = {node.name: check_node_fit(daemon_info.spec, daemon_info.tolerations, node) for node in nodes}
     return DaemonSetSnapshot(daemon_info, fits, pods_by_node, suffix, now)
 
@@ -101,15 +102,18 @@ def _plan_node_cleanup(
             planned.delete.append(view)
             if get_pod_info(view).phase == FAILED:
                 planned.failed.append(view)
+    surges = snapshot.daemon_info.rolling and resolve_int_or_percent(snapshot.daemon_info.max_surge, 1) > 0
+    if surges and snapshot.nodes[name].may_start and all(view.deleting for view in node_pods):
+        planned.create.append(name)
     if len(running) < 2:
         return
-    if not resolve_int_or_percent(snapshot.daemon_info.max_surge, snapshot.desired):
+    if not surges:
         planned.delete += running[1:]
         return
     new = [view for view in running if snapshot.is_updated(view)]
     old = [view for view in running if not snapshot.is_updated(view)]
     planned.delete += new[1:] + old[1:]
-    if new and old and (snapshot.is_available(new[0]) or not snapshot.is_available(old[0])):
+    if new and old and (snapshot.is_available(new[0]) or not get_pod_info(old[0]).ready):
         planned.delete.append(old[0])
 
 
@@ -127,7 +131,7 @@ def _roll_in_place(snapshot: DaemonSetSnapshot, budget: int, planned: DaemonSetP
     """Delete outdated pods: unavailable ones at once, the others within ``budget``."""
     candidates: list[View] = []
     for name, node_fit in snapshot.nodes.items():
-        if not node_fit.may_start:
+        if not node_fit.may_start and name not in snapshot.pods:
             continue
         alive = _exclude_deleting(snapshot.pods.get(name, []))
         if not alive:
@@ -145,19 +149,23 @@ def _roll_in_place(snapshot: DaemonSetSnapshot, budget: int, planned: DaemonSetP
 def _roll_with_surge(snapshot: DaemonSetSnapshot, budget: int, planned: DaemonSetPlan) -> None:
     """Create new pods next to outdated ones, within ``budget``; an old pod is deleted when the new one is available."""
     candidates: list[str] = []
+    stranded: list[View] = []  # Outdated pods on nodes that may not get a new pod.
     for name, node_fit in snapshot.nodes.items():
-        if not node_fit.may_start:
-            continue
         alive = _exclude_deleting(snapshot.pods.get(name, []))
         new = [view for view in alive if snapshot.is_updated(view)]
         old = [view for view in alive if not snapshot.is_updated(view)]
-        if new and old:
+        if not node_fit.may_start:
+            stranded += old
+        elif new and old:
             budget -= 1
         elif old and snapshot.is_available(old[0]):
             candidates.append(name)
         elif old:
             planned.create.append(name)
     planned.create += candidates[: max(0, budget)]
+    available_nodes = sum(any(map(snapshot.is_available, node_pods)) for node_pods in snapshot.pods.values())
+    planned.delete += [view for view in stranded if not snapshot.is_available(view)]
+    planned.delete += list(filter(snapshot.is_available, stranded))[: max(0, available_nodes - snapshot.desired)]
 
 
 def _requeue_for_availability(snapshot: DaemonSetSnapshot, planned: DaemonSetPlan) -> None:
@@ -183,12 +191,10 @@ def compute_daemonset_status(owner: View, snapshot: DaemonSetSnapshot, collision
             misplaced += 1
             continue
         current += 1
-        representative = next(
-            (view for view in node_pods if get_pod_info(view).ready and not view.deleting), node_pods[0]
-        )
-        ready += get_pod_info(representative).ready
-        available_count += snapshot.is_available(representative)
-        updated += any(snapshot.is_updated(view) for view in node_pods)
+        oldest = node_pods[0]
+        ready += get_pod_info(oldest).ready
+        available_count += is_pod_available(get_pod_info(oldest), snapshot.daemon_info.min_ready_seconds, snapshot.now)
+        updated += snapshot.is_updated(oldest)
     status: Object = {
         "currentNumberScheduled": current,
         "numberMisscheduled": misplaced,

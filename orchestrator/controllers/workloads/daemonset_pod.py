@@ -72,11 +72,12 @@ def resolve_int_or_percent(value: int | str, total: int) -> int:
 
 
 def build_daemon_tolerations(spec: Object) -> list[Object]:
-    """The template's tolerations and those that every daemon pod gets."""
+    """The template's tolerations and those that every daemon pod gets, which replace time-limited ones."""
     added = [*_TOLERATED, _TOLERATED_ON_HOST] if spec.get("hostNetwork") else list(_TOLERATED)
     result = list(spec.get("tolerations") or ())
     for key, effect in added:
         toleration = {"key": key, "operator": "Exists", "effect": effect}
+        result = [toleration if toleration.items() <= existing.items() else existing for existing in result]
         if toleration not in result:
             result.append(toleration)
     return result

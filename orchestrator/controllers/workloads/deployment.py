@@ -159,6 +159,7 @@ class DeploymentController(Controller, kind=DEPLOYMENTS):
     async def _report_failed_create(
         self, key: str, deployment: View, planned: DeploymentPlan, message: str, now: float
     ) -> Outcome:
+        self.event(self.kind, deployment, "ReplicaSetCreateError", message, warning=True)
         failed = statuses.make_condition("Progressing", "False", "ReplicaSetCreateError", message, now)
         status = {**planned.status, "conditions": statuses.set_condition(planned.status["conditions"], failed)}
         await self._write_status(key, deployment, status, now, urgent=True)

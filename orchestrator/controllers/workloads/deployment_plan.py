@@ -25,6 +25,7 @@ from orchestrator.controllers.workloads.rollout import (
     total_replicas,
 )
 
+MAX_NAME_CHARACTERS = 253
 HISTORY_LIMIT = 10
 """The default of ``revisionHistoryLimit``: how many old ReplicaSets are kept."""
 
@@ -113,7 +114,7 @@ def build_replicaset(deployment: View, bounds: RolloutBounds, revision: int, rep
         "apiVersion": "apps/v1",
         "kind": "ReplicaSet",
         "metadata": {
-            "name": f"{deployment.name}-{suffix}",
+            "name": f"{deployment.name[: MAX_NAME_CHARACTERS - len(suffix) - 1]}-{suffix}",
             "namespace": deployment.namespace,
             "labels": labels,
             "annotations": annotations,

@@ -29,7 +29,14 @@ from orchestrator.controllers.framework.ownership import (
     claim_objects,
     owner_still_exists,
 )
-from orchestrator.controllers.framework.pods import ORPHANS, PodInfo, get_pod_info, index_orphans, is_pod_available
+from orchestrator.controllers.framework.pods import (
+    ORPHANS,
+    PodInfo,
+    get_pod_info,
+    index_orphans,
+    is_pod_active,
+    is_pod_available,
+)
 from orchestrator.controllers.workloads.template import encode_replica
 from orchestrator.controllers.workloads.victims import choose_pods_to_delete
 
@@ -200,10 +207,10 @@ class ReplicaSetController(Controller, kind=REPLICASETS):
         return await self._write_status(key, owner, planned, failure, now)
 
     def _related_pods(self, owner: View) -> list[View]:
-        """The pods of all ReplicaSets with the same controller."""
+        """The active pods of all ReplicaSets with the same controller."""
         parent = owner.owner
         siblings = self.cache(self.kind).by_owner(parent.uid) if parent is not None else [owner]
-        return [view for sibling in siblings for view in self.cache(PODS).by_owner(sibling.uid)]
+        return [view for sibling in siblings for view in self.cache(PODS).by_owner(sibling.uid) if is_pod_active(view)]
 
     async def _manage_replicas(self, key: str, owner: View, planned: ReplicaSetPlan) -> tuple[str, str] | None:
         """Execute the plan. Returns reason and message of the first refused create or delete."""

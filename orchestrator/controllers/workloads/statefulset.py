@@ -26,7 +26,7 @@ from orchestrator.controllers.framework.ownership import (
     claim_objects,
     owner_still_exists,
 )
-from orchestrator.controllers.framework.pods import ORPHANS, get_pod_info, index_orphans
+from orchestrator.controllers.framework.pods import ORPHANS, PENDING, get_pod_info, index_orphans
 from orchestrator.controllers.workloads.controller_revisions import HASH_LABEL, extract_template
 from orchestrator.controllers.workloads.revision_writer import SyncedHistory, sync_history, truncate_history
 from orchestrator.controllers.workloads.statefulset_plan import (
@@ -36,6 +36,8 @@ from orchestrator.controllers.workloads.statefulset_plan import (
     plan_statefulset,
 )
 from orchestrator.controllers.workloads.statefulset_pod import (
+    INDEX_LABEL,
+    NAME_LABEL,
     format_claim_name,
     get_claim_templates,
     make_claim,
@@ -123,12 +125,14 @@ class StatefulSetController(Controller, kind=STATEFULSETS):
         stale = self._check_deleting_claims(owner, planned.create)
         if stale:
             return stale
-        if new_pods and (failure := await self._create_claims(key, owner, planned.create)):
+        pending = [] if owner.deleting else _list_pending_ordinals(snapshot, planned)
+        if failure := await self._create_claims(key, owner, [*planned.create, *pending]):
             return failure
         writes = [create(PODS, new_pod, owner.namespace, want=ResponseDetail.REVISION) for new_pod in new_pods]
         writes += [delete(PODS, view.name, view.namespace, uid=view.uid) for view in planned.delete]
         writes += [build_adopt_request(PODS, view, reference) for view in claimed.adopt]
         writes += [build_release_request(PODS, view, owner.uid) for view in claimed.release]
+        writes += [] if owner.deleting else _build_identity_patches(snapshot)
         if not writes:
             return ""
         responses = await self.write(key, PODS, writes)
@@ -156,7 +160,7 @@ class StatefulSetController(Controller, kind=STATEFULSETS):
             steps.append(("delete", "Delete", view.name))
         for position, (verb, noun, name) in enumerate(steps):
             reason, message = errors.get(position, ("", ""))
-            text = f"{verb} Pod {name} in StatefulSet {owner.name} "
+            text = f"{noun} Pod {name} in StatefulSet {owner.name} "
             if not reason:
                 self.event(STATEFULSETS, owner, f"Successful{noun}", text + "successful")
             elif (verb, reason) not in (("create", "AlreadyExists"), ("delete", "NotFound")):
@@ -169,13 +173,24 @@ class StatefulSetController(Controller, kind=STATEFULSETS):
     # -- claims ---------------------------------------------------------------------------------------------------
 
     def _check_deleting_claims(self, owner: View, numbers: list[int]) -> str:
-        """Why these pods cannot be created yet: a claim of theirs is being deleted and must be gone first."""
+        """Why these pods cannot be created yet: a claim of theirs must be gone first.
+
+        Such a claim is being deleted, or belongs to a pod that was scaled away and awaits the garbage collector.
+        """
+        delete_when_scaled = owner.memoize(read_statefulset_info).delete_when_scaled
         for template in get_claim_templates(owner):
             for number in numbers:
                 volume_claim = self.cache(PERSISTENTVOLUMECLAIMS).get(
                     owner.namespace, format_claim_name(template, owner.name, number)
                 )
-                if volume_claim is not None and volume_claim.deleting:
+                if volume_claim is None:
+                    continue
+                controller = volume_claim.owner
+                owned_by_pod = controller is not None and (controller.kind, controller.name) == (
+                    "Pod",
+                    f"{owner.name}-{number}",
+                )
+                if volume_claim.deleting or (delete_when_scaled and owned_by_pod):
                     return f"claim {volume_claim.name} is being deleted"
         return ""
 
@@ -244,6 +259,33 @@ class StatefulSetController(Controller, kind=STATEFULSETS):
         if failure:
             return retry(failure)
         return requeue_after(planned.requeue_seconds) if planned.requeue_seconds is not None else DONE
+
+
+def _list_pending_ordinals(snapshot: StatefulSetSnapshot, planned: StatefulSetPlan) -> list[int]:
+    """The ordinals of the pods that stay and have not started, perhaps because a claim was deleted."""
+    return [
+        number
+        for number, view in snapshot.pods.items()
+        if number in snapshot.set_info.ordinals
+        and get_pod_info(view).phase == PENDING
+        and not view.deleting
+        and view not in planned.delete
+    ]
+
+
+def _build_identity_patches(snapshot: StatefulSetSnapshot) -> list[Request]:
+    """The writes that restore the labels by which a Service selects a single pod."""
+    return [
+        patch(
+            PODS,
+            view.name,
+            view.namespace,
+            {"metadata": {"uid": view.uid, "labels": {NAME_LABEL: view.name, INDEX_LABEL: str(number)}}},
+            want=ResponseDetail.REVISION,
+        )
+        for number, view in snapshot.pods.items()
+        if view.labels.get(NAME_LABEL) != view.name and not view.deleting
+    ]
 
 
 def _match_claim_templates(owner: View, name: str) -> Iterable[bool]:

@@ -83,9 +83,9 @@ def _plan_ordered_step(snapshot: StatefulSetSnapshot) -> StatefulSetPlan | None:
 
 
 def _find_first_unhealthy(snapshot: StatefulSetSnapshot) -> View | None:
-    """The unhealthy pod with the lowest ordinal. A scale-down may delete it without waiting until it is available."""
+    """The unavailable pod with the lowest ordinal. A scale-down may delete that pod without waiting for it."""
     ordered = [snapshot.pods[number] for number in sorted(snapshot.pods)]
-    return next((view for view in ordered if not is_healthy(view)), None)
+    return next((view for view in ordered if not is_available(view, snapshot.set_info, snapshot.now)), None)
 
 
 def _plan_scale_down(snapshot: StatefulSetSnapshot, unhealthy: View | None) -> StatefulSetPlan | None:
@@ -119,24 +119,24 @@ def _exclude_deleting(views: Sequence[View]) -> list[View]:
 
 
 def _plan_rolling_update(snapshot: StatefulSetSnapshot) -> StatefulSetPlan:
-    """Delete outdated pods from the highest ordinal down to the partition, within maxUnavailable."""
+    """Delete outdated pods from the highest ordinal down to the partition, within maxUnavailable.
+
+    Every unavailable pod counts against the limit, also below the partition. Outdated pods that are unavailable are
+    replaced first, because their deletion takes nothing away. All ordinals have a pod when this step is planned.
+    """
     wanted = snapshot.set_info
     if not wanted.rolling:
         return StatefulSetPlan()
-    to_delete: list[View] = []
-    budget = wanted.max_unavailable
-    for number in reversed(wanted.ordinals[wanted.partition :]):
-        view = snapshot.pods.get(number)
-        if view is None or view.deleting:
-            budget -= 1
-        elif view.labels.get(HASH_LABEL) != snapshot.update_revision:
-            to_delete.append(view)
-            budget -= 1
-        elif not is_available(view, wanted, snapshot.now):
-            budget -= 1
-        if budget <= 0:
-            break
-    return StatefulSetPlan(delete=to_delete)
+    pods = [snapshot.pods[number] for number in wanted.ordinals]
+    unavailable_uids = {view.uid for view in pods if not is_available(view, wanted, snapshot.now)}
+    outdated = [
+        view
+        for view in _exclude_deleting(pods[wanted.partition :][::-1])
+        if view.labels.get(HASH_LABEL) != snapshot.update_revision
+    ]
+    broken = [view for view in outdated if view.uid in unavailable_uids]
+    serving = [view for view in outdated if view.uid not in unavailable_uids]
+    return StatefulSetPlan(delete=broken + serving[: max(0, wanted.max_unavailable - len(unavailable_uids))])
 
 
 def _seconds_until_available(snapshot: StatefulSetSnapshot) -> float | None:

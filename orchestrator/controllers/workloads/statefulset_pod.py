@@ -57,9 +57,9 @@ def read_statefulset_info(view: View) -> StatefulSetInfo:
 
 
 def resolve_max_unavailable(value: int | str, replicas: int) -> int:
-    """The value of maxUnavailable: a percentage is rounded up, and at least 1."""
+    """The value of maxUnavailable: a percentage is rounded down, and at least 1."""
     if isinstance(value, str):
-        value = -(-int(value.rstrip("%")) * replicas // 100)
+        value = int(value.rstrip("%")) * replicas // 100
     return max(1, value)
 
 

@@ -23,7 +23,7 @@ def compute_status(owner: View, snapshot: StatefulSetSnapshot, plan: StatefulSet
     current = snapshot.current_revision
     at_full_size = counts["replicas"] == wanted.replicas and len(snapshot.pods) == wanted.replicas
     complete = at_full_size and counts["updatedReplicas"] == wanted.replicas == counts["readyReplicas"]
-    if wanted.rolling and complete:
+    if complete:
         current, counts["currentReplicas"] = snapshot.update_revision, counts["updatedReplicas"]
     status: Object = {
         "replicas": counts["replicas"],
