@@ -100,9 +100,8 @@ class History:
         uncompressed = self._uncompressed
         if not self._blocks or (uncompressed and uncompressed[0].revision <= revision):
             return uncompressed[bisect_right(uncompressed, revision, key=_get_revision) :]
-        return list(
-            _iter_records_after(self._blocks[self._find_block_index(revision) :], uncompressed, self._live, revision)
-        )
+        blocks = self._blocks[self._find_block_index(revision) :]
+        return list(_iter_newest_first(blocks, uncompressed, self._live, revision))[::-1]
 
     def iter_after(self, revision: int) -> Iterator[ChangeRecord]:
         """Like ``records_after``, but lazy. The history must not change meanwhile.
@@ -117,10 +116,13 @@ class History:
                 )
         yield from islice(uncompressed, bisect_right(uncompressed, revision, key=_get_revision), None)
 
-    def iter_frozen_after(self, revision: int) -> Iterator[ChangeRecord]:
-        """Like ``records_after``, but lazy, and unaffected by later changes. Blocks are decompressed on demand."""
+    def iter_frozen_newest_first(self, revision: int) -> Iterator[ChangeRecord]:
+        """The records after ``revision`` in reverse order, unaffected by later changes.
+
+        Only one block is decompressed at a time.
+        """
         blocks, uncompressed = self._blocks[self._find_block_index(revision) :], list(self._uncompressed)
-        return _iter_records_after(blocks, uncompressed, dict(self._live) if blocks else {}, revision)
+        return _iter_newest_first(blocks, uncompressed, dict(self._live) if blocks else {}, revision)
 
     def _find_block_index(self, revision: int) -> int:
         """The number of the block with the first record after ``revision``."""
@@ -327,30 +329,26 @@ class History:
         return None
 
 
-def _iter_records_after(
+def _iter_newest_first(
     blocks: list[PackedBlock], uncompressed: list[ChangeRecord], live: Mapping[str, Value], revision: int
 ) -> Iterator[ChangeRecord]:
-    """The records after ``revision``. Reads the newest first, since they contain the new values of older ones."""
+    """The records after ``revision``, the newest first, since newer records contain the new values of older ones."""
+    yield from reversed(uncompressed[bisect_right(uncompressed, revision, key=_get_revision) :])
     following = {record.value.key: record.previous for record in reversed(uncompressed) if record.previous is not None}
-    records: list[ChangeRecord] = []
     for block in reversed(blocks):
         for packed_row in reversed(unpack_block(block)):
             if packed_row.revision <= revision:
                 break
-            previous = restore_replaced_value(
-                packed_row,
-                value := None if packed_row.deleted else following.get(packed_row.key) or live[packed_row.key],
-            )
+            value = None if packed_row.deleted else following.pop(packed_row.key, None) or live[packed_row.key]
+            previous = restore_replaced_value(packed_row, value)
             if value is None:
                 assert previous is not None, "only what is there is deleted"
                 value = with_mod_revision(previous, packed_row.revision)
             if previous is not None:
                 following[packed_row.key] = previous
-            records.append(
-                ChangeRecord(packed_row.revision, packed_row.at, packed_row.deleted, value, previous, packed_row.cause)
+            yield ChangeRecord(
+                packed_row.revision, packed_row.at, packed_row.deleted, value, previous, packed_row.cause
             )
-    yield from reversed(records)
-    yield from uncompressed[bisect_right(uncompressed, revision, key=_get_revision) :]
 
 
 def with_mod_revision(value: Value, revision: int) -> Value:

@@ -10,6 +10,7 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable, Iterator
 from typing import TypeVar
 
+import lz4.block
 import msgspec
 
 from orchestrator.store.mvcc.history import ChangeRecord, History
@@ -69,7 +70,7 @@ def dump_snapshot(machine: StateMachine) -> Iterator[bytes]:
     """Captures the machine at the moment of the call. The chunks are encoded when they are requested."""
     head = _build_head(machine)
     live = list(machine.live.values())
-    return _encode_chunks(head, live, machine.history.iter_frozen_after(machine.history.compacted))
+    return _encode_chunks(head, live, machine.history.iter_frozen_newest_first(machine.history.compacted))
 
 
 def load_snapshot(chunks: Iterable[bytes]) -> StateMachine:
@@ -142,32 +143,32 @@ def _build_head(machine: StateMachine) -> HeadChunk:
     )
 
 
-def _encode_chunks(head: HeadChunk, live: list[Value], log: Iterator[ChangeRecord]) -> Iterator[bytes]:
+def _encode_chunks(head: HeadChunk, live: list[Value], newest_first: Iterator[ChangeRecord]) -> Iterator[bytes]:
     yield _encode(head)
-    records = list(log)
-    for values in _split_into_chunks(_iter_base_values(head.compacted, live, records), _value_bytes):
+    replaced_values, compressed_chunks = _encode_history(newest_first)
+    unchanged_values = [value for value in live if value.mod_revision <= head.compacted]
+    for values in _split_into_chunks(unchanged_values + replaced_values, _value_bytes):
         yield _encode(ValuesChunk(values))
-    for changed in _split_into_chunks(_drain_records(records), _record_bytes):
-        yield _encode(HistoryChunk([(record.revision, record.at, _record_to_change(record)) for record in changed]))
+    while compressed_chunks:
+        yield lz4.block.decompress(compressed_chunks.pop())
 
 
-def _iter_base_values(compacted: int, live: list[Value], records: list[ChangeRecord]) -> Iterator[Value]:
-    """The values at the compacted revision: those unchanged since, and those that a key's first change replaced."""
-    yield from (value for value in live if value.mod_revision <= compacted)
-    seen = set()
-    for record in records:
-        key = record.value.key
-        if key not in seen:
-            seen.add(key)
+def _encode_history(newest_first: Iterator[ChangeRecord]) -> tuple[list[Value], list[bytes]]:
+    """Returns the value that each key's first change replaced, and the compressed history chunks, the newest first.
+
+    The history is read backward but written forward, so all chunks must wait in memory. Compressed chunks take about
+    as much memory as the history itself; decoded records would take several times as much.
+    """
+    replaced_values: dict[str, Value] = {}
+    compressed_chunks = []
+    for records in _split_into_chunks(newest_first, _record_bytes):
+        for record in records:
+            replaced_values.pop(record.value.key, None)
             if record.previous is not None:
-                yield record.previous
-
-
-def _drain_records(records: list[ChangeRecord]) -> Iterator[ChangeRecord]:
-    """Yields and frees the records one by one. Freeing all of them at once would block the process noticeably."""
-    records.reverse()
-    while records:
-        yield records.pop()
+                replaced_values[record.value.key] = record.previous
+        changes = [(record.revision, record.at, _record_to_change(record)) for record in reversed(records)]
+        compressed_chunks.append(lz4.block.compress(_encode(HistoryChunk(changes))))
+    return list(reversed(replaced_values.values())), compressed_chunks
 
 
 def _record_to_change(record: ChangeRecord) -> Change:

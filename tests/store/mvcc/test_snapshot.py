@@ -1,4 +1,5 @@
 import random
+import tracemalloc
 
 import pytest
 
@@ -74,6 +75,32 @@ def test_a_restored_machine_goes_on_like_the_one_that_was_saved(seed: int) -> No
     for command in commands:
         assert restored.apply(command) == machine.apply(command)
     assert list(dump_snapshot(restored))[1:] == list(dump_snapshot(load_snapshot(list(dump_snapshot(restored)))))[1:]
+
+
+def test_a_compressed_history_of_several_chunks_is_restored() -> None:
+    rng = random.Random(0)
+    machine = StateMachine()
+    for timestamp in range(1500):
+        machine.apply(WriteCommand(timestamp, [random_change(rng, []) for _ in range(4)]))
+    machine.apply(CompactCommand(1500, 500))
+    restored = load_snapshot(dump_snapshot(machine))
+    assert restored.live == machine.live
+    assert restored.history.records_after(500) == list(machine.history.iter_after(500))
+    assert read_range(restored, Range("p/", revision=500)) == read_range(machine, Range("p/", revision=500))
+
+
+def test_a_snapshot_does_not_hold_the_decompressed_history_in_memory() -> None:
+    machine = StateMachine()
+    for number in range(5000):
+        machine.apply(WriteCommand(number, [Change(f"a/{number}", (b"%4000d" % number,))]))
+        machine.apply(WriteCommand(number, [Change(f"a/{number}", None)]))
+    tracemalloc.start()
+    try:
+        snapshot_bytes = sum(map(len, dump_snapshot(machine)))
+        _, peak_bytes = tracemalloc.get_traced_memory()
+    finally:
+        tracemalloc.stop()
+    assert peak_bytes < snapshot_bytes / 4
 
 
 def test_a_snapshot_is_of_the_moment_it_was_asked_for() -> None:
