@@ -50,7 +50,10 @@ class ObjectMirror:
             resource_prefix(group, plural): {} for group, plural in MIRRORED
         }
         self._complete: set[str] = set()
+        self._synced_revisions: dict[str, int] = {}
+        """For each prefix, the revision up to which a list or the watch has delivered every change."""
         self._deleted: dict[str, int] = {}
+        """The revisions of the deletions that are newer than the synced revision of their prefix."""
         self._listeners: dict[str, list[Listener]] = {prefix: [] for prefix in self._kinds}
         self._transforms: dict[str, Callable[[Object], Object]] = {}
 
@@ -122,19 +125,29 @@ class ObjectMirror:
                 self.drop(value.key, value.mod_revision)
             else:
                 self.put(value.key, value.parts, value.mod_revision)
-        for event in events:
-            if event.deleted:
-                self._deleted.pop(event.value.key, None)
+        # A watch from before a restart of the API server may deliver a prefix that has not been listed yet.
+        if events and (prefix := prefix_of(events[0].value.key)) in self._complete:
+            self._mark_synced(prefix, revision)
 
     def drop_unlisted(self, prefix: str, keys: set[str], revision: int) -> None:
         """After a new list at ``revision``: remove the objects that it lacks, whose deletion the watch missed."""
         self._complete.add(prefix)
         for key in [key for key, (seen, _) in self._kinds[prefix].items() if key not in keys and seen <= revision]:
             self.drop(key, revision)
+        self._mark_synced(prefix, revision)
+
+    def _mark_synced(self, prefix: str, revision: int) -> None:
+        """Record that the prefix is current up to ``revision``, which supersedes the deletions up to that revision."""
+        self._synced_revisions[prefix] = max(revision, self._synced_revisions.get(prefix, 0))
+        self._deleted = {
+            key: deleted_revision
+            for key, deleted_revision in self._deleted.items()
+            if deleted_revision > revision or not key.startswith(prefix)
+        }
 
     def _get_known_revision(self, kind: dict[str, tuple[int, Object]], key: str) -> int:
         entry = kind.get(key)
-        return entry[0] if entry else self._deleted.get(key, 0)
+        return entry[0] if entry else self._deleted.get(key) or self._synced_revisions.get(prefix_of(key), 0)
 
     def _notify_listeners(self, key: str, before: Object | None, after: Object | None) -> None:
         self.generation += 1
