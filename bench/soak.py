@@ -18,6 +18,7 @@ import time
 from contextlib import suppress
 from itertools import groupby, pairwise
 from pathlib import Path
+from statistics import median_low
 from typing import Any
 
 from bench.store.growth import run_tuned
@@ -123,6 +124,7 @@ def summarize_samples(samples: list[Sample]) -> dict[str, Any]:
         "snapshots": sum(is_shrinking for is_shrinking, _ in groupby(shrinks)),
         "history_rotations": len({sample["oldest_recorded_revision"] for sample in samples}) - 1,
         "peaks_by_quarter": {name: [max(sample[name] for sample in part) for part in quarters] for name in CURVES},
+        "median_blocks_by_quarter": [median_low(sample["allocated_blocks"] for sample in part) for part in quarters],
     }
 
 
@@ -132,14 +134,16 @@ def plot_samples(samples: list[Sample], path: Path) -> None:
     mpl.use("svg")
     from matplotlib import pyplot
 
-    figure, axis = pyplot.subplots(figsize=(8, 4))
+    figure, (axis, blocks_axis) = pyplot.subplots(2, sharex=True, figsize=(8, 6), height_ratios=(2, 1))
+    thousand_writes = [sample["writes"] / 1000 for sample in samples]
     for name, label in CURVES.items():
-        axis.plot(
-            [sample["writes"] / 1000 for sample in samples], [sample[name] / 1e6 for sample in samples], label=label
-        )
-    axis.set(xlabel="thousand writes", ylabel="MB", ylim=(0, None))
+        axis.plot(thousand_writes, [sample[name] / 1e6 for sample in samples], label=label)
+    axis.set(ylabel="MB", ylim=(0, None))
     axis.grid(alpha=0.3)
     axis.legend()
+    blocks_axis.plot(thousand_writes, [sample["allocated_blocks"] / 1e6 for sample in samples])
+    blocks_axis.set(xlabel="thousand writes", ylabel="million allocated blocks", ylim=(0, None))
+    blocks_axis.grid(alpha=0.3)
     figure.savefig(path, metadata={"Date": None})
 
 
