@@ -18,6 +18,11 @@ MAX_SHARED_PARTS = 256
 
 A decoded pod spec takes about 8 KB.
 """
+MAX_SHARED_BYTES = 1 << 20
+"""The limit for the encoded size of the parts that a cache keeps. Decoded parts take up to ten times as much memory.
+
+The parts of deleted objects stay until newer parts displace them, and Endpoints or ConfigMaps can be large.
+"""
 
 T = TypeVar("T")
 
@@ -113,10 +118,12 @@ def _intern_owner_references(owners: tuple[Owner, ...]) -> tuple[Owner, ...]:
 class PartDecoder:
     """Decodes parts and shares the result among equal bytes: a thousand replicas have one decoded spec."""
 
-    __slots__ = ("_capacity", "_parts")
+    __slots__ = ("_bytes", "_capacity", "_max_bytes", "_parts")
 
-    def __init__(self, capacity: int = MAX_SHARED_PARTS) -> None:
+    def __init__(self, capacity: int = MAX_SHARED_PARTS, max_bytes: int = MAX_SHARED_BYTES) -> None:
         self._capacity = capacity
+        self._max_bytes = max_bytes
+        self._bytes = 0
         self._parts: OrderedDict[bytes, Object] = OrderedDict()
 
     def decode(self, part: bytes) -> Object:
@@ -126,8 +133,10 @@ class PartDecoder:
             return cached
         value = decode_part(part)
         self._parts[part] = value
-        if len(self._parts) > self._capacity:
-            self._parts.popitem(last=False)
+        self._bytes += len(part)
+        # The newest part stays even if it exceeds the limit, because its reader usually asks for it again.
+        while len(self._parts) > self._capacity or (self._bytes > self._max_bytes and len(self._parts) > 1):
+            self._bytes -= len(self._parts.popitem(last=False)[0])
         return value
 
     def __len__(self) -> int:

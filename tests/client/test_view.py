@@ -140,3 +140,20 @@ def test_kinds_are_found_by_their_names() -> None:
     custom = parse_kind("certificates.example.com/v1beta1")
     assert (custom.group, custom.version, custom.resource) == ("example.com", "v1beta1", "certificates")
     assert find_kind("apps/v1", "Deployment").resource == "deployments"  # type: ignore[union-attr]
+
+
+def test_large_decoded_parts_are_limited_by_their_size() -> None:
+    parts = PartDecoder()
+    for number in range(20):
+        part = encode_part({"data": f"{number:300000}"})
+        assert parts.decode(part) is parts.decode(part)
+    assert len(parts) == 3
+
+
+def test_a_part_above_the_size_limit_is_kept_only_until_the_next_part() -> None:
+    parts = PartDecoder(max_bytes=100)
+    large_part = encode_part({"data": "x" * 200})
+    assert parts.decode(large_part) is parts.decode(large_part)
+    parts.decode(encode_part({"data": "a"}))
+    parts.decode(encode_part({"data": "b"}))
+    assert len(parts) == 2

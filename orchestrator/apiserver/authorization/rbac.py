@@ -14,8 +14,8 @@ import msgspec
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.client.protocol import Identity
 
-MAX_DECISIONS = 16_384
-"""Maximum number of cached decisions; a full cache is cleared."""
+MAX_DECISIONS = 4096
+"""Maximum number of cached decisions, including those about deleted namespaces; a full cache is cleared."""
 
 SUPERUSERS = "system:masters"
 RBAC_GROUP = "rbac.authorization.k8s.io"

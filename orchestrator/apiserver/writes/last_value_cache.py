@@ -7,14 +7,13 @@ nothing changes, only after a fresh read (``queue``).
 
 from __future__ import annotations
 
-from collections import OrderedDict
-
 import msgspec
 
 from orchestrator.apimachinery.encoded import EncodedObject, Object, decode_part
 from orchestrator.apimachinery.interned import intern_revision
 from orchestrator.apimachinery.metadata import decode_metadata_shallow
 from orchestrator.apiserver.offloading import call_on_loop
+from orchestrator.client.view import PartDecoder
 from orchestrator.store.protocol import AFTER, Change, Value
 
 MAX_VALUES = 8192
@@ -22,6 +21,8 @@ MAX_VALUES = 8192
 written longest ago is evicted first."""
 MAX_SPECS = 2048
 """The most decoded specs that are cached. Pods of the same template and node share one spec."""
+MAX_TOTAL_SPEC_BYTES = 4 << 20
+"""The limit for the encoded size of all cached specs."""
 MAX_SPEC_BYTES = 16 * 1024
 """Specs above this size, such as the schemas of CustomResourceDefinitions, are not cached: no two are equal."""
 NO_FIELDS: dict[str, str] = {}
@@ -42,7 +43,7 @@ class LastValueCache:
 
     def __init__(self) -> None:
         self._values: dict[str, Value] = {}
-        self._specs: OrderedDict[bytes, Object] = OrderedDict()
+        self._specs = PartDecoder(MAX_SPECS, MAX_TOTAL_SPEC_BYTES)
 
     def __len__(self) -> int:
         return len(self._values)
@@ -96,17 +97,7 @@ class LastValueCache:
         return obj
 
     def _decode_spec(self, rest: bytes) -> Object:
-        return decode_part(rest) if len(rest) > MAX_SPEC_BYTES else call_on_loop(self._decode_cached_spec, rest)
-
-    def _decode_cached_spec(self, rest: bytes) -> Object:
-        spec = self._specs.get(rest)
-        if spec is None:
-            spec = self._specs[rest] = decode_part(rest)
-            if len(self._specs) > MAX_SPECS:
-                self._specs.popitem(last=False)
-        else:
-            self._specs.move_to_end(rest)
-        return spec
+        return decode_part(rest) if len(rest) > MAX_SPEC_BYTES else call_on_loop(self._specs.decode, rest)
 
 
 def _decode_pod_phase(status: bytes) -> Object:

@@ -12,7 +12,7 @@ from typing import Generic, NamedTuple, TypeVar
 from orchestrator.store.mvcc.directory import directory_of
 from orchestrator.store.mvcc.history import ChangeRecord
 
-MAX_ROUTES = 65_536
+MAX_ROUTES = 4096
 """The maximum number of key directories whose matching watcher groups are cached. A full cache is cleared."""
 
 W = TypeVar("W")
