@@ -10,6 +10,7 @@ import asyncio
 import ipaddress
 import os
 import shutil
+import time
 from collections.abc import Callable, Sequence
 from contextlib import suppress
 from dataclasses import replace
@@ -40,7 +41,7 @@ from orchestrator.cluster.network.nftables_rules import (
 from orchestrator.cluster.network.service_range import uses_network_container
 from orchestrator.cluster.owner_labels import compute_owner_hash
 from orchestrator.kubelet.runtime.docker.address import find_address
-from orchestrator.network.dns.resolv import parse_nameservers
+from orchestrator.network.dns.resolv import MachineNameservers
 from orchestrator.network.proxy.addresses import LoopbackAddresses, RoutedAddresses, ServiceAddresses
 
 if TYPE_CHECKING:
@@ -347,7 +348,7 @@ class ClusterNetwork:
             return None
         from orchestrator.network.dns.server import DnsServer
 
-        upstream = _read_upstream_nameservers(self._dns_address)
+        upstream = MachineNameservers(RESOLV_CONF, self._dns_address, time.monotonic)
         port = DNS_PORT if self._is_root or self.contained else UNPRIVILEGED_DNS_PORT
         domain, host, sockets = self._config.cluster_domain, self._dns_address, self._sockets
         return lambda: DnsServer(informers, domain=domain, host=host, port=port, upstream=upstream, sockets=sockets)
@@ -413,11 +414,3 @@ def _create_pod_translator(table: NftablesTable) -> NftablesDnatInstaller:
     from orchestrator.network.proxy.nftables.bridges import BridgeNetfilter
 
     return NftablesDnatInstaller(table, BridgeNetfilter())
-
-
-def _read_upstream_nameservers(cluster_dns: str) -> list[str]:
-    """The name servers of this machine, without the cluster's own."""
-    try:
-        return [server for server in parse_nameservers(RESOLV_CONF.read_text()) if server != cluster_dns]
-    except OSError:
-        return []

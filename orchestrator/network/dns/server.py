@@ -9,7 +9,7 @@ from __future__ import annotations
 import asyncio
 import socket
 import struct
-from collections.abc import Iterable, Sequence
+from collections.abc import Iterable
 from functools import partial
 from typing import TYPE_CHECKING, Any, assert_never, cast
 
@@ -77,7 +77,7 @@ class DnsServer(Actor):
         domain: str,
         host: str,
         port: int = 53,
-        upstream: Sequence[str] = (),
+        upstream: Iterable[str] = (),
         sockets: ContainerSockets | None = None,
     ) -> None:
         self._sockets = sockets

@@ -3,8 +3,10 @@
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Awaitable, Callable, Sequence
+from collections.abc import Awaitable, Callable, Iterable
 from typing import cast
+
+from dnslib import RCODE
 
 TIMEOUT_SECONDS = 2.0
 """Timeout for each name server; then the next one is asked."""
@@ -12,6 +14,11 @@ MAX_IN_FLIGHT = 256
 """The maximum number of queries that are forwarded at once. Further queries fail immediately."""
 TRUNCATED_FLAG = 0x02
 """The flag in the third byte of a reply that did not fit into a datagram (RFC 1035, section 4.1.1)."""
+RETRIED_CODES = (RCODE.SERVFAIL, RCODE.NOTIMP, RCODE.REFUSED)
+"""The response codes after which the next name server is asked, as the resolver of glibc does."""
+HEADER_BYTES = 12
+RCODE_MASK = 0x0F
+"""The response code in the fourth byte of a reply."""
 
 Exchange = Callable[[str, int, bytes], Awaitable[bytes | None]]
 
@@ -19,15 +26,16 @@ Exchange = Callable[[str, int, bytes], Awaitable[bytes | None]]
 class UpstreamResolver:
     """Forwards queries to a list of name servers.
 
-    Each of ``servers`` is ``address`` or ``address:port``; the default port is 53.
+    Each of ``servers`` is ``address`` or ``address:port``; the default port is 53. ``servers`` is iterated
+    for each query, so its contents may change.
     """
 
-    def __init__(self, servers: Sequence[str]) -> None:
-        self._servers = [_parse_server_address(server) for server in servers]
+    def __init__(self, servers: Iterable[str]) -> None:
+        self._servers = servers
         self._in_flight = 0
 
     async def forward_query(self, query: bytes, *, any_size: bool = False) -> bytes | None:
-        """The first reply, asking the name servers in order; None if there is none.
+        """The first answer, asking the name servers in order; otherwise the last failure, or None if none replied.
 
         ``any_size``: ask again over TCP if the reply is truncated. Without ``any_size``, the client retries over TCP
         itself.
@@ -37,21 +45,25 @@ class UpstreamResolver:
         self._in_flight += 1
         try:
             reply = await self._try_servers(query, _exchange_udp)
-            if any_size and reply is not None and len(reply) > 2 and reply[2] & TRUNCATED_FLAG:
+            if any_size and reply is not None and reply[2] & TRUNCATED_FLAG:
                 return await self._try_servers(query, _exchange_tcp) or reply
             return reply
         finally:
             self._in_flight -= 1
 
     async def _try_servers(self, query: bytes, exchange: Exchange) -> bytes | None:
-        for host, port in self._servers:
+        failure = None
+        for server in self._servers:
             try:
-                reply = await asyncio.wait_for(exchange(host, port, query), TIMEOUT_SECONDS)
-            except (TimeoutError, OSError, asyncio.IncompleteReadError):
+                reply = await asyncio.wait_for(exchange(*_parse_server_address(server), query), TIMEOUT_SECONDS)
+            except (TimeoutError, OSError, ValueError, asyncio.IncompleteReadError):
                 continue
-            if reply is not None:
+            if reply is None or len(reply) < HEADER_BYTES:
+                continue
+            if reply[3] & RCODE_MASK not in RETRIED_CODES:
                 return reply
-        return None
+            failure = reply
+        return failure
 
 
 class _UdpQueryProtocol(asyncio.DatagramProtocol):

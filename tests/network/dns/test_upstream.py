@@ -1,0 +1,62 @@
+"""Forwarding to the machine's name servers."""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+from types import SimpleNamespace
+
+import pytest
+from dnslib import RCODE, DNSRecord
+
+from orchestrator.network.dns.resolv import RELOAD_SECONDS, MachineNameservers
+from orchestrator.network.dns.upstream import UpstreamResolver
+
+pytestmark = pytest.mark.real_loop
+
+
+@contextlib.asynccontextmanager
+async def serve_response_code(code):
+    class Server(asyncio.DatagramProtocol):
+        def datagram_received(self, data, address):
+            reply = DNSRecord.parse(data).reply()
+            reply.header.rcode = getattr(RCODE, code)
+            transport.sendto(reply.pack(), address)
+
+    transport, _ = await asyncio.get_running_loop().create_datagram_endpoint(Server, local_addr=("127.0.0.1", 0))
+    with contextlib.closing(transport):
+        yield f"127.0.0.1:{transport.get_extra_info('sockname')[1]}"
+
+
+async def query_response_code(resolver):
+    return RCODE[DNSRecord.parse(await resolver.forward_query(DNSRecord.question("example.test").pack())).header.rcode]
+
+
+@pytest.mark.parametrize(
+    ("first", "second", "expected"),
+    [
+        ("SERVFAIL", "NOERROR", "NOERROR"),
+        ("REFUSED", "NXDOMAIN", "NXDOMAIN"),
+        ("NXDOMAIN", "NOERROR", "NXDOMAIN"),
+        ("SERVFAIL", "REFUSED", "REFUSED"),
+    ],
+)
+async def test_the_next_server_is_asked_after_a_failure(first, second, expected):
+    async with serve_response_code(first) as first_server, serve_response_code(second) as second_server:
+        assert await query_response_code(UpstreamResolver([first_server, second_server])) == expected
+
+
+async def test_changes_of_resolv_conf_are_followed(tmp_path):
+    file, clock = tmp_path / "resolv.conf", SimpleNamespace(now=0.0)
+    servers = MachineNameservers(file, "127.0.0.10", lambda: clock.now)
+    resolver = UpstreamResolver(servers)
+    async with serve_response_code("NXDOMAIN") as old_server, serve_response_code("NOERROR") as new_server:
+        for text, expected in (
+            (f"nameserver {old_server}", "NXDOMAIN"),
+            ("", "NXDOMAIN"),
+            (f"nameserver 127.0.0.10\nnameserver {new_server}", "NOERROR"),
+        ):
+            file.write_text(text)
+            clock.now += RELOAD_SECONDS
+            assert await query_response_code(resolver) == expected
+        assert list(servers) == [new_server]
