@@ -5,19 +5,24 @@
 
 from __future__ import annotations
 
+import asyncio
 import ssl
 from collections.abc import Callable, Mapping
 from contextlib import AbstractContextManager, nullcontext
 from typing import TYPE_CHECKING, Any
+from urllib.parse import urljoin, urlsplit
 
 import orjson
 
 from actors import Clock
+from orchestrator.http.environment_proxy import find_proxy
 
 if TYPE_CHECKING:
     import aiohttp
 
 MAX_RESPONSE_BYTES = 4 * 1024 * 1024
+MAX_REDIRECTS = 10
+REDIRECT_CODES = (301, 302, 303, 307, 308)
 
 
 class CallError(Exception):
@@ -67,23 +72,40 @@ class OutboundClient:
         """POST the JSON text ``data``, or GET without it, and return the body of the response. Raises ``CallError``."""
         import aiohttp
 
-        if self._session is None:
-            self._session = aiohttp.ClientSession(cookie_jar=aiohttp.DummyCookieJar())
-        request_headers = {"Accept": "application/json", "Content-Type": "application/json", **(headers or {})}
-        options: dict[str, Any] = {
-            "ssl": tls,
-            "timeout": aiohttp.ClientTimeout(total=seconds),
-            "headers": request_headers,
-        }
         method = "GET" if data is None else "POST"
         try:
             with self._outside():
-                async with self._session.request(method, url, data=data, allow_redirects=False, **options) as response:
+                async with asyncio.timeout(seconds), await self._send(method, url, tls, data, headers) as response:
                     content = await response.content.read(MAX_RESPONSE_BYTES + 1)
                     while len(content) <= MAX_RESPONSE_BYTES and (chunk := await response.content.readany()):
                         content += chunk
-        except (aiohttp.ClientError, TimeoutError, OSError) as error:
-            raise CallError(f"{method} {url}: {error or type(error).__name__}") from error
+        except aiohttp.ClientHttpProxyError as error:  # Its text has the proxy's URL, which may contain a password.
+            raise CallError(f"{method} {url}: the proxy answered {error.status}") from error
+        except (aiohttp.ClientError, TimeoutError, OSError, ValueError) as error:
+            raise CallError(f"{method} {url}: {str(error) or type(error).__name__}") from error
         if not 200 <= response.status < 300 or len(content) > MAX_RESPONSE_BYTES:
             raise CallError(f"{method} {url}: the server answered {response.status} with {len(content)} bytes")
         return bytes(content)
+
+    async def _send(
+        self, method: str, url: str, tls: ssl.SSLContext | bool, data: bytes | None, headers: Mapping[str, str] | None
+    ) -> aiohttp.ClientResponse:
+        """Send a request. Redirects are followed only to HTTPS, and only without a body or headers that could leak."""
+        import aiohttp
+
+        if self._session is None:
+            self._session = aiohttp.ClientSession(cookie_jar=aiohttp.DummyCookieJar(), timeout=aiohttp.ClientTimeout())
+        all_headers = {"Accept": "application/json", "Content-Type": "application/json", **(headers or {})}
+        target = url
+        for _ in range(MAX_REDIRECTS + 1):
+            response = await self._session.request(
+                method, target, data=data, headers=all_headers, ssl=tls, proxy=find_proxy(target), allow_redirects=False
+            )
+            location = response.headers.get("Location")
+            if response.status not in REDIRECT_CODES or not location or data is not None or headers:
+                return response
+            response.close()
+            target = urljoin(target, location)
+            if urlsplit(target).scheme != "https":
+                raise CallError(f"{method} {url}: the server redirects to {target}, which does not use HTTPS")
+        raise CallError(f"{method} {url}: the server redirects more than {MAX_REDIRECTS} times")

@@ -17,7 +17,7 @@ from aiohttp import web
 from orchestrator.pki.certificates import make_ca, make_serving_cert
 
 ResponseHandler = Callable[[Any], Any]
-"""Takes the JSON body of a request (None without one) and returns that of the response, or a status code."""
+"""Takes the JSON body of a request (None without one) and returns that of the response, a status code or a response."""
 
 
 class ExternalService:
@@ -48,6 +48,8 @@ class ExternalService:
         body = orjson.loads(content) if content else None
         self.asked.append((request.path, body))
         result = self.answers[request.path](body) if request.path in self.answers else 404
+        if isinstance(result, web.Response):
+            return result
         return web.Response(status=result) if isinstance(result, int) else web.json_response(result)
 
     def kubeconfig(self, folder: Path, path: str) -> Path:

@@ -18,6 +18,7 @@ from orchestrator.apimachinery.quoting import quote
 from orchestrator.apiserver.admission.webhooks.configurations import WebhookAddress
 from orchestrator.apiserver.admission.webhooks.denials import CallFailed
 from orchestrator.apiserver.admission.webhooks.endpoints import EndpointResolver
+from orchestrator.http.environment_proxy import find_proxy
 from orchestrator.pki.self_issued import trust_self_issued
 
 if TYPE_CHECKING:
@@ -88,10 +89,14 @@ class WebhookClient:
             options["server_hostname"] = name
             options["headers"] = HEADERS | {"Host": f"{name}:{address.port}"}
             target = url.replace(f"{name}:{address.port}", f"[{host}]:{port}" if ":" in host else f"{host}:{port}", 1)
+        else:
+            options["proxy"] = find_proxy(url)
         try:
             return await _post_and_read(session, target, body, options)
         except (aiohttp.ServerDisconnectedError, ConnectionResetError):
             return await _post_and_read(session, target, body, options)  # retry: the webhook closed an idle connection
+        except aiohttp.ClientHttpProxyError as error:  # Its text has the proxy's URL, which may contain a password.
+            raise CallFailed(f'Post "{url}": the proxy answered {error.status}') from error
         except aiohttp.ClientConnectorCertificateError as error:
             place, hostname = (error.host, error.port or 443), options.get("server_hostname")
             if not await trust_self_issued(
