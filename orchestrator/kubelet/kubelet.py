@@ -25,6 +25,7 @@ from orchestrator.client.recorder import WARNING, EventRecorder, InvolvedObject
 from orchestrator.client.reflector import OpenWatch, Reflector, ReflectorMessage, WatchQuery
 from orchestrator.kubelet.admission import check_admission
 from orchestrator.kubelet.eviction.pressure import find_pressure_rejection
+from orchestrator.kubelet.garbage.collector import ImageCollector, create_image_provider
 from orchestrator.kubelet.messages import (
     CheckWatch,
     Describe,
@@ -70,7 +71,6 @@ from orchestrator.kubelet.volumes.volume_manager import DeviceProvider, LocalVol
 from orchestrator.store.protocol import Changes, Event, WatchEnded
 
 if TYPE_CHECKING:
-    from orchestrator.kubelet.garbage.collector import ImageCollector
     from orchestrator.kubelet.housekeeping import Housekeeping
     from orchestrator.kubelet.static.manifests import ManifestReader
     from orchestrator.kubelet.static.pods import StaticPodManager
@@ -188,14 +188,13 @@ class Kubelet(Reflector):
         hooks = HookRunner(self._runtime, self._prober, clock)
         resizer = Resizer(self._client, self._config.name, self._runtime, reporter, clock)
         shared = (hooks, resizer, reporter, clock, host)
-        ensure_image = (self._images or self._runtime).ensure_image
         executor = ActionExecutor(
             self._runtime,
             self._volume_manager,
             *shared,
             spawn=spawn,
             request_sync=request_sync,
-            ensure_image=ensure_image,
+            images=create_image_provider(self._runtime, self._images),
         )
         pod_worker = PodWorker(self._runtime, executor, probes, writer, clock)
         placement = NodeFitChecker(self._client, self._config.name, clock)

@@ -34,6 +34,13 @@ def is_shared(path: Path, mounts: str) -> bool:
     return shared
 
 
+def has_writable_labels(path: Path, mounts: str) -> bool:
+    """Whether the mount that has ``path`` is writable and stores an SELinux label for each file."""
+    containing = [entry for entry in reversed(_parse_mounts(mounts)) if path.is_relative_to(entry[0])]
+    _, fields = max(containing, key=lambda entry: len(entry[0]), default=("", ""))
+    return fields.startswith("rw") and "seclabel" in fields.rpartition(" ")[2].split(",")
+
+
 def is_mounted(path: Path) -> bool:
     """Whether something is mounted at ``path``. Blocking."""
     wanted = str(path)

@@ -9,7 +9,7 @@ import io
 import json
 import tarfile
 import threading
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from pathlib import Path
@@ -17,6 +17,7 @@ from pathlib import Path
 BUSYBOX = Path("/bin/busybox")
 USER, PASSWORD = "me", "secret"
 MANIFEST = "application/vnd.docker.distribution.manifest.v2+json"
+ERROR_CODES = {404: "MANIFEST_UNKNOWN", 429: "TOOMANYREQUESTS"}
 
 
 def digest(data: bytes) -> str:
@@ -51,8 +52,11 @@ def build_image(author: str) -> tuple[bytes, dict[str, bytes]]:
 
 
 @contextmanager
-def serve_registry(author: str = "") -> Iterator[str]:
-    """Serve the image under every name. Yields the host and port. Another ``author`` gives it another id."""
+def serve_registry(author: str = "", failures: Sequence[int] = ()) -> Iterator[str]:
+    """Serve the image under every name. Yields the host and port. Another ``author`` gives it another id.
+
+    While ``failures`` is not empty, its last entry is the status of the responses for manifests.
+    """
     manifest, blobs = build_image(author)
     allowed = f"Basic {base64.b64encode(f'{USER}:{PASSWORD}'.encode()).decode()}"
 
@@ -64,7 +68,11 @@ def serve_registry(author: str = "") -> Iterator[str]:
             self._answer(body=True)
 
         def _answer(self, *, body: bool) -> None:
-            if self.headers.get("Authorization") != allowed:
+            if failures and "/manifests/" in self.path:
+                code = ERROR_CODES.get(failures[-1], "UNKNOWN")
+                errors = {"errors": [{"code": code, "message": code.lower().replace("_", " ")}]}
+                self._send(failures[-1], json.dumps(errors).encode(), "application/json", body=body)
+            elif self.headers.get("Authorization") != allowed:
                 self._send(401, b"{}", "application/json", body=body)
             elif "/manifests/" in self.path:
                 self._send(200, manifest, MANIFEST, body=body)

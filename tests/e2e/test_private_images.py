@@ -67,3 +67,20 @@ def test_a_mirror_is_tried_first_with_the_secret_of_the_service_account(cluster:
     cluster.apply(pod("mirrored", "mirrored.example/team/app:1"))
     cluster.kubectl("wait", "--for=condition=Ready", "pod/mirrored", "--timeout=60s")
     subprocess.run(["docker", "image", "rm", "-f", "mirrored.example/team/app:1"], capture_output=True)
+
+
+@pytest.mark.parametrize("policy", ["Always", "IfNotPresent"])
+def test_a_pod_without_the_secret_does_not_run_the_image_of_another_pod(
+    cluster: Daemon, host: str, policy: str
+) -> None:
+    image, namespace = f"{host}/team/shared:1", policy.lower()
+    cluster.apply(pod("owner", image, "login"))
+    cluster.kubectl("wait", "--for=condition=Ready", "pod/owner", "--timeout=60s")
+    image_id = cluster.kubectl("get", "pod", "owner", "-o", "jsonpath={.status.containerStatuses[0].imageID}")
+    assert image_id.startswith(f"{host}/team/shared@sha256:")
+    cluster.kubectl("create", "namespace", namespace)
+    cluster.wait("the default account", lambda: cluster.kubectl("-n", namespace, "get", "serviceaccount", "default"))
+    cluster.kubectl("-n", namespace, "run", "other", f"--image={image}", f"--image-pull-policy={policy}")
+    reasons = ("-n", namespace, "get", "events", "-o", "jsonpath={.items[*].reason}")
+    cluster.wait("the refusal", lambda: "Failed" in cluster.kubectl(*reasons))
+    assert "Created" not in cluster.kubectl(*reasons)

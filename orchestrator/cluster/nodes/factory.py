@@ -416,6 +416,7 @@ class NodeFactory:
         from orchestrator.kubelet.csi.root import KubeletRoot
         from orchestrator.kubelet.csi.volumes import CsiVolumes
         from orchestrator.kubelet.devices.plugins import DevicePlugins
+        from orchestrator.kubelet.garbage.collector import create_image_provider
         from orchestrator.kubelet.probes.network_prober import NetworkProber
         from orchestrator.kubelet.runtime.process.proc_stats import read_machine_info
         from orchestrator.kubelet.volumes.host_volume_manager import HostVolumeManager
@@ -429,8 +430,8 @@ class NodeFactory:
         folder.mkdir(parents=True, exist_ok=True)
         sources = VolumeSources(client, self._clock)
         plugins = DevicePlugins(folder / "device-plugins", folder / "devices.json") if is_installed() else None
-        ensure = (collector or runtime).ensure_image
-        images = ImageVolumes(runtime, folder / "images", folder / "volumes", self._remove_tree, ensure)
+        provider = create_image_provider(runtime, collector)
+        images = ImageVolumes(runtime, folder / "images", folder / "volumes", self._remove_tree, provider)
         plugin_folder = None if plugins is None else plugins.folder
         root = KubeletRoot(folder)
         csi = CsiVolumes(client, config.name, root, sources, self._clock, folder / "csi.json") if plugins else None

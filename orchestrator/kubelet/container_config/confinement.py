@@ -22,13 +22,18 @@ def read_confinement(security: Object, profiles: Path) -> Confinement:
     ``RuntimeFailure`` for a missing profile.
     """
     seccomp, apparmor = security.get("seccompProfile") or {}, security.get("appArmorProfile") or {}
-    selinux = security.get("seLinuxOptions") or {}
     return Confinement(
         seccomp=_load_seccomp_profile(seccomp, profiles),
         apparmor=_apparmor_profile_name(apparmor),
-        selinux=tuple(f"{part}:{selinux[part]}" for part in SELINUX_PARTS if selinux.get(part)),
+        selinux=read_selinux_options(security),
         unmasked_proc=security.get("procMount") == "Unmasked",
     )
+
+
+def read_selinux_options(security: Object) -> tuple[str, ...]:
+    """The SELinux options in the security context of a pod or a container."""
+    options = security.get("seLinuxOptions") or {}
+    return tuple(f"{part}:{options[part]}" for part in SELINUX_PARTS if options.get(part))
 
 
 def _load_seccomp_profile(profile: Object, profiles: Path) -> str:

@@ -7,6 +7,7 @@ from collections.abc import Collection, Iterable, Iterator
 from orchestrator.apimachinery.addresses import format_url_host
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.names import normalize_sysctl_name
+from orchestrator.kubelet.container_config.confinement import read_selinux_options
 from orchestrator.kubelet.container_config.resolver import ResolverConfig
 from orchestrator.kubelet.pods.pod import Pod, is_sidecar
 from orchestrator.kubelet.pods.resize import pod_size, spec_resources
@@ -57,6 +58,7 @@ def build_sandbox_config(
         dns_options=resolver.options,
         sysctls={normalize_sysctl_name(sysctl["name"]): sysctl["value"] for sysctl in security.get("sysctls") or ()},
         privileged=any(_is_privileged(container) for kind in CONTAINER_GROUPS for container in spec.get(kind) or ()),
+        selinux=read_selinux_options(security),
     )
 
 

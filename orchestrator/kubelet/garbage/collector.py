@@ -14,9 +14,10 @@ from orchestrator.client.nodes.images import NodeImage
 from orchestrator.client.nodes.usage import FilesystemStats
 from orchestrator.kubelet.garbage.pulled import PulledImage, PulledImages
 from orchestrator.kubelet.images.manager import ImageStore
+from orchestrator.kubelet.images.provider import ImageProvider
 from orchestrator.kubelet.pods.state import PodState
 from orchestrator.kubelet.runtime.errors import RuntimeFailure
-from orchestrator.kubelet.runtime.runtime import FindLogins, Logins
+from orchestrator.kubelet.runtime.runtime import FindLogins, Logins, Runtime
 from orchestrator.kubelet.settings import ImagePolicy
 
 RECENT_SECONDS = 30.0
@@ -163,5 +164,13 @@ class ImageCollector:
         except RuntimeFailure as failure:
             log.info("an image stays", image=image.names[0], reason=failure.message)
             return False
+        self.pulled.records.forget_image(image.id)
         log.info("unused image deleted", image=image.names[0], bytes=image.size_bytes)
         return True
+
+
+def create_image_provider(runtime: Runtime, collector: ImageCollector | None) -> ImageProvider:
+    """The provider of a node's images. Pulls go through the collector, if the node has one."""
+    if collector is None:
+        return ImageProvider(runtime.ensure_image)
+    return ImageProvider(collector.ensure_image, collector.pulled.records)

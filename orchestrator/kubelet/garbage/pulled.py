@@ -11,7 +11,11 @@ import msgspec
 
 from actors.log import Log
 from orchestrator.client.nodes.images import NodeImage
+from orchestrator.kubelet.images.pull_records import PullRecords
 from orchestrator.kubelet.runtime.docker.mirrors import qualify_image_name
+from orchestrator.kubelet.runtime.pulling import get_repository
+
+PULL_RECORDS_FILE = "image_pull_records.json"
 
 log = Log(name="orchestrator.kubelet")
 
@@ -32,10 +36,8 @@ class PulledImage(msgspec.Struct):
 
         An image that lost its tag is listed by its digest, and still counts as ours.
         """
-        repositories = {_repository_name(name) for name in self.names}
-        return all(
-            name in self.names or ("@" in name and _repository_name(name) in repositories) for name in image.names
-        )
+        repositories = {get_repository(name) for name in self.names}
+        return all(name in self.names or ("@" in name and get_repository(name) in repositories) for name in image.names)
 
 
 class PulledImages:
@@ -46,6 +48,7 @@ class PulledImages:
         self._file = file
         self.used: dict[str, set[str]] = {}
         """For each node name, the ids of the images that the node's containers use."""
+        self.records = PullRecords(file.with_name(PULL_RECORDS_FILE))
         self.deleting = asyncio.Lock()
 
     @cached_property
@@ -75,8 +78,3 @@ class PulledImages:
             temp_path.replace(self._file)
         except OSError as failure:
             log.warning("the list of pulled images was not saved", file=str(self._file), reason=str(failure))
-
-
-def _repository_name(name: str) -> str:
-    path, slash, last = name.partition("@")[0].rpartition("/")
-    return f"{path}{slash}{last.partition(':')[0]}"

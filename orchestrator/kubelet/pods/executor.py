@@ -12,6 +12,7 @@ import msgspec
 from actors import Clock
 from orchestrator.apimachinery.encoded import encode_part
 from orchestrator.kubelet.container_config.sandbox import explain_unreachable_ports
+from orchestrator.kubelet.images.provider import ImageProvider
 from orchestrator.kubelet.pods.action import (
     Action,
     CreateSandbox,
@@ -40,9 +41,7 @@ from orchestrator.kubelet.pods.state import PodState
 from orchestrator.kubelet.pods.termination_plan import MIN_GRACE_SECONDS
 from orchestrator.kubelet.runtime.errors import ImageFailure, RuntimeFailure
 from orchestrator.kubelet.runtime.runtime import (
-    EnsureImage,
     FindLogins,
-    Logins,
     RunState,
     Runtime,
     Sandbox,
@@ -80,9 +79,9 @@ class ActionExecutor:
 
     __slots__ = (
         "_clock",
-        "_ensure_image",
         "_hooks",
         "_host",
+        "_images",
         "_reporter",
         "_request_sync",
         "_resizer",
@@ -104,9 +103,9 @@ class ActionExecutor:
         *,
         spawn: SpawnTask,
         request_sync: RequestSync,
-        ensure_image: EnsureImage,
+        images: ImageProvider,
     ) -> None:
-        self._ensure_image = ensure_image
+        self._images = images
         self._runtime = runtime
         self._sandboxes = asyncio.Semaphore(MAX_SANDBOXES) if runtime.starts else UNBOUNDED
         self._volume_manager = volume_manager
@@ -292,22 +291,22 @@ class ActionExecutor:
     async def _ensure_image_with_logins(
         self, pod_state: PodState, container: Container, find_logins: FindLogins
     ) -> str:
-        """Provide an image, pulling it if needed. The runtime signals a pull by asking for credentials."""
-        image, pull_start = container.image, 0.0
+        """Provide an image, pulling it if needed, and report where it came from."""
+        image, start_time = container.image, self._clock.monotonic()
 
-        async def report_pull_and_find_logins(name: str) -> Logins:
-            nonlocal pull_start
-            if not pull_start:
-                pull_start = self._clock.monotonic()
-                self._reporter.normal(pod_state, "Pulling", f'Pulling image "{image}"', container.name)
-            return await find_logins(name)
+        def report_pull() -> None:
+            self._reporter.normal(pod_state, "Pulling", f'Pulling image "{image}"', container.name)
 
-        image_id = await self._ensure_image(image, container.image_pull_policy, report_pull_and_find_logins)
-        message = IMAGE_PRESENT_MESSAGE.format(image)
-        if pull_start:
-            message = f'Successfully pulled image "{image}" in {self._clock.monotonic() - pull_start:.3g}s'
-        self._reporter.normal(pod_state, "Pulled", message, container.name)
-        return image_id
+        provided = await self._images.provide_image(image, container.image_pull_policy, find_logins, report_pull)
+        if provided.pull_error:
+            message = f'Using image "{image}", which was built or loaded on this machine: {provided.pull_error}'
+            self._reporter.warning(pod_state, "UsingLocalImage", message, container.name)
+        elif provided.was_pulled:
+            message = f'Successfully pulled image "{image}" in {self._clock.monotonic() - start_time:.3g}s'
+            self._reporter.normal(pod_state, "Pulled", message, container.name)
+        else:
+            self._reporter.normal(pod_state, "Pulled", IMAGE_PRESENT_MESSAGE.format(image), container.name)
+        return provided.id
 
     def _reset_for_attempt(self, pod_state: PodState, container: Container, attempt: int) -> ContainerState | None:
         """Reset and return the kubelet's notes (``ContainerState``) on a container for a new attempt.

@@ -16,6 +16,18 @@ class ImageFailure(RuntimeFailure):
     """The image is not available: ErrImagePull, ErrImageNeverPull or InvalidImageName."""
 
 
+class OnlyLocalImage(ImageFailure):
+    """The registry lacks the image or is unreachable, but ``image_id`` was built or loaded under its name."""
+
+    def __init__(self, error: ImageFailure, image_id: str) -> None:
+        super().__init__(error.reason, error.message)
+        self.image_id = image_id
+
+
+def pull_error(image: str, cause: str) -> ImageFailure:
+    return ImageFailure("ErrImagePull", f'failed to pull image "{image}": {cause}')
+
+
 def never_pull_error(image: str) -> ImageFailure:
     return ImageFailure("ErrImageNeverPull", f'Container image "{image}" is not present with pull policy of Never')
 

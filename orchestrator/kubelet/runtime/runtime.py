@@ -65,6 +65,8 @@ class RuntimeContainer(msgspec.Struct, frozen=True, gc=False):
     message: str = ""
     starting: bool = False
     """Whether the start of a ``CREATED`` container was requested."""
+    repo_digest: str = ""
+    """The image's name with its digest, if it has a digest. ``image_id`` identifies the image only on this node."""
 
 
 class RuntimePod(msgspec.Struct, frozen=True, gc=False):
@@ -85,6 +87,16 @@ class ContainerRole(StrEnum):
     SIDECAR = "sidecar"
 
 
+class Relabel(StrEnum):
+    """The SELinux label that the runtime gives to the files of a mount. Without SELinux, it has no effect."""
+
+    NONE = "none"
+    PRIVATE = "private"
+    """The label of the container, which the other containers of the pod normally share."""
+    SHARED = "shared"
+    """A label with which all containers may use the files."""
+
+
 class Mount(msgspec.Struct, frozen=True):
     """A directory or file of the node (``source``) that is mounted in the container at ``target``."""
 
@@ -97,6 +109,7 @@ class Mount(msgspec.Struct, frozen=True):
     """Whether ``source`` is a checked path inside a volume. A symbolic link in it can only be the work of the pod."""
     is_generated: bool = False
     """Whether the kubelet writes the volume's files, as for a ConfigMap."""
+    relabel: Relabel = Relabel.NONE
 
 
 class Device(msgspec.Struct, frozen=True):
@@ -169,6 +182,8 @@ class SandboxConfig(msgspec.Struct, frozen=True):
     """Whether one of the pod's containers is privileged."""
     strict: bool = False
     """Whether the process runtime must also keep the pod from the files and rights of the machine's users."""
+    selinux: tuple[str, ...] = ()
+    """The SELinux options of the pod, in the format of ``Confinement.selinux``."""
 
     @property
     def kernel_hostname(self) -> str:
@@ -321,6 +336,8 @@ class Logins(msgspec.Struct, frozen=True):
 
     credentials: tuple[Login, ...] = ()
     errors: tuple[str, ...] = ()
+    from_secrets: tuple[Login, ...] = ()
+    """The credentials that come from the pod's pull secrets, and not from the node."""
 
 
 FindLogins = Callable[[str], Awaitable[Logins]]
@@ -389,7 +406,7 @@ class Runtime(Protocol):
     async def ensure_image(self, image: str, policy: str, logins: FindLogins | None = None) -> str:
         """Provide the image by its pull policy and return its id. ``logins`` is called only before a pull.
 
-        Raises ``ImageFailure``.
+        Raises ``ImageFailure``. After an ``OnlyLocalImage``, the caller may use the image that the error names.
         """
 
     async def create_container(self, pod_uid: str, config: ContainerConfig) -> str: ...

@@ -68,7 +68,7 @@ def build_container_status(
         "ready": ready,
         "restartCount": current.attempt,
         "image": container.image,
-        "imageID": current.image_id,
+        "imageID": current.repo_digest or current.image_id,
         "containerID": f"{runtime}://{current.id}",
         "started": started,
         "resources": resources_to_api(actuated),

@@ -80,6 +80,10 @@ class ClaimedVolumes:
         await asyncio.to_thread(_ensure_path_exists, location)
         return location.path
 
+    async def is_managed(self, pod: Pod, volume: Object) -> bool:
+        """Whether the kubelet may change the owners and labels of the volume's files, unlike those of a hostPath."""
+        return (await self._locate_volume(pod, volume)).managed
+
     async def _locate_volume(self, pod: Pod, volume: Object) -> VolumeLocation:
         """The directory of the PersistentVolume that the claim is bound to. It must be a path on this node."""
         volume_name = await self._sources.get_bound_volume_name(pod, volume)

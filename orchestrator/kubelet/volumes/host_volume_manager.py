@@ -46,6 +46,7 @@ from orchestrator.kubelet.runtime.runtime import (
     Logins,
     MachineInfo,
     Mount,
+    Relabel,
     Sandbox,
     SandboxConfig,
 )
@@ -279,8 +280,10 @@ class HostVolumeManager:
             # The kubelet updates generated files with its own rights, so a pod must not be able to put links there.
             is_generated = any(kind in volumes[mount["name"]] for kind in FILE_VOLUME_TYPES)
             read_only = bool(mount.get("readOnly")) or is_generated or "image" in volumes[mount["name"]]
+            target = mount["mountPath"] if mount["mountPath"].startswith("/") else f"/{mount['mountPath']}"
+            relabel = await self._volumes.choose_relabel(pod, volumes[mount["name"]], source)
             mounts.append(
-                Mount(str(source), mount["mountPath"], read_only, propagation, bool(relative_path), is_generated)
+                Mount(str(source), target, read_only, propagation, bool(relative_path), is_generated, relabel)
             )
         return tuple(mounts)
 
@@ -299,7 +302,7 @@ class HostVolumeManager:
         )
         file = self._volumes.pod_folder(pod.uid) / "etc-hosts"
         await asyncio.to_thread(write_hosts, file, config, ip, ipv6)
-        return (Mount(str(file), str(HOSTS_PATH)),)
+        return (Mount(str(file), str(HOSTS_PATH), relabel=Relabel.PRIVATE),)
 
     def _pod_placement(self, pod: Pod, sandbox: Sandbox | None = None) -> PodPlacement:
         return pod_placement(self._config, self._machine, pod, sandbox)
@@ -319,8 +322,8 @@ class HostVolumeManager:
                 errors.append(f'image pull secret "{name}": {failure}')
             if secret is None:
                 errors.append(f'image pull secret "{name}" not found')
-        logins = (*logins_for_image(image, entries), *await node_logins(image, docker_config_path()))
-        return Logins(logins, tuple(errors))
+        from_secrets = tuple(logins_for_image(image, entries))
+        return Logins((*from_secrets, *await node_logins(image, docker_config_path())), tuple(errors), from_secrets)
 
     async def check_volume_limits(self, pod: Pod, obj: Object) -> str:
         return await asyncio.to_thread(check_size_limits, obj["spec"], self._volumes.pod_folder(pod.uid) / "volumes")

@@ -11,8 +11,9 @@ from pathlib import Path
 
 from actors.log import Log
 from orchestrator.apimachinery.encoded import Object
+from orchestrator.kubelet.images.provider import ImageProvider
 from orchestrator.kubelet.runtime.errors import RuntimeFailure
-from orchestrator.kubelet.runtime.runtime import EnsureImage, FindLogins, ImageUnpacker, Runtime
+from orchestrator.kubelet.runtime.runtime import FindLogins, ImageUnpacker, Runtime
 from orchestrator.kubelet.volumes.removal import RemoveDirectory
 
 log = Log(name="orchestrator.kubelet")
@@ -22,9 +23,14 @@ class ImageVolumes:
     """The image volumes of one node. ``folder`` holds the unpacked images, ``volumes`` the volumes of all pods."""
 
     def __init__(
-        self, runtime: Runtime, folder: Path, volumes: Path, remove: RemoveDirectory, ensure: EnsureImage | None = None
+        self,
+        runtime: Runtime,
+        folder: Path,
+        volumes: Path,
+        remove: RemoveDirectory,
+        images: ImageProvider | None = None,
     ) -> None:
-        self._ensure_image = ensure
+        self._images = images
         self._runtime = runtime
         self._folder = folder
         self._volumes = volumes
@@ -37,8 +43,12 @@ class ImageVolumes:
             return
         if not isinstance(self._runtime, ImageUnpacker):
             raise RuntimeFailure("FailedMount", f"the {self._runtime.name} runtime has no image volumes")
-        ensure = self._ensure_image or self._runtime.ensure_image
-        image = await ensure(source["reference"], source.get("pullPolicy") or "Always", logins)
+        images = self._images or ImageProvider(self._runtime.ensure_image)
+        image, _, pull_error = await images.provide_image(
+            source["reference"], source.get("pullPolicy") or "Always", logins
+        )
+        if pull_error:
+            log.warning("a volume uses an image that was built or loaded on this machine", reason=pull_error)
         async with self._lock:
             files = self._folder / image.removeprefix("sha256:")
             if not files.exists():

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import asyncio
 from pathlib import Path
 
 from orchestrator.apimachinery.encoded import Object
@@ -9,6 +10,7 @@ from orchestrator.client.nodes.usage import FilesystemStats
 from orchestrator.kubelet.csi.root import KubeletRoot
 from orchestrator.kubelet.csi.volume_spec import CsiVolumeSpec, from_inline_volume, from_persistent_volume
 from orchestrator.kubelet.csi.volumes import CsiVolumes
+from orchestrator.kubelet.mountinfo import has_writable_labels, read_mounts
 from orchestrator.kubelet.pods.pod import Pod
 from orchestrator.kubelet.runtime.cri.address import INSTALL_COMMAND
 from orchestrator.kubelet.runtime.errors import RuntimeFailure
@@ -52,6 +54,13 @@ class VolumeMounter:
         if isinstance(source, NfsExport):
             return await self._nfs.find_mount_point(pod.uid, volume["name"])
         return await self._require_csi().mount_path(pod.uid, source)
+
+    async def supports_relabel(self, pod: Pod, volume: Object, path: Path) -> bool | None:
+        """Whether SELinux labels can be changed in a CSI or NFS volume at ``path``; None for other volumes."""
+        source = await self._resolve_source(pod, volume)
+        if source is None:
+            return None
+        return isinstance(source, CsiVolumeSpec) and has_writable_labels(path, await asyncio.to_thread(read_mounts))
 
     async def measure_usage(self, pod: Pod, volume: Object) -> FilesystemStats | None:
         """The usage of a mounted CSI or NFS volume, else None. Raises ``RuntimeFailure`` and ``OSError``."""

@@ -14,7 +14,7 @@ from orchestrator.kubelet.devices.plugins import DEFAULT_PLUGIN_FOLDER
 from orchestrator.kubelet.pods.pod import Pod
 from orchestrator.kubelet.runtime.errors import RuntimeFailure
 from orchestrator.kubelet.runtime.process.proc_stats import disk_usage
-from orchestrator.kubelet.runtime.runtime import FindLogins
+from orchestrator.kubelet.runtime.runtime import FindLogins, Relabel
 from orchestrator.kubelet.volumes.access import VolumeAccess, read_volume_access
 from orchestrator.kubelet.volumes.atomic import write_atomically
 from orchestrator.kubelet.volumes.claimed import ClaimedVolumes
@@ -160,6 +160,18 @@ class PodVolumes:
         if "persistentVolumeClaim" in volume or "ephemeral" in volume:
             return await self._claimed.find_path(pod, volume)
         return self._volume_path(pod.uid, name)
+
+    async def choose_relabel(self, pod: Pod, volume: Object, path: Path) -> Relabel:
+        """How a prepared volume at ``path`` is labelled for SELinux. The machine's own files keep their labels."""
+        if "hostPath" in volume:
+            return Relabel.NONE
+        if "image" in volume:  # All pods of the node share the files of an image.
+            return Relabel.SHARED
+        if self.mounts is not None and (supported := await self.mounts.supports_relabel(pod, volume, path)) is not None:
+            return Relabel.PRIVATE if supported else Relabel.NONE
+        if "persistentVolumeClaim" in volume or "ephemeral" in volume:
+            return Relabel.PRIVATE if await self._claimed.is_managed(pod, volume) else Relabel.NONE
+        return Relabel.PRIVATE
 
     async def measure_usage(self, pod: Pod, spec: Object, volume: Object) -> FilesystemStats:
         """The usage of a prepared volume. Raises ``RuntimeFailure`` and ``OSError``."""

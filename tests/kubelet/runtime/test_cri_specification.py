@@ -16,13 +16,20 @@ from orchestrator.kubelet.runtime.runtime import (
     Mount,
     PidNamespaceMode,
     PodSharedSettings,
+    Relabel,
     SandboxConfig,
 )
 
 pytest.importorskip("google.protobuf")
 
 from orchestrator.kubelet.runtime.cri import api_pb2 as api
-from orchestrator.kubelet.runtime.cri.containerd import manages_cgroups
+from orchestrator.kubelet.runtime.cri.containerd import (
+    choose_cgroup_parent,
+    find_missing_sandbox_image,
+    manages_cgroups,
+)
+from orchestrator.kubelet.runtime.cri.network import read_cni_folders
+from orchestrator.kubelet.runtime.cri.runtime import describe_unready_conditions
 from orchestrator.kubelet.runtime.cri.specification import (
     MASKED_PATHS,
     OWNER_LABEL,
@@ -116,3 +123,44 @@ def test_the_end_of_a_session_has_the_exit_status() -> None:
         parse_exit_status(b'{"status": "Failure", "message": "no such program"}')
     with pytest.raises(RuntimeFailure, match="without a result"):
         parse_exit_status(b"")
+
+
+@pytest.mark.parametrize(("handler", "parent"), [("", "/system.slice"), ("plain", ""), ("kata", ""), ("unknown", "")])
+def test_a_handler_with_the_systemd_driver_gets_a_slice_as_parent(handler: str, parent: str) -> None:
+    runtimes = {
+        "runc": {"options": {"SystemdCgroup": True}},
+        "plain": {"options": {"SystemdCgroup": False}},
+        "kata": {"options": None},
+    }
+    config = json.dumps({"containerd": {"defaultRuntimeName": "runc", "runtimes": runtimes}})
+    assert choose_cgroup_parent({"config": config}, handler) == parent
+    assert choose_cgroup_parent({}, handler) == ""
+
+
+def test_only_the_required_conditions_make_a_runtime_unready() -> None:
+    status = api.Status()
+    status.status.conditions.add(type="ContainerdHasNoDeprecationWarnings", status=False, message="old")
+    assert describe_unready_conditions(status) == ""
+    status.status.conditions.add(type="NetworkReady", status=False, message="no CNI")
+    assert describe_unready_conditions(status) == "NetworkReady is false: no CNI"
+
+
+def test_the_plugin_directories_of_containerd_2_are_read() -> None:
+    config = json.dumps({"cni": {"binDir": "", "binDirs": ["/a", "/b"]}})
+    assert list(map(str, read_cni_folders({"config": config}).programs)) == ["/a", "/b"]
+
+
+def test_the_image_of_sandboxes_is_read_from_the_error() -> None:
+    error = 'failed to start sandbox "1a": failed to get sandbox image "k8s.example/pause:3": failed to pull image'
+    assert find_missing_sandbox_image(error) == "k8s.example/pause:3"
+    assert find_missing_sandbox_image('failed to setup network for sandbox "1a"') == ""
+
+
+def test_selinux_options_reach_the_sandbox_and_private_volumes_are_relabelled() -> None:
+    pod = sandbox(selinux=("level:s0:c1,c2",))
+    assert pod.linux.security_context.selinux_options.level == "s0:c1,c2"
+    request = container(pod, mounts=tuple(Mount("/v", f"/{relabel}", relabel=relabel) for relabel in Relabel))
+    assert [mount.container_path for mount in request.mounts if mount.selinux_relabel] == [
+        "/private",
+        "/dev/termination-log",
+    ]

@@ -62,7 +62,7 @@ class FakeLogEngine:
             response.chunks.put_nowait(b"")
 
     @contextlib.asynccontextmanager
-    async def _query(self, path, params, timeout):
+    async def _query(self, path, method, params, timeout):
         self.requests += 1
         response = FakeResponse()
         first = 0 if params["tail"] == "all" else max(len(self.entries) - int(params["tail"]), 0)

@@ -16,8 +16,10 @@ from orchestrator.kubelet.runtime.runtime import (
     Confinement,
     ContainerConfig,
     HostPort,
+    Mount,
     PidNamespaceMode,
     PodSharedSettings,
+    Relabel,
     SandboxConfig,
 )
 
@@ -88,3 +90,30 @@ def test_security_profiles_become_options() -> None:
     options = ["no-new-privileges", "seccomp=unconfined", "apparmor=mine", "label=type:spc_t"]
     assert (host["SecurityOpt"], host["MaskedPaths"], host["ReadonlyPaths"]) == (options, [], [])
     assert "SecurityOpt" not in container()["HostConfig"]
+
+
+def test_the_health_check_of_an_image_is_disabled() -> None:
+    assert container()["Healthcheck"] == {"Test": ["NONE"]}
+
+
+def test_a_memory_limit_is_raised_to_the_minimum_of_the_engine() -> None:
+    host = container(memory_bytes=4 << 20)["HostConfig"]
+    assert (host["Memory"], host["MemorySwap"]) == (6 << 20, 6 << 20)
+    assert "Memory" not in container()["HostConfig"]
+
+
+def test_paths_with_a_colon_do_not_become_binds() -> None:
+    host = container(mounts=(Mount("/v", "/a:b", read_only=True), Mount("/c:d", "/e")))["HostConfig"]
+    mounts = [(mount["Source"], mount["Target"], mount["ReadOnly"]) for mount in host["Mounts"]]
+    assert mounts == [("/v", "/a:b", True), ("/c:d", "/e", False)]
+    assert host["Binds"] == ["/message:/dev/termination-log:Z"]
+
+
+def test_volumes_are_relabelled_for_selinux() -> None:
+    mounts = (
+        Mount("/h", "/h"),
+        Mount("/p", "/p", True, relabel=Relabel.PRIVATE),
+        Mount("/s", "/s", relabel=Relabel.SHARED),
+    )
+    assert container(mounts=mounts)["HostConfig"]["Binds"][:3] == ["/h:/h", "/p:/p:ro,Z", "/s:/s:z"]
+    assert sandbox(selinux=("level:s0:c1,c2",))["HostConfig"]["SecurityOpt"] == ["label=level:s0:c1,c2"]

@@ -16,6 +16,7 @@ from orchestrator.client.nodes.volumes import ManageVolumeDirectory
 from orchestrator.client.protocol import Identity
 from orchestrator.kubelet.container_config.downward import PodPlacement
 from orchestrator.kubelet.runtime.errors import RuntimeFailure
+from orchestrator.kubelet.runtime.runtime import Relabel
 from orchestrator.kubelet.volumes.local import LocalVolumeDirectories
 from orchestrator.kubelet.volumes.sources import VolumeSources
 from orchestrator.kubelet.volumes.volumes import PodVolumes
@@ -166,3 +167,14 @@ async def test_a_local_volume_must_exist(node: VolumeHarness, tmp_path: Path) ->
 async def test_the_type_of_a_host_path_is_checked(node: VolumeHarness, tmp_path: Path, kind: str) -> None:
     with pytest.raises(RuntimeFailure, match="hostPath type check failed"):
         await node.prepare({"name": "host", "hostPath": {"path": str(tmp_path), "type": kind}})
+
+
+@pytest.mark.parametrize(("kind", "expected"), [("hostPath", Relabel.NONE), ("local", Relabel.PRIVATE)])
+async def test_files_of_the_machine_are_not_relabelled(
+    node: VolumeHarness, tmp_path: Path, kind: str, expected: Relabel
+) -> None:
+    await node.claim(spec={kind: {"path": str(tmp_path)}})
+    volumes = (CLAIM, {"name": "host", "hostPath": {"path": str(tmp_path)}}, {"name": "tmp", "emptyDir": {}})
+    await node.prepare(*volumes)
+    relabels = [await node.volumes.choose_relabel(node.pod, volume, tmp_path) for volume in volumes]
+    assert relabels == [expected, Relabel.NONE, Relabel.PRIVATE]

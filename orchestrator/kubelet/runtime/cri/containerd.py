@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 import json
 import platform
+import re
 from collections.abc import AsyncIterator, Mapping
 from uuid import uuid4
 
@@ -12,6 +13,7 @@ from orchestrator.kubelet.runtime.cri import api_pb2 as api
 from orchestrator.kubelet.runtime.cri.client import CallFailure, CriClient
 from orchestrator.kubelet.runtime.cri.images import find_image
 from orchestrator.kubelet.runtime.cri.oci import Blob, OciImage, single_layer_image
+from orchestrator.kubelet.runtime.docker.mirrors import add_default_tag, qualify_image_name
 from orchestrator.kubelet.runtime.docker.pause import build_pause_archive
 from orchestrator.kubelet.runtime.errors import RuntimeFailure
 
@@ -27,6 +29,8 @@ IMPORT_VISIBLE_SECONDS = 10.0
 POLL_SECONDS = 0.02
 ARCHITECTURES = {"x86_64": "amd64", "aarch64": "arm64"}
 REASON = "ImportFailed"
+SYSTEMD_PARENT = "/system.slice"
+"""The parent of containers whose control groups systemd manages. Docker and CRI-O use the same slice by default."""
 
 
 async def watch_task_events(client: CriClient) -> AsyncIterator[tuple[str, bool]]:
@@ -50,6 +54,15 @@ def read_sandbox_image(info: Mapping[str, str]) -> str:
         return ""
 
 
+def find_missing_sandbox_image(error: str) -> str:
+    """The image that a sandbox failed to pull, by the text of the error; "" for other errors.
+
+    containerd 2 does not name the image of sandboxes in its status, so this error is the only source of the name.
+    """
+    match = re.search(r'failed to (?:get sandbox|pull) image "([^"]+)"', error)
+    return match[1] if match else ""
+
+
 def read_image_folder(info: Mapping[str, str]) -> str:
     """Where images are kept, by the verbose status of containerd; else the usual place of CRI-O."""
     try:
@@ -67,12 +80,28 @@ def manages_cgroups(info: Mapping[str, str]) -> bool:
         return False
 
 
+def choose_cgroup_parent(info: Mapping[str, str], handler: str) -> str:
+    """The parent control group for a pod that has no group of its own, by the verbose status of containerd.
+
+    containerd passes a path in systemd's format to runc only if the parent is a slice, and with ``SystemdCgroup`` runc
+    accepts no other format. In all other cases, "" selects the runtime's default.
+    """
+    try:
+        config = json.loads(info["config"])["containerd"]
+        options = config["runtimes"][handler or config["defaultRuntimeName"]]["options"]
+        return SYSTEMD_PARENT if options["SystemdCgroup"] else ""
+    except (KeyError, TypeError, ValueError):
+        return ""
+
+
 async def ensure_sandbox_image(client: CriClient, name: str) -> bool:
     """Give containerd Podium's own image for sandboxes under this name if it has none. Returns whether it did.
 
-    With it, containerd need not pull an image to create sandboxes. Raises ``RuntimeFailure``.
+    With it, containerd need not pull an image to create sandboxes. A name with a digest stands for other content,
+    so containerd has to pull that image. Raises ``RuntimeFailure``.
     """
-    if (await find_image(client, name)).id:
+    name = add_default_tag(qualify_image_name(name))
+    if "@" in name or (await find_image(client, name)).id:
         return False
     architecture = ARCHITECTURES.get(platform.machine(), platform.machine())
     await import_image(

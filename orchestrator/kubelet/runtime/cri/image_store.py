@@ -12,11 +12,10 @@ from orchestrator.kubelet.runtime.cri import api_pb2 as api
 from orchestrator.kubelet.runtime.cri import containerd, images
 from orchestrator.kubelet.runtime.cri.client import CallFailure, CriClient
 from orchestrator.kubelet.runtime.cri.oci import OciImage, decompress_archive, read_archive_images
-from orchestrator.kubelet.runtime.docker.mirrors import qualify_image_name
+from orchestrator.kubelet.runtime.docker.mirrors import add_default_tag, qualify_image_name
 from orchestrator.kubelet.runtime.errors import RuntimeFailure
 
 LOAD_FAILED, REMOVE_FAILED = "LoadFailed", "RemoveFailed"
-LATEST = "latest"
 
 
 async def load_images(client: CriClient, archive: AsyncIterator[bytes], folder: Path) -> list[str]:
@@ -53,7 +52,7 @@ async def remove_image(client: CriClient, name: str) -> None:
 
     Raises ``RuntimeFailure`` if a container uses the image.
     """
-    tagged_name = _with_default_tag(qualify_image_name(name))
+    tagged_name = add_default_tag(qualify_image_name(name))
     image = await images.find_image(client, tagged_name)
     if not image.id:
         raise RuntimeFailure(REMOVE_FAILED, f"there is no image {name}")
@@ -63,12 +62,10 @@ async def remove_image(client: CriClient, name: str) -> None:
     containers = (
         await client.call("ListContainers", api.ListContainers(), api.Containers, reason=REMOVE_FAILED)
     ).containers
-    holders = [container.metadata.name for container in containers if container.image_ref == image.id]
+    holders = [
+        container.metadata.name for container in containers if container.image_ref in (image.id, *image.repo_digests)
+    ]
     if holders:
         raise RuntimeFailure(REMOVE_FAILED, f"image {name} is used by the container {holders[0]}")
     request = api.ImageRequest(image=api.Image(image=image.id))
     await client.call("RemoveImage", request, api.Empty, reason=REMOVE_FAILED)
-
-
-def _with_default_tag(name: str) -> str:
-    return name if ":" in name.rpartition("/")[2] or "@" in name else f"{name}:{LATEST}"

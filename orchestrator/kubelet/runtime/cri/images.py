@@ -5,42 +5,39 @@ from __future__ import annotations
 from orchestrator.client.nodes.images import NodeImage
 from orchestrator.kubelet.runtime.cri import api_pb2 as api
 from orchestrator.kubelet.runtime.cri.client import CallFailure, CriClient
-from orchestrator.kubelet.runtime.docker.mirrors import HUB, Mirrors, mirror_names, qualify_image_name
-from orchestrator.kubelet.runtime.errors import ImageFailure, never_pull_error
-from orchestrator.kubelet.runtime.runtime import FindLogins, Login, Logins
+from orchestrator.kubelet.runtime.docker.mirrors import HUB, Mirrors
+from orchestrator.kubelet.runtime.errors import ImageFailure
+from orchestrator.kubelet.runtime.pulling import apply_pull_policy
+from orchestrator.kubelet.runtime.runtime import FindLogins, Login
 
 PULL_ERROR = "ErrImagePull"
 
 
 async def ensure_image(client: CriClient, image: str, policy: str, logins: FindLogins | None, mirrors: Mirrors) -> str:
-    """Provide an image by its pull policy and return its id. Raises ``ImageFailure``.
+    """Provide an image by its pull policy and return its id. Raises ``ImageFailure``."""
+    return await apply_pull_policy(CriPuller(client, image), image, policy, logins, mirrors)
 
-    With the policy Always it is pulled. If that fails, an image that is already present is used. CRI cannot rename
-    images, so one from a mirror keeps the name that it has there.
-    """
-    names = (*mirror_names(image, mirrors), qualify_image_name(image))
-    local_id = ""
-    for name in reversed(names):
-        local_id = local_id or await _local_image_id(client, image, name)
-    if local_id and policy != "Always":
-        return local_id
-    if policy == "Never":
-        raise never_pull_error(image)
-    errors: list[str] = []
-    notes: tuple[str, ...] = ()
-    for name in names:
-        # A mirror gets only credentials of its own.
-        credentials = Logins() if logins is None else await logins(name)
-        notes = credentials.errors
-        for login in credentials.credentials or (None,):
-            try:
-                return await _pull_image(client, name, login)
-            except CallFailure as failure:
-                errors.append(failure.message)
-    if local_id:
-        return local_id
-    reasons = "; ".join(dict.fromkeys((*errors, *notes)))
-    raise ImageFailure(PULL_ERROR, f'failed to pull image "{image}": {reasons}')
+
+class CriPuller:
+    """Finds and pulls ``image`` through CRI. CRI cannot rename images, so an image from a mirror keeps that name."""
+
+    def __init__(self, client: CriClient, image: str) -> None:
+        self._client = client
+        self._image = image
+
+    async def find_image_id(self, names: tuple[str, ...]) -> str:
+        for name in reversed(names):
+            if image_id := await _local_image_id(self._client, self._image, name):
+                return image_id
+        return ""
+
+    async def pull_image(self, name: str, login: Login | None) -> str:
+        reference = await _pull_image(self._client, name, login)
+        # containerd responds with the image's id, but CRI-O may respond with its name and digest.
+        return (await find_image(self._client, reference)).id or reference
+
+    async def list_pulled_names(self, image_id: str) -> list[str]:
+        return list((await find_image(self._client, image_id)).repo_digests)
 
 
 async def _pull_image(client: CriClient, name: str, login: Login | None) -> str:

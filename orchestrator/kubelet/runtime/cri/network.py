@@ -38,7 +38,7 @@ def read_cni_folders(info: Mapping[str, str]) -> CniFolders:
         cni = json.loads(info.get("config", "{}")).get("cni") or {}
     except (AttributeError, ValueError):
         cni = {}
-    programs = cni.get("binDirs") or [cni["binDir"]] if cni.get("binDir") else list(DEFAULT_PLUGIN_FOLDERS)
+    programs = cni.get("binDirs") or ([cni["binDir"]] if cni.get("binDir") else DEFAULT_PLUGIN_FOLDERS)
     return CniFolders(Path(cni.get("confDir") or DEFAULT_CONFIG_FOLDER), tuple(map(Path, programs)))
 
 

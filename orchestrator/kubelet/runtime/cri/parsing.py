@@ -7,7 +7,7 @@ from collections.abc import Mapping
 
 from orchestrator.client.nodes.usage import CgroupStats
 from orchestrator.kubelet.runtime.cri import api_pb2 as api
-from orchestrator.kubelet.runtime.cri.specification import CONTAINER_LABEL, IMAGE_NAME, POD_UID
+from orchestrator.kubelet.runtime.cri.specification import CONTAINER_LABEL, IMAGE_ID, IMAGE_NAME, POD_UID
 from orchestrator.kubelet.runtime.runtime import ContainerMetrics, RunState, RuntimeContainer, Sandbox
 
 NANOSECONDS = 1_000_000_000
@@ -48,7 +48,7 @@ def parse_container(status: api.ContainerStatus, message: str) -> RuntimeContain
         status.labels[CONTAINER_LABEL],
         status.metadata.attempt,
         status.annotations[IMAGE_NAME],
-        status.image_ref,
+        status.annotations.get(IMAGE_ID) or status.image_ref,
         state,
         created,
         status.started_at / NANOSECONDS or (created if ended else 0.0),
@@ -57,6 +57,7 @@ def parse_container(status: api.ContainerStatus, message: str) -> RuntimeContain
         status.exit_code - SIGNAL_EXIT_BASE if ended and status.exit_code in (137, 143) else 0,
         reason,
         status.message if reason == "StartError" else message,
+        repo_digest=status.image_ref if "@" in status.image_ref else "",
     )
 
 

@@ -78,6 +78,8 @@ MAX_STARTS = 8
 """The most sandboxes and containers that are started concurrently."""
 NETWORK_SECONDS = 10.0
 """How long the runtime may take to read a new CNI configuration."""
+REQUIRED_CONDITIONS = ("RuntimeReady", "NetworkReady")
+"""The conditions that decide whether a runtime is ready. Others, such as deprecation warnings, are only advice."""
 POLL_SECONDS = 0.05
 GRACE_SECONDS = 365 * 24 * 3600
 """The stop timeout passed to the runtime. It is practically infinite, because the kubelet enforces grace periods."""
@@ -165,7 +167,7 @@ class CriRuntime:
 
     async def _prepare_network_and_image(self, status: api.Status) -> None:
         """Provide the network of pods and the image of sandboxes if the runtime has none."""
-        self._sandbox_image = containerd.read_sandbox_image(status.info)
+        self._sandbox_image = containerd.read_sandbox_image(status.info) or self._sandbox_image
         self.image_folder = containerd.read_image_folder(status.info)
         await self._ensure_sandbox_image()
         self.problem = describe_unready_conditions(status)
@@ -243,24 +245,36 @@ class CriRuntime:
     async def create_sandbox(self, config: SandboxConfig) -> Sandbox:
         await self._ensure_sandbox_image()  # An image prune may have removed the sandbox image.
         folder = self._root / config.pod_uid
-        size, group = config.sharing.size if self._limits_pods else None, ""
-        if size is not None:
+        if self._limits_pods and config.sharing.size is not None:
             group = pod_cgroup.cgroup_path(config.pod_uid)
-            await asyncio.to_thread(pod_cgroup.create_cgroup, config.pod_uid, size)
+            await asyncio.to_thread(pod_cgroup.create_cgroup, config.pod_uid, config.sharing.size)
+        else:
+            group = containerd.choose_cgroup_parent((await self._fetch_runtime_status()).info, config.sharing.handler)
         sandbox = specification.build_sandbox_config(self._owner, config, str(folder), group)
         await asyncio.to_thread(files.store_sandbox, folder, sandbox)
         request = api.RunSandbox(config=sandbox, runtime_handler=config.sharing.handler)
         try:
-            created = await self._connected_client.call("RunPodSandbox", request, api.SandboxId, reason="SandboxFailed")
-        except RuntimeFailure:
-            await self._remove_sandboxes(config.pod_uid, only_failed=True)
-            raise
+            created = await self._run_sandbox(request)
+        except RuntimeFailure as failure:
+            missing_image = containerd.find_missing_sandbox_image(failure.message) if self.name == "containerd" else ""
+            if not missing_image:
+                raise
+            self._sandbox_image = missing_image
+            await self._ensure_sandbox_image()
+            created = await self._run_sandbox(request)
         if self._watcher is not None:
             self._watcher.add(created.pod_sandbox_id, config.pod_uid)
         pod = await self.observe(config.pod_uid)
         if pod is None or pod.sandbox is None:
             raise RuntimeFailure("SandboxFailed", f"the sandbox of pod {config.pod_uid} has disappeared")
         return pod.sandbox
+
+    async def _run_sandbox(self, request: api.RunSandbox) -> api.SandboxId:
+        try:
+            return await self._connected_client.call("RunPodSandbox", request, api.SandboxId, reason="SandboxFailed")
+        except RuntimeFailure:
+            await self._remove_sandboxes(request.config.metadata.uid, only_failed=True)
+            raise
 
     async def stop_sandbox(self, pod_uid: str) -> None:
         for sandbox in await self._runtime_view.list_sandboxes(pod_uid):
@@ -526,7 +540,7 @@ def describe_unready_conditions(status: api.Status) -> str:
     return "; ".join(
         f"{condition.type} is false: {condition.message}"
         for condition in status.status.conditions
-        if not condition.status
+        if condition.type in REQUIRED_CONDITIONS and not condition.status
     )
 
 

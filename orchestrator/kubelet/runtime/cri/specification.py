@@ -7,12 +7,12 @@ from collections.abc import Mapping
 from orchestrator.kubelet.runtime.cri import api_pb2 as api
 from orchestrator.kubelet.runtime.docker.resources import resource_settings
 from orchestrator.kubelet.runtime.runtime import (
-    Confinement,
     ContainerConfig,
     HostPort,
     Mount,
     PidNamespaceMode,
     PodSharedSettings,
+    Relabel,
     SandboxConfig,
 )
 
@@ -24,6 +24,7 @@ POD_NAMESPACE = "io.kubernetes.pod.namespace"
 CONTAINER_LABEL = "io.kubernetes.container.name"
 """The labels by which tools such as ``crictl`` know the containers of Kubernetes."""
 IMAGE_NAME = "podium.dev/image"
+IMAGE_ID = "podium.dev/image-id"
 MESSAGE_FROM_LOG = "podium.dev/termination-message-from-log"
 STOP_SIGNAL = "podium.dev/stop-signal"
 STDIN_ONCE = "podium.dev/stdin-once"
@@ -54,7 +55,9 @@ def build_sandbox_config(owner: str, pod: SandboxConfig, folder: str, group: str
     """
     identity_labels = {OWNER_LABEL: owner, POD_UID: pod.pod_uid, POD_NAME: pod.name, POD_NAMESPACE: pod.namespace}
     security = api.SandboxSecurity(
-        namespace_options=_namespace_options(pod.sharing, host_network=pod.host_network), privileged=pod.privileged
+        namespace_options=_namespace_options(pod.sharing, host_network=pod.host_network),
+        selinux_options=_selinux_options(pod.selinux),
+        privileged=pod.privileged,
     )
     return api.SandboxConfig(
         metadata=api.SandboxMetadata(name=pod.name, uid=pod.pod_uid, namespace=pod.namespace, attempt=pod.attempt),
@@ -97,6 +100,7 @@ def build_container_config(
     identity_labels = {name: sandbox.labels[name] for name in (OWNER_LABEL, POD_UID, POD_NAME, POD_NAMESPACE)}
     annotations = {
         IMAGE_NAME: config.image,
+        IMAGE_ID: config.image_id,
         MESSAGE_FROM_LOG: "yes" if config.termination_message_policy == "FallbackToLogsOnError" else "",
         STOP_SIGNAL: config.stop_signal,
         STDIN_ONCE: "yes" if config.stdin_once else "",
@@ -104,7 +108,7 @@ def build_container_config(
     }
     host_network = sandbox.linux.security_context.namespace_options.network == api.NODE
     namespaces = _namespace_options(config.sharing, host_network=host_network, target=target)
-    mounts = (*config.mounts, Mount(message_file, config.termination_message_path))
+    mounts = (*config.mounts, Mount(message_file, config.termination_message_path, relabel=Relabel.PRIVATE))
     return api.ContainerConfig(
         metadata=api.ContainerMetadata(name=config.name, attempt=config.attempt),
         image=api.Image(image=config.image_id),
@@ -139,6 +143,8 @@ def _to_cri_mount(mount: Mount) -> api.Mount:
         container_path=mount.target,
         host_path=mount.source,
         readonly=mount.read_only,
+        # CRI has only private labels, which would take shared files away from other pods.
+        selinux_relabel=mount.relabel is Relabel.PRIVATE,
         propagation=PROPAGATIONS[mount.propagation],
     )
 
@@ -164,7 +170,7 @@ def _security_context(config: ContainerConfig, namespaces: api.Namespaces, secco
         ),
         privileged=config.privileged,
         namespace_options=namespaces,
-        selinux_options=_selinux_options(confinement),
+        selinux_options=_selinux_options(confinement.selinux),
         run_as_user=None if config.user is None else api.Int64(value=config.user),
         run_as_group=None if config.group is None else api.Int64(value=config.group),
         readonly_rootfs=config.read_only_root,
@@ -179,8 +185,8 @@ def _security_context(config: ContainerConfig, namespaces: api.Namespaces, secco
     )
 
 
-def _selinux_options(confinement: Confinement) -> api.SELinux | None:
-    parts = dict(part.split(":", 1) for part in confinement.selinux)
+def _selinux_options(options: tuple[str, ...]) -> api.SELinux | None:
+    parts = dict(part.split(":", 1) for part in options)
     return api.SELinux(**parts) if parts else None
 
 

@@ -6,7 +6,7 @@ import asyncio
 import contextlib
 from collections.abc import AsyncIterator, Iterable, Iterator
 from contextlib import AbstractAsyncContextManager
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Any
 
 from orchestrator.kubelet.runtime.docker.address import EngineAddress, find_address
 from orchestrator.kubelet.runtime.docker.group_lock import GroupLock
@@ -15,6 +15,7 @@ from orchestrator.kubelet.runtime.errors import RuntimeFailure
 
 if TYPE_CHECKING:
     import aiodocker
+    import aiohttp
 
 MAX_STARTS = 8
 """The most sandboxes and containers that are started concurrently."""
@@ -91,7 +92,9 @@ class DockerEngine:
                     raise RuntimeFailure("RemoveFailed", "the connection to the Docker engine was closed")
                 try:
                     for name in networks:
-                        await docker._query_json(f"networks/{name}/disconnect", "POST", data={"Container": sandbox_id})
+                        await request_json(
+                            docker, f"networks/{name}/disconnect", "POST", data={"Container": sandbox_id}
+                        )
                 except aiodocker.DockerError:  # For example, a container cannot disconnect from the host network.
                     await sandbox.delete(force=True, v=True)
                     return
@@ -102,10 +105,22 @@ class DockerEngine:
         try:
             with translate_engine_errors("EngineFailed"):
                 async with asyncio.timeout(HEALTH_CHECK_SECONDS):
-                    await docker._query_json("networks")
+                    await request_json(docker, "networks")
         except RuntimeFailure:
             return f"the Docker engine at {self.address.url} does not answer; restart it"
         return ""
+
+
+def open_request(
+    docker: aiodocker.Docker, path: str, method: str = "GET", **options: Any
+) -> AbstractAsyncContextManager[aiohttp.ClientResponse]:
+    """Send a request for which aiodocker has no suitable method. Only this module uses aiodocker's private methods."""
+    return docker._query(path, method, **options)
+
+
+async def request_json(docker: aiodocker.Docker, path: str, method: str = "GET", **options: Any) -> Any:
+    """Like ``open_request``, for a request and a response in JSON."""
+    return await docker._query_json(path, method, **options)
 
 
 async def disconnect(docker: aiodocker.Docker) -> None:

@@ -6,13 +6,15 @@ from collections.abc import AsyncIterator, Mapping
 from typing import TYPE_CHECKING, Any
 
 from orchestrator.client.nodes.images import NodeImage
-from orchestrator.kubelet.runtime.docker.engine import translate_engine_errors
-from orchestrator.kubelet.runtime.docker.mirrors import Mirrors, mirror_names, qualify_image_name
+from orchestrator.kubelet.runtime.docker.engine import open_request, translate_engine_errors
+from orchestrator.kubelet.runtime.docker.mirrors import Mirrors, qualify_image_name
 from orchestrator.kubelet.runtime.docker.pause import PAUSE_IMAGE, build_pause_archive
-from orchestrator.kubelet.runtime.errors import ImageFailure, RuntimeFailure, never_pull_error
-from orchestrator.kubelet.runtime.runtime import FindLogins, Login, Logins
+from orchestrator.kubelet.runtime.errors import ImageFailure, RuntimeFailure
+from orchestrator.kubelet.runtime.pulling import apply_pull_policy, get_repository
+from orchestrator.kubelet.runtime.runtime import FindLogins, Login
 
 NO_TAG = "<none>:<none>"
+CONTAINERD_STORE = "io.containerd.snapshotter.v1"
 LOADED_PREFIX = "Loaded image"
 """How the engine names each image: "Loaded image: web:1", or "Loaded image ID: sha256:..." for one without a name."""
 
@@ -25,32 +27,51 @@ if TYPE_CHECKING:
 async def ensure_image(
     docker: aiodocker.Docker, image: str, policy: str, logins: FindLogins | None, mirrors: Mirrors
 ) -> str:
-    """Provide an image by its pull policy and return its id. Raises ``ImageFailure``.
+    """Provide an image by its pull policy and return its id. Raises ``ImageFailure``."""
+    return await apply_pull_policy(DockerPuller(docker, image), image, policy, logins, mirrors)
 
-    With the policy Always it is pulled. If that fails, an image that is already present is used.
+
+class DockerPuller:
+    """Finds and pulls ``image`` with the engine."""
+
+    def __init__(self, docker: aiodocker.Docker, image: str) -> None:
+        self._docker = docker
+        self._image = image
+
+    async def find_image_id(self, names: tuple[str, ...]) -> str:
+        # An image from a mirror gets its original name as a tag, which is impossible for a digest.
+        for name in (self._image, *(names[:-1] if "@" in self._image else ())):
+            if image_id := await _local_image_id(self._docker, name):
+                return image_id
+        return ""
+
+    async def pull_image(self, name: str, login: Login | None) -> str:
+        await _pull_image(self._docker, name, login)
+        return await _tag_with_original_name(self._docker, name, self._image)
+
+    async def list_pulled_names(self, image_id: str) -> list[str]:
+        with translate_engine_errors("ErrImagePull"):
+            return read_pulled_names(await self._docker.images.inspect(image_id), await self._docker.system.info())
+
+
+def read_pulled_names(inspected: Mapping[str, Any], engine_info: Mapping[str, Any]) -> list[str]:
+    """The names under which the engine knows that an image is in a registry.
+
+    Podman and Docker's containerd image store give a digest to every image, even to an image that was built locally.
     """
-    local_id = await _local_image_id(docker, image)
-    if local_id and policy != "Always":
-        return local_id
-    if policy == "Never":
-        raise never_pull_error(image)
-    errors: list[str] = []
-    notes: tuple[str, ...] = ()
-    for name in (*mirror_names(image, mirrors), qualify_image_name(image)):
-        # A mirror gets only credentials of its own.
-        credentials = Logins() if logins is None else await logins(name)
-        notes = credentials.errors
-        for login in credentials.credentials or (None,):
-            try:
-                await _pull_image(docker, name, login)
-            except RuntimeFailure as failure:
-                errors.append(failure.message)
-            else:
-                return await _tag_with_original_name(docker, name, image)
-    if local_id:
-        return local_id
-    reasons = "; ".join(dict.fromkeys((*errors, *notes)))
-    raise ImageFailure("ErrImagePull", f'failed to pull image "{image}": {reasons}')
+    driver_status = dict(engine_info.get("DriverStatus") or ())
+    if "BuildahVersion" in engine_info or driver_status.get("driver-type") == CONTAINERD_STORE:
+        return []
+    return list(inspected.get("RepoDigests") or ())
+
+
+async def find_repo_digest(docker: aiodocker.Docker, image: str, image_id: str) -> str:
+    """The image's name with its digest, preferably in the repository of ``image``; "" if the image has no digest."""
+    with translate_engine_errors("CreateContainerError"):
+        digests = [
+            qualify_image_name(name) for name in (await docker.images.inspect(image_id)).get("RepoDigests") or ()
+        ]
+    return min(digests, key=lambda name: get_repository(name) != get_repository(image), default="")
 
 
 async def _pull_image(docker: aiodocker.Docker, name: str, login: Login | None) -> None:
@@ -73,7 +94,9 @@ async def _tag_with_original_name(docker: aiodocker.Docker, name: str, image: st
         has_tag = colon and "/" not in tag
         with translate_engine_errors("ErrImagePull"):
             await docker.images.tag(name, path if has_tag else image, tag=tag if has_tag else "latest")
-    return await _local_image_id(docker, image if "@" not in image else name) or image
+    if image_id := await _local_image_id(docker, image if "@" not in image else name):
+        return image_id
+    raise RuntimeFailure("ErrImagePull", "the Docker engine ended the pull without storing the image")
 
 
 async def image_user(docker: aiodocker.Docker, image: str) -> str:
@@ -156,6 +179,6 @@ async def ensure_pause_image(docker: aiodocker.Docker) -> None:
             params = {"fromSrc": "-", "repo": PAUSE_IMAGE, "changes": 'ENTRYPOINT ["/pause"]'}
             headers = {"Content-Type": "application/x-tar"}
             body = build_pause_archive(version["Arch"])
-            query = docker._query("images/create", "POST", params=params, data=body, headers=headers)
+            query = open_request(docker, "images/create", "POST", params=params, data=body, headers=headers)
             async with query as response:
                 await response.read()

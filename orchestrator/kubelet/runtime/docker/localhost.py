@@ -27,6 +27,7 @@ async def open_localhost(docker: aiodocker.Docker, sandbox_id: str, port: int) -
     """
     host: dict[str, Any] = {
         "AutoRemove": True,
+        "SecurityOpt": ["label=disable"],  # SELinux would keep the relay from the programs of the machine.
         "NetworkMode": f"container:{sandbox_id}",
         "Mounts": [bind_mount(path) for path in SYSTEM_DIRECTORIES if os.path.exists(path)],  # noqa: ASYNC240
     }

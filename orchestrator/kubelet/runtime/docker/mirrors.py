@@ -21,6 +21,10 @@ def qualify_image_name(image: str) -> str:
     return f"{HUB}/{image if slash else f'library/{image}'}"
 
 
+def add_default_tag(image: str) -> str:
+    return image if ":" in image.rpartition("/")[2] or "@" in image else f"{image}:latest"
+
+
 def mirror_names(image: str, mirrors: Mirrors) -> list[str]:
     registry, _, path = qualify_image_name(image).partition("/")
     return [f"{mirror}/{path}" for mirror in mirrors.get(registry, mirrors.get("*", ()))]

@@ -7,7 +7,7 @@ from typing import Any
 
 from orchestrator.apimachinery.timestamps import parse_time
 from orchestrator.client.nodes.usage import CgroupStats
-from orchestrator.kubelet.runtime.docker.specification import ATTEMPT, CONTAINER_LABEL, IMAGE_NAME, POD_UID
+from orchestrator.kubelet.runtime.docker.specification import ATTEMPT, CONTAINER_LABEL, IMAGE_NAME, POD_UID, REPO_DIGEST
 from orchestrator.kubelet.runtime.runtime import ContainerMetrics, MachineInfo, RunState, RuntimeContainer, Sandbox
 
 START_FAILED_EXIT_CODE = 128
@@ -97,6 +97,7 @@ def parse_container(inspected: InspectResult, message: str) -> RuntimeContainer:
         code - SIGNAL_EXIT_BASE if phase is RunState.EXITED and code in (137, 143) else 0,
         reason,
         state.get("Error", "") if failed else message,
+        repo_digest=labels.get(REPO_DIGEST, ""),
     )
 
 

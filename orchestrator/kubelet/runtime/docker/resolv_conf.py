@@ -10,7 +10,7 @@ from pathlib import Path
 import msgspec
 
 from orchestrator.kubelet.runtime.process.bridge import format_resolv_conf
-from orchestrator.kubelet.runtime.runtime import ContainerConfig, Mount, SandboxConfig
+from orchestrator.kubelet.runtime.runtime import ContainerConfig, Mount, Relabel, SandboxConfig
 
 FILE = "resolv.conf"
 TARGET = "/etc/resolv.conf"
@@ -27,4 +27,4 @@ def add_resolv_conf_mount(config: ContainerConfig, folder: Path) -> ContainerCon
     file = folder / FILE
     if not file.exists() or not file.stat().st_size or any(mount.target == TARGET for mount in config.mounts):
         return config
-    return msgspec.structs.replace(config, mounts=(*config.mounts, Mount(str(file), TARGET)))
+    return msgspec.structs.replace(config, mounts=(*config.mounts, Mount(str(file), TARGET, relabel=Relabel.SHARED)))

@@ -12,6 +12,8 @@ MIN_QUOTA_MICROSECONDS = 1000
 SHARES_PER_CPU = 1024
 MIN_SHARES = 2
 MAX_SHARES = 262_144
+MIN_MEMORY_BYTES = 6 * 2**20
+"""The smallest memory limit that Docker accepts."""
 
 
 def resource_settings(config: ContainerConfig) -> dict[str, Any]:
@@ -31,3 +33,10 @@ def cpu_and_memory_settings(config: ContainerConfig | ContainerSize) -> dict[str
         # The limit of memory and swap together. Without it, the container could use as much swap again.
         settings |= {"Memory": config.memory_bytes, "MemorySwap": config.memory_bytes}
     return settings
+
+
+def raise_to_minimum_memory(settings: dict[str, Any]) -> dict[str, Any]:
+    """The settings with a memory limit that Docker accepts. Kubernetes and CRI have no such minimum."""
+    return settings | {
+        name: max(settings[name], MIN_MEMORY_BYTES) for name in ("Memory", "MemorySwap") if name in settings
+    }

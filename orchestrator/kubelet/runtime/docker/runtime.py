@@ -21,7 +21,13 @@ from orchestrator.client.nodes.images import NodeImage
 from orchestrator.client.nodes.usage import MachineUsage
 from orchestrator.kubelet.runtime import pod_cgroup
 from orchestrator.kubelet.runtime.docker import images, parsing, specification
-from orchestrator.kubelet.runtime.docker.engine import DockerEngine, disconnect, translate_engine_errors
+from orchestrator.kubelet.runtime.docker.engine import (
+    DockerEngine,
+    disconnect,
+    open_request,
+    request_json,
+    translate_engine_errors,
+)
 from orchestrator.kubelet.runtime.docker.image_users import ImageUserCache
 from orchestrator.kubelet.runtime.docker.inspect_cache import InspectCache
 from orchestrator.kubelet.runtime.docker.localhost import open_localhost
@@ -29,7 +35,7 @@ from orchestrator.kubelet.runtime.docker.logs.reader import ResponseCloser, read
 from orchestrator.kubelet.runtime.docker.mirrors import Mirrors
 from orchestrator.kubelet.runtime.docker.privileges import CapabilityLimits
 from orchestrator.kubelet.runtime.docker.resolv_conf import add_resolv_conf_mount, write_resolv_conf
-from orchestrator.kubelet.runtime.docker.resources import cpu_and_memory_settings
+from orchestrator.kubelet.runtime.docker.resources import cpu_and_memory_settings, raise_to_minimum_memory
 from orchestrator.kubelet.runtime.docker.session import open_attach, open_exec
 from orchestrator.kubelet.runtime.docker.specification import OWNER_LABEL, POD_NAME, POD_NAMESPACE, POD_UID
 from orchestrator.kubelet.runtime.docker.support import SUPPORT, SUPPORT_WITH_POD_LIMITS
@@ -186,7 +192,7 @@ class DockerRuntime:
         filters = json.dumps({"type": ["container"], "label": [f"{OWNER_LABEL}={self._owner}"]})
         with translate_engine_errors("EngineFailed"):
             # aiodocker does not close the response itself.
-            query = self._docker_client._query("events", params={"filters": filters}, timeout=None)
+            query = open_request(self._docker_client, "events", params={"filters": filters}, timeout=None)
             async with query as response, contextlib.aclosing(ResponseCloser(response)):
                 with self._inspect_cache.while_receiving_events():
                     async for line in response.content:
@@ -389,6 +395,8 @@ class DockerRuntime:
             pod.sandbox.id, target, pod_cgroup.cgroup_path(pod_uid) if grouped else ""
         )
         spec = specification.build_container_spec(self._owner, names, config, joined, str(file), image_user=user)
+        repo_digest = await images.find_repo_digest(self._docker_client, config.image, config.image_id)
+        spec["Labels"][specification.REPO_DIGEST] = repo_digest
         if self._is_podman:  # Docker shares the host name together with the network.
             spec["HostConfig"]["UTSMode"] = f"container:{pod.sandbox.id}"
         spec["HostConfig"] = await self._privileges.restrict_host_config(self._docker_client, spec["HostConfig"])
@@ -432,8 +440,11 @@ class DockerRuntime:
 
     async def resize_container(self, container_id: str, size: ContainerSize) -> None:
         with translate_engine_errors("ResizeFailed"):
-            await self._docker_client._query_json(
-                f"containers/{container_id}/update", "POST", data=cpu_and_memory_settings(size)
+            await request_json(
+                self._docker_client,
+                f"containers/{container_id}/update",
+                "POST",
+                data=raise_to_minimum_memory(cpu_and_memory_settings(size)),
             )
 
     async def resize_pod(self, pod_uid: str, size: ContainerSize) -> None:
@@ -473,8 +484,8 @@ class DockerRuntime:
 
     async def disk_bytes(self, container_id: str) -> int:
         with translate_engine_errors("StatsFailed"):
-            inspected = await self._docker_client._query_json(
-                f"containers/{container_id}/json", params={"size": "true"}
+            inspected = await request_json(
+                self._docker_client, f"containers/{container_id}/json", params={"size": "true"}
             )
         return int(inspected.get("SizeRw") or 0)
 
@@ -513,6 +524,6 @@ class DockerRuntime:
             with contextlib.suppress(RuntimeFailure), translate_engine_errors("StatsFailed"):
                 path = f"containers/{container.id}/stats"
                 params = {"stream": "false", "one-shot": "true"}
-                stats = await self._docker_client._query_json(path, params=params)
+                stats = await request_json(self._docker_client, path, params=params)
                 return parsing.parse_stats(container.name, stats, container.started_at)
         return None

@@ -5,9 +5,16 @@ from __future__ import annotations
 from typing import Any, NamedTuple
 
 from orchestrator.kubelet.runtime.docker.pause import PAUSE_IMAGE
-from orchestrator.kubelet.runtime.docker.resources import resource_settings
+from orchestrator.kubelet.runtime.docker.resources import raise_to_minimum_memory, resource_settings
 from orchestrator.kubelet.runtime.pod_cgroup import cgroup_path
-from orchestrator.kubelet.runtime.runtime import ContainerConfig, HostPort, Mount, PidNamespaceMode, SandboxConfig
+from orchestrator.kubelet.runtime.runtime import (
+    ContainerConfig,
+    HostPort,
+    Mount,
+    PidNamespaceMode,
+    Relabel,
+    SandboxConfig,
+)
 
 OWNER_LABEL = "podium.dev/owner"
 """The label that names a container's data directory and node. A kubelet adopts or removes only its own containers."""
@@ -18,12 +25,14 @@ CONTAINER_LABEL = "podium.dev/container"
 """The container's name. A sandbox does not have this label."""
 ATTEMPT = "podium.dev/attempt"
 IMAGE_NAME = "podium.dev/image"
+REPO_DIGEST = "podium.dev/repo-digest"
 MESSAGE_FILE = "podium.dev/termination-message-file"
 MESSAGE_FROM_LOG = "podium.dev/termination-message-from-log"
 SANDBOX_NAME = "POD"
 LOG_CONFIG = {"Type": "json-file", "Config": {"max-size": str(10 * 2**20), "max-file": "2"}}
 """A log begins a new file at 10 MiB, and one older file is kept. The engine's own default has no limit, and some of its
 drivers cannot be read."""
+RELABEL_OPTIONS = {Relabel.NONE: "", Relabel.PRIVATE: "Z", Relabel.SHARED: "z"}
 EngineSpec = dict[str, Any]
 
 
@@ -55,6 +64,8 @@ def build_sandbox_spec(owner: str, pod: SandboxConfig, network: str = "", *, gro
         "DnsSearch": list(pod.dns_searches),
         "DnsOptions": list(pod.dns_options),
     }
+    if pod.selinux:  # Containers inherit the label of the sandbox together with its IPC namespace.
+        host["SecurityOpt"] = [f"label={part}" for part in pod.selinux]
     if grouped:
         host["CgroupParent"] = cgroup_path(pod.pod_uid)
     if pod.sharing.handler:
@@ -116,6 +127,7 @@ def build_container_spec(
         "Image": config.image_id,
         "Labels": container_labels,
         "Env": [f"{name}={value}" for name, value in config.env],
+        "Healthcheck": {"Test": ["NONE"]},  # Kubernetes has probes, and ignores the HEALTHCHECK of an image.
         "Tty": config.tty,
         "OpenStdin": config.stdin,
         "StdinOnce": config.stdin_once,
@@ -137,14 +149,15 @@ def build_container_spec(
 
 
 def _host_config(config: ContainerConfig, joined: JoinedNamespaces, message_file: str) -> EngineSpec:
-    binds = [_format_bind(mount) for mount in config.mounts]
+    mounts = (*config.mounts, Mount(message_file, config.termination_message_path, relabel=Relabel.PRIVATE))
     host: EngineSpec = {
         "NetworkMode": f"container:{joined.sandbox}",
         "IpcMode": "host" if config.sharing.host_ipc else f"container:{joined.sandbox}",
         "PidMode": _pid_mode(config.sharing.processes, joined),
         "RestartPolicy": {"Name": "no"},
         "LogConfig": LOG_CONFIG,
-        "Binds": [*binds, f"{message_file}:{config.termination_message_path}"],
+        "Binds": [_format_bind(mount) for mount in mounts if not _has_colon(mount)],
+        "Mounts": [_build_mount(mount) for mount in mounts if _has_colon(mount)],
         "ReadonlyRootfs": config.read_only_root,
         "Privileged": config.privileged,
         "CapAdd": list(config.add_capabilities),
@@ -164,11 +177,29 @@ def _host_config(config: ContainerConfig, joined: JoinedNamespaces, message_file
         host["CgroupParent"] = joined.group
     if config.sharing.handler:
         host["Runtime"] = config.sharing.handler
-    return host | resource_settings(config)
+    return host | raise_to_minimum_memory(resource_settings(config))
+
+
+def _has_colon(mount: Mount) -> bool:
+    """``Binds`` cannot express a colon in a path. All other mounts use ``Binds``, because ``Mounts`` cannot relabel."""
+    return ":" in mount.source or ":" in mount.target
+
+
+def _build_mount(mount: Mount) -> EngineSpec:
+    options = {"Propagation": mount.propagation or "rprivate", "CreateMountpoint": True}
+    return {
+        "Type": "bind",
+        "Source": mount.source,
+        "Target": mount.target,
+        "ReadOnly": mount.read_only,
+        "BindOptions": options,
+    }
 
 
 def _format_bind(mount: Mount) -> str:
-    options = ",".join(filter(None, ("ro" if mount.read_only else "", mount.propagation)))
+    options = ",".join(
+        filter(None, ("ro" if mount.read_only else "", mount.propagation, RELABEL_OPTIONS[mount.relabel]))
+    )
     return f"{mount.source}:{mount.target}{f':{options}' if options else ''}"
 
 

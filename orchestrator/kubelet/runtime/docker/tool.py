@@ -50,7 +50,7 @@ async def run_tool(
         "NetworkMode": "none",
         "UsernsMode": "host",
         "Mounts": mounts,
-        "SecurityOpt": ["apparmor=unconfined"],
+        "SecurityOpt": ["apparmor=unconfined", "label=disable"],
         "LogConfig": {"Type": "json-file"},
         **host,
     }

@@ -7,7 +7,7 @@ import os
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
-from orchestrator.kubelet.runtime.docker.engine import translate_engine_errors
+from orchestrator.kubelet.runtime.docker.engine import open_request, translate_engine_errors
 from orchestrator.kubelet.runtime.docker.images import create_pause_container
 from orchestrator.kubelet.runtime.docker.pause import PAUSE_IMAGE
 
@@ -28,14 +28,15 @@ async def unpack_image(docker: aiodocker.Docker, image: str, folder: Path) -> No
     with translate_engine_errors("FailedMount"):
         source = await docker.containers.create({"Image": image, "Cmd": NEVER_RUN})
         try:
-            host: dict[str, Any] = {"Binds": [f"{folder}:{TARGET}"], "NetworkMode": "none"}
+            mount = {"Type": "bind", "Source": str(folder), "Target": TARGET}
+            host: dict[str, Any] = {"Mounts": [mount], "NetworkMode": "none"}
             target = await create_pause_container(docker, {"Image": PAUSE_IMAGE, "Cmd": NEVER_RUN, "HostConfig": host})
             try:
-                async with docker._query(f"containers/{source.id}/export", timeout=None) as exported:
+                async with open_request(docker, f"containers/{source.id}/export", timeout=None) as exported:
                     chunks = exported.content.iter_chunked(CHUNK_BYTES)
                     path, params = f"containers/{target.id}/archive", {"path": TARGET}
                     headers = {"Content-Type": "application/x-tar"}
-                    query = docker._query(path, "PUT", params=params, data=chunks, headers=headers, timeout=None)
+                    query = open_request(docker, path, "PUT", params=params, data=chunks, headers=headers, timeout=None)
                     async with query as response:
                         await response.read()
             finally:

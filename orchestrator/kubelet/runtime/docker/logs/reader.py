@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING, Any
 
 import msgspec
 
-from orchestrator.kubelet.runtime.docker.engine import translate_engine_errors
+from orchestrator.kubelet.runtime.docker.engine import open_request, translate_engine_errors
 from orchestrator.kubelet.runtime.docker.logs.entries import LineJoiner, LogEntry, LogEntryParser, count_tail_entries
 from orchestrator.kubelet.runtime.docker.logs.position import FollowPosition
 from orchestrator.kubelet.runtime.runtime import LogOptions
@@ -140,7 +140,7 @@ class _LogReader:
         if options.since:
             params["since"] = f"{options.since:.9f}"
         entries = LogEntryParser(tty=self._tty, timestamps=options.timestamps)
-        query = self._docker._query(self._path, params=params, timeout=None)
+        query = open_request(self._docker, self._path, params=params, timeout=None)
         async with query as response, contextlib.aclosing(ResponseCloser(response)):
             seconds = SILENT_SECONDS
             while not response.content.at_eof():
