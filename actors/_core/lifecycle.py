@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Iterable
+from collections.abc import Awaitable, Callable, Iterable
 from typing import TYPE_CHECKING, Any
 
 import anyio
@@ -63,19 +63,25 @@ def _create_instance(cell: Cell) -> Instance:
     return actor
 
 
-def _create_hook_task(cell: Cell, actor: Instance, *, starts: bool) -> HookTask:
+def _create_hook_task(cell: Cell, actor: Instance, start: Callable[[], Awaitable[None]] | None = None) -> HookTask:
     def end_instance() -> None:
         if cell.actor is actor and cell.system.running:
             cell.end(Exit(CANCELLED, "the task of its start and stop was cancelled, for example by a task group"))
 
-    start = actor.start if starts else None
     return HookTask(f"{cell.path}: start and stop", cell.variables, start, actor.stop, end_instance)
 
 
 async def _start_in_hook_task(cell: Cell, actor: Instance) -> None:
     """Run ``start`` in the task that later runs ``stop``. Cancelling the caller cancels ``start``."""
+    ended_in_start = True
+
+    async def call_start() -> None:
+        nonlocal ended_in_start
+        await actor.start()
+        ended_in_start = cell.exit is not None
+
     caller = cell.worker
-    hook_task = cell.hook_task = _create_hook_task(cell, actor, starts=True)
+    hook_task = cell.hook_task = _create_hook_task(cell, actor, call_start)
     cell.worker = hook_task.task
     try:
         error = await hook_task.started
@@ -84,6 +90,10 @@ async def _start_in_hook_task(cell: Cell, actor: Instance) -> None:
             cell.worker = caller
     if error is not None:
         raise error
+    if cell.exit is not None and not ended_in_start and cell.state is State.STARTING and not cell.stop_ordered:
+        # A task of the actor ran before the caller resumed, and ended the actor. The start has succeeded all the same.
+        cell.system.loop.call_soon(cell.end, cell.exit)
+        cell.exit = None
 
 
 async def tear_down_instance(cell: Cell, exit_: Exit) -> None:
@@ -97,7 +107,7 @@ async def tear_down_instance(cell: Cell, exit_: Exit) -> None:
     actor = cell.release_instance()
     if actor is not None and actor._overrides_hook("stop"):
         if cell.hook_task is None or cell.hook_task.task.done():
-            cell.hook_task = _create_hook_task(cell, actor, starts=False)
+            cell.hook_task = _create_hook_task(cell, actor)
         cell.hook_task.request_stop(exit_, cell.system.clock.monotonic() + cell.spec.stop_seconds)
     if cell.hook_task is not None:
         await _wait_for_stop_hook(cell, cell.hook_task)

@@ -142,3 +142,24 @@ async def test_cancelling_spawn_cancels_start_and_calls_stop() -> None:
         assert system.clock.monotonic() == 2.0
         assert tasks == [tasks[0]] * 2
         assert not system.cells
+
+
+async def test_a_task_from_start_that_ends_its_actor_at_once_does_not_fail_the_start() -> None:
+    reasons: list[str] = []
+
+    class Brief(Actor):
+        async def start(self) -> None:
+            self.context.task(self._finish(), "finish")
+
+        async def _finish(self) -> None:
+            self.context.stop()
+
+        async def receive(self, message: Who) -> None: ...
+
+        async def stop(self, exit: Exit) -> None:
+            reasons.append(exit.reason)
+
+    async with System() as system:
+        await system.spawn(Brief, restart=temporary)
+        await asyncio.sleep(1.0)
+        assert reasons == ["normal"]
