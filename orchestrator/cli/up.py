@@ -178,8 +178,9 @@ def resolve_start_options(options: argparse.Namespace) -> tuple[argparse.Namespa
         return options, config
     last, current = last_start.load_start_options(config.data_dir), last_start.extract_start_options(options)
     if last and not current:
-        print(f"podium up: as at the last start, with {last_start.format_command_line(last)}", file=sys.stderr)
         options = last_start.apply_last_options(options, last, config.data_dir)
+        command_line = last_start.format_command_line(last_start.extract_start_options(options))
+        print(f"podium up: as at the last start, with {command_line}", file=sys.stderr)
         return options, build_cluster_config(options)
     if dropped := {name: value for name, value in last.items() if name not in current}:
         print(f"podium up: unlike the last start, without {last_start.format_command_line(dropped)}", file=sys.stderr)

@@ -23,4 +23,4 @@ def test_no_key_file_is_left_behind(tmp_path: Path, monkeypatch: pytest.MonkeyPa
     monkeypatch.setattr(https_setup, "RAM_DIRECTORIES", (tmp_path,))
     pki = https_setup.prepare_pki(make_config())
     assert list(tmp_path.iterdir()) == []
-    assert pki.tls.cert_store_stats()["x509_ca"] == 1
+    assert pki.snapshot.tls.cert_store_stats()["x509_ca"] == 1

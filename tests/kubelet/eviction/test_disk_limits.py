@@ -10,6 +10,7 @@ import pytest
 from orchestrator.kubelet.eviction.disk_limits import check_storage_limits
 from orchestrator.kubelet.pods.observed import ObservedPod
 from orchestrator.kubelet.runtime.runtime import RunState, RuntimeContainer
+from orchestrator.kubelet.volumes.volume_manager import LocalVolumeManager
 from tests.kubelet.pod_builders import NOW, UID, container, pod
 
 MIB = 1024**2
@@ -35,9 +36,7 @@ async def test_volumes_count_towards_the_limit_of_the_pod(first: int, volumes: i
         return {"a": first, "b": 1, UID: volumes}[name] * MIB
 
     running = {name: RuntimeContainer(name, UID, name, 0, "", "", RunState.RUNNING) for name in "ab"}
-    volume_manager = SimpleNamespace(
-        local_bytes=get_used_bytes, claim_usages=get_used_bytes, open=get_used_bytes, close=get_used_bytes
-    )
+    volume_manager = SimpleNamespace(**{name: get_used_bytes for name in dir(LocalVolumeManager) if name[0] != "_"})
     limited_pod = pod(
         limited_container("a", "2Mi"), limited_container("b", "3Mi"), initContainers=[limited_container("init", init)]
     )
