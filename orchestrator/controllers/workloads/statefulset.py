@@ -8,7 +8,7 @@ otherwise.
 from __future__ import annotations
 
 from collections.abc import Iterable
-from typing import ClassVar
+from typing import Any, ClassVar
 
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.client.kinds import CONTROLLERREVISIONS, PERSISTENTVOLUMECLAIMS, PODS, STATEFULSETS
@@ -50,11 +50,20 @@ from orchestrator.controllers.workloads.statefulset_pod import (
 )
 from orchestrator.controllers.workloads.statefulset_status import compute_status
 
+CLAIM_DELAY_SECONDS = 5.0
+"""How long the deleted claim of a pending pod stays absent. ``kubectl delete`` waits until it sees the name unused, and
+would wait forever if the claim were created again at once."""
+
 
 class StatefulSetController(Controller, kind=STATEFULSETS):
     """Maintains the pods and claims of StatefulSets."""
 
     workers: ClassVar[int] = 16
+
+    def __init__(self, *args: Any, **options: Any) -> None:
+        super().__init__(*args, **options)
+        self._claims_due_at: dict[str, float] = {}
+        """By key: the monotonic time from which the deleted claims of pending pods may be created again."""
 
     def watches(self) -> list[WatchedKind]:
         return [
@@ -73,11 +82,23 @@ class StatefulSetController(Controller, kind=STATEFULSETS):
         if new is not None or old is None:
             return ()
         owners = self.cache(STATEFULSETS).list(old.namespace)
-        return [owner.key for owner in owners if any(_match_claim_templates(owner, old.name))]
+        keys = [owner.key for owner in owners if any(_match_claim_templates(owner, old.name))]
+        self._claims_due_at |= dict.fromkeys(keys, self.context.clock.monotonic() + CLAIM_DELAY_SECONDS)
+        return keys
+
+    def _is_delaying_claims(self, key: str) -> bool:
+        """Whether a claim was deleted just now. If so, the key is reconciled again after the delay."""
+        remaining = self._claims_due_at.get(key, 0.0) - self.context.clock.monotonic()
+        if key in self._claims_due_at and remaining > 0:
+            self.queue.add_after(key, remaining)
+            return True
+        self._claims_due_at.pop(key, None)
+        return False
 
     async def reconcile(self, key: str) -> Outcome:
         owner = self.cache(STATEFULSETS).get_key(key)
         if owner is None:
+            self._claims_due_at.pop(key, None)
             return DONE
         wanted = owner.memoize(read_statefulset_info)
         claimed = self._claim_pods(owner)
@@ -125,7 +146,7 @@ class StatefulSetController(Controller, kind=STATEFULSETS):
         stale = self._check_deleting_claims(owner, planned.create)
         if stale:
             return stale
-        pending = [] if owner.deleting else _list_pending_ordinals(snapshot, planned)
+        pending = [] if owner.deleting or self._is_delaying_claims(key) else _list_pending_ordinals(snapshot, planned)
         if failure := await self._create_claims(key, owner, [*planned.create, *pending]):
             return failure
         writes = [create(PODS, new_pod, owner.namespace, want=ResponseDetail.REVISION) for new_pod in new_pods]
