@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import base64
 import re
-from collections.abc import Mapping
+from collections.abc import Iterable, Mapping
 from typing import Any
 
 from orchestrator.apimachinery.addresses import format_url_host
@@ -14,20 +14,51 @@ from orchestrator.kubelet.container_config.env_file import EnvFiles, resolve_fil
 from orchestrator.kubelet.pods.pod import Pod
 from orchestrator.kubelet.runtime.errors import RuntimeFailure
 
+MAX_EXPANDED_CHARACTERS = 6 * 1024 * 1024
+"""The maximum size of a container's environment, and of its command or arguments, after references are resolved. Linux
+passes no more to a program. Without a limit, 40 variables that each repeat the previous variable would need a terabyte.
+"""
 _REFERENCE = re.compile(r"\$(\$|\(([^()]+)\))")
 
 ReferencedObjects = Mapping[tuple[str, str], Object | None]
 """The ConfigMaps and Secrets that a container refers to, by kind (``configmap``, ``secret``) and name."""
 
 
+class _SizeBudget:
+    """Counts the characters of text before the text is built."""
+
+    def __init__(self, subject: str) -> None:
+        self._subject = subject
+        self._remaining = MAX_EXPANDED_CHARACTERS
+
+    def charge(self, characters: int) -> None:
+        self._remaining -= characters
+        if self._remaining < 0:
+            message = f"{self._subject} would have more than {MAX_EXPANDED_CHARACTERS} characters"
+            raise RuntimeFailure("CreateContainerConfigError", message)
+
+
 def expand_references(text: str, values: Mapping[str, str]) -> str:
-    """Replace ``$(NAME)`` by its value and ``$$`` by ``$``. References to unknown names stay unchanged."""
+    """Replace ``$(NAME)`` by its value and ``$$`` by ``$``. References to unknown names stay unchanged.
 
+    Raises ``RuntimeFailure`` if the result is too large.
+    """
+    return _expand_within_budget(text, values, _SizeBudget("the expanded text"))
+
+
+def expand_arguments(arguments: Iterable[str], values: Mapping[str, str]) -> tuple[str, ...]:
+    """Expand the references in a container's command or arguments. Raises ``RuntimeFailure`` if they are too large."""
+    budget = _SizeBudget("the container's arguments")
+    return tuple(_expand_within_budget(argument, values, budget) for argument in arguments)
+
+
+def _expand_within_budget(text: str, values: Mapping[str, str], budget: _SizeBudget) -> str:
     def substitute_match(match: re.Match[str]) -> str:
-        if match[1] == "$":
-            return "$"
-        return values.get(match[2], match[0])
+        replacement = "$" if match[1] == "$" else values.get(match[2], match[0])
+        budget.charge(len(replacement) - len(match[0]))
+        return replacement
 
+    budget.charge(len(text))
     return _REFERENCE.sub(substitute_match, text)
 
 
@@ -71,15 +102,20 @@ def build_environment(
     placement: PodPlacement,
     files: EnvFiles | None = None,
 ) -> dict[str, str]:
-    """All variables in order. Raises ``RuntimeFailure`` if a required ConfigMap, Secret or key is missing.
+    """All variables in order. Raises ``RuntimeFailure`` if a required source is missing or they are too large.
 
     ``files`` are those of ``referenced_files``; None on a node without files, where such variables are left out.
     """
     values: dict[str, str] = service_variables(services, pod.metadata.namespace)
+    budget = _SizeBudget("the container's environment")
     for source in container.get("envFrom") or ():
-        values.update(_resolve_env_from(source, objects, pod.metadata.namespace))
+        prefix = source.get("prefix") or ""
+        for key, text in _resolve_env_from(source, objects, pod.metadata.namespace).items():
+            budget.charge(len(prefix) + len(key) + len(text))
+            values[prefix + key] = text
     for variable in container.get("env") or ():
         name = variable["name"]
+        budget.charge(len(name))
         if "valueFrom" in variable:
             source = variable["valueFrom"]
             if "fileKeyRef" in source:
@@ -87,9 +123,10 @@ def build_environment(
             else:
                 value = _resolve_value_from(pod, source, container["name"], objects, placement)
             if value is not None:
+                budget.charge(len(value))
                 values[name] = value
         else:
-            values[name] = expand_references(variable.get("value") or "", values)
+            values[name] = _expand_within_budget(variable.get("value") or "", values, budget)
     return values
 
 
@@ -113,9 +150,8 @@ def _resolve_env_from(source: Object, objects: ReferencedObjects, namespace: str
         if reference.get("optional"):
             return {}
         raise _not_found_error(kind, reference["name"], namespace)
-    prefix = source.get("prefix") or ""
     data = decode_data(kind, {"data": obj.get("data")})  # ``envFrom`` ignores ``binaryData``.
-    return {prefix + key: data[key].decode(errors="replace") for key in sorted(data)}
+    return {key: data[key].decode(errors="replace") for key in sorted(data)}
 
 
 def _resolve_value_from(
@@ -134,7 +170,7 @@ def _resolve_value_from(
 def _resolve_key_ref(kind: str, reference: Object, objects: ReferencedObjects, namespace: str) -> str | None:
     name, key = reference["name"], reference["key"]
     obj = objects.get((kind, name))
-    data = decode_data(kind, obj) if obj is not None else {}
+    data = decode_data(kind, _select_key(obj, key)) if obj is not None else {}
     if key in data:
         return data[key].decode(errors="replace")
     if reference.get("optional"):
@@ -143,6 +179,11 @@ def _resolve_key_ref(kind: str, reference: Object, objects: ReferencedObjects, n
         raise _not_found_error(kind, name, namespace)
     title = "ConfigMap" if kind == "configmap" else "Secret"
     raise RuntimeFailure("CreateContainerConfigError", f"couldn't find key {key} in {title} {namespace}/{name}")
+
+
+def _select_key(obj: Object, key: str) -> Object:
+    """The data of a ConfigMap or Secret with one key only, so that a reference does not decode all other keys."""
+    return {field: {key: obj[field][key]} for field in ("data", "binaryData") if key in (obj.get(field) or ())}
 
 
 def service_variables(services: list[Object], namespace: str) -> dict[str, str]:

@@ -19,6 +19,7 @@ from orchestrator.kubelet.container_config.downward import PodPlacement
 from orchestrator.kubelet.container_config.env_file import EnvFiles, read_volume_file
 from orchestrator.kubelet.container_config.environment import (
     build_environment,
+    expand_arguments,
     expand_references,
     find_container,
     referenced_files,
@@ -157,8 +158,8 @@ class HostVolumeManager:
             attempt,
             container["image"],
             image_id,
-            command=tuple(expand_references(argument, env) for argument in container.get("command") or ()),
-            args=tuple(expand_references(argument, env) for argument in container.get("args") or ()),
+            command=expand_arguments(container.get("command") or (), env),
+            args=expand_arguments(container.get("args") or (), env),
             env=tuple({**env, **{name: value for grant in grants for name, value in grant.env.items()}}.items()),
             working_dir=container.get("workingDir") or "",
             mounts=mounts,

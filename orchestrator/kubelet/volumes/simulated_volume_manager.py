@@ -9,7 +9,7 @@ from orchestrator.apimachinery.encoded import Object
 from orchestrator.client.client import Client
 from orchestrator.kubelet.container_config.environment import (
     build_environment,
-    expand_references,
+    expand_arguments,
     find_container,
     referenced_objects,
 )
@@ -106,9 +106,7 @@ class SimulatedVolumeManager(MinimalVolumeManager):
         )
         placement = pod_placement(self._config, self._machine, pod, sandbox)
         env = build_environment(pod, container, objects, [], placement)
-        command, args = (
-            tuple(expand_references(argument, env) for argument in arguments) for arguments in (bare.command, bare.args)
-        )
+        command, args = (expand_arguments(arguments, env) for arguments in (bare.command, bare.args))
         return replace(bare, env=tuple(env.items()), command=command, args=args)
 
 

@@ -8,7 +8,13 @@ from typing import Any
 import pytest
 
 from orchestrator.kubelet.container_config.downward import PodPlacement, resolve_field_ref, resolve_resource_field_ref
-from orchestrator.kubelet.container_config.environment import build_environment, expand_references, service_variables
+from orchestrator.kubelet.container_config.environment import (
+    MAX_EXPANDED_CHARACTERS,
+    build_environment,
+    expand_arguments,
+    expand_references,
+    service_variables,
+)
 from orchestrator.kubelet.node.objects import NodeConfig, pod_placement
 from orchestrator.kubelet.runtime.errors import RuntimeFailure
 from orchestrator.kubelet.runtime.runtime import MachineInfo
@@ -100,3 +106,37 @@ def test_services_with_a_cluster_ip_have_variables() -> None:
     assert values["MY_WEB_SERVICE_PORT_HTTP"] == "80"
     assert values["MY_WEB_PORT_80_TCP"] == "tcp://10.0.0.9:80"
     assert not any(name.startswith("NONE") for name in values)
+
+
+def test_the_size_of_the_environment_is_limited() -> None:
+    half = {"name": "A", "value": "x" * (MAX_EXPANDED_CHARACTERS // 2 - 1)}
+    assert build_env(env=[half, {"name": "B", "value": "$(A)"}])["B"] == half["value"]
+    with pytest.raises(RuntimeFailure, match="environment would have more than"):
+        build_env(env=[half, {"name": "B", "value": "$(A)x"}])
+
+
+def test_the_size_of_the_arguments_is_limited() -> None:
+    values = {"A": "x" * (MAX_EXPANDED_CHARACTERS // 2)}
+    assert expand_arguments(["$(A)", "$(A)"], values) == (values["A"], values["A"])
+    with pytest.raises(RuntimeFailure, match="arguments would have more than"):
+        expand_arguments(["$(A)", "$(A)", "x"], values)
+
+
+@pytest.mark.parametrize(
+    "fields",
+    [
+        {"env": [{"name": "A", "value": "x"}, *[{"name": "A", "value": "$(A)$(A)"}] * 24]},
+        {"env": [{"name": "A", "valueFrom": {"configMapKeyRef": {"name": "large", "key": "key"}}}] * 7},
+        {"envFrom": [{"prefix": prefix, "configMapRef": {"name": "large"}} for prefix in "ABCDEFG"]},
+    ],
+    ids=["references", "keys", "prefixes"],
+)
+def test_a_small_spec_cannot_multiply_a_value_without_limit(fields: dict[str, Any]) -> None:
+    with pytest.raises(RuntimeFailure, match="environment would have more than"):
+        build_env({("configmap", "large"): {"data": {"key": "x" * 1_000_000}}}, **fields)
+
+
+def test_a_reference_to_a_key_decodes_no_other_key() -> None:
+    secret = {"data": {**SECRET["data"], "undecodable": "A"}}
+    variable = {"name": "A", "valueFrom": {"secretKeyRef": {"name": "login", "key": "key"}}}
+    assert build_env({("secret", "login"): secret}, env=[variable]) == {"A": "hidden"}
