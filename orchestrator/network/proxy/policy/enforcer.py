@@ -5,7 +5,7 @@ The modules that compute the rules are imported when the first policy appears.
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections.abc import Collection, Iterable
 from typing import TYPE_CHECKING, Any, Protocol, assert_never
 
 from actors import Actor, Tell
@@ -28,6 +28,8 @@ DEBOUNCE_SECONDS = 0.01
 RETRY_SECONDS = 5.0
 STARTING_SECONDS = 5.0
 """How long a starting pod is remembered while it is missing from the pod cache, which can lag behind the kubelet."""
+MAX_LOOP_POLICY_BYTES = 32 * 1024
+"""Policies of a larger total size are compiled in a thread, because the whole cluster shares the event loop."""
 CHANGED = ("changed",)
 """The single work queue key for all changes, because each change may affect every rule."""
 
@@ -112,7 +114,7 @@ class NetworkPolicyEnforcer(Actor):
         else:
             self._reported.clear()
 
-    async def _build_rules(self, policies: Iterable[View]) -> tuple[Ruleset, list[str]]:
+    async def _build_rules(self, policies: Collection[View]) -> tuple[Ruleset, list[str]]:
         from orchestrator.network.proxy.policy.rules import NetworkPolicy, compile_rules
 
         if not self._watching:
@@ -121,9 +123,11 @@ class NetworkPolicyEnforcer(Actor):
             self._watching = True
         running = self._list_running_pods(await self._informers.synced(PODS))
         namespaces = {view.name: view.labels for view in (await self._informers.synced(NAMESPACES)).list()}
-        policy_specs = (NetworkPolicy(view.namespace, view.name, view.spec) for view in policies)
+        policy_specs = [NetworkPolicy(view.namespace, view.name, view.spec) for view in policies]
         addresses = [address for pod in running for address in pod.addresses]
-        return compile_rules(policy_specs, running, namespaces), addresses
+        if sum(len(view.encoded.rest) for view in policies) <= MAX_LOOP_POLICY_BYTES:
+            return compile_rules(policy_specs, running, namespaces), addresses
+        return await self.context.blocking(compile_rules, policy_specs, running, namespaces), addresses
 
     def _list_running_pods(self, cache: Cache) -> list[PolicyPod]:
         """The pods with addresses, including starting pods whose status does not show the address yet."""

@@ -4,13 +4,14 @@ from __future__ import annotations
 
 import ipaddress
 from collections.abc import Iterable, Iterator, Mapping
-from typing import Any
 
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.selectors import Selector, from_label_selector
 from orchestrator.network.proxy.policy.pod import PolicyPod
 
 Network = ipaddress.IPv4Network | ipaddress.IPv6Network
+AddressRange = tuple[int, int]
+"""The first address of a range, and the address after its last."""
 Labels = tuple[tuple[str, str], ...]
 
 
@@ -44,24 +45,25 @@ class PodIndex:
 def expand_ip_block(block: Object) -> tuple[int, list[str]]:
     """The IP version of an ``ipBlock``, and the networks that remain of it without its exceptions."""
     cidr = ipaddress.ip_network(block["cidr"], strict=False)
-    remaining: list[Network] = [cidr]
-    for text in block.get("except") or ():
-        excluded = ipaddress.ip_network(text, strict=False)
-        remaining = [part for network in remaining for part in _subtract_network(network, excluded)]
+    exceptions = (ipaddress.ip_network(text, strict=False) for text in block.get("except") or ())
+    excluded = sorted(_get_address_range(network) for network in exceptions if network.version == cidr.version)
+    address_type = type(cidr.network_address)
     return cidr.version, [
-        str(network) for network in sorted(remaining, key=lambda network: network.network_address.packed)
+        str(network)
+        for start, end in _subtract_ranges(_get_address_range(cidr), excluded)
+        for network in ipaddress.summarize_address_range(address_type(start), address_type(end - 1))
     ]
 
 
-def _subtract_network(network: Network, excluded: Network) -> list[Network]:
-    if isinstance(network, ipaddress.IPv4Network) and isinstance(excluded, ipaddress.IPv4Network):
-        return _subtract_same_family(network, excluded)
-    if isinstance(network, ipaddress.IPv6Network) and isinstance(excluded, ipaddress.IPv6Network):
-        return _subtract_same_family(network, excluded)
-    return [network]
+def _get_address_range(network: Network) -> AddressRange:
+    start = int(network.network_address)
+    return start, start + network.num_addresses
 
 
-def _subtract_same_family(network: Any, excluded: Any) -> list[Network]:
-    if not network.overlaps(excluded):
-        return [network]
-    return [] if excluded.prefixlen <= network.prefixlen else list(network.address_exclude(excluded))
+def _subtract_ranges(whole: AddressRange, excluded: Iterable[AddressRange]) -> Iterator[AddressRange]:
+    """The parts of a range that remain without the ``excluded`` ranges, which must be sorted."""
+    start, end = whole
+    for excluded_start, excluded_end in (*excluded, (end, end)):
+        if start < min(excluded_start, end):
+            yield start, min(excluded_start, end)
+        start = max(start, excluded_end)

@@ -2,9 +2,13 @@
 
 from __future__ import annotations
 
+import asyncio
+import sys
 from collections.abc import AsyncIterator, Iterable
 from contextlib import asynccontextmanager
 from typing import Any
+
+import pytest
 
 from actors import child
 from orchestrator.client.informers import Informers
@@ -13,6 +17,7 @@ from orchestrator.client.nodes.isolation import IsolatePod
 from orchestrator.network.proxy.errors import RulesError
 from orchestrator.network.proxy.nftables.ruleset import Ruleset
 from orchestrator.network.proxy.policy.enforcer import NetworkPolicyEnforcer
+from orchestrator.network.proxy.policy.rules import compile_rules
 from tests.harness import FakeApiHarness
 
 
@@ -20,9 +25,12 @@ class RecordingFilter:
     def __init__(self) -> None:
         self.rulesets: list[Ruleset] = []
         self.problem = ""
+        self.has_rules = asyncio.Event()
 
     async def install_rules(self, rules: Ruleset | None, pods: Iterable[str]) -> None:
         self.rulesets.append(rules or Ruleset())
+        if rules:
+            self.has_rules.set()
         if self.problem:
             raise RulesError(self.problem)
 
@@ -118,3 +126,20 @@ async def test_without_policies_a_pod_starts_at_once() -> None:
         await harness.system.ref("enforcer").ask(IsolatePod("default", "web", {}, ("10.0.0.1",)), 1.0)
         assert harness.filter.rulesets == []
         assert harness.informers.kinds() == [NETWORKPOLICIES]
+
+
+@pytest.mark.real_loop
+@pytest.mark.parametrize(("peer_count", "is_on_loop"), [(10, True), (2000, False)])
+async def test_large_policies_are_compiled_outside_the_event_loop(peer_count: int, is_on_loop: bool) -> None:
+    peers = [{"ipBlock": {"cidr": f"10.{number // 256}.{number % 256}.0/24"}} for number in range(peer_count)]
+    spec = {"podSelector": {}, "policyTypes": ["Ingress"], "ingress": [{"from": peers}]}
+    calls_on_loop = set()
+    async with start_enforcer() as harness:
+        sys.setprofile(lambda frame, *_: calls_on_loop.add(frame.f_code))
+        try:
+            await harness.client.create(NETWORKPOLICIES, {"metadata": {"name": "many"}, "spec": spec}, "default")
+            await harness.filter.has_rules.wait()
+        finally:
+            sys.setprofile(None)
+        assert len(harness.filter.rulesets[-1].chains["ingress/default/many"]) == peer_count
+    assert (compile_rules.__code__ in calls_on_loop) == is_on_loop
