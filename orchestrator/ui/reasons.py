@@ -8,12 +8,13 @@ from functools import partial
 from actors import Ref
 from orchestrator.apimachinery.encoded import EncodedObject, Object
 from orchestrator.apiserver.frontend_messages import ServerRequest
+from orchestrator.apiserver.offloading import Offloader
 from orchestrator.client import kinds
 from orchestrator.client.protocol import Identity, Options
 from orchestrator.client.requests import list_
 from orchestrator.diagnostics.chain import ChainStep, find_cause_subject, trace_chain
 from orchestrator.diagnostics.diagnosis import explain_object
-from orchestrator.diagnostics.search import RootCause, Subject, run_search_async
+from orchestrator.diagnostics.search import ReadQuery, Result, RootCause, Search, Subject, run_search_async
 from orchestrator.ui.history import format_object_path
 from orchestrator.ui.reads import perform_read, send_read
 
@@ -34,18 +35,25 @@ NAMESPACE_KINDS = (kinds.SERVICES, kinds.REPLICASETS, kinds.STATEFULSETS, kinds.
 """Kinds that are listed in the pod's namespace. With ``CLUSTER_KINDS`` they determine which node a pod gets."""
 
 
-async def build_why_response(api: Ref[ServerRequest], identity: Identity, subject: Subject) -> Object:
+async def build_why_response(
+    api: Ref[ServerRequest], identity: Identity, subject: Subject, *, offloader: Offloader | None = None
+) -> Object:
     """The root cause and the next step; empty strings if nothing is wrong."""
-    diagnosis = await _diagnose_subject(api, identity, subject) or RootCause("")
+    diagnosis = await _diagnose_subject(api, identity, subject, offloader) or RootCause("")
     return {"sentence": diagnosis.sentence, "next": diagnosis.next, "path": list(diagnosis.path)}
 
 
 async def build_chain_response(
-    api: Ref[ServerRequest], identity: Identity, requested: Subject, replay: ReplayScheduling | None
+    api: Ref[ServerRequest],
+    identity: Identity,
+    requested: Subject,
+    replay: ReplayScheduling | None,
+    *,
+    offloader: Offloader | None = None,
 ) -> Object:
     """The writes that led to the object's state, and for a bound pod why the scheduler chose its node."""
-    subject = find_cause_subject(requested, await _diagnose_subject(api, identity, requested))
-    steps = await run_search_async(trace_chain(subject), partial(perform_read, api, identity))
+    subject = find_cause_subject(requested, await _diagnose_subject(api, identity, requested, offloader))
+    steps = await _perform_search(api, identity, trace_chain(subject), offloader)
     binding_step = next((step for step in reversed(steps) if step.node and step.subject == subject), None)
     placement = (
         None if binding_step is None or replay is None else await _replay_placement(api, identity, binding_step, replay)
@@ -53,10 +61,34 @@ async def build_chain_response(
     return {"steps": [_encode_step(step) for step in steps], "placement": placement}
 
 
-async def _diagnose_subject(api: Ref[ServerRequest], identity: Identity, subject: Subject) -> RootCause | None:
-    return await run_search_async(
-        explain_object(subject.kind, subject.name, subject.namespace), partial(perform_read, api, identity)
+async def _diagnose_subject(
+    api: Ref[ServerRequest], identity: Identity, subject: Subject, offloader: Offloader | None
+) -> RootCause | None:
+    return await _perform_search(
+        api, identity, explain_object(subject.kind, subject.name, subject.namespace), offloader
     )
+
+
+async def _perform_search(
+    api: Ref[ServerRequest], identity: Identity, search: Search[Result], offloader: Offloader | None
+) -> Result:
+    """With an ``offloader``, the search computes in a worker thread, because it may compare very large objects."""
+    read = partial(perform_read, api, identity)
+    if offloader is None:
+        return await run_search_async(search, read)
+    step = await offloader.run_in_thread(_advance_search, search, None)
+    while not isinstance(step, StopIteration):
+        step = await offloader.run_in_thread(_advance_search, search, await read(step))
+    result: Result = step.value
+    return result
+
+
+def _advance_search(search: Search[Result], read_result: object) -> ReadQuery | StopIteration:
+    """The next read of a search, or its end. The end is returned, because a future cannot raise ``StopIteration``."""
+    try:
+        return search.send(read_result)
+    except StopIteration as end:
+        return end
 
 
 async def _replay_placement(

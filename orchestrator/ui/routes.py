@@ -95,7 +95,8 @@ async def serve_why(exchange: Exchange) -> web.Response:
     from orchestrator.ui.reasons import build_why_response
 
     subject = parse_subject(exchange.request, await exchange.server.definitions.refresh_catalog())
-    return json_response(await build_why_response(exchange.server.api, exchange.user, subject))
+    server = exchange.server
+    return json_response(await build_why_response(server.api, exchange.user, subject, offloader=server.offloader))
 
 
 async def serve_chain(replay: ReplayScheduling | None, exchange: Exchange) -> web.Response:
@@ -104,7 +105,9 @@ async def serve_chain(replay: ReplayScheduling | None, exchange: Exchange) -> we
     from orchestrator.ui.reasons import build_chain_response
 
     subject = parse_subject(exchange.request, await exchange.server.definitions.refresh_catalog())
-    return json_response(await build_chain_response(exchange.server.api, exchange.user, subject, replay))
+    server = exchange.server
+    chain = await build_chain_response(server.api, exchange.user, subject, replay, offloader=server.offloader)
+    return json_response(chain)
 
 
 async def serve_login_link(exchange: Exchange) -> web.Response:

@@ -3,12 +3,16 @@
 from __future__ import annotations
 
 import re
+import sys
+from contextlib import closing
 from pathlib import Path
 
 import pytest
 
+from actors import LoopClock
 from orchestrator import Behaviour, Cluster, Rule
-from orchestrator.client.kinds import PODS
+from orchestrator.apiserver.offloading import Offloader
+from orchestrator.client.kinds import CONFIGMAPS, PODS
 from orchestrator.client.protocol import Identity
 from orchestrator.diagnostics.fields import changed_fields
 from orchestrator.diagnostics.report import format_chain
@@ -171,3 +175,22 @@ def test_a_custom_object_may_have_any_status(status: object) -> None:
 def test_values_stay_text_on_a_terminal() -> None:
     step = {"revision": 7, "time": "", "by": "ann", "did": "changed x", "cause": 0, "fields": ["a: 1 -> \x1b[2J\nb"]}
     assert list(format_chain({"steps": [step], "placement": None}, 0.0))[-1].strip() == "a: 1 -> \\x1b[2J\\nb"
+
+
+@pytest.mark.real_loop
+async def test_the_server_compares_versions_outside_the_event_loop() -> None:
+    admin, subject = Identity("admin", ("system:masters",)), Subject(CONFIGMAPS, "default", "settings")
+    calls_on_loop = set()
+    async with Cluster(0) as cluster:
+        for color in ("red", "blue"):
+            settings = {"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "settings"}}
+            await cluster.apply({**settings, "data": {"color": color}})
+        with closing(Offloader(LoopClock())) as offloader:
+            sys.setprofile(lambda frame, *_: calls_on_loop.add(frame.f_code))
+            try:
+                chain = await build_chain_response(cluster.api, admin, subject, None, offloader=offloader)
+            finally:
+                sys.setprofile(None)
+    assert chain["steps"][-1]["fields"] == ["data.color: red -> blue"]
+    assert build_chain_response.__code__ in calls_on_loop
+    assert changed_fields.__code__ not in calls_on_loop

@@ -15,6 +15,7 @@ from orchestrator.apimachinery.encoded import EncodedObject
 from orchestrator.apiserver.authorization.authorizer import Authorizer, attributes_of_target
 from orchestrator.apiserver.frontend_messages import History, PastVersion, ReadHistory
 from orchestrator.apiserver.keys import object_key
+from orchestrator.apiserver.offloading import iter_slices
 from orchestrator.apiserver.storage import STORE_SECONDS, StoreClient
 from orchestrator.apiserver.versions import convert_stored_object, get_conversion
 from orchestrator.client.protocol import Verb
@@ -22,6 +23,10 @@ from orchestrator.store.archive.protocol import UNUSABLE, RecorderRequest
 from orchestrator.store.protocol import CommittedChange, GetChangesUntil, GetKeyChanges, StoreRequest
 
 MAX_VERSIONS = 200
+MAX_RESPONSE_BYTES = 2 * 1024 * 1024
+"""The maximum stored size of the versions in one response. The client asks for older versions with ``next``."""
+MIN_VERSIONS = 2
+"""The number of versions that a response may have whatever their size: a change is the difference of two versions."""
 MAX_SEARCHED = 2_000
 """The maximum number of versions that one request reads. It can be reached when most versions changed only the status,
 and are skipped."""
@@ -63,20 +68,24 @@ async def read_history(
             before = 0
             break
         before, searched = page[-1].revision, searched + PAGE
-    versions = [_build_past_version(resource, version) for version in reversed(collector.versions)]
+    versions: list[PastVersion] = []
+    async for changes in iter_slices(collector.versions[::-1], _measure_version):
+        versions += (_build_past_version(resource, change) for change in changes)
     return History(versions, exists, next=versions[0].revision if collector.is_full else before)
 
 
 class VersionCollector:
     """Collects the newest ``limit`` versions of an object. The caller must add them newest first. Pure.
 
-    If ``status`` is false, it keeps only the oldest of consecutive versions that differ only in their status.
+    If ``status`` is false, it keeps only the oldest of consecutive versions that differ only in their status. It
+    collects fewer versions if they exceed ``MAX_RESPONSE_BYTES``.
     """
 
     def __init__(self, limit: int, *, status: bool) -> None:
         self._limit = limit
         self._status = status
         self._collected: list[CommittedChange] = []
+        self._collected_bytes = 0
         self._last_content: object = None
         """The last version in ``_collected`` without its status."""
 
@@ -96,9 +105,16 @@ class VersionCollector:
                 return
             content = version.revision if self._status else _get_content_without_status(version)
             if content == self._last_content:
-                self._collected.pop()
+                self._collected_bytes -= _measure_version(self._collected.pop())
             self._collected.append(version)
+            self._collected_bytes += _measure_version(version)
             self._last_content = content
+            if self._collected_bytes > MAX_RESPONSE_BYTES:
+                self._limit = min(self._limit, max(MIN_VERSIONS, len(self._collected) - 1))
+
+
+def _measure_version(version: CommittedChange) -> int:
+    return sum(len(part) for part in version.value.parts)
 
 
 def _get_content_without_status(version: CommittedChange) -> object:

@@ -10,7 +10,7 @@ import pytest
 
 from orchestrator import Cluster
 from orchestrator.apiserver.frontend_messages import FindRevision, ReadHistory
-from orchestrator.apiserver.reads.history import VersionCollector
+from orchestrator.apiserver.reads.history import MAX_RESPONSE_BYTES, VersionCollector
 from orchestrator.client.protocol import ApiRequest, Identity, Options, Request, Response, Target, Verb
 from orchestrator.store.protocol import CommittedChange, Compact, Get, Value
 from tests.apiserver.harness import ADMIN, body_of, encode
@@ -152,3 +152,20 @@ async def test_without_a_record_the_store_answers_for_its_last_minutes() -> None
         assert "records no history (setting history)" in refused.status["message"]
         await cluster.store.ask(Compact((await cluster.store.ask(Get([]))).revision))
         assert (await read_secrets(cluster, ADMIN, Verb.GET, "door", at=old_revision)).code == 410
+
+
+@real_loop
+@pytest.mark.parametrize(
+    ("size", "pages"),
+    [(MAX_RESPONSE_BYTES // 5 - 1000, ["abcde"]), (MAX_RESPONSE_BYTES // 5, ["bcde", "a"]), (2**20, ["de", "bc", "a"])],
+)
+async def test_large_versions_are_returned_in_pages(cluster: Cluster, size: int, pages: list[str]) -> None:
+    for letter in "abcde":
+        data = {"k": letter * size}
+        await cluster.apply({"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "large"}, "data": data})
+    target, before = Target("", "v1", "configmaps", "default", "large"), 0
+    for page in pages:
+        history = await cluster.api.ask(ReadHistory(ADMIN, target, limit=50, before=before))
+        assert "".join(version.object["data"]["k"][0] for version in history.versions) == page
+        before = history.next
+    assert before == 0
