@@ -132,6 +132,8 @@ def load_or_create_pki(config: ClusterConfig, url: str, now: float) -> Pki:
 def renew_keys(config: ClusterConfig, now: float, loaded: KeySnapshot | None = None) -> KeySnapshot | None:
     """Check and renew the key directory, and return its contents; None if ``loaded`` is still current. Blocking."""
     directory, specs = open_key_directory(config), list_certificate_specs(config)
+    if loaded is not None:
+        directory.require_shared_keys()
     with directory.lock():
         if loaded is not None and directory.is_current(loaded.inventory, specs, now):
             return None

@@ -115,16 +115,24 @@ def read_process_id(data_dir: Path) -> int | None:
 
 @contextmanager
 def register_process(data_dir: Path) -> Iterator[None]:
-    """Let ``read_process_id`` find this process, unless another daemon already uses the directory."""
+    """Let ``read_process_id`` find this process, unless another daemon already uses the directory.
+
+    At the end, the records of this process are removed, also if the directory was renamed in the meantime.
+    """
     path, is_first = data_dir / PROCESS_FILE, read_process_id(data_dir) is None
     if is_first:
         with suppress(OSError):  # A full disk must not prevent the start.
             path.write_text(json.dumps([os.getpid(), process_start_ticks(os.getpid())]))
+    descriptor = os.open(data_dir, os.O_PATH | os.O_CLOEXEC)
     try:
         yield
     finally:
+        current_dir = Path(f"/proc/self/fd/{descriptor}")
+        if (record := read_record(current_dir)) is not None and record.pid == os.getpid():
+            record_path(current_dir).unlink(missing_ok=True)
         if is_first:
-            path.unlink(missing_ok=True)
+            (current_dir / PROCESS_FILE).unlink(missing_ok=True)
+        os.close(descriptor)
 
 
 def process_start_ticks(pid: int) -> int | None:

@@ -68,6 +68,14 @@ class KeyDirectory:
         finally:
             os.close(descriptor)
 
+    def require_shared_keys(self) -> None:
+        """Raise ``PkiError`` if a renewal would create a new authority or token key. This method needs no lock."""
+        if (self.path / KEYRING_FILE).exists():
+            return
+        for path in (self.path / f"{name}.key" for name in (CLUSTER_CA, TOKENS)):
+            if not path.exists():
+                raise PkiError(f"{path} was moved or deleted; the daemon continues with the keys in its memory")
+
     def read_inventory(self) -> Inventory | None:
         """The result of the last check; None if there is none."""
         try:

@@ -1,8 +1,11 @@
 """What a data directory holds, and that no command founds an empty cluster on top of it."""
 
+import os
+
 import pytest
 
 from orchestrator.cli.main import main
+from orchestrator.daemon import datadir
 from orchestrator.daemon.datadir import DataDirKind, inspect_data_dir
 
 LOG = "store/log.sqlite"
@@ -56,3 +59,12 @@ def test_a_command_that_does_not_fit_the_directory_changes_nothing(tmp_path, cap
     assert main([*command.split(), "--data-dir", str(tmp_path)]) == 1
     assert message in capsys.readouterr().err
     assert sorted(tmp_path.rglob("*")) == paths_before
+
+
+def test_a_daemon_removes_its_records_from_a_directory_that_was_renamed(tmp_path):
+    data_dir, ticks = tmp_path / "old", datadir.process_start_ticks(os.getpid())
+    data_dir.mkdir()
+    with datadir.register_process(data_dir):
+        datadir.write_record(data_dir, datadir.DaemonRecord(os.getpid(), ticks, "", 1, "process", "", "", 0.1))
+        data_dir.rename(tmp_path / "new")
+    assert os.listdir(tmp_path / "new") == []

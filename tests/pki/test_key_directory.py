@@ -176,3 +176,15 @@ def test_a_certificate_in_memory_follows_the_time_and_its_issuer() -> None:
     assert read_validity(certificate.get_pair().certificate)[1] > NOW + 600 * DAY
     issuers.append(create_entry("ca", NOW))
     assert is_issued_by(certificate.get_pair().certificate, issuers[-1].certificate)
+
+
+@pytest.mark.parametrize("name", ["", "pki", "pki/tokens.key"])
+def test_a_running_daemon_does_not_replace_keys_that_were_moved_away(tmp_path: Path, name: str) -> None:
+    config, original = configure(tmp_path / "data"), tmp_path / "data" / name
+    pki = load_or_create_pki(config, URL, NOW)
+    original.rename(tmp_path / "moved")
+    with pytest.raises(PkiError, match="was moved or deleted"):
+        renew_keys(config, NOW, pki.snapshot)
+    assert not original.exists()
+    (tmp_path / "moved").rename(original)
+    assert renew_keys(config, NOW, pki.snapshot) is None

@@ -39,3 +39,10 @@ def test_a_network_without_room_is_refused() -> None:
 def test_egress_rules_name_the_bridge() -> None:
     assert all("pd1" in rule for _, _, rule in egress_rules("pd1", "10.0.0.0/20"))
     assert nftables_ruleset("pd1", "10.0.0.0/20").startswith("table ip pd1 {")
+
+
+def test_a_pod_keeps_its_address_only_while_the_address_is_in_the_network():
+    network = ipaddress.IPv4Network("10.240.0.0/20")
+    addresses = AddressAllocator(network)
+    assert addresses.reassign("10.240.0.2") == "10.240.0.2"
+    assert addresses.reassign("10.244.210.57") == "10.240.0.3"

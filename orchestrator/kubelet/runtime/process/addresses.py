@@ -32,6 +32,15 @@ class AddressAllocator:
                 return address
         raise RuntimeError(f"expected a free address in {self.network}, found {len(self._used)} in use")
 
+    def reassign(self, address: str) -> str:
+        """Assign ``address`` again, or a free address if the network has changed, as after a move of the data
+        directory."""
+        if ipaddress.IPv4Address(address) not in self.network:
+            self.release(address)
+            return self.allocate()
+        self.reserve(address)
+        return address
+
     def reserve(self, address: str) -> None:
         """Mark an address as used."""
         self._used.add(address)

@@ -205,8 +205,7 @@ class ProcessRuntime:
         existing = self._pods.get(uid)
         if existing is not None and existing.sandbox.ready:
             raise RuntimeFailure("SandboxExists", f"pod {uid} has the sandbox {existing.sandbox.id} already")
-        ip = existing.sandbox.ip if existing is not None else self._addresses.allocate()
-        self._addresses.reserve(ip)
+        ip = self._addresses.allocate() if existing is None else self._addresses.reassign(existing.sandbox.ip)
         ipv6 = "" if config.host_network else self._network.ipv6_of(ip)
         sandbox = Sandbox(f"{uid}.{config.attempt}", uid, config.attempt, False, ip, time.time(), ipv6)
         pod = _ProcessPod(self._root / uid, config, sandbox, self._isolation.kernel)
