@@ -4,6 +4,8 @@ from __future__ import annotations
 
 import argparse
 import asyncio
+import os
+from contextlib import suppress
 from pathlib import Path
 
 from orchestrator.cli import last_start
@@ -26,6 +28,14 @@ CLUSTER_FILES = (
 """The files and folders that a cluster creates in its data directory."""
 TEMPORARY_FILES = ("daemon.tmp", "kubeconfig.part", "options.json.part", "service-range.part")
 """The half-written files that a crash can leave."""
+RESET_MARKER = "reset.incomplete"
+"""The file that exists during a reset, so that a reset which has failed halfway can be repeated."""
+IDENTIFYING_FILES = (
+    *(datadir.LOG_FILE, datadir.NODE_FILE, datadir.REMOVED_STORE, "joined/node.key", "pki/tokens.key"),
+    *(datadir.RESTORE_MARKER, datadir.RESTORE_STAGING, RESET_MARKER, "service-range", "network/service-range"),
+    *(datadir.MEMBER_FILE, datadir.JOIN_FILE),
+)
+"""One of these files must exist, because any directory can have entries such as ``volumes`` or ``history``."""
 
 
 def arguments(parser: argparse.ArgumentParser) -> None:
@@ -48,18 +58,31 @@ def run(options: argparse.Namespace) -> int:
             )
     names = (*TEMPORARY_FILES, *CLUSTER_FILES)
     paths = [data_dir / name for data_dir in directories for name in names if (data_dir / name).exists()]
-    if not paths:
+    if not any((data_dir / name).exists() for data_dir in directories for name in IDENTIFYING_FILES):
         print(f"there is no cluster in {directory}")
         return 0
     if not options.yes and not _ask_for_confirmation(directory):
         return 1
-    containers = asyncio.run(_delete_cluster_data(directories, paths))
+    with suppress(OSError):  # A full disk must not prevent the reset.
+        (directory / RESET_MARKER).touch()
+    containers = asyncio.run(_delete_cluster_data(directories, _expand_mount_points(paths)))
+    (directory / RESET_MARKER).unlink(missing_ok=True)
     for member in directories[:-1]:
         if not any(member.iterdir()):
             member.rmdir()
     containers_note = f" and {containers} containers that still existed" if containers else ""
     print(f"deleted the cluster in {directory}{containers_note}")
     return 0
+
+
+def _expand_mount_points(paths: list[Path]) -> list[Path]:
+    """Replace each mount point by its entries, because a mount point can only be emptied."""
+    return [
+        entry
+        for path in paths
+        for entry in (path.iterdir() if os.path.ismount(path) else [path])
+        if entry.name != "lost+found"
+    ]
 
 
 def _ask_for_confirmation(directory: Path) -> bool:
@@ -79,9 +102,8 @@ async def _delete_cluster_data(directories: list[Path], paths: list[Path]) -> in
     try:
         removed = sum([await remove_orphaned_pods(directory) for directory in directories])
         engines = [find_docker_engine(directory) for directory in directories]
-        await delete_trees(
-            [path for path in paths if path.is_dir()], next((engine for engine in engines if engine is not None), None)
-        )
+        folders = [path for path in paths if path.is_dir() and not path.is_symlink()]
+        await delete_trees(folders, next((engine for engine in engines if engine is not None), None))
     except RuntimeFailure as failure:
         raise CommandError(
             f"podium reset: {failure.message}; repeat it when Docker answers, or as the user who owns the files"

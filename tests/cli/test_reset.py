@@ -74,3 +74,34 @@ def test_without_an_answer_nothing_is_deleted(tmp_path, capsys, monkeypatch):
     assert main(["reset", "--data-dir", str(tmp_path)]) == 1
     assert "--yes" in capsys.readouterr().err
     assert (tmp_path / "store").exists()
+
+
+def test_a_directory_without_a_cluster_keeps_entries_that_have_common_names(tmp_path, capsys):
+    for name in ("volumes/photo", "history/notes", "pki/ca.key", "kubeconfig", "daemon.json"):
+        (tmp_path / name).parent.mkdir(exist_ok=True)
+        (tmp_path / name).write_text("mine")
+    before = set(tmp_path.rglob("*"))
+    assert run_reset(tmp_path) == 0
+    assert set(tmp_path.rglob("*")) == before
+    assert "there is no cluster" in capsys.readouterr().out
+
+
+def test_a_reset_that_has_failed_halfway_can_be_repeated(tmp_path, monkeypatch):
+    create_cluster_files(tmp_path)
+    remove = tool.try_remove_locally
+    with monkeypatch.context() as patch:
+        patch.setattr(tool, "try_remove_locally", lambda folder: folder.name != "claims" and remove(folder))
+        assert run_reset(tmp_path) == 1
+    assert run_reset(tmp_path) == 0
+    assert os.listdir(tmp_path) == ["podium.yaml"]
+
+
+def test_a_mount_point_is_emptied_and_a_symbolic_link_is_not_followed(tmp_path, monkeypatch):
+    data_dir = tmp_path / "data"
+    create_cluster_files(data_dir)
+    (data_dir / "history").rename(tmp_path / "history")
+    (data_dir / "history").symlink_to(tmp_path / "history")
+    monkeypatch.setattr(os.path, "ismount", lambda path: path == data_dir / "claims")
+    assert run_reset(data_dir) == 0
+    assert sorted(path.name for path in data_dir.rglob("*")) == ["claims", "podium.yaml"]
+    assert (tmp_path / "history/below").exists()
