@@ -40,6 +40,15 @@ def load_start_options(data_dir: Path) -> StartOptions:
     return {name: stored[name] for name in OPTIONS if name in stored} if isinstance(stored, dict) else {}
 
 
+def are_options_damaged(data_dir: Path) -> bool:
+    try:
+        return not isinstance(json.loads((data_dir / FILE).read_bytes()), dict)
+    except OSError:
+        return False
+    except ValueError:
+        return True
+
+
 def apply_last_options(options: argparse.Namespace, last: StartOptions, data_dir: Path) -> argparse.Namespace:
     paths = {"data_dir": data_dir, "config": data_dir / last["config"] if "config" in last else None}
     return argparse.Namespace(**vars(options) | last | paths)

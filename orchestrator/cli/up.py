@@ -177,6 +177,9 @@ def resolve_start_options(options: argparse.Namespace) -> tuple[argparse.Namespa
     if datadir.read_record(config.data_dir) is not None:
         return options, config
     last, current = last_start.load_start_options(config.data_dir), last_start.extract_start_options(options)
+    if not current and last_start.are_options_damaged(config.data_dir):
+        path = config.data_dir / last_start.FILE
+        print(f"podium up: {path} is damaged, so the options of the last start do not apply", file=sys.stderr)
     if last and not current:
         options = last_start.apply_last_options(options, last, config.data_dir)
         command_line = last_start.format_command_line(last_start.extract_start_options(options))

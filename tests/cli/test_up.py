@@ -82,4 +82,6 @@ def test_new_options_replace_all_of_the_last_start(start):
 
 def test_a_damaged_record_of_options_is_ignored(start, tmp_path):
     (tmp_path / "options.json").write_bytes(b"\xff[")
-    assert start()[0].nodes == 1
+    config, warning = start()
+    assert config.nodes == 1
+    assert "options.json is damaged" in warning

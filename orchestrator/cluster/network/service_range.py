@@ -54,7 +54,7 @@ def assign_service_range(config: ClusterConfig, is_local: Callable[[str], bool] 
         return config
     path = config.data_dir / RANGE_FILE
     if path.exists():
-        return replace(config, service_cidr=path.read_text().strip())
+        return replace(config, service_cidr=_load_range(path))
     if (config.data_dir / "store").exists():
         return config  # An older version, which chose no range, created this data directory.
     owner = str(config.data_dir)
@@ -69,6 +69,20 @@ def assign_service_range(config: ClusterConfig, is_local: Callable[[str], bool] 
         raise StartError(f"expected a free range for Services in {network}: set serviceCIDR")
     _save_range(path, service_range)
     return replace(config, service_cidr=service_range)
+
+
+def _load_range(path: Path) -> str:
+    """Raises StartError if the file is damaged. A new range would not contain the addresses of existing Services."""
+    try:
+        text = path.read_text().strip()
+        for network in text.split(","):
+            ipaddress.ip_network(network)
+    except ValueError:
+        raise StartError(
+            f"{path} is damaged; restore it from a backup, or write the range of Services into it, "
+            f"such as {DEFAULT_RANGE}"
+        ) from None
+    return text
 
 
 def _allocate_container_range(config: ClusterConfig, data_dir: Path) -> str | None:

@@ -67,3 +67,10 @@ def test_without_a_free_range_the_error_names_the_setting(tmp_path: Path) -> Non
 def test_only_addresses_of_this_machine_are_local() -> None:
     assert is_local_address("127.0.0.1")
     assert not is_local_address("192.0.2.77")
+
+
+@pytest.mark.parametrize("content", [b"", b"\0\0\0", b"\xff", b"10.96."])
+def test_a_damaged_range_file_is_named(tmp_path, content):
+    (tmp_path / "service-range").write_bytes(content)
+    with pytest.raises(StartError, match="service-range is damaged"):
+        assign_service_range(make_config(tmp_path))
