@@ -44,7 +44,7 @@ class LocalFolder:
         target = self._path / name
         if target.exists() and not target.is_file():
             raise BackupError(f"{target} is not a regular file")
-        self._path.mkdir(mode=0o700, parents=True, exist_ok=True)
+        self._create_directory(data_dir)
         # The name is the same for each backup of a cluster, so the next backup removes what a crash left.
         draft = self._path / f".podium-{compute_source_id(data_dir)}.part"
         draft.unlink(missing_ok=True)
@@ -57,6 +57,15 @@ class LocalFolder:
             sync_directory(self._path)
         finally:
             draft.unlink(missing_ok=True)
+
+    def _create_directory(self, data_dir: Path) -> None:
+        """A folder that root creates in a data directory belongs to that directory's owner, who also makes backups."""
+        is_new = not self._path.exists()
+        self._path.mkdir(mode=0o700, parents=True, exist_ok=True)
+        if is_new and os.geteuid() == 0 and self._path.parent.samefile(data_dir):
+            owner = data_dir.stat()
+            with suppress(OSError):  # The owner may be unknown in this user namespace.
+                os.chown(self._path, owner.st_uid, owner.st_gid, follow_symlinks=False)
 
     def delete_file(self, name: str) -> None:
         (self._path / name).unlink(missing_ok=True)
@@ -102,10 +111,14 @@ def list_archives(folder: Folder) -> list[StoredArchive]:
 
 
 def delete_old_archives(folder: Folder, data_dir: Path, newest: str, keep: int) -> None:
-    """Reduce the rotated archives of ``data_dir`` to ``keep``. ``newest`` stays even if the clock has gone back."""
+    """Reduce the rotated archives of ``data_dir`` to ``keep``. ``newest`` stays even if the clock has gone back.
+
+    An archive with a later time than ``newest`` was made before the clock went back, so it counts as older than the
+    other archives.
+    """
     prefix = _format_rotation_prefix(data_dir)
     names = {archive.name for archive in list_archives(folder) if archive.name.startswith(prefix)} - {newest}
-    for name in sorted(names, reverse=True)[keep - 1 :]:
+    for name in sorted(names, key=lambda name: (name < newest, name), reverse=True)[keep - 1 :]:
         folder.delete_file(name)
 
 

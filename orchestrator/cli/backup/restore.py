@@ -49,8 +49,11 @@ from orchestrator.store.snapshot_file import SnapshotDamaged
 MIN_REVISION_BUMP = 1_000_000_000
 MAX_WRITES_PER_SECOND = 100_000
 """More than a store can commit. A later restore of the same backup thus starts ahead of an earlier restore."""
-KEPT_ENTRIES = (RESTORE_MARKER, RESTORE_STAGING, CLAIMS_DIRECTORY, "kubeconfig-copies", *LOG_FILES)
-"""The entries of a data directory that stay in place, unless the archive has an entry of the same name."""
+KEPT_ENTRIES = (RESTORE_MARKER, RESTORE_STAGING, CLAIMS_DIRECTORY, "kubeconfig", "kubeconfig-copies", *LOG_FILES)
+"""The entries of a data directory that stay in place, unless the archive has an entry of the same name.
+
+The next start needs the old kubeconfig to recognize the merged copies, into which it writes the restored credentials.
+"""
 
 
 def restore_backup(data_dir: Path, location: str, *, force: bool, key_file: Path | None, s3_endpoint: str) -> list[str]:

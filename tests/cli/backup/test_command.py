@@ -2,10 +2,12 @@
 
 import asyncio
 import json
+import os
 import shutil
 import socket
 import subprocess
 import tarfile
+import time
 from contextlib import ExitStack
 from pathlib import Path
 
@@ -17,8 +19,10 @@ from orchestrator.cli.backup.locking import lock_data_dir
 from orchestrator.cli.backup.restore import compute_revision_bump
 from orchestrator.cli.main import main
 from orchestrator.cluster.config import ClusterConfig, load
+from orchestrator.cluster.keys import load_or_create_pki
 from orchestrator.cluster.membership import list_node_names
 from orchestrator.daemon.datadir import LOG_FILE, DataDirKind, inspect_data_dir
+from orchestrator.daemon.kubeconfig_files import publish_kubeconfig, record_copy
 from orchestrator.store.backup import read_snapshot_values, save_offline
 from orchestrator.store.commands import encode_command
 from orchestrator.store.log.encryption import EncryptedLog, load_keys
@@ -282,3 +286,41 @@ def test_saving_a_stopped_member_adds_nothing_to_its_log(podium, original, tmp_p
     before = asyncio.run(read_log())
     podium("backup", "create", tmp_path / "archive", "--data-dir", original)
     assert asyncio.run(read_log()) == before
+
+
+def test_an_archive_from_a_clock_that_was_ahead_does_not_outlive_newer_archives(podium, original, tmp_path):
+    def create_backup():
+        return Path(podium("backup", "create", f"{tmp_path}/saved/", "--keep", 2, "--data-dir", original).split(":")[0])
+
+    first = create_backup()
+    first.rename(first.with_name(first.name.replace("-rotated-2", "-rotated-9")))
+    newer = {create_backup(), create_backup()}
+    assert set((tmp_path / "saved").iterdir()) == newer
+
+
+@pytest.mark.skipif(os.geteuid() != 0, reason="needs root")
+def test_a_backup_by_root_leaves_the_default_folder_to_the_owner_of_the_cluster(podium, original):
+    os.chown(original, 65534, 65534)
+    podium("backup", "create", "--data-dir", original)
+    assert (original / "backups").stat().st_uid == 65534
+
+
+def test_a_merged_kubeconfig_follows_a_restore_to_the_keys_before_a_rotation(podium, tmp_path, monkeypatch):
+    def start_daemon():
+        config = ClusterConfig(data_dir=data_dir, listen=("127.0.0.1", 6443))
+        kubeconfig = load_or_create_pki(config, "https://127.0.0.1:6443", time.time()).kubeconfig
+        publish_kubeconfig(data_dir, kubeconfig)
+        return kubeconfig
+
+    monkeypatch.setenv("HOME", str(tmp_path))
+    data_dir, merged = tmp_path / "data", tmp_path / "merged"
+    write_log(data_dir, [SECRET])
+    merged.write_text(start_daemon())
+    record_copy(data_dir, merged)
+    podium("backup", "create", tmp_path / "archive", "--data-dir", data_dir)
+    podium("certificate", "rotate", "authority", "--data-dir", data_dir)
+    podium("certificate", "rotate", "authority", "--finish", "--force", "--data-dir", data_dir)
+    start_daemon()
+    podium("backup", "restore", tmp_path / "archive", "--force", "--data-dir", data_dir)
+    restored = json.loads(start_daemon())
+    assert json.loads(merged.read_text()) == restored
