@@ -42,7 +42,9 @@ def arguments(parser: argparse.ArgumentParser) -> None:
     parser.add_argument("--listen", help=f"HOST:PORT of a member's API (default 0.0.0.0:{DEFAULT_PORT})")
     parser.add_argument("--detach", "-d", action="store_true", help="run in the background")
     parser.add_argument("--runtime", choices=RUNTIMES, help="what runs containers (default auto)")
-    parser.add_argument("--node-name", type=parse_node_name, metavar="NAME", help="default: the host name")
+    parser.add_argument(
+        "--node-name", type=parse_node_name, metavar="NAME", help="default: as before, or the host name"
+    )
     parser.add_argument("--node-ip", metavar="ADDRESS", help="default: the address from which it reaches the server")
     parser.add_argument("--labels", type=parse_labels, default={}, metavar="KEY=VALUE,...")
     parser.add_argument("--taints", type=parse_taints, default=[], metavar="KEY=VALUE:EFFECT,...")
@@ -207,7 +209,7 @@ def build_membership(options: argparse.Namespace, data_dir: Path, url: str, clus
     from orchestrator.kubelet.node.objects import merge_taints
 
     config = load_node_config(options, data_dir)
-    name = choose_node_name(options)
+    name = options.node_name or find_previous_name(data_dir, url, cluster) or choose_node_name(options)
     local_address, server_address = resolve_route_addresses(url)
     return Membership(
         url=url,
@@ -220,6 +222,16 @@ def build_membership(options: argparse.Namespace, data_dir: Path, url: str, clus
         taints=merge_taints(load_node_settings(config, name).taints, options.taints),
         settings=document(config),
     )
+
+
+def find_previous_name(data_dir: Path, url: str, cluster: Any) -> str:
+    """The name under which ``data_dir`` has joined this cluster before, if any. Local volumes are bound to the name."""
+    from orchestrator.daemon.joining.membership_file import read_membership
+
+    previous = read_membership(data_dir)
+    if previous is None or (url not in previous.server_urls and previous.cluster.authority != cluster.authority):
+        return ""
+    return previous.name
 
 
 def resolve_route_addresses(url: str) -> tuple[str, str]:

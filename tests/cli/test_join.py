@@ -11,7 +11,7 @@ from orchestrator.cli import join, token
 from orchestrator.cli.main import main
 from orchestrator.client.nodes.joining import ClusterInfo
 from orchestrator.daemon.joining.errors import JoinError
-from orchestrator.daemon.joining.membership_file import Membership
+from orchestrator.daemon.joining.membership_file import Membership, write_membership
 
 
 @pytest.mark.parametrize(
@@ -103,3 +103,18 @@ def test_the_list_says_when_tokens_end() -> None:
         ("b", "in 1 h 0 min", "for b"),
     ]
     assert token.build_token_rows(tokens[1:], 1_800_000_001.0) == [("b", "has ended", "for b")]
+
+
+def test_a_node_that_joins_the_same_cluster_again_keeps_its_name(tmp_path):
+    def choose_name(url, authority, *arguments):
+        parser = argparse.ArgumentParser()
+        join.arguments(parser)
+        cluster = ClusterInfo(authority, url, "10.96.0.0/12", "cluster.local", "0.1.0")
+        membership = join.build_membership(parser.parse_args([url, *arguments]), tmp_path, url, cluster)
+        write_membership(tmp_path, membership)
+        return membership.name
+
+    assert choose_name("https://127.0.0.1:1", "first", "--node-name", "storage-node") == "storage-node"
+    assert choose_name("https://127.0.0.1:1", "first") == "storage-node"
+    assert choose_name("https://127.0.0.1:2", "first") == "storage-node"
+    assert choose_name("https://127.0.0.1:3", "second") != "storage-node"
