@@ -60,6 +60,16 @@ class LogCorrupt(LogError):
         self.actual = actual
 
 
+class LogRolledBack(LogError):
+    """The leader knows that this member has acknowledged entries which its log no longer has."""
+
+    def __init__(self, member: int, expected: int, actual: int) -> None:
+        super().__init__(
+            f"the log of member {member} ends at entry {actual}, but the member has acknowledged entry {expected}, so "
+            "the log is an older copy: move the directory `store` away, and join the control plane again"
+        )
+
+
 class LogFailed(LogError):
     """The disk refused a write. Nothing that waited for it was acknowledged."""
 

@@ -12,14 +12,14 @@ from collections.abc import Callable, Iterator
 import msgspec
 
 from orchestrator.store.commands import Command, decode_command, encode_command
-from orchestrator.store.errors import UnknownCommand
+from orchestrator.store.errors import LogRolledBack, UnknownCommand
 from orchestrator.store.log.interface import RecoveredLog, StoreLog
 from orchestrator.store.mvcc.machine import ApplyResult, StateMachine
 from orchestrator.store.mvcc.snapshot import SnapshotLoader, dump_snapshot
 from orchestrator.store.raft.config import Membership, decode_config
 from orchestrator.store.raft.core import Raft
 from orchestrator.store.raft.entry import HardState, LogEntry, LogPosition
-from orchestrator.store.raft.messages import InstallSnapshot, RaftMessage, SnapshotChunk, SnapshotChunkReply
+from orchestrator.store.raft.messages import Heartbeat, InstallSnapshot, RaftMessage, SnapshotChunk, SnapshotChunkReply
 from orchestrator.store.raft.messages import PeerMessage as RaftWire
 from orchestrator.store.raft.ready import Ready
 from orchestrator.store.raft.settings import RaftSettings
@@ -144,6 +144,8 @@ class Replica:
                 self._on_chunk(message)
             case SnapshotChunkReply():
                 self._on_chunk_reply(message)
+            case Heartbeat() if message.commit > self.raft.log.last_index and message.term >= self.raft.term:
+                raise LogRolledBack(self.raft.member, message.commit, self.raft.log.last_index)
             case _:
                 self.raft.step(message)
 

@@ -2,7 +2,10 @@
 
 from __future__ import annotations
 
+import pytest
+
 from orchestrator.store.commands import WriteCommand, decode_command, encode_command
+from orchestrator.store.errors import LogRolledBack
 from orchestrator.store.log.memory_log import MemoryLog
 from orchestrator.store.mvcc.machine import ApplyResult, StateMachine
 from orchestrator.store.mvcc.snapshot import dump_snapshot
@@ -156,3 +159,9 @@ async def test_what_is_committed_beyond_a_snapshot_is_written_with_its_entries()
         pass
     assert [state.commit for state in log.states] == [14, 15]
     assert member.replica.applied == 15
+
+
+async def test_a_member_whose_log_is_an_older_copy_names_the_remedy() -> None:
+    member = await start_member("a", [], MemoryLog())
+    with pytest.raises(LogRolledBack, match="has acknowledged entry 77, so the log is an older copy"):
+        member.receive(Heartbeat(LEADER, 1, 1, 77, 2))
