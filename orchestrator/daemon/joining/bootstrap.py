@@ -50,4 +50,7 @@ async def _check_name_is_free(client: Client, name: str) -> None:
         raise
     conditions = (node.get("status") or {}).get("conditions") or ()
     if any(condition["type"] == "Ready" and condition["status"] == "True" for condition in conditions):
-        raise JoinError(f"the cluster has a node {name} that works: choose another name with --node-name")
+        raise JoinError(
+            f"the cluster has a node {name} that works: choose another name with --node-name, or, if this machine is "
+            "that node, start it with `podium join` without a token"
+        )
