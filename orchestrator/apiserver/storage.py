@@ -5,6 +5,8 @@ from __future__ import annotations
 from collections.abc import Awaitable, Mapping, Sequence
 from typing import TypeVar
 
+from msgspec.structs import replace
+
 from actors import AskTimeout, Down, MailboxFull, Ref, Refused
 from orchestrator.apimachinery import errors
 from orchestrator.apimachinery.encoded import EncodedObject
@@ -30,6 +32,9 @@ from orchestrator.store.protocol import (
 
 STORE_SECONDS = 30.0
 """How long the store may take to answer; then the request fails with a timeout."""
+
+RANGE_SLICE_BYTES = 4 * 1024 * 1024
+"""The size of one reply of the store to a range. Copying that much holds the event loop for a few milliseconds."""
 
 NO_LEASE = "lease"
 """The error code for a lease that has expired or was revoked."""
@@ -76,7 +81,32 @@ class StoreClient:
         fields: Mapping[str, str] | None = None,
         count_only: bool = False,
     ) -> RangeReply:
+        """Read a range at one revision. A long range takes several messages, so that other tasks run meanwhile."""
         request = Range(prefix, after, limit, revision, dict(fields or {}), count_only)
+        if count_only:
+            return await self._read_range(request)
+        first = await self._read_range(replace(request, max_bytes=RANGE_SLICE_BYTES))
+        if not first.more:
+            return first
+        try:
+            return await self._read_remaining_slices(request, first)
+        except errors.StatusError as error:
+            if revision or error.reason != "Expired":
+                raise
+        # The first slice's revision was compacted meanwhile. A read in one message cannot lose that race again.
+        return await self._read_range(request)
+
+    async def _read_remaining_slices(self, request: Range, first: RangeReply) -> RangeReply:
+        values, more = list(first.values), first.more
+        request = replace(request, revision=first.revision, counted=False, max_bytes=RANGE_SLICE_BYTES)
+        while more and len(values) != request.limit:
+            limit = request.limit and request.limit - len(values)
+            reply = await self._read_range(replace(request, after=values[-1].key, limit=limit))
+            values += reply.values
+            more = reply.more
+        return RangeReply(first.revision, values, more, first.count if more else len(values))
+
+    async def _read_range(self, request: Range) -> RangeReply:
         return await self._await_reply(self._store.ask(request, STORE_SECONDS))
 
     async def read_range_stamp(self, prefix: str, fields: Mapping[str, str]) -> RangeReply:

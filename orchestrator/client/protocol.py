@@ -164,6 +164,13 @@ class RequestOrigin(msgspec.Struct, frozen=True, array_like=True, gc=False):
     received: float = 0.0
 
 
+class ItemSlice(Ask[bool], wire_name="orchestrator.client.protocol.ItemSlice"):
+    """The next items of a long list, sent before the response. The reply is False if the receiver no longer waits."""
+
+    tag: str
+    items: list[EncodedObject]
+
+
 class ApiRequest(Ask[Response], wire_name="orchestrator.client.protocol.ApiRequest"):
     identity: Identity
     request: Request
@@ -172,6 +179,8 @@ class ApiRequest(Ask[Response], wire_name="orchestrator.client.protocol.ApiReque
     tag: str = ""
     origin: RequestOrigin | None = None
     """Set by the HTTPS front end of a server that keeps an audit log."""
+    item_receiver: tuple[Ref[ItemSlice], str] | None = None
+    """The actor that accepts a long list in slices, and the tag of these slices (``apiserver.reads.item_slices``)."""
 
 
 class Batch(msgspec.Struct, frozen=True, array_like=True, gc=False):

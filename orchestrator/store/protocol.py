@@ -8,9 +8,10 @@ change is durable (written with fsync by a quorum).
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 from enum import IntEnum
 from functools import cached_property
+from itertools import islice
 
 import msgspec
 
@@ -191,6 +192,26 @@ class Range(Ask[RangeReply], wire_name="orchestrator.store.protocol.Range"):
     """Whether to reply with only a fingerprint of the values (``fingerprint_values``) instead of the values."""
     counted: bool = True
     """If False, ``RangeReply.count`` may be 0. At an old revision, that saves a pass over all later changes."""
+    max_bytes: int = 0
+    """The page also ends, with ``RangeReply.more``, once its values have this size (``take_page``); 0: never."""
+
+
+VALUE_OVERHEAD_BYTES = 512
+"""What a value counts towards ``Range.max_bytes`` besides its parts, so that a page of tiny values is also bounded."""
+
+
+def take_page(values: Iterator[Value], query: Range) -> tuple[list[Value], bool]:
+    """The first values, up to the query's ``limit`` and ``max_bytes``, and whether further values exist."""
+    candidates = islice(values, query.limit or None)
+    if not query.max_bytes:
+        return list(candidates), next(values, None) is not None
+    page, size = [], 0
+    for value in candidates:
+        page.append(value)
+        size += sum(map(len, value.parts), VALUE_OVERHEAD_BYTES)
+        if size >= query.max_bytes:
+            break
+    return page, next(values, None) is not None
 
 
 class GetReply(msgspec.Struct, frozen=True, array_like=True):

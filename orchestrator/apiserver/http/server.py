@@ -11,7 +11,7 @@ import socket
 import ssl
 from collections.abc import Awaitable, Callable, Sequence
 from functools import partial
-from typing import Any, Never
+from typing import Any
 
 import msgspec
 from aiohttp import web
@@ -88,9 +88,10 @@ from orchestrator.apiserver.http.verbs import OPTIONS_OF, body_kind, verb_of
 from orchestrator.apiserver.http.watch_stream import stream_watch
 from orchestrator.apiserver.http.watching import WatchEventEncoder, WatchSink
 from orchestrator.apiserver.offloading import Offloader
+from orchestrator.apiserver.reads.item_slices import ItemCollector
 from orchestrator.apiserver.streaming.routes import STREAMING_ROUTES
 from orchestrator.client.nodes.joining import CLUSTER_INFO_PATH
-from orchestrator.client.protocol import ApiRequest, Options, PatchType, Request, Response, Verb
+from orchestrator.client.protocol import ApiRequest, ItemSlice, Options, PatchType, Request, Response, Verb
 from orchestrator.http.limits.listener import bind_sockets
 from orchestrator.http.limits.web_server import LimitedWebServer
 from orchestrator.http.proxying import ignore_disconnects
@@ -160,6 +161,7 @@ class HttpServer(Actor):
         self._streams = self._definitions.streams
         self._offloader = Offloader(self.context.clock)
         self._state = ServerState(self, self._api, self._config, self._definitions, self._offloader)
+        self._items = ItemCollector(self.context)
         self._bodies = BodyGate(self._api, self.context.random)
         self._slow_readers = SlowReaderMonitor()
         self._server = LimitedWebServer(ignore_disconnects(self._handle_request))
@@ -178,8 +180,8 @@ class HttpServer(Actor):
         await self._server.close(STOP_SECONDS)
         self._offloader.close()
 
-    async def receive(self, message: Never) -> Any:
-        return await super().receive(message)
+    async def receive(self, message: ItemSlice) -> bool:
+        return self._items.add_slice(message)
 
     # Routing
 
@@ -292,10 +294,10 @@ class HttpServer(Actor):
             encoder = WatchEventEncoder(resource, view, self._cache, self.context.clock.time, self._offloader)
             audit_id = self._generate_audit_id() if audit_state is None else audit_state.origin.audit_id
             sink = self.get_sink_factory(resource)
-            result = await stream_watch(exchange, message, encoder, self._slow_readers, audit_id, sink)
+            result = await stream_watch(exchange, message, encoder, self._slow_readers, self._items, audit_id, sink)
             return await self._encode_response(result, view, resource) if isinstance(result, Response) else result
         began, seconds = self.context.clock.monotonic(), parse_timeout(request.query.get("timeout", ""))
-        response = await self.call_api_server(request, message, seconds)
+        response = await self._items.fetch_response(lambda call: self.call_api_server(request, call, seconds), message)
         self._observe_request(verb, path, response, self.context.clock.monotonic() - began)
         if deprecated := get_deprecation_warning(resource):
             response = msgspec.structs.replace(response, warnings=(deprecated, *response.warnings))

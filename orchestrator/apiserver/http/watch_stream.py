@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Callable
+from functools import partial
 from typing import Any
 
 from aiohttp import web
@@ -23,6 +24,7 @@ from orchestrator.apiserver.http.watching import (
     encode_error_event,
 )
 from orchestrator.apiserver.http.websocket_streams import is_websocket, serve_websocket_watch
+from orchestrator.apiserver.reads.item_slices import ItemCollector
 from orchestrator.client.client import decode_status
 from orchestrator.client.protocol import ApiRequest, Response
 from orchestrator.store.protocol import DEFAULT_WATCH_CREDIT
@@ -39,6 +41,7 @@ async def stream_watch(
     call: ApiRequest,
     encoder: WatchEventEncoder,
     slow_readers: SlowReaderMonitor,
+    items: ItemCollector,
     audit_id: str,
     make_sink: Callable[[asyncio.Queue[Any]], Actor],
 ) -> web.StreamResponse | Response:
@@ -52,7 +55,7 @@ async def stream_watch(
         sink = await context.spawn(make_sink, frames, restart=temporary, mailbox=Mailbox(DEFAULT_WATCH_CREDIT * 2))
         try:
             message = ApiRequest(call.identity, call.request, sink, origin=call.origin)
-            response: Response = await api.ask(message, REQUEST_SECONDS)
+            response = await items.fetch_response(partial(api.ask, timeout=REQUEST_SECONDS), message)
             if response.code in SENT_AS_EVENT:
                 return await send_watch_error(request, encoder.view, decode_status(response), audit_id)
             if response.code >= 400:

@@ -1,6 +1,7 @@
 """The handlers of requests that change nothing.
 
-- ``get``, ``list`` (with ``paging``) and ``watch`` read stored objects.
+- ``get``, ``list`` (with ``paging``) and ``watch`` read stored objects. ``item_slices`` carries a long list to the
+  HTTP server.
 - ``selection`` parses the selectors of a request. ``filtering`` tests the events of a watch that the store cannot
   select.
 - ``past``, ``history`` and ``timeline`` read the recorded history: objects at an earlier time, the versions of one

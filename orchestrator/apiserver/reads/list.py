@@ -106,7 +106,7 @@ async def _list_page(storage: StoreClient, call: Call, selectors: RequestSelecto
         fields=selectors.indexed,
     )
     _require_not_older(call, reply.revision)
-    items = [to_encoded_object(value) for value in await selectors.select_values(reply.values)]
+    items = await selectors.select_objects(reply.values)
     if not reply.more:
         return Response(200, reply.revision, items=items, stamp=fingerprint_values(reply.values) if from_now else None)
     token = encode_continue_token(reply.revision, reply.values[-1].key, call.prefix)

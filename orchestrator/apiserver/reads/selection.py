@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import asyncio
 from collections.abc import Sequence
 from dataclasses import dataclass, field
 from functools import cached_property
@@ -25,6 +26,8 @@ from orchestrator.apiserver.storage import to_encoded_object
 from orchestrator.client.protocol import Options
 from orchestrator.store.protocol import Value
 
+CONVERTED_VALUES = 16_384
+"""The number of stored values that become objects in one turn of the event loop."""
 NAME = "metadata.name"
 NAMESPACE = "metadata.namespace"
 PHASE = "status.phase"
@@ -93,6 +96,16 @@ class RequestSelectors:
         async for batch in iter_slices(values, lambda value: sum(map(len, value.parts))):
             selected += [value for value in batch if self.matches(to_encoded_object(value))]
         return selected
+
+    async def select_objects(self, values: Sequence[Value]) -> list[EncodedObject]:
+        """The objects of the values that match. Other tasks run while a long list is converted."""
+        selected = await self.select_values(values)
+        objects: list[EncodedObject] = []
+        for start in range(0, len(selected), CONVERTED_VALUES):
+            if start:
+                await asyncio.sleep(0)
+            objects += map(to_encoded_object, selected[start : start + CONVERTED_VALUES])
+        return objects
 
     def _read_selectable_fields(self, encoded: EncodedObject) -> dict[str, str]:
         obj = encoded.decode()

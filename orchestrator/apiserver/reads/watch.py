@@ -17,7 +17,7 @@ from orchestrator.apiserver.keys import object_key
 from orchestrator.apiserver.reads.filtering import FilteredWatch
 from orchestrator.apiserver.reads.list import format_unparsable_version, invalid_options_error, list_by_name
 from orchestrator.apiserver.reads.selection import RequestSelectors, parse_selectors
-from orchestrator.apiserver.storage import StoreClient, to_encoded_object
+from orchestrator.apiserver.storage import StoreClient
 from orchestrator.apiserver.versions import get_conversion
 from orchestrator.client.protocol import Response
 from orchestrator.store.protocol import DEFAULT_WATCH_CREDIT, Watch, WatchFrame
@@ -67,10 +67,7 @@ async def _watch_with_initial_state(
         revision, items = named_response.revision, named_response.items or []
     else:
         reply = await storage.range(call.prefix, fields=selectors.indexed)
-        revision, items = (
-            reply.revision,
-            [to_encoded_object(value) for value in await selectors.select_values(reply.values)],
-        )
+        revision, items = reply.revision, await selectors.select_objects(reply.values)
     requested = int(call.options.resource_version or 0)
     if requested > revision:
         raise errors.too_large_resource_version(requested, revision)

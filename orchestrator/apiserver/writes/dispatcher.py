@@ -20,6 +20,7 @@ from orchestrator.apiserver.authorization.authorizer import Authorizer, attribut
 from orchestrator.apiserver.call import Call, error_response
 from orchestrator.apiserver.flowcontrol.fairness import ConcurrencyLimiter, ConcurrencySlot
 from orchestrator.apiserver.handler_table import HandlerTable
+from orchestrator.apiserver.reads.item_slices import omit_sent_items, send_items_ahead
 from orchestrator.apiserver.resource_lookup import resolve_resource
 from orchestrator.apiserver.versions import convert_response
 from orchestrator.apiserver.writes.actions import compute_write_key, find_action
@@ -95,11 +96,11 @@ class RequestDispatcher:
             ticket = self._flow_control.classify_request(message.identity, attributes_of(message.request))
 
             def attach_flow_uids(responses: list[Response]) -> Response:
-                return msgspec.structs.replace(responses[0], flow=ticket.uids)
+                return msgspec.structs.replace(omit_sent_items(message, responses[0]), flow=ticket.uids)
 
             return self._serve_message(ticket, [batch], attach_flow_uids, message)
         seat = self._seats.create_seat(message.identity, message.request.verb)
-        return self._serve_message(seat, [batch], lambda responses: responses[0], message)
+        return self._serve_message(seat, [batch], lambda responses: omit_sent_items(message, responses[0]), message)
 
     def serve_batch_request(self, message: BatchRequest) -> asyncio.Future[BatchReply]:
         """Serve a ``BatchRequest``. Raises ``Refused`` if its batches have more than ``MAX_BATCH_REQUESTS`` in
@@ -237,14 +238,14 @@ class RequestDispatcher:
         if not handler_calls:
             self._enqueue_writes(writes, collector, single_message)
         elif not writes:
-            self._start_handlers(handler_calls, collector)
+            self._start_handlers(handler_calls, collector, single_message)
         else:
             positions = [write.position for write in writes]
 
             def on_writes_done(responses: list[Response]) -> None:
                 for position, response in zip(positions, responses, strict=True):
                     collector.put(position, response)
-                self._start_handlers(handler_calls, collector)
+                self._start_handlers(handler_calls, collector, single_message)
 
             for index, write in enumerate(writes):
                 write.position = index
@@ -289,13 +290,19 @@ class RequestDispatcher:
             plan = self._stages.get_plan(action, resource, subresource, verb, restricted=is_node_restricted(identity))
         return RequestRoute(resource, action, plan, self._authorizer.allows_any_name(identity, request))
 
-    def _start_handlers(self, handler_calls: Sequence[tuple[int, Call]], collector: ReplyBuilder[Any]) -> None:
+    def _start_handlers(
+        self, handler_calls: Sequence[tuple[int, Call]], collector: ReplyBuilder[Any], single_message: ApiRequest | None
+    ) -> None:
         for position, call in handler_calls:
-            self._context.task(self._run_handler(position, call, collector), "request")
+            self._context.task(self._run_handler(position, call, collector, single_message), "request")
 
-    async def _run_handler(self, position: int, call: Call, collector: ReplyBuilder[Any]) -> None:
+    async def _run_handler(
+        self, position: int, call: Call, collector: ReplyBuilder[Any], single_message: ApiRequest | None
+    ) -> None:
         try:
             response = await convert_response(call.resource, await self.handlers.select_handler(call)(call))
+            if single_message is not None and response.items:
+                await send_items_ahead(single_message, response)
         except errors.StatusError as error:
             response = error_response(error)
         except AskTimeout:

@@ -20,7 +20,7 @@ from orchestrator.store.archive.protocol import HistoryPoint
 from orchestrator.store.archive.retention import ArchiveRetention
 from orchestrator.store.archive.segment import ArchiveSegment
 from orchestrator.store.mvcc.fields import fields_match
-from orchestrator.store.protocol import CommittedChange, Range, RangeReply, Value
+from orchestrator.store.protocol import CommittedChange, Range, RangeReply, Value, take_page
 
 TARGET_SEGMENTS = 16
 """The intended number of segments. More would take more space, because each begins with a copy of the state."""
@@ -190,11 +190,9 @@ class ArchiveFiles:
     def read_range(self, query: Range) -> RangeReply:
         """Answers like the store, except that ``count`` is 0 on all pages but the last. Raises ``NotRecorded``."""
         with self._open_segment_at(query.revision) as segment:
-            values: list[Value] = []
-            for value in _iter_range_values(segment, query):
-                if query.limit and len(values) == query.limit:
-                    return RangeReply(query.revision, values, more=True)
-                values.append(value)
+            values, more = take_page(_iter_range_values(segment, query), query)
+        if more:
+            return RangeReply(query.revision, values, more=True)
         return RangeReply(query.revision, [] if query.count_only else values, count=len(values))
 
     def list_key_changes(self, key: str, before: int, limit: int) -> list[CommittedChange]:

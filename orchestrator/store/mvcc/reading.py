@@ -5,11 +5,10 @@ from __future__ import annotations
 from bisect import bisect_left
 from collections.abc import Iterator
 from heapq import merge
-from itertools import islice
 
 from orchestrator.store.mvcc.fields import fields_match
 from orchestrator.store.mvcc.machine import StateMachine
-from orchestrator.store.protocol import Get, GetReply, Range, RangeReply, Refusal, Value, fingerprint_values
+from orchestrator.store.protocol import Get, GetReply, Range, RangeReply, Refusal, Value, fingerprint_values, take_page
 
 
 class RevisionUnavailable(Exception):
@@ -59,10 +58,9 @@ def _read_page(machine: StateMachine, query: Range) -> RangeReply:
         return _build_page(query, revision, _filter_by_fields(machine, query, revision))
     if query.count_only:
         return RangeReply(revision, [], count=_count_keys_at(machine, query, revision))
-    values = list(islice(_iter_values_at(machine, query, revision), query.limit + 1 if query.limit else None))
-    if not query.limit or len(values) <= query.limit:
+    values, more = take_page(_iter_values_at(machine, query, revision), query)
+    if not more:
         return RangeReply(revision, values, count=len(values))
-    del values[query.limit :]
     return RangeReply(revision, values, True, _count_keys_at(machine, query, revision) if query.counted else 0)
 
 
@@ -85,20 +83,22 @@ def _count_keys_at(machine: StateMachine, query: Range, revision: int) -> int:
     return current_count - machine.history.count_growth_since(revision, query.prefix, query.after, query.before)
 
 
-def _filter_by_fields(machine: StateMachine, query: Range, revision: int) -> list[Value]:
+def _filter_by_fields(machine: StateMachine, query: Range, revision: int) -> Iterator[Value]:
     """The values in the range at ``revision`` that have the fields. Only the current revision has an index for that."""
     if revision != machine.revision:
-        return [
+        return (
             value for value in _iter_values_at(machine, query, revision) if fields_match(query.fields, value.fields)
-        ]
+        )
     keys = machine.fields.find_keys(query.fields, query.prefix, query.after)
     if query.before:
         keys = keys[: bisect_left(keys, query.before)]
-    return [machine.live[key] for key in keys]
+    return (machine.live[key] for key in keys)
 
 
-def _build_page(query: Range, revision: int, values: list[Value]) -> RangeReply:
+def _build_page(query: Range, revision: int, values: Iterator[Value]) -> RangeReply:
+    if not query.counted and not query.count_only:
+        return RangeReply(revision, *take_page(values, query))
+    all_values = list(values)
     if query.count_only:
-        return RangeReply(revision, [], count=len(values))
-    more = bool(query.limit) and len(values) > query.limit
-    return RangeReply(revision, values[: query.limit] if more else values, more, len(values))
+        return RangeReply(revision, [], count=len(all_values))
+    return RangeReply(revision, *take_page(iter(all_values), query), len(all_values))

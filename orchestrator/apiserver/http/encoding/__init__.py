@@ -5,6 +5,7 @@
 | ``negotiation`` | parses ``Content-Type`` and ``Accept`` |
 | ``bodies`` | converts request bodies from JSON, YAML or protobuf |
 | ``responses`` | encodes a response in the requested format |
+| ``sliced_list`` | the JSON of a list, in slices |
 | ``tables`` | responses as ``Table`` or ``PartialObjectMetadata`` |
 | ``conversion``, ``protobuf`` | responses in YAML and protobuf; watches in protobuf |
 | ``json_cache``, ``list_cache`` | cache the JSON of objects and of long lists |

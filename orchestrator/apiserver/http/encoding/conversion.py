@@ -1,4 +1,4 @@
-"""Converts a response from JSON to YAML or protobuf. A list is converted item by item, to bound memory and C calls."""
+"""Converts a response from JSON to other formats. A list is converted in parts, to bound memory and C calls."""
 
 from __future__ import annotations
 
@@ -11,16 +11,18 @@ import orjson
 from orchestrator.api.codec import protobuf_writer
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.work_budget import charge_work
+from orchestrator.apiserver.http.encoding.sliced_list import SlicedList
 
 YAML_MICROSECONDS_PER_BYTE = 2.0
 PROTOBUF_MICROSECONDS_PER_BYTE = 1.0
+INDENT_MICROSECONDS_PER_BYTE = 0.01
 
 _split_fields = msgspec.json.Decoder(dict[str, msgspec.Raw]).decode
 _split_items = msgspec.json.Decoder(list[msgspec.Raw]).decode
 
 
-def json_to_yaml(body: bytes) -> bytes:
-    charge_work(len(body) * YAML_MICROSECONDS_PER_BYTE)
+def json_to_yaml(body: bytes | SlicedList) -> bytes:
+    charge_work(_count_bytes(body) * YAML_MICROSECONDS_PER_BYTE)
     pieces: list[bytes] = []
     for key, value in sorted(_decode_lazily(body).items()):
         if isinstance(value, Iterator):
@@ -31,13 +33,24 @@ def json_to_yaml(body: bytes) -> bytes:
     return b"".join(pieces) or b"{}\n"
 
 
-def json_to_protobuf(body: bytes) -> bytes:
-    charge_work(len(body) * PROTOBUF_MICROSECONDS_PER_BYTE)
+def json_to_protobuf(body: bytes | SlicedList) -> bytes:
+    charge_work(_count_bytes(body) * PROTOBUF_MICROSECONDS_PER_BYTE)
     return protobuf_writer.encode(_decode_lazily(body))
 
 
-def _decode_lazily(body: bytes) -> Object:
+def indent_json(body: bytes | SlicedList) -> bytes:
+    charge_work(_count_bytes(body) * INDENT_MICROSECONDS_PER_BYTE)
+    return body.encode_indented_json() if isinstance(body, SlicedList) else msgspec.json.format(body, indent=2)
+
+
+def _count_bytes(body: bytes | SlicedList) -> int:
+    return body.count_bytes() if isinstance(body, SlicedList) else len(body)
+
+
+def _decode_lazily(body: bytes | SlicedList) -> Object:
     """Decode an object. The items of a list or the rows of a table, if there are any, become an iterator."""
+    if isinstance(body, SlicedList):
+        return body.decode_lazily()
     obj: Object = {}
     for key, text in _split_fields(body).items():
         view = memoryview(text)

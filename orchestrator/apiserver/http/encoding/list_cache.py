@@ -80,5 +80,9 @@ class ListCacheEntry(NamedTuple):
         """The cached items if their stamp equals ``stamp``, else None."""
         return self.cached.items if self.cached is not None and self.cached.stamp == stamp else None
 
-    def store(self, stamp: tuple[int, int] | None, items: bytes) -> None:
-        self.cache.put(self.key, None if stamp is None else CachedList(stamp, items))
+    def store(self, stamp: tuple[int, int] | None, *slices: bytes) -> None:
+        """Cache the JSON of a list's items. A list that is too long for the cache is not even joined."""
+        if stamp is None or sum(map(len, slices)) > MAX_BYTES:
+            self.cache.put(self.key, None)
+        else:
+            self.cache.put(self.key, CachedList(stamp, b",".join(slices)))

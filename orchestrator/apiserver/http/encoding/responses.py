@@ -15,10 +15,11 @@ from orchestrator.api.schema import Resource
 from orchestrator.apimachinery import errors
 from orchestrator.apimachinery.encoded import EncodedObject, Object
 from orchestrator.apimachinery.work_budget import charge_work
-from orchestrator.apiserver.http.encoding.conversion import json_to_protobuf, json_to_yaml
+from orchestrator.apiserver.http.encoding.conversion import indent_json, json_to_protobuf, json_to_yaml
 from orchestrator.apiserver.http.encoding.json_cache import JsonCache, put_type_meta_first
 from orchestrator.apiserver.http.encoding.list_cache import ListCacheEntry
 from orchestrator.apiserver.http.encoding.negotiation import JSON, PROTOBUF, YAML, MediaType
+from orchestrator.apiserver.http.encoding.sliced_list import SlicedList
 from orchestrator.apiserver.http.encoding.tables import build_list_metadata, build_partial_metadata, build_table
 from orchestrator.apiserver.offloading import Offloader, iter_slices
 from orchestrator.client.protocol import Response
@@ -33,7 +34,6 @@ MAX_WARNING_CHARACTERS = 4096
 """The total length of a response's warnings. Beyond it, each is cut to ``CUT_WARNING_CHARACTERS``, as upstream."""
 CUT_WARNING_CHARACTERS = 256
 GZIP_MICROSECONDS_PER_BYTE = 0.03
-INDENT_MICROSECONDS_PER_BYTE = 0.01
 
 _decode = msgspec.msgpack.Decoder().decode
 
@@ -58,6 +58,7 @@ async def build_http_response(
 ) -> web.Response:
     """The HTTP response to a resource request."""
     headers = {}
+    body: bytes | SlicedList
     if response.code >= 400 or response.body:
         document: Object = _decode(response.body)
         retry = (document.get("details") or {}).get("retryAfterSeconds") if response.code >= 400 else None
@@ -93,7 +94,9 @@ def _truncate_warnings(warnings: Sequence[str]) -> Sequence[str]:
     return kept
 
 
-def build_document_response(code: int, body: bytes, view: ResponseFormat, headers: dict[str, str]) -> web.Response:
+def build_document_response(
+    code: int, body: bytes | SlicedList, view: ResponseFormat, headers: dict[str, str]
+) -> web.Response:
     """An HTTP response from JSON bytes; depending on ``view`` indented, converted to YAML or compressed."""
     content_type, body = _convert_body_format(body, view)
     if _should_compress(body, view):
@@ -102,16 +105,15 @@ def build_document_response(code: int, body: bytes, view: ResponseFormat, header
     return web.Response(status=code, body=body, content_type=content_type, headers=headers)
 
 
-def _convert_body_format(body: bytes, view: ResponseFormat) -> tuple[str, bytes]:
+def _convert_body_format(body: bytes | SlicedList, view: ResponseFormat) -> tuple[str, bytes]:
     """The content type, and the JSON body converted to it."""
     if view.media.type == YAML:
         return YAML, json_to_yaml(body)
     if view.media.type == PROTOBUF:
         return PROTOBUF, json_to_protobuf(body)
     if view.pretty:
-        charge_work(len(body) * INDENT_MICROSECONDS_PER_BYTE)
-        return JSON, msgspec.json.format(body, indent=2)
-    return JSON, body
+        return JSON, indent_json(body)
+    return JSON, body.encode_json() if isinstance(body, SlicedList) else body
 
 
 def _should_compress(body: bytes, view: ResponseFormat) -> bool:
@@ -150,7 +152,7 @@ async def _encode_list(
     now: float,
     entry: ListCacheEntry | None,
     offloader: Offloader,
-) -> bytes:
+) -> SlicedList:
     items = response.items or []
     version = view.media.parameters.get("v", "v1")
     metadata = build_list_metadata(response)
@@ -159,34 +161,28 @@ async def _encode_list(
         head = await offloader.run(build, []) | {"metadata": metadata}
         del head["rows"]
         rows = await _encode_slices(items, lambda batch: orjson.dumps(build(batch)["rows"])[1:-1], offloader)
-        return _join_list(head, b"rows", rows)
+        return SlicedList(head, "rows", rows)
     if view.media.as_kind.startswith("PartialObjectMetadata"):
         head = {"kind": "PartialObjectMetadataList", "apiVersion": f"meta.k8s.io/{version}", "metadata": metadata}
-        return _join_list(
-            head, b"items", await _encode_slices(items, partial(_encode_metadata_items, version), offloader)
+        return SlicedList(
+            head, "items", await _encode_slices(items, partial(_encode_metadata_items, version), offloader)
         )
     head = {"kind": resource.list_kind, "apiVersion": resource.api_version, "metadata": metadata}
     if isinstance(resource, CustomResource):
         metadata.setdefault("continue", "")
-    encoded_items = (entry and entry.get_items_if_current(response.stamp)) or await _encode_slices(
-        items, partial(_encode_list_items, resource, cache), offloader
-    )
+    cached_items = entry and entry.get_items_if_current(response.stamp)
+    encode = partial(_encode_list_items, resource, cache)
+    slices = [cached_items] if cached_items else await _encode_slices(items, encode, offloader)
     if entry is not None:
-        entry.store(response.stamp, encoded_items)
-    return _join_list(head, b"items", encoded_items)
-
-
-def _join_list(head: Object, key: bytes, encoded_items: bytes) -> bytes:
-    return b"".join((orjson.dumps(head)[:-1], b',"', key, b'":[', encoded_items, b"]}"))
+        entry.store(response.stamp, *slices)
+    return SlicedList(head, "items", slices)
 
 
 async def _encode_slices(
     items: list[EncodedObject], encode: Callable[[Sequence[EncodedObject]], bytes], offloader: Offloader
-) -> bytes:
-    """The JSON of all items, separated by commas. ``encode`` returns that text for one slice."""
-    return b",".join(
-        [await offloader.run(encode, batch) async for batch in iter_slices(items, EncodedObject.count_bytes)]
-    )
+) -> list[bytes]:
+    """The JSON of the items in slices. ``encode`` returns the JSON of one slice's items, separated by commas."""
+    return [await offloader.run(encode, batch) async for batch in iter_slices(items, EncodedObject.count_bytes)]
 
 
 def _encode_metadata_items(version: str, items: Sequence[EncodedObject]) -> bytes:
