@@ -13,7 +13,7 @@ from typing import Any
 
 SKIPPED_PASSES = 7
 """The number of passes to skip after a pass that collected too little. So one in eight new objects is examined."""
-WORTHWHILE_OBJECTS = 1_000
+WORTHWHILE_OBJECTS = 250
 """If a pass collects at least this many objects, the next pass is not skipped."""
 OLDEST_GENERATION = 2
 """Passes over this generation are never skipped: they almost always come from an explicit ``gc.collect()``."""

@@ -21,9 +21,10 @@ if TYPE_CHECKING:
 ThreadRunner = Callable[[Callable[[], object]], Awaitable[object]]
 """Runs a blocking function in a thread."""
 
-DEDICATED_THRESHOLDS = 200_000, 20, 100
-"""Collector thresholds of a dedicated process. A pass over this many objects takes 0.1 s or more; during a burst most
-passes are skipped."""
+DEDICATED_THRESHOLDS = 50_000, 1_000_000, 100
+"""Collector thresholds of a dedicated process. A pass stops all threads, for up to 30 ms with this many new objects;
+during a burst most passes are skipped. Older objects are left to ``FullPassScheduler``, because a pass over the middle
+generation would examine the survivors of many passes at once."""
 
 
 class DedicatedMemoryPolicy:
