@@ -21,6 +21,9 @@ MAX_BODY_BYTES = 8 << 20
 MAX_HEADER_BYTES = 64 << 10
 MAX_BUFFERED_BYTES = 128 << 20
 """The most bytes of request bodies that all connections of a server may hold before their handlers have responded."""
+MAX_UNSENT_BYTES = 256 << 20
+"""The most bytes of responses and watch events that may wait for the clients of a server. Beyond it, the clients that
+have been blocked longest are disconnected. A single response may be larger."""
 MAX_PIPELINED = 64
 """The most requests of one connection that may wait behind the current one before reading stops."""
 REASONS = {
@@ -57,10 +60,33 @@ class Http1Request:
 
 
 class BodyBudget:
-    """The bytes of request bodies that the connections of one server hold."""
+    """The bytes of request and response bodies that the connections of one server hold."""
 
     def __init__(self) -> None:
         self.used_bytes = 0
+        """The bytes of requests."""
+        self._unsent_bytes = 0
+        self._unsent_by_transport: dict[asyncio.Transport, int] = {}
+        """The size of each blocked connection's write buffer at its last write, the longest blocked first."""
+
+    def count_unsent(self, transport: asyncio.Transport) -> None:
+        """Count the write buffer of a blocked connection, and enforce ``MAX_UNSENT_BYTES``."""
+        self._measure_unsent(transport)
+        while self._unsent_bytes > MAX_UNSENT_BYTES and len(self._unsent_by_transport) > 1:
+            oldest = next(iter(self._unsent_by_transport))
+            self._measure_unsent(oldest)
+            if self._unsent_bytes > MAX_UNSENT_BYTES:
+                self.release_unsent(oldest)
+                oldest.abort()
+
+    def release_unsent(self, transport: asyncio.Transport | None) -> None:
+        if transport is not None:
+            self._unsent_bytes -= self._unsent_by_transport.pop(transport, 0)
+
+    def _measure_unsent(self, transport: asyncio.Transport) -> None:
+        size = transport.get_write_buffer_size()
+        self._unsent_bytes += size - self._unsent_by_transport.get(transport, 0)
+        self._unsent_by_transport[transport] = size
 
 
 class Http1ServerConnection(asyncio.Protocol):
@@ -104,6 +130,8 @@ class Http1ServerConnection(asyncio.Protocol):
 
     def connection_made(self, transport: asyncio.BaseTransport) -> None:
         self._transport = cast("asyncio.Transport", transport)
+        if self._closing:
+            self._transport.close()
 
     def data_received(self, data: bytes) -> None:
         if self._closing:
@@ -133,6 +161,7 @@ class Http1ServerConnection(asyncio.Protocol):
 
     def connection_lost(self, exc: Exception | None) -> None:
         self._closing = True
+        self._budget.release_unsent(self._transport)
         self._transport = None
         self._waiting.clear()
         self._release_bytes(self._held_bytes)
@@ -148,6 +177,7 @@ class Http1ServerConnection(asyncio.Protocol):
     def resume_writing(self) -> None:
         self.writable = True
         self._write_seconds_left = math.inf
+        self._budget.release_unsent(self._transport)
         if self.on_drained is not None:
             self.on_drained()
         if self._serving is None and self._waiting:
@@ -218,6 +248,8 @@ class Http1ServerConnection(asyncio.Protocol):
             transport.write(_OK % (len(body), body))
         else:
             transport.write(_build_response_head(status, b"Content-Length: %d" % len(body), request.keep_alive) + body)
+        if not self.writable:
+            self._budget.count_unsent(transport)
         self._finish_request(request.keep_alive)
 
     def begin_stream(self, request: Http1Request) -> None:
@@ -227,8 +259,10 @@ class Http1ServerConnection(asyncio.Protocol):
             self._transport.write(_build_response_head(200, b"Transfer-Encoding: chunked", request.keep_alive))
 
     def write_chunk(self, data: bytes) -> None:
-        if self._transport is not None and self._streaming and data:
+        if self._transport is not None and self._streaming and data and not self._transport.is_closing():
             self._transport.write(b"%x\r\n%s\r\n" % (len(data), data))
+            if not self.writable:
+                self._budget.count_unsent(self._transport)
 
     def end_stream(self, request: Http1Request) -> None:
         if self._transport is not None and self._streaming:
@@ -244,7 +278,10 @@ class Http1ServerConnection(asyncio.Protocol):
         await drained.wait()
 
     def close(self) -> None:
-        if self._transport is not None:
+        """Closes the connection, also if its transport has not been attached yet."""
+        if self._transport is None:
+            self._closing = True
+        else:
             self._transport.close()
 
     def _finish_request(self, keep_alive: bool) -> None:

@@ -9,6 +9,7 @@ from orchestrator.http.http1_server import (
     MAX_BUFFERED_BYTES,
     MAX_HEADER_BYTES,
     MAX_PIPELINED,
+    MAX_UNSENT_BYTES,
     BodyBudget,
     Http1Request,
     Http1ServerConnection,
@@ -145,6 +146,26 @@ def test_connections_share_a_limit_of_buffered_bodies():
     for connection in connections:
         connection.connection_lost(None)
     assert budget.used_bytes == MAX_BUFFERED_BYTES - 4
+
+
+def test_connections_share_a_limit_of_unsent_bytes():
+    budget, requests = BodyBudget(), []
+    connections = [Http1ServerConnection(requests.append, lambda _: None, budget) for _ in range(3)]
+    wires = [RecordedConnection(connection) for connection in connections]
+    for wire, connection in zip(wires, connections, strict=True):
+        wire.feed(POST)
+        connection.begin_stream(requests[-1])
+        connection.pause_writing()
+
+    def write_chunk(position, unsent_bytes):
+        wires[position].unsent_bytes = unsent_bytes
+        connections[position].write_chunk(b"event")
+        return [wire.closed for wire in wires]
+
+    assert write_chunk(0, MAX_UNSENT_BYTES - 1) == write_chunk(1, 1) == [False, False, False]
+    assert write_chunk(2, 1) == [True, False, False]
+    connections[1].resume_writing()
+    assert write_chunk(2, 2 * MAX_UNSENT_BYTES) == [True, False, False], "a single response may be larger"
 
 
 async def test_a_client_that_does_not_read_gets_no_further_responses():

@@ -158,7 +158,7 @@ class EtcdGateway(Actor):
     def _create_connection(self) -> Http1ServerConnection:
         connection = Http1ServerConnection(self._dispatch_request, self._connections.discard, self._body_budget)
         if len(self._connections) >= MAX_CONNECTIONS:
-            asyncio.get_running_loop().call_soon(connection.close)
+            connection.close()
         self._connections.add(connection)
         if self._stall_timer is None:
             self._stall_timer = asyncio.get_running_loop().call_later(STALL_CHECK_SECONDS, self._check_for_stalls)

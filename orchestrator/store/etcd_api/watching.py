@@ -2,6 +2,7 @@
 
 The store sends its frames to the gateway's actor, and their tag identifies the stream. A stream whose client does not
 read what was written gets no credit. So its events wait in the store, which limits them and ends the watch as slow.
+What was already written counts against a budget of all connections (``http.http1_server.MAX_UNSENT_BYTES``).
 """
 
 from __future__ import annotations
@@ -46,6 +47,10 @@ class WatchStream:
         """The store's number for the watch; 0 until it has answered."""
         self.pending_credit = 0
         """The number of frames for which to grant credit once the client has received what was written."""
+        self.first_credit = 1 if create.start_revision > 0 else CREDIT
+        """A watch of the past gets its full credit only after its client has received a frame. Otherwise, the store
+        would encode a long backlog for a client that does not read."""
+        self.withheld_credit = CREDIT - self.first_credit
         self.client_watch_id = create.watch_id
         self.previous = create.prev_kv
         self.progress = create.progress_notify
@@ -107,7 +112,7 @@ class WatchStreams:
             revision=after,
             previous=True,
             progress=create.progress_notify,
-            credit=CREDIT,
+            credit=stream.first_credit,
             tag=tag,
         )
         try:
@@ -142,7 +147,7 @@ class WatchStreams:
                 key=watch.key,
                 previous=True,
                 progress=watch.progress,
-                credit=CREDIT,
+                credit=watch.credit,
                 tag=watch.tag,
             )
             stream.not_before = watch.revision + 1
@@ -218,8 +223,8 @@ class WatchStreams:
     def _grant_credit(self, tag: str) -> None:
         stream = self._streams.get(tag)
         if stream is not None and stream.pending_credit and stream.watch:
-            self._store.tell_nowait(WatchCredit(stream.watch, stream.pending_credit))
-            stream.pending_credit = 0
+            self._store.tell_nowait(WatchCredit(stream.watch, stream.pending_credit + stream.withheld_credit))
+            stream.pending_credit = stream.withheld_credit = 0
 
     def _on_client_disconnected(self, tag: str) -> None:
         stream = self._streams.pop(tag, None)

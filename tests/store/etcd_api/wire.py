@@ -16,6 +16,7 @@ class RecordedConnection:
         self.written = b""
         self.closed = False
         self.reading = True
+        self.unsent_bytes = 0
         self._connection = connection
         connection.connection_made(cast("asyncio.Transport", _FakeTransport(self)))
 
@@ -51,6 +52,15 @@ class _FakeTransport:
 
     def close(self) -> None:
         self._wire.closed = True
+
+    def is_closing(self) -> bool:
+        return self._wire.closed
+
+    def abort(self) -> None:
+        self._wire.closed = True
+
+    def get_write_buffer_size(self) -> int:
+        return self._wire.unsent_bytes
 
     def pause_reading(self) -> None:
         self._wire.reading = False
