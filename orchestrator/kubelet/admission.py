@@ -66,12 +66,16 @@ def check_admission(
     wanted = host_ports(pod)
     if not wanted or pod.deleting or is_terminal(pod) or pod.status.get("podIP"):
         return None
+    wanted_addresses: dict[tuple[int, str], set[str]] = {}
+    for port, protocol, address in wanted:
+        wanted_addresses.setdefault((port, protocol), set()).add(address)
     for other in others.values():
         if other.finished or other.observed.verdict is not None:
             continue
         other_pod = other.pod()
         if not is_terminal(other_pod) and any(
-            _ports_conflict(wanted_port, used_port) for wanted_port in wanted for used_port in host_ports(other_pod)
+            _overlaps_addresses(address, wanted_addresses.get((port, protocol)))
+            for port, protocol, address in host_ports(other_pod)
         ):
             return TerminationVerdict("NodePorts", "Pod was rejected: Predicate NodePorts failed")
     return None
@@ -83,7 +87,7 @@ def _is_sysctl_allowed(sysctl: str, patterns: tuple[str, ...]) -> bool:
     return name in SAFE_SYSCTLS or name in patterns or name.startswith(prefixes)
 
 
-def _ports_conflict(first: HostPort, second: HostPort) -> bool:
-    return first[:2] == second[:2] and (
-        first[2] == second[2] or first[2] in WILDCARD_ADDRESSES or second[2] in WILDCARD_ADDRESSES
+def _overlaps_addresses(address: str, addresses: set[str] | None) -> bool:
+    return addresses is not None and (
+        address in addresses or address in WILDCARD_ADDRESSES or not addresses.isdisjoint(WILDCARD_ADDRESSES)
     )

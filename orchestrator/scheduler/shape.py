@@ -2,9 +2,10 @@
 
 from __future__ import annotations
 
-import json
 from collections.abc import Iterable
 from dataclasses import dataclass, field
+
+import orjson
 
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.scheduler.constraints.node_selector import (
@@ -134,7 +135,9 @@ def _reduce_volume(volume: Object, pod: str) -> Object:
 
 def shape_key(spec: Object, namespace: str, labels: Labels, default_selector: Object | None, pod: str = "") -> str:
     """The cache key of a shape: pods that placement treats alike have the same key."""
-    return json.dumps([namespace, labels, placement_spec(spec, pod), default_selector], sort_keys=True)
+    return orjson.dumps(
+        [namespace, labels, placement_spec(spec, pod), default_selector], option=orjson.OPT_SORT_KEYS
+    ).decode()
 
 
 def shape_of(

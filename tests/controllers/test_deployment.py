@@ -191,3 +191,13 @@ async def test_a_hash_collision_is_counted_and_leads_to_another_name() -> None:
         await converge(harness)
         assert (await get_deployment(harness))["status"]["collisionCount"] == 1
         assert (await get_deployment(harness))["status"]["availableReplicas"] == 1
+
+
+def test_a_long_template_has_a_hash_of_its_whole_content():
+    from orchestrator.controllers.workloads.deployment_revisions import MAX_FNV_BYTES, template_hash
+
+    def hash_text(suffix, collisions=0):
+        return template_hash({"text": "a" * MAX_FNV_BYTES + suffix}, collisions)
+
+    assert hash_text("a") == hash_text("a")
+    assert len({hash_text("a"), hash_text("b"), hash_text("a", collisions=1)}) == 3

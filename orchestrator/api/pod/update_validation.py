@@ -5,6 +5,7 @@ from __future__ import annotations
 from typing import Any
 
 from orchestrator.api.pod.annotations import validate_annotation_changes
+from orchestrator.api.pod.size_limits import validate_pod_growth
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.field import FieldError, Path, forbidden, invalid
 
@@ -30,6 +31,7 @@ def _validate_spec_update(after: Object, before: Object) -> list[FieldError]:
         if len(after.get(key) or ()) != len(before.get(key) or ()):
             text = "pod updates may not add or remove containers"
             return [forbidden(_SPEC.child(key), text)]
+    errors.extend(validate_pod_growth(after, before))
     errors.extend(_validate_deadline(after, before))
     errors.extend(_validate_tolerations(after, before))
     errors.extend(_validate_scheduling_gates(after, before))

@@ -17,6 +17,7 @@ from orchestrator.api.pod.security_validation import (
     validate_user_namespace,
     validate_windows_host_process,
 )
+from orchestrator.api.pod.size_limits import validate_pod_growth, validate_pod_size
 from orchestrator.api.pod.sysctl_validation import validate_sysctls
 from orchestrator.api.pod.volume_validation import validate_volumes
 from orchestrator.apimachinery.encoded import Object
@@ -60,7 +61,8 @@ def validate_changed_pod(new: Object, old: Object) -> list[FieldError]:
     """The errors that a change adds to those of the stored pod, which an earlier version of Podium accepted."""
     errors = validate_pod(new)
     stored = validate_pod(old) if errors else []
-    return [error for error in errors if error not in stored]
+    size_errors = validate_pod_growth(new.get("spec") or {}, old.get("spec") or {})
+    return [error for error in errors if error not in stored] + size_errors
 
 
 def _forbid_token_projections(spec: Object, errors: list[FieldError]) -> None:
@@ -75,7 +77,7 @@ def _forbid_token_projections(spec: Object, errors: list[FieldError]) -> None:
 def validate_create_only_rules(pod: Object) -> list[FieldError]:
     """Validates the rules that apply only when a pod is created."""
     spec = pod.get("spec") or {}
-    errors: list[FieldError] = []
+    errors = validate_pod_size(spec)
     if spec.get("ephemeralContainers"):
         errors.append(forbidden(_SPEC.child("ephemeralContainers"), "cannot be set on create"))
     if spec.get("nodeName") and spec.get("schedulingGates"):

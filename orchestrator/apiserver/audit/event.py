@@ -74,7 +74,7 @@ def _encode_event(
     if level >= AuditLevel.Request and record.body:
         event["requestObject"] = _strip_managed_fields(msgspec.msgpack.decode(record.body), record.decision)
     if level >= AuditLevel.RequestResponse and outcome is not None and _has_body(outcome.response):
-        event["responseObject"] = _strip_managed_fields(_build_response_object(outcome), record.decision)
+        event["responseObject"] = _build_response_object(outcome, record.decision)
     event |= {
         "requestReceivedTimestamp": _format_micro_time(origin.received),
         "stageTimestamp": _format_micro_time(now),
@@ -129,21 +129,29 @@ def _has_body(response: Response | None) -> bool:
     return response is not None and not response.watch
 
 
-def _build_response_object(outcome: AuditOutcome) -> Object:
+def _build_response_object(outcome: AuditOutcome, decision: AuditDecision) -> Object:
     """The body of the response."""
     response = outcome.response
     assert response is not None
     if response.object is not None:
-        return _decode_with_type_meta(response.object, outcome.kind, outcome.api_version)
+        return _decode_response_item(response.object, outcome, decision)
     if response.items is not None:
-        items = [_decode_with_type_meta(item, outcome.kind, outcome.api_version) for item in response.items]
+        # Each item is encoded separately, because one call for a long list would keep the interpreter lock too long.
+        # The copy drops the spare capacity of orjson's buffer.
+        items = [
+            orjson.Fragment(b"%b" % orjson.dumps(_decode_response_item(item, outcome, decision)))
+            for item in response.items
+        ]
         head = {"kind": f"{outcome.kind}List", "apiVersion": outcome.api_version}
         return head | {"metadata": {"resourceVersion": str(response.revision)}, "items": items}
-    return decode_part(response.body)
+    body: Object = _strip_managed_fields(decode_part(response.body), decision)
+    return body
 
 
-def _decode_with_type_meta(encoded: EncodedObject, kind: str, api_version: str) -> Object:
-    return {"kind": kind, "apiVersion": api_version} | encoded.decode()
+def _decode_response_item(encoded: EncodedObject, outcome: AuditOutcome, decision: AuditDecision) -> Object:
+    obj = {"kind": outcome.kind, "apiVersion": outcome.api_version} | encoded.decode()
+    _strip_managed_fields(obj, decision)
+    return obj
 
 
 def _strip_managed_fields(document: Any, decision: AuditDecision) -> Any:

@@ -103,9 +103,7 @@ def _build_revision(owner: View, reference: Object, data: Object, suffix: str, r
 def _sort_keys(value: Any) -> Any:
     """Return ``value`` with sorted keys, as Go writes a map: clients compare the JSON of the data with that of a
     template."""
-    if isinstance(value, dict):
-        return {key: _sort_keys(value[key]) for key in sorted(value)}
-    return [_sort_keys(item) for item in value] if isinstance(value, list) else value
+    return msgspec.to_builtins(value, order="deterministic")
 
 
 def is_same_revision(existing: Object, manifest: Object) -> bool:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import hashlib
 from collections.abc import Iterable, Mapping, Sequence
 
 import msgspec
@@ -19,6 +20,9 @@ ROLLBACK_TO = "deprecated.deployment.rollback.to"
 _UNCOPIED_ANNOTATIONS = frozenset((REVISION, REVISION_HISTORY, DESIRED, MAXIMUM, LAST_APPLIED, ROLLBACK_TO))
 """Annotations that are not copied from the Deployment to its ReplicaSets."""
 MAX_HISTORY_CHARACTERS = 2000
+MAX_FNV_BYTES = 128 * 1024
+"""A longer template is first reduced to a digest, because FNV in Python takes 0.15 s for each MB. Existing revisions
+are found by their templates, so their names do not depend on this limit."""
 _SAFE_CHARACTERS = "bcdfghjklmnpqrstvwxz2456789"
 """Characters that cannot form words, as in apimachinery's ``rand`` package."""
 _encode_canonical = msgspec.json.Encoder(order="deterministic").encode
@@ -32,7 +36,8 @@ def fnv32a(data: bytes, value: int = 0x811C9DC5) -> int:
 
 def template_hash(template: Object, collisions: int) -> str:
     """The name suffix of the template's ReplicaSet: the same for equal templates with equal ``collisions``."""
-    value = fnv32a(_encode_canonical(template))
+    text = _encode_canonical(template)
+    value = fnv32a(text if len(text) <= MAX_FNV_BYTES else hashlib.sha256(text).digest())
     if collisions:
         value = fnv32a(collisions.to_bytes(4, "little"), value)
     return "".join(_SAFE_CHARACTERS[ord(digit) % len(_SAFE_CHARACTERS)] for digit in str(value))

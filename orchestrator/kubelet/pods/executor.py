@@ -61,6 +61,8 @@ MAX_SANDBOXES = 5
 
 Without this limit, a burst of pods would start all of its sandboxes before its first container.
 """
+ACTIONS_PER_TURN = 32
+"""Other tasks run after this many actions of one plan, because the actions of a simulated runtime never wait."""
 
 START_ACTIONS = (PrepareVolumes, CreateSandbox, RunContainer)
 UNBOUNDED = contextlib.nullcontext()
@@ -121,14 +123,17 @@ class ActionExecutor:
         """Execute the actions in order. The first failure is recorded and ends the run, as does a deletion of the pod
         before its start."""
         does_io = self._runtime.does_io
-        for action in actions:
-            if does_io and type(action) in START_ACTIONS and self._is_pod_ending(pod_state):
-                return
-            try:
+        try:
+            for count, action in enumerate(actions, 1):
+                if count % ACTIONS_PER_TURN == 0:
+                    await asyncio.sleep(0)
+                if does_io and type(action) in START_ACTIONS and self._is_pod_ending(pod_state):
+                    return
                 await ACTION_HANDLERS[type(action)](self, pod_state, action)
-            except RuntimeFailure as failure:
-                self._record_failure(pod_state, action, failure)
-                return
+        except RuntimeFailure as failure:
+            self._record_failure(pod_state, action, failure)
+        finally:
+            pod_state.drop_shared_object()
 
     def _is_pod_ending(self, pod_state: PodState) -> bool:
         """Whether the pod was deleted or evicted, or its node was stopped, while it waited for its start."""
@@ -194,7 +199,7 @@ class ActionExecutor:
     def _full_object_if_needed(self, pod_state: PodState) -> dict[str, Any]:
         if pod_state.needs_object is None:
             pod_state.needs_object = self._volume_manager.needs_object(pod_state.pod())
-        return pod_state.object() if pod_state.needs_object else {}
+        return pod_state.get_shared_object() if pod_state.needs_object else {}
 
     async def _create_sandbox(self, pod_state: PodState, action: CreateSandbox) -> None:
         obj = self._full_object_if_needed(pod_state)

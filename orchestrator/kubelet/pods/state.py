@@ -30,6 +30,7 @@ class PodState:
     """Keeps a pod encoded, and drops the decoded view while the pod is idle: thousands of nodes share one process."""
 
     __slots__ = (
+        "_object",
         "_pod",
         "conflicted",
         "final_status",
@@ -57,6 +58,7 @@ class PodState:
     def __init__(self, metadata: bytes, status: bytes, rest: bytes, revision: int, now: float) -> None:
         self.metadata, self.status, self.rest, self.revision = metadata, status, rest, revision
         self._pod: Pod | None = decode_pod(metadata, status, rest)
+        self._object: Object | None = None
         meta = self._pod.metadata
         self.uid, self.namespace, self.name = intern(meta.uid), intern(meta.namespace), intern(meta.name)
         self.observed = ObservedPod(start_time=self._pod.start_time() or now)
@@ -100,6 +102,15 @@ class PodState:
         """The whole object, decoded."""
         return decode_parts(self.metadata, self.status, self.rest, self.revision)
 
+    def get_shared_object(self) -> Object:
+        """Like ``object``, but cached until the pod changes or ``drop_shared_object``. Callers must not change it."""
+        if self._object is None:
+            self._object = self.object()
+        return self._object
+
+    def drop_shared_object(self) -> None:
+        self._object = None
+
     def update_object(self, metadata: bytes, status: bytes, rest: bytes, revision: int) -> bool:
         """Store a new revision of the object. Returns True if the change may need work."""
         if revision <= self.revision:
@@ -114,14 +125,14 @@ class PodState:
         conflicted, self.conflicted = self.conflicted, False
         if same and status_same and not conflicted:
             return False
-        self._pod = self.needs_object = None
+        self._pod = self._object = self.needs_object = None
         return True
 
     def record_status_write(self, status: bytes, revision: int) -> None:
         """Record a successful status write, so that its watch event is not treated as a change."""
         if revision > self.revision:
             self.status, self.revision = status, revision
-        self._pod = None
+        self._pod = self._object = None
 
     def build_status_update(self, status: Object) -> StatusUpdate | None:
         """The update that gives the pod this status; None if it would change nothing."""

@@ -84,9 +84,9 @@ class SimulatedVolumeManager(MinimalVolumeManager):
         if "persistentVolumeClaim" in volume or "ephemeral" in volume:
             await self._get_sources().get_bound_volume_name(pod, volume)
             return
-        placement = pod_placement(self._config, self._machine, pod)
         for source in (volume.get("projected") or {}).get("sources") or (volume,):
             if "configMap" in source or "secret" in source:
+                placement = pod_placement(self._config, self._machine, pod)
                 await build_source_payload(pod, source, 0, placement, self._get_sources())
 
     async def build_container_config(
