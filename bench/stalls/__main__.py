@@ -19,13 +19,16 @@ from pathlib import Path
 from typing import Any
 from urllib.parse import urlsplit
 
+from bench.stalls import workloads  # noqa: F401  (The import registers further cases.)
 from bench.stalls.cases import CASES, HttpCall, create_namespace
 from bench.store.machine import machine_info
 
 RESULTS = Path(__file__).parents[1] / "results/stalls.json"
 MAX_STALL_MS = 100
 SETTLE_SECONDS = 0.5
-"""The time for controllers and watchers to process a request's changes. Their work counts as part of the request."""
+IDLE_CPU_MS = 40
+"""The work of controllers and watchers counts as part of a request, until the daemon uses less than this much CPU time
+in ``SETTLE_SECONDS``."""
 NEW_KIND_SECONDS = 20
 
 
@@ -66,6 +69,14 @@ class MeasuredDaemon:
             self.send(call)
 
     def take_report(self) -> dict[str, int]:
+        """Wait until the daemon is idle, and return the measurements since the previous report."""
+        reports = [self._request_report()]
+        while reports[-1]["cpu_ms"] >= IDLE_CPU_MS:
+            reports.append(self._request_report())
+        maxima = {name: max(report[name] for report in reports) for name in reports[0]}
+        return maxima | {"cpu_ms": sum(report["cpu_ms"] for report in reports)}
+
+    def _request_report(self) -> dict[str, int]:
         time.sleep(SETTLE_SECONDS)
         self._process.send_signal(signal.SIGUSR1)
         report: dict[str, int] = json.loads(self._read_line("{"))
@@ -84,15 +95,17 @@ class MeasuredDaemon:
 def measure_case(daemon: MeasuredDaemon, title: str) -> dict[str, Any]:
     build_calls, largest = CASES[title]
     reports = []
+    full_gc_ms = 0
     for size in (largest // 10, largest):
         name = f"case-{list(CASES).index(title)}-{size}"
         *preparations, measured = create_namespace(name), *build_calls(name, size)
         for call in preparations:
             daemon.prepare(call)
-        daemon.take_report()
+        full_gc_ms = max(full_gc_ms, daemon.take_report()["full_gc_ms"])
         daemon.send(measured)
         reports.append(daemon.take_report())
-    return {"size": largest, **reports[1], "cpu_ms_at_a_tenth": reports[0]["cpu_ms"]}
+    full_gc_ms = max(full_gc_ms, *(report["full_gc_ms"] for report in reports))
+    return {"size": largest, **reports[1], "full_gc_ms": full_gc_ms, "cpu_ms_at_a_tenth": reports[0]["cpu_ms"]}
 
 
 def main(words: list[str]) -> int:

@@ -198,3 +198,13 @@ def read_list(name: str, size: int, method: str, query: str, media_type: str) ->
     for number in range(size):
         yield HttpCall("POST", path, template.replace("NAME", f"a{number}").encode())
     yield HttpCall(method, path + query, None, media_type)
+
+
+@case("watch of 100 MB: initial objects of 500 kB", 200, "?watch=true&timeoutSeconds=1")
+@case("list of 100 MB: objects of 500 kB", 200, "")
+def read_long_list(name: str, size: int, query: str) -> Calls:
+    yield create_namespace(f"long-lists-{size}")  # These cases share their objects.
+    path = build_path(f"long-lists-{size}", "configmaps")
+    for number in range(size):
+        yield HttpCall("POST", path, {"metadata": {"name": f"a{number}"}, "data": {"a": "v" * 500_000}})
+    yield HttpCall("GET", path + query)
