@@ -26,9 +26,9 @@ from bench.store.machine import machine_info
 RESULTS = Path(__file__).parents[1] / "results/stalls.json"
 MAX_STALL_MS = 100
 SETTLE_SECONDS = 0.5
-IDLE_CPU_MS = 40
+IDLE_MS_PER_TICK = 0.3
 """The work of controllers and watchers counts as part of a request, until the daemon uses less than this much CPU time
-in ``SETTLE_SECONDS``."""
+for each run of its timer. Unlike a share of wall time, this test also works on a busy machine."""
 NEW_KIND_SECONDS = 20
 
 
@@ -71,9 +71,9 @@ class MeasuredDaemon:
     def take_report(self) -> dict[str, int]:
         """Wait until the daemon is idle, and return the measurements since the previous report."""
         reports = [self._request_report()]
-        while reports[-1]["cpu_ms"] >= IDLE_CPU_MS:
+        while reports[-1]["cpu_ms"] > IDLE_MS_PER_TICK * reports[-1]["ticks"]:
             reports.append(self._request_report())
-        maxima = {name: max(report[name] for report in reports) for name in reports[0]}
+        maxima = {name: max(report[name] for report in reports) for name in reports[0] if name != "ticks"}
         return maxima | {"cpu_ms": sum(report["cpu_ms"] for report in reports)}
 
     def _request_report(self) -> dict[str, int]:

@@ -47,10 +47,12 @@ class StallMeter:
     def _reset(self) -> None:
         self._thread_stall = self._process_stall = self._full_pass_stall = 0.0
         self._last_tick = time.thread_time(), time.process_time()
+        self._ticks = 0
         self._start = time.process_time()
 
     def _tick(self) -> None:
         self._record_tick()
+        self._ticks += 1
         self._loop.call_later(TICK_SECONDS, self._tick)
 
     def _record_tick(self) -> None:
@@ -69,6 +71,7 @@ class StallMeter:
             "process_stall_ms": round(self._process_stall * 1000),
             "full_gc_ms": round(self._full_pass_stall * 1000),
             "cpu_ms": round((time.process_time() - self._start) * 1000),
+            "ticks": self._ticks,
             "peak_mb": resource.getrusage(resource.RUSAGE_SELF).ru_maxrss // 1024,
         }
         print(json.dumps(report), flush=True)
