@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import gzip
 import ipaddress
 from collections.abc import Awaitable, Mapping
 from contextvars import ContextVar
@@ -93,7 +94,8 @@ async def await_and_audit(
         response = await pending_response
         code = response.status
         if code >= 400 and isinstance(response, web.Response) and isinstance(response.body, bytes):
-            status = orjson.loads(response.body) if response.content_type == JSON else None
+            body = gzip.decompress(response.body) if "Content-Encoding" in response.headers else response.body
+            status = orjson.loads(body) if response.content_type == JSON else None
     finally:
         audit_state.report_complete(api, code, status)
     return response

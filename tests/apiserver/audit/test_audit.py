@@ -158,3 +158,22 @@ async def test_the_annotations_of_admission_are_recorded(tmp_path: Path) -> None
         assert (await server.api.create("configmaps", config_map("a"))).code == 201
     event = read_events(tmp_path, verb="create")[-1]
     assert "validation.policy.admission.k8s.io/validation_failure" in event["annotations"]
+
+
+async def test_an_error_that_is_sent_compressed_is_recorded(tmp_path: Path) -> None:
+    invalid = config_map("a", **{f"{number}!{'k' * 200}": "" for number in range(300)})
+    async with (
+        start_audited_server(tmp_path) as server,
+        server.session.post("/api/v1/namespaces/default/configmaps", json=invalid) as response,
+    ):
+        assert (response.status, response.headers["Content-Encoding"]) == (422, "gzip")
+        await response.read()
+    assert [event["responseStatus"]["code"] for event in read_events(tmp_path, verb="create")] == [422]
+
+
+async def test_the_items_of_a_list_are_recorded_without_managed_fields(tmp_path: Path) -> None:
+    async with start_audited_server(tmp_path) as server:
+        await server.api.create("configmaps", config_map("a", x="1"))
+        await server.api.list("configmaps")
+    [item] = read_events(tmp_path, verb="list")[0]["responseObject"]["items"]
+    assert (item["kind"], item["data"], "managedFields" in item["metadata"]) == ("ConfigMap", {"x": "1"}, False)

@@ -24,6 +24,8 @@ async def gateway():
         actor = await system.spawn(child(lambda: server.EtcdGateway(store), name="gateway"))
         with RawClients(int((await actor.ask(server.GetGatewayUrl())).rpartition(":")[2])) as clients:
             yield store, clients
+        await settle()
+    await settle()
 
 
 async def test_connections_beyond_the_limit_are_closed(gateway, monkeypatch):
