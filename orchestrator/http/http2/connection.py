@@ -329,6 +329,7 @@ class Http2Connection(asyncio.Protocol):
             self.acknowledge_read(0)
             return
         self._unread += size
+        self.acknowledge_read(0)  # Otherwise, four streams that nobody reads would exhaust the connection's window.
         if data:
             stream.body.feed(data)
         if size > len(data):
