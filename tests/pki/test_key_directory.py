@@ -22,7 +22,7 @@ from tests.pki.authorities import create_authority
 from tests.pki.handshakes import connect
 
 DAY = 86400
-NOW = time.time() + 60
+NOW = time.time() + DAY  # later than the start of any authority that a test creates
 SPEC = CertificateSpec("serving-1", "server", "api", hosts=("localhost",))
 URL = "https://127.0.0.1:6443"
 
