@@ -273,23 +273,28 @@ class Cell:
             self.record_exit(exit_)
             return
         if self.state is not RUNNING:
+            if error is not None and exit_.reason == CRASHED and not (self.exit and self.exit.abnormal):
+                self._report_crash(exit_, error)  # The instance was already ending normally, and keeps that exit.
             return
         self.become_ended()
         self.exit = exit_
         if exit_.reason in (CRASHED, KILLED) or exit_.abnormal:
-            self.crashes += 1
-            self.system.crashes += 1
-            log.error(
-                "actor crashed",
-                actor=self.path,
-                reason=exit_.reason,
-                error=exit_.error,
-                exc_info=None if getattr(error, "explained", False) else error,
-            )
+            self._report_crash(exit_, error)
         self.cancel_handler()
         restart_manager = self.parent and self.parent.restart_manager
         assert restart_manager, "only a child can end"
         restart_manager.on_instance_ended(self, exit_)
+
+    def _report_crash(self, exit_: Exit, error: BaseException | None) -> None:
+        self.crashes += 1
+        self.system.crashes += 1
+        log.error(
+            "actor crashed",
+            actor=self.path,
+            reason=exit_.reason,
+            error=exit_.error,
+            exc_info=None if getattr(error, "explained", False) else error,
+        )
 
     def record_exit(self, exit_: Exit) -> None:
         """Note how the instance ends; the first reason counts."""

@@ -361,5 +361,6 @@ class Workers:
         if frame is not None:
             correlation, _, _ = read_call(frame[1])
             if correlation:
-                self._system.answer_down(correlation, cell, cell.exit or exit_)
+                is_first_failure = exit_.reason == CRASHED and not (cell.exit and cell.exit.abnormal)
+                self._system.answer_down(correlation, cell, exit_ if is_first_failure else cell.exit or exit_)
         cell.end(exit_, error)

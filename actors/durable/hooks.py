@@ -41,7 +41,7 @@ def _wrap_lifecycle_hooks(cls: Any, fields: DurableFields) -> None:
         if saver is None or saver.ending:  # not loaded, or called by ``stop`` of a subclass
             await inner_stop(self, exit)
             return
-        saver.ending = True
+        saver.begin_stop(exit)
         await inner_stop(self, exit)
         saver.end(exit)
 

@@ -5,6 +5,7 @@ from __future__ import annotations
 import dataclasses
 import reprlib
 from collections.abc import Callable, Iterable
+from datetime import UTC, datetime
 from typing import Any
 
 from actors.codec import Codec
@@ -34,6 +35,9 @@ def _are_equal(value: Any, decoded: Any) -> bool:
 
 def _find_difference(value: Any, decoded: Any, encode: Callable[[Any], bytes]) -> str | None:
     """Describe the first difference. NaN equals NaN here, and objects without ``__eq__`` are compared by content."""
+    if _is_aware_datetime(value) and _is_aware_datetime(decoded):
+        # A local time that a change of the clocks repeats or skips equals no time of another zone (PEP 495).
+        value, decoded = value.astimezone(UTC), decoded.astimezone(UTC)
     pairs = _pair_members(value, decoded)
     if pairs is not None:
         return next(filter(None, (_find_difference(*pair, encode) for pair in pairs)), None)
@@ -47,6 +51,10 @@ def _find_difference(value: Any, decoded: Any, encode: Callable[[Any], bytes]) -
     if (has_no_equality or not _are_equal(value, value)) and encode(value) == encode(decoded):
         return None
     return f"{reprlib.repr(value)} would be read back as {reprlib.repr(decoded)}"
+
+
+def _is_aware_datetime(value: Any) -> bool:
+    return isinstance(value, datetime) and value.utcoffset() is not None
 
 
 def _pair_members(value: Any, decoded: Any) -> Iterable[tuple[Any, Any]] | None:

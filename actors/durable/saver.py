@@ -49,6 +49,7 @@ class StateSaver:
         self._handling = False  # whether ``start`` or a handler runs, whose changes may be incomplete
         self.ending = False  # ``stop`` has begun
         self._entry: JournalEntry | None = None  # the last changes that were not stored immediately
+        self._erase_pending = False  # ``erase`` was called, and the next save deletes the state
         self._erased = False
         self._saving_disabled = True  # not loaded yet, has ended, or the fields may be half changed
 
@@ -73,7 +74,7 @@ class StateSaver:
         """Check the fields after ``start``, and save the reminders that it has set. Raises ``Unpackable``."""
         self._handling = False
         self._state.check_fields()
-        if self._state.reminders is not None and self._state.reminders.unsaved:
+        if self._erase_pending or (self._state.reminders is not None and self._state.reminders.unsaved):
             self.save()
 
     def set_handler(self, handler: Callable[[Any], Awaitable[Any]]) -> None:
@@ -105,6 +106,8 @@ class StateSaver:
         """Write what has changed. Returns the changes that are not stored yet, if any."""
         if self._saving_disabled:
             raise RuntimeError(f"{self._cell.path} has ended, so that nothing is saved any more")
+        if self._erase_pending:
+            self._write_erasure()
         change = None if self._erased else self._state.collect_change()
         return self._journal.find_pending_entry(self._key) if change is None else self._write_change(change)
 
@@ -133,9 +136,21 @@ class StateSaver:
             raise failure
 
     def erase(self) -> None:
-        """Delete the stored state. Later changes are not saved."""
-        self._erased = True
+        """Delete the stored state with the next save, or immediately in ``stop``. Later changes are not saved."""
+        if self.ending:
+            self._write_erasure()
+        else:
+            self._erase_pending = True
+
+    def _write_erasure(self) -> None:
+        self._erase_pending, self._erased = False, True
         self._write_change(Change(self._key, b""))
+
+    def begin_stop(self, exit_: Exit) -> None:
+        """Save an erasure that a task has requested, so that a failure of ``stop`` cannot lose the erasure."""
+        self.ending = True
+        if self._erase_pending and not self._saving_disabled and not exit_.abnormal and exit_.reason != MOVED:
+            self._write_erasure()
 
     def end(self, exit_: Exit) -> None:
         """Save what ``stop`` has changed, unless the instance ended abnormally."""
@@ -241,13 +256,15 @@ class StateSaver:
         except Refused:
             raise
         except Exception as error:
-            if not self._saving_disabled and (delivery is not None or self._state.has_unsaved_changes()):
+            must_discard = delivery is not None or self._erase_pending
+            if not self._saving_disabled and (must_discard or self._state.has_unsaved_changes()):
                 self._discard_changes(error, delivery)
                 self._cell.end(Exit(CRASHED, f"{describe_error(error)} (in a later reply)"), error)
             raise
         except asyncio.CancelledError as error:
             # As in a handler, a cancellation discards changes only if the instance ends, not if the asker leaves.
-            if self._cell.state is not State.RUNNING and self._state.has_unsaved_changes():
+            # An erasure is kept, because ``erase`` itself ends the instance and thereby cancels the reply.
+            if self._cell.state is not State.RUNNING and not self._erase_pending and self._state.has_unsaved_changes():
                 self._discard_changes(error)
             raise
         return result

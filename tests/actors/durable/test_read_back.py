@@ -14,6 +14,7 @@ from decimal import Decimal
 from fractions import Fraction
 from pathlib import PurePosixPath
 from typing import Any
+from zoneinfo import ZoneInfo
 
 import msgspec
 import pydantic
@@ -194,6 +195,19 @@ async def test_nan_is_stored() -> None:
     store = MemoryStore()
     await write_value(store, list[Point], [Point(float("nan"))], [])
     assert repr(await read_value(store, list[Point], [])) == "[Point(x=nan)]"
+
+
+@pytest.mark.parametrize(("month", "day", "fold"), [(1, 10, 0), (10, 31, 0), (10, 31, 1), (3, 28, 0)])
+async def test_a_local_time_keeps_its_instant_even_when_the_clocks_change(month: int, day: int, fold: int) -> None:
+    """SEMANTICS 22.11"""
+    store, local_time = MemoryStore(), datetime(2027, month, day, 2, 30, fold=fold, tzinfo=ZoneInfo("Europe/Berlin"))
+    await write_value(store, list[datetime], [local_time], [])
+    (loaded,) = await read_value(store, list[datetime], [])
+    assert (loaded, loaded.tzinfo) == (local_time.astimezone(UTC), UTC)
+    store = MemoryStore()
+    await write_value(store, list[Person], [Person(name="ann", born=local_time)], [])
+    (person,) = await read_value(store, list[Person], [])
+    assert person.born.timestamp() == local_time.timestamp()
 
 
 class Login(pydantic.BaseModel, strict=True):
