@@ -13,6 +13,7 @@ from orchestrator.cli.errors import CommandError
 from orchestrator.cli.hints import format_podium_command
 from orchestrator.daemon import datadir
 from orchestrator.daemon.kubeconfig_files import record_copy
+from orchestrator.pki.certificates import write_private_file
 
 NAMED_SECTIONS = ("clusters", "users", "contexts")
 
@@ -44,10 +45,8 @@ def run(options: argparse.Namespace) -> int:
     podium_config = yaml.safe_load(source.read_bytes())
     user_config = (yaml.safe_load(target.read_bytes()) if target.exists() else None) or {}
     target.parent.mkdir(parents=True, exist_ok=True)
-    draft = target.with_suffix(".podium")
-    draft.touch(mode=0o600)
-    draft.write_text(yaml.safe_dump(merge_kubeconfigs(user_config, podium_config), sort_keys=False))
-    draft.replace(target)
+    merged_text = yaml.safe_dump(merge_kubeconfigs(user_config, podium_config), sort_keys=False)
+    write_private_file(target.resolve(), merged_text.encode())  # A symbolic link stays a link.
     record_copy(options.data_dir, target)
     print(f"merged into {target} · current context {podium_config['current-context']}")
     return 0
