@@ -76,6 +76,16 @@ class KeyDirectory:
             if not path.exists():
                 raise PkiError(f"{path} was moved or deleted; the daemon continues with the keys in its memory")
 
+    def verify_shared_keys(self) -> None:
+        """Raise ``PkiError`` if the authority or the token key is missing or damaged. This method changes nothing."""
+        if self._read_keyring_file() is not None:
+            return
+        for name in (CLUSTER_CA, TOKENS):
+            try:
+                self._parse_key_files(name)
+            except ValueError as error:
+                raise PkiError(f"{self.path / name}.* is unusable ({error})") from None
+
     def read_inventory(self) -> Inventory | None:
         """The result of the last check; None if there is none."""
         try:

@@ -9,7 +9,7 @@ import tempfile
 import pytest
 
 from orchestrator.cluster.host.ports import find_free_ports
-from tests.cli.backup.test_command import SECRET, original, podium, read_keys  # noqa: F401
+from tests.cli.backup.test_command import SECRET, create_keys, original, podium, read_keys  # noqa: F401
 from tests.polling import block_until
 
 boto3 = pytest.importorskip("boto3")
@@ -66,6 +66,7 @@ def create_bucket(url):
 
 
 def test_encrypted_backups_are_rotated_in_a_bucket_and_restored_from_it(endpoint, podium, original, tmp_path):  # noqa: F811
+    create_keys(original)
     content = os.urandom(20 << 20)  # large enough for a multipart upload
     (original / "claims/data/large").write_bytes(content)
     server, key = ("--s3-endpoint", endpoint), ("--encryption-key", tmp_path / "key")
@@ -78,6 +79,8 @@ def test_encrypted_backups_are_rotated_in_a_bucket_and_restored_from_it(endpoint
 
 
 def test_errors_of_the_server_get_one_sentence(endpoint, podium, original, tmp_path, monkeypatch):  # noqa: F811
+    create_keys(original)
+
     def run_failing(*arguments, data_dir=original):
         (line,) = podium("backup", *arguments, "--data-dir", data_dir, code=1).splitlines()
         return line

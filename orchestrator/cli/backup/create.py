@@ -22,6 +22,7 @@ from orchestrator.cli.backup.state import list_member_nodes, save_state
 from orchestrator.cluster.membership import NODE_NAMES_FILE
 from orchestrator.daemon.datadir import DataDirContents, DataDirKind, inspect_data_dir
 from orchestrator.kubelet.volumes.local import CLAIMS_DIRECTORY
+from orchestrator.pki.errors import PkiError
 from orchestrator.pki.key_directory import KeyDirectory
 from orchestrator.version import __version__
 
@@ -38,6 +39,7 @@ def create_backup(
     keys = load_or_create_keys(key_file) if key_file is not None else None
     with lock_data_dir(data_dir):
         contents, now = _inspect_cluster(data_dir), time.time()
+        _check_keys(contents, deletes_archives=keep is not None)
         name = name or format_archive_name(data_dir, now, rotated=keep is not None, encrypted=keys is not None)
         with folder.open_writer(name, data_dir) as file:
             chunks = compress_archive(_pack_cluster(contents, now, volumes=volumes))
@@ -58,6 +60,28 @@ def _inspect_cluster(data_dir: Path) -> DataDirContents:
     if contents.kind in (DataDirKind.EMPTY, DataDirKind.RESTORING):
         raise BackupError(f"{data_dir} holds {contents.kind.value}; --data-dir selects another directory")
     return contents
+
+
+def _check_keys(contents: DataDirContents, *, deletes_archives: bool) -> None:
+    """Warn about damaged keys, or raise ``BackupError`` if the backup would delete archives with intact keys."""
+    folder = _find_key_holder(contents)
+    try:
+        if folder is not None:
+            keys = KeyDirectory(folder / KEYS_DIRECTORY)
+            with keys.lock():
+                keys.verify_shared_keys()
+        elif deletes_archives:
+            raise PkiError(f"{contents.path} has no keys")
+    except PkiError as error:
+        if deletes_archives:
+            raise BackupError(
+                f"{error}, so no older archive is replaced; a backup without --keep saves the rest"
+            ) from None
+        print_warning(f"{error}, so keep an older archive that has the keys")
+
+
+def _find_key_holder(contents: DataDirContents) -> Path | None:
+    return next((folder for folder in contents.daemon_dirs if (folder / KEYS_DIRECTORY).is_dir()), None)
 
 
 def _pack_cluster(contents: DataDirContents, now: float, *, volumes: bool) -> Iterator[bytes]:
@@ -95,7 +119,7 @@ def _open_snapshot(contents: DataDirContents, settings: ClusterSettings) -> tupl
 
 def _read_cluster_files(contents: DataDirContents) -> FileContents:
     """The keys and the other small files. For a group, these are the files of its first member that has keys."""
-    folder = next((folder for folder in contents.daemon_dirs if (folder / KEYS_DIRECTORY).is_dir()), None)
+    folder = _find_key_holder(contents)
     if folder is None:
         print_warning(f"{contents.path} has no keys, so the restored cluster will get new keys")
         return {}

@@ -23,6 +23,7 @@ from orchestrator.cluster.keys import load_or_create_pki
 from orchestrator.cluster.membership import list_node_names
 from orchestrator.daemon.datadir import LOG_FILE, DataDirKind, inspect_data_dir
 from orchestrator.daemon.kubeconfig_files import publish_kubeconfig, record_copy
+from orchestrator.pki.key_directory import KeyDirectory
 from orchestrator.store.backup import read_snapshot_values, save_offline
 from orchestrator.store.commands import encode_command
 from orchestrator.store.log.encryption import EncryptedLog, load_keys
@@ -55,6 +56,11 @@ def read_keys(data_dir, keyring=None):
     snapshot = data_dir.with_name("snapshot")
     asyncio.run(save_offline(str(data_dir / LOG_FILE), snapshot, keyring))
     return sorted(value.key for value in read_snapshot_values(snapshot)[0])
+
+
+def create_keys(data_dir):
+    (data_dir / "pki/ca.key").unlink()
+    KeyDirectory(data_dir / "pki").renew([], time.time())
 
 
 def write_file(path, text):
@@ -227,6 +233,8 @@ def test_an_encrypted_backup_needs_its_private_key_and_must_be_whole(podium, ori
 
 
 def test_retention_deletes_only_the_rotated_backups_of_the_same_data_directory(podium, original, tmp_path):
+    create_keys(original)
+
     def create_backup(data_dir, *options):
         return Path(podium("backup", "create", f"{tmp_path}/saved/", *options, "--data-dir", data_dir).split(":")[0])
 
@@ -265,6 +273,7 @@ def test_a_snapshot_of_the_store_says_what_it_leaves_out(podium, original, tmp_p
 
 
 def test_a_second_backup_waits_for_the_first(original, tmp_path):
+    create_keys(original)
     command = [*COMMAND, "backup", "create", tmp_path / "archive", "--data-dir", original]
     with ExitStack() as first_backup:
         first_backup.enter_context(lock_data_dir(original))
@@ -289,6 +298,8 @@ def test_saving_a_stopped_member_adds_nothing_to_its_log(podium, original, tmp_p
 
 
 def test_an_archive_from_a_clock_that_was_ahead_does_not_outlive_newer_archives(podium, original, tmp_path):
+    create_keys(original)
+
     def create_backup():
         return Path(podium("backup", "create", f"{tmp_path}/saved/", "--keep", 2, "--data-dir", original).split(":")[0])
 
@@ -324,3 +335,15 @@ def test_a_merged_kubeconfig_follows_a_restore_to_the_keys_before_a_rotation(pod
     podium("backup", "restore", tmp_path / "archive", "--force", "--data-dir", data_dir)
     restored = json.loads(start_daemon())
     assert json.loads(merged.read_text()) == restored
+
+
+@pytest.mark.parametrize("name", ["ca.key", "ca.crt", "tokens.key", "keyring.json"])
+def test_a_backup_with_damaged_keys_deletes_no_older_archive(podium, original, name):
+    create_keys(original)
+    podium("backup", "create", "--keep", 1, "--data-dir", original)
+    archives = list((original / "backups").iterdir())
+    (original / "pki" / name).write_text("")
+    error = podium("backup", "create", "--keep", 1, "--data-dir", original, code=1)
+    assert str(original / "pki" / name.partition(".")[0]) in error
+    assert list((original / "backups").iterdir()) == archives
+    assert "keep an older archive" in podium("backup", "create", "--data-dir", original)
