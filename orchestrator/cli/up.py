@@ -170,7 +170,8 @@ def check_data_dir(contents: datadir.DataDirContents, config: ClusterConfig, mem
 def resolve_start_options(options: argparse.Namespace) -> tuple[argparse.Namespace, ClusterConfig]:
     """The options to start with, and their configuration. Raises ``ConfigError``.
 
-    Without any, those of the last start apply. Otherwise the user is told which of them no longer do.
+    Without any, those of the last start apply, or for a member those of its group. Otherwise the user is told which
+    of them no longer do.
     """
     config = build_cluster_config(options)
     assert config.data_dir is not None
@@ -185,9 +186,34 @@ def resolve_start_options(options: argparse.Namespace) -> tuple[argparse.Namespa
         command_line = last_start.format_command_line(last_start.extract_start_options(options))
         print(f"podium up: as at the last start, with {command_line}", file=sys.stderr)
         return options, build_cluster_config(options)
+    if not current and (member_config := find_config_in_group(options, config.data_dir)):
+        return options, member_config
     if dropped := {name: value for name, value in last.items() if name not in current}:
         print(f"podium up: unlike the last start, without {last_start.format_command_line(dropped)}", file=sys.stderr)
     return options, config
+
+
+def find_config_in_group(options: argparse.Namespace, member_dir: Path) -> ClusterConfig | None:
+    """The configuration that a start of the parent directory gives to ``member_dir``; None if it gives none."""
+    group_dir = member_dir.parent
+    if member_dir not in datadir.list_member_directories(group_dir):
+        return None
+    from orchestrator.cli import members
+
+    group_options = last_start.apply_last_options(options, last_start.load_start_options(group_dir), group_dir)
+    group_config = build_cluster_config(group_options)
+    if (group_dir / datadir.FOUNDERS_FILE).exists():
+        configs = members.build_member_configs(group_config, members.count_founders(group_dir))
+    elif datadir.inspect_data_dir(group_dir).kind is DataDirKind.MEMBER:
+        configs = members.build_added_member_configs(group_config)
+    else:
+        return None
+    config = next((config for config in configs if config.data_dir == member_dir), None)
+    if config is not None:
+        if datadir.inspect_data_dir(member_dir).kind is DataDirKind.EMPTY:
+            raise CommandError(f"podium up: {member_dir} belongs to the group in {group_dir}, but has no data")
+        print(f"podium up: with the options of the group in {group_dir}", file=sys.stderr)
+    return config
 
 
 def start_members(options: argparse.Namespace, config: ClusterConfig) -> int:

@@ -151,7 +151,7 @@ class DataDirKind(Enum):
     EMPTY = "no cluster"
     SINGLE = "a cluster of one member"
     EXTERNAL = "a cluster without its log"
-    """A cluster has run here, but its state is in an etcd, or its log was moved away."""
+    """A cluster has run here, but its state is in an etcd, or its log was moved away or emptied."""
     MEMBER = "one member of a control plane"
     GROUP = "a group of members"
     """Several members of one control plane, each in a subdirectory ``member-N``."""
@@ -173,8 +173,9 @@ class DataDirContents:
         return {folder: record for folder in self.daemon_dirs if (record := read_record(folder)) is not None}
 
     def list_logs(self) -> list[Path]:
-        """The logs of the store that exist here, one for each member."""
-        return [folder / LOG_FILE for folder in self.daemon_dirs if (folder / LOG_FILE).exists()]
+        """The logs of the store that exist here, one for each member. A log that was emptied does not count."""
+        folders = [folder for folder in self.daemon_dirs if not has_lost_log(folder)]
+        return [folder / LOG_FILE for folder in folders if (folder / LOG_FILE).exists()]
 
 
 def inspect_data_dir(data_dir: Path) -> DataDirContents:
@@ -195,7 +196,7 @@ def _classify_data_dir(data_dir: Path, *, has_member_dirs: bool) -> DataDirKind:
         return DataDirKind.MEMBER
     if os.path.exists(data_dir / FOUNDERS_FILE):
         return DataDirKind.GROUP
-    if os.path.exists(data_dir / LOG_FILE):
+    if os.path.exists(data_dir / LOG_FILE) and not has_lost_log(data_dir):
         return DataDirKind.SINGLE
     if has_member_dirs:
         return DataDirKind.GROUP
@@ -203,8 +204,15 @@ def _classify_data_dir(data_dir: Path, *, has_member_dirs: bool) -> DataDirKind:
 
 
 def has_lost_log(data_dir: Path) -> bool:
-    """Whether a daemon has served from ``data_dir``, but there is no log."""
-    return os.path.exists(data_dir / "kubeconfig") and not os.path.exists(data_dir / LOG_FILE)
+    """Whether a daemon has served from ``data_dir``, but the log is missing or empty.
+
+    SQLite would open an empty file as a new database.
+    """
+    try:
+        has_log = os.path.getsize(data_dir / LOG_FILE) > 0
+    except OSError:
+        has_log = False
+    return os.path.exists(data_dir / "kubeconfig") and not has_log
 
 
 def list_member_directories(data_dir: Path) -> list[Path]:

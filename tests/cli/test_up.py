@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import json
 import os
 from pathlib import Path
 
@@ -85,3 +86,35 @@ def test_a_damaged_record_of_options_is_ignored(start, tmp_path):
     config, warning = start()
     assert config.nodes == 1
     assert "options.json is damaged" in warning
+
+
+@pytest.fixture
+def group(tmp_path):
+    (tmp_path / "members.json").write_text(json.dumps({number: f"tcp://127.0.0.1:{number}" for number in (1, 2, 3)}))
+    (tmp_path / "podium.yaml").write_text("clusterDomain: a.test")
+    options = {"nodes": 6, "runtime": "simulated", "listen": "127.0.0.1:7001", "config": "podium.yaml"}
+    (tmp_path / "options.json").write_text(json.dumps(options))
+    (tmp_path / "member-3/store").mkdir(parents=True)
+    return tmp_path
+
+
+def test_a_member_that_is_started_alone_has_the_options_of_its_group(start, group):
+    (group / "member-3/store/log.sqlite").write_text("log")
+    for _ in range(2):
+        config, _ = start("--data-dir", str(group / "member-3"))
+        assert (config.member, config.listen, config.nodes) == (3, ("127.0.0.1", 7003), 2)
+        assert (config.data_dir, config.runtime, config.cluster_domain) == (group / "member-3", "simulated", "a.test")
+
+
+def test_no_cluster_is_founded_in_the_empty_directory_of_a_member(start, group, capsys):
+    assert main(["up", "--detach", "--data-dir", str(group / "member-3")]) == 1
+    assert "but has no data" in capsys.readouterr().err
+
+
+@pytest.mark.parametrize("command", [["up", "--detach"], ["backup", "create"]])
+def test_an_emptied_log_is_not_taken_for_a_new_cluster(start, tmp_path, capsys, command):
+    (tmp_path / "kubeconfig").write_text("{}")
+    (tmp_path / "store").mkdir()
+    (tmp_path / "store/log.sqlite").touch()
+    assert main([*command, "--data-dir", str(tmp_path)]) == 1
+    assert "holds a cluster without its log" in capsys.readouterr().err
