@@ -125,5 +125,9 @@ def release_memory_volumes(root: Path, shared_memory: Path | None = None) -> lis
 
 
 def unmount_all_below(root: Path) -> None:
-    for folder in mount_points_below(root.resolve(), read_mounts()):
-        subprocess.run(["umount", "--lazy", folder], capture_output=True, timeout=COMMAND_SECONDS)
+    """Unmount in several passes, because a mount can be hidden by a later mount on a directory above it."""
+    previous: list[str] = []
+    while (folders := mount_points_below(root.resolve(), read_mounts())) and folders != previous:
+        for folder in folders:
+            subprocess.run(["umount", "--lazy", folder], capture_output=True, timeout=COMMAND_SECONDS)
+        previous = folders
