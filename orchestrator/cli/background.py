@@ -78,7 +78,9 @@ def launch_daemon(
 
 
 def wait_for_starting_daemon(data_dir: Path) -> datadir.DaemonRecord | None:
-    """The record of the daemon that runs or is starting; None if there is no daemon. Raises ``MemberNotReady``."""
+    """The record of the running daemon or of a starting member; otherwise None. Raises ``MemberNotReady``."""
+    if datadir.inspect_data_dir(data_dir).kind is not datadir.DataDirKind.MEMBER:
+        return datadir.read_record(data_dir)
     deadline = time.monotonic() + START_SECONDS
     while (record := datadir.read_record(data_dir)) is None and datadir.read_process_id(data_dir) is not None:
         if time.monotonic() > deadline:
