@@ -16,6 +16,7 @@ import pytest
 
 from tests.e2e import workloads
 from tests.e2e.daemon import CommandFailed, Daemon
+from tests.e2e.pod_processes import works_below
 from tests.pace import measure_slowdown
 
 pytestmark = pytest.mark.e2e
@@ -118,7 +119,7 @@ def find_pod_pids(daemon: Daemon) -> dict[str, int]:
         with contextlib.suppress(OSError):
             if b"images/web.py" not in (folder / "cmdline").read_bytes():
                 continue
-            if os.readlink(folder / "cwd").startswith(str(daemon.data_dir)):
+            if works_below(folder, daemon.data_dir):
                 variables = (folder / "environ").read_bytes().split(b"\0")
                 name = next(variable for variable in variables if variable.startswith(b"HOSTNAME="))
                 pids[name.decode()] = int(folder.name)

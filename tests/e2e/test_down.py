@@ -5,7 +5,6 @@ from __future__ import annotations
 import contextlib
 import hashlib
 import json
-import os
 import subprocess
 import time
 from collections.abc import Iterator
@@ -16,6 +15,7 @@ import pytest
 from tests.e2e import workloads
 from tests.e2e.containerd import list_running_pods
 from tests.e2e.daemon import CommandFailed, Daemon
+from tests.e2e.pod_processes import works_below
 
 pytestmark = pytest.mark.e2e
 
@@ -135,6 +135,6 @@ def list_processes_in(folder: Path) -> list[str]:
     pids = []
     for process in Path("/proc").glob("[0-9]*"):
         with contextlib.suppress(OSError):
-            if os.readlink(process / "cwd").startswith(f"{folder}/"):
+            if works_below(process, folder):
                 pids.append(process.name)
     return pids

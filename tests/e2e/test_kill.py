@@ -19,6 +19,7 @@ import pytest
 from tests.e2e import workloads
 from tests.e2e.containerd import list_running_pods
 from tests.e2e.daemon import CommandFailed, Daemon
+from tests.e2e.pod_processes import works_below
 
 pytestmark = pytest.mark.e2e
 
@@ -51,10 +52,9 @@ def count_pod_processes(daemon: Daemon) -> Counter[str]:
     for folder in Path("/proc").glob("[0-9]*"):
         with contextlib.suppress(OSError):
             command = (folder / "cmdline").read_bytes().decode(errors="replace")
-            directory = os.readlink(folder / "cwd")
-            if "images/web.py" in command and directory.startswith(str(daemon.data_dir)):
+            if "images/web.py" in command and works_below(folder, daemon.data_dir):
                 match = re.search(r"HOSTNAME=([^\0]+)", (folder / "environ").read_bytes().decode(errors="replace"))
-                counts[match[1] if match else directory] += 1
+                counts[match[1] if match else folder.name] += 1
     return counts
 
 
