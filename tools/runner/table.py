@@ -90,7 +90,7 @@ STEPS = [
     # Explorers: the full suite continues with the seeds after those of CI.
     Step("explore-cluster", "ci", "python -m tests.cluster.explore --seeds 60"),
     Step("explore-store", "ci", "python -m tests.store.explore --seeds 1000"),
-    Step("explore-actors", "ci", "python -m tests.actors.explore --seeds 1000"),
+    Step("explore-actors", "ci", "python -m tests.actors.explore --seeds 300"),
     Step("explore-nodes", "ci", "python -m tests.nodes.explore --seeds 100"),
     Step("explore-powercut", "ci", "python -m tests.powercut.explore --seeds 1000"),
     Step("explore-fuzz", "ci", "python -m tests.powercut.fuzz --seeds 4000"),
@@ -99,7 +99,7 @@ STEPS = [
     Step("explore-repeat", "ci", "python -m tests.actors.repeat --runs 2 --jobs 1"),
     Step("more-cluster", "full", "python -m tests.cluster.explore --first 60 --seeds 540"),
     Step("more-store", "full", "python -m tests.store.explore --first 1000 --seeds 9000"),
-    Step("more-actors", "full", "python -m tests.actors.explore --first 1000 --seeds 9000"),
+    Step("more-actors", "full", "python -m tests.actors.explore --first 300 --seeds 9700"),
     Step("more-nodes", "full", "python -m tests.nodes.explore --first 100 --seeds 900"),
     Step("more-powercut", "full", "python -m tests.powercut.explore --first 1000 --seeds 24000"),
     Step("more-fuzz", "full", "python -m tests.powercut.fuzz --first 4000 --seeds 96000"),
