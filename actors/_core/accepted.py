@@ -2,8 +2,11 @@
 
 from __future__ import annotations
 
+from functools import lru_cache
 from types import UnionType
 from typing import Any, Union, get_args, get_origin, get_type_hints
+
+MAX_CACHED_METHODS = 256
 
 
 def find_accepted_types(cls: type, root: type) -> tuple[type, ...] | None:
@@ -24,13 +27,19 @@ def find_accepted_types(cls: type, root: type) -> tuple[type, ...] | None:
     return tuple(accepted) or None
 
 
+@lru_cache(MAX_CACHED_METHODS)
+def _evaluate_annotations(receive: Any) -> dict[str, Any]:
+    """Many classes inherit one ``receive``, and each system reads the annotations again. Failures are not cached."""
+    return get_type_hints(receive)
+
+
 def read_annotated_types(receive: Any) -> list[type] | None:
     """The types in the annotation of the method's argument; None if it has no annotation or accepts any type."""
     code = getattr(receive, "__code__", None)
     if code is None or code.co_argcount < 2:
         return None
     try:
-        hint = get_type_hints(receive).get(code.co_varnames[1])
+        hint = _evaluate_annotations(receive).get(code.co_varnames[1])
     except Exception:  # The annotation cannot be evaluated, or uses a name that only type checkers know.
         return None
     hint = getattr(hint, "__value__", hint)  # Resolves an alias declared with ``type``.

@@ -95,13 +95,13 @@ class ObjectMirror:
 
     def put(self, key: str, parts: Parts, revision: int) -> None:
         """Store an object's state at ``revision``; ignored if a newer state is known."""
-        kind = self._kinds.get(prefix_of(key))
+        kind = self._kinds.get(prefix := prefix_of(key))
         if kind is None or self._get_known_revision(kind, key) >= revision:
             return
         metadata, status, rest = parts
         before = kind.get(key)
         obj = decode_parts(metadata, status, rest, revision)
-        if self._transforms and (transform := self._transforms.get(prefix_of(key))) is not None:
+        if self._transforms and (transform := self._transforms.get(prefix)) is not None:
             obj = transform(obj)
         kind[key] = (revision, obj)
         self._deleted.pop(key, None)

@@ -163,6 +163,7 @@ class MutableCache(Cache):
 
     def __init__(self, kind: Kind, indexes: Mapping[str, Index] | None = None) -> None:
         super().__init__(kind)
+        self._qualified_names: dict[str, str] = {}
         self._all_indexes: IndexSelection = ()
         self._spec_and_status_indexes: IndexSelection = ()
         """The indexes whose values may change although the metadata has not."""
@@ -175,13 +176,14 @@ class MutableCache(Cache):
         """Add an index, unless it exists. Raises ValueError if the name belongs to another function."""
         existing = self._functions.get(name)
         if existing is not None:
-            if _get_qualified_name(existing) != _get_qualified_name(function):
+            if existing is not function and _get_qualified_name(existing) != _get_qualified_name(function):
                 raise ValueError(
                     f"index {name!r} of {self.kind.label} is {_get_qualified_name(existing)}, "
                     f"not {_get_qualified_name(function)}"
                 )
             return
         self._functions[name] = function
+        self._qualified_names[name] = _get_qualified_name(function)
         self._indexes[name] = {}
         self._all_indexes = self._select_indexes_except(set())
         self._spec_and_status_indexes = self._select_indexes_except(_METADATA_INDEX_NAMES)
@@ -195,7 +197,7 @@ class MutableCache(Cache):
             [
                 (position, name, function)
                 for position, (name, function) in numbered
-                if _get_qualified_name(function) not in origins
+                if self._qualified_names[name] not in origins
             ]
         )
 

@@ -133,8 +133,12 @@ class Subscriptions:
     def add(self, ref: Ref[Enqueue], keys: Keys, tag: str = "") -> None:
         """Notify ``ref`` of every object in the cache and of all later changes."""
         subscriber = Subscriber(ref, keys)
+        is_replacement = (ref.path, tag) in self._subscribers
         self._subscribers[(ref.path, tag)] = subscriber
-        self._classify_subscribers()
+        if is_replacement:
+            self._classify_subscribers()
+        else:
+            self._classify_subscriber(subscriber)
         subscriber.record_changes(Change(None, view, view.revision) for view in self._cache.list())
 
     def remove(self, path: str) -> None:
@@ -143,14 +147,16 @@ class Subscriptions:
         self._classify_subscribers()
 
     def _classify_subscribers(self) -> None:
-        subscribers = self._subscribers.values()
-        self._plain_subscribers = [
-            subscriber
-            for subscriber in subscribers
-            if subscriber.keys is not no_keys and not isinstance(subscriber.keys, OwnerKeys)
-        ]
-        self._owner_subscribers = [subscriber for subscriber in subscribers if isinstance(subscriber.keys, OwnerKeys)]
-        self._by_owner.clear()
+        self._plain_subscribers, self._owner_subscribers, self._by_owner = [], [], {}
+        for subscriber in self._subscribers.values():
+            self._classify_subscriber(subscriber)
+
+    def _classify_subscriber(self, subscriber: Subscriber) -> None:
+        if isinstance(subscriber.keys, OwnerKeys):
+            self._owner_subscribers.append(subscriber)
+            self._by_owner.clear()
+        elif subscriber.keys is not no_keys:
+            self._plain_subscribers.append(subscriber)
 
     def record_changes(self, changes: Sequence[Change]) -> None:
         for subscriber in self._plain_subscribers:

@@ -8,6 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Iterator
 from dataclasses import dataclass
+from functools import cached_property
 
 import msgspec
 
@@ -110,11 +111,25 @@ def subject_key(subject: Object, namespace: str) -> str:
     return f"{subject.get('kind', '')}:{subject.get('name', '')}"
 
 
+class _Role:
+    """A Role or ClusterRole. Its rules are parsed at their first use, because most built-in roles are never used."""
+
+    def __init__(self, obj: Object) -> None:
+        self._rules = obj.get("rules") or ()
+
+    @cached_property
+    def rules(self) -> tuple[PolicyRule, ...]:
+        return tuple(map(PolicyRule.from_object, self._rules))
+
+
+_MISSING_ROLE = _Role({})
+
+
 class RbacAuthorizer:
     """The index of roles and bindings, and the authorizer on top of it."""
 
     def __init__(self) -> None:
-        self._roles: dict[tuple[str, str], tuple[PolicyRule, ...]] = {}
+        self._roles: dict[tuple[str, str], _Role] = {}
         self._bindings: dict[tuple[str, str], Binding] = {}
         self._by_subject: dict[str, dict[tuple[str, str], Binding]] = {}
         self._decisions: dict[tuple[str, tuple[str, ...], str, str, str, str], str | None] = {}
@@ -126,7 +141,7 @@ class RbacAuthorizer:
         metadata = obj["metadata"]
         key = (metadata.get("namespace") or "", metadata["name"])
         if kind in ("Role", "ClusterRole"):
-            self._roles[key] = tuple(PolicyRule.from_object(rule) for rule in obj.get("rules") or ())
+            self._roles[key] = _Role(obj)
         else:
             self._unindex_binding(key)
             self._index_binding(key, build_binding(kind, key, obj))
@@ -186,7 +201,8 @@ class RbacAuthorizer:
 
     def get_role_rules(self, namespace: str, name: str) -> tuple[PolicyRule, ...] | None:
         """The rules of a Role or, with ``namespace`` "", a ClusterRole; None if it does not exist."""
-        return self._roles.get((namespace, name))
+        role = self._roles.get((namespace, name))
+        return None if role is None else role.rules
 
     def _iter_grants(self, identity: Identity, namespace: str) -> Iterator[tuple[Binding, str, PolicyRule]]:
         for subject in subjects_of(identity):
@@ -194,7 +210,7 @@ class RbacAuthorizer:
                 if binding.namespace and binding.namespace != namespace:
                     continue
                 role_namespace = binding.namespace if binding.role_kind == "Role" else ""
-                for rule in self._roles.get((role_namespace, binding.role), ()):
+                for rule in self._roles.get((role_namespace, binding.role), _MISSING_ROLE).rules:
                     yield binding, subject, rule
 
 

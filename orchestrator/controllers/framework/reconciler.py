@@ -7,6 +7,7 @@ failed key is retried with back-off, and ``freshness`` holds a key back until th
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
+from operator import attrgetter
 from typing import Any, ClassVar
 
 import msgspec
@@ -35,6 +36,8 @@ SHORT_DELAY_SECONDS = 1.0
 """A requeue with a shorter delay counts as the same work, postponed, so its trace keeps the original causes."""
 MAX_QUIET_FAILURES = 3
 """A key's failures are logged once it has failed more than this many times in a row."""
+
+_is_synced = attrgetter("synced")
 
 
 class ControllerStatistics(msgspec.Struct, frozen=True):
@@ -154,6 +157,9 @@ class Reconciler(Actor):
         self.context.system.clock_jumps.remove_listener(self._handle_clock_jump)
         self.queue.close()
 
+    # This hook leaves no task group, so a controller that inherits the hook needs no task between its start and stop.
+    stop.runs_in_any_task = True  # type: ignore[attr-defined]
+
     def _handle_clock_jump(self, seconds: float) -> None:
         """Delays were computed from the wall clock, so each waiting key must compute its delay again."""
         self.queue.end_delays()
@@ -165,7 +171,7 @@ class Reconciler(Actor):
 
     def _start_workers_if_synced(self) -> None:
         """Start the workers once all caches are complete: before that, a missing object may just not be listed yet."""
-        self._synced = not self._catching_up and all(cache.synced for cache in self.caches.values())
+        self._synced = not self._catching_up and all(map(_is_synced, self.caches.values()))
         for _ in range(len(self.queue)):
             self._start_worker()
 
