@@ -27,21 +27,21 @@ def find_accepted_types(cls: type, root: type) -> tuple[type, ...] | None:
     return tuple(accepted) or None
 
 
-@lru_cache(MAX_CACHED_METHODS)
-def _evaluate_annotations(receive: Any) -> dict[str, Any]:
-    """Many classes inherit one ``receive``, and each system reads the annotations again. Failures are not cached."""
-    return get_type_hints(receive)
-
-
 def read_annotated_types(receive: Any) -> list[type] | None:
     """The types in the annotation of the method's argument; None if it has no annotation or accepts any type."""
     code = getattr(receive, "__code__", None)
     if code is None or code.co_argcount < 2:
         return None
     try:
-        hint = _evaluate_annotations(receive).get(code.co_varnames[1])
+        return _evaluate_annotation(receive, code.co_varnames[1])
     except Exception:  # The annotation cannot be evaluated, or uses a name that only type checkers know.
         return None
+
+
+@lru_cache(MAX_CACHED_METHODS)
+def _evaluate_annotation(receive: Any, argument: str) -> list[type] | None:
+    """The result is cached and shared, because many classes inherit one ``receive``. Failures are not cached."""
+    hint = get_type_hints(receive).get(argument)
     hint = getattr(hint, "__value__", hint)  # Resolves an alias declared with ``type``.
     hints = get_args(hint) if get_origin(hint) in (Union, UnionType) else (hint,)
     types = [get_origin(hint) or hint for hint in hints]

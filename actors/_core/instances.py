@@ -77,8 +77,7 @@ def create_instance(cell: Cell) -> Actor:
         )
 
         if "_keeps_hook_task" not in vars(cls):  # The hooks that durable fields add need no task.
-            has_both_hooks = cls.start is not Actor.start and cls.stop is not Actor.stop
-            cls._keeps_hook_task = has_both_hooks and not getattr(cls.stop, "runs_in_any_task", False)
+            cls._keeps_hook_task = cls.start is not Actor.start and cls.stop is not Actor.stop
         prepare_actor_class(cls, Actor)
         cls._starts = cls.start is not Actor.start
         cell.routes = codec.add_table(cls, find_accepted_types(cls, Actor))

@@ -157,4 +157,5 @@ class ObjectMirror:
 
 def prefix_of(key: str) -> str:
     """The resource's prefix of a key: ``core/pods/`` for ``core/pods/default/web-1``."""
-    return key[: key.index("/", key.index("/") + 1) + 1]
+    group, plural, _ = key.split("/", 2)
+    return f"{group}/{plural}/"

@@ -181,8 +181,11 @@ class Subscriptions:
 
     def flush(self) -> bool:
         """Notify all subscribers. False if a mailbox was full, so that this must be repeated."""
-        delivered = [subscriber.flush(self._cache) for subscriber in self._subscribers.values()]
-        return all(delivered)
+        cache, delivered = self._cache, True
+        for subscriber in self._subscribers.values():
+            if subscriber._pending or (cache.synced and not subscriber._notified):
+                delivered &= subscriber.flush(cache)
+        return delivered
 
     def __len__(self) -> int:
         return len(self._subscribers)

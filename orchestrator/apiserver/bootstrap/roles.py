@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from functools import cache
+
 from orchestrator.apimachinery.encoded import Object
 
 RBAC = "rbac.authorization.k8s.io"
@@ -224,7 +226,9 @@ BINDINGS: tuple[tuple[str, str, tuple[tuple[str, str], ...]], ...] = (
 )
 
 
+@cache
 def build_policy_rule(row: RuleRow) -> Object:
+    """The rule of a row. The result is shared and must not be changed."""
     verbs, groups, names = row
     if groups == "url":
         return {"nonResourceURLs": names.split(), "verbs": verbs.split()}

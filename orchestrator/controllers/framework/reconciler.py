@@ -157,9 +157,6 @@ class Reconciler(Actor):
         self.context.system.clock_jumps.remove_listener(self._handle_clock_jump)
         self.queue.close()
 
-    # This hook leaves no task group, so a controller that inherits the hook needs no task between its start and stop.
-    stop.runs_in_any_task = True  # type: ignore[attr-defined]
-
     def _handle_clock_jump(self, seconds: float) -> None:
         """Delays were computed from the wall clock, so each waiting key must compute its delay again."""
         self.queue.end_delays()
