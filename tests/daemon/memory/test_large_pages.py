@@ -38,24 +38,25 @@ def merge_all(pages: LargePages) -> int:
     return total
 
 
-def read_large_page_bytes() -> int:
-    """Memory of this process on large pages."""
-    rows = dict(line.split(":") for line in Path("/proc/self/smaps_rollup").read_text().splitlines()[1:])
-    return int(rows["AnonHugePages"].split()[0]) * 1024
+def read_large_page_bytes(address: int) -> int:
+    """The memory on large pages of the mapping at ``address``. The rest of the process changes during a test."""
+    mapping = ("\n" + Path("/proc/self/smaps").read_text()).partition(f"\n{address:x}-")[2]
+    return int(mapping.partition("AnonHugePages:")[2].split()[0]) * 1024
 
 
 def test_merged_memory_lies_on_large_pages(memory: mmap.mmap) -> None:
+    memory.madvise(mmap.MADV_DONTFORK)  # The kernel then keeps this mapping apart from its neighbours.
+    address = ctypes.addressof(ctypes.c_char.from_buffer(memory))
     pages = LargePages()
     merge_all(pages)
     memory[:] = b"\1" * len(memory)
-    before = read_large_page_bytes()
+    before = read_large_page_bytes(address)
     merged = merge_all(pages)
-    address = ctypes.addressof(ctypes.c_char.from_buffer(memory))
     aligned = -(-address // LARGE_PAGE_BYTES) * LARGE_PAGE_BYTES
     if pages._libc.madvise(aligned, LARGE_PAGE_BYTES, MADV_COLLAPSE) != 0:
         pytest.skip("this kernel merges no pages")
     assert merged >= PAGES - 1
-    assert read_large_page_bytes() - before >= (PAGES - 1) * LARGE_PAGE_BYTES
+    assert read_large_page_bytes(address) - before >= (PAGES - 1) * LARGE_PAGE_BYTES
 
 
 def test_memory_in_use_is_merged_once_and_keeps_its_content(memory: mmap.mmap) -> None:
