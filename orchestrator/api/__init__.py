@@ -13,6 +13,7 @@ In reading order:
 - ``groups/``: the rules of each API group; ``pod/``: those of pod specs, which many kinds contain
 - ``table_cells``, ``kind_warnings``, ``status_conditions``: parts that the rules of several kinds share
 - ``codec/``: request and response bodies in JSON, YAML and protobuf, decoded as Go does it
+- ``files/``: manifests and settings files as users write them, with errors by line and cause
 - ``cel/``: the language of validation rules and of admission
 - ``admission/``: the expressions of admission webhooks and policies
 - ``custom/``: kinds that CustomResourceDefinitions add

@@ -15,16 +15,16 @@ def read_config_file(path: Path, document_type: type[T], api_version: str, kind:
 
     Raises ValueError, whose message names the file and the field.
     """
-    import yaml
+    from orchestrator.api.files.syntax import FileSyntaxError, describe_value, load_yaml_document
 
     try:
-        document: Any = yaml.safe_load(path.read_bytes())
+        document: Any = load_yaml_document(path.read_bytes())
     except OSError as error:
         raise ValueError(f"cannot read {path}: {error.strerror}") from error
-    except yaml.YAMLError as error:
-        raise ValueError(f"{path} is not YAML: {' '.join(str(error).split())}") from error
+    except FileSyntaxError as error:
+        raise ValueError(f"{path} is not YAML: {error}") from error
     if not isinstance(document, dict):
-        raise ValueError(f"{path}: expected a mapping, found {type(document).__name__}")
+        raise ValueError(f"{path}: expected a mapping, found {describe_value(document)}")
     type_meta = (document.pop("apiVersion", ""), document.pop("kind", ""))
     if type_meta != (api_version, kind):
         raise ValueError(f"{path}: expected {kind} of {api_version}, found {type_meta[1]} of {type_meta[0]}")

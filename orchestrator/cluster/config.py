@@ -225,16 +225,16 @@ def load(path: Path, base: ClusterConfig) -> ClusterConfig:
 
 
 def read_yaml_mapping(setting: str, path: Path) -> dict[str, Any]:
-    import yaml
+    from orchestrator.api.files.syntax import FileSyntaxError, describe_value, load_yaml_document
 
     try:
-        document = yaml.safe_load(path.read_bytes()) or {}
+        document = load_yaml_document(path.read_bytes()) or {}
     except OSError as error:
         raise ConfigError(setting, f"cannot read {path}: {error.strerror}") from error
-    except yaml.YAMLError as error:
-        raise ConfigError(setting, f"{path} is not YAML: {' '.join(str(error).split())}") from error
+    except FileSyntaxError as error:
+        raise ConfigError(setting, f"{path} is not YAML: {error}") from error
     if not isinstance(document, dict):
-        raise ConfigError(setting, f"{path}: expected a mapping of settings, found {type(document).__name__}")
+        raise ConfigError(setting, f"{path}: expected a mapping of settings, found {describe_value(document)}")
     return document
 
 

@@ -6,10 +6,9 @@ from collections.abc import Iterable, Iterator, Mapping
 from pathlib import Path
 from typing import Any
 
-from orchestrator.api.codec import yamltext
+from orchestrator.api.files import manifests
 from orchestrator.apimachinery.encoded import Object
 
-SUFFIXES = (".yaml", ".yml", ".json")
 Manifest = str | Path | Mapping[str, Any] | Iterable[Mapping[str, Any]]
 
 
@@ -27,7 +26,7 @@ def load_objects(manifest: Manifest, folder: Path | None = None) -> Iterator[Obj
     Text with a line break or ": " is YAML; other text is a path.
     """
     if isinstance(manifest, Mapping):
-        yield from _flatten_document(dict(manifest), "the object")
+        yield from _flatten_object(dict(manifest))
     elif isinstance(manifest, Path) or (isinstance(manifest, str) and not _is_yaml_text(manifest)):
         for path in _find_manifest_files(Path(manifest), folder):
             yield from _parse_documents(path.read_bytes(), str(path))
@@ -35,7 +34,7 @@ def load_objects(manifest: Manifest, folder: Path | None = None) -> Iterator[Obj
         yield from _parse_documents(manifest, "the text")
     else:
         for obj in manifest:
-            yield from _flatten_document(dict(obj), "the object")
+            yield from _flatten_object(dict(obj))
 
 
 def _is_yaml_text(manifest: str) -> bool:
@@ -50,22 +49,19 @@ def _find_manifest_files(path: Path, folder: Path | None) -> list[Path]:
         searched = f" in {folder} and" if folder else ""
         raise ManifestError(str(path), f"there is no such file{searched} in {Path.cwd()}")
     if resolved.is_dir():
-        return sorted(entry for entry in resolved.iterdir() if entry.suffix in SUFFIXES)
+        return sorted(entry for entry in resolved.iterdir() if entry.suffix in manifests.SUFFIXES)
     return [resolved]
 
 
-def _parse_documents(text: str | bytes, source: str) -> Iterator[Object]:
-    for document in yamltext.parse_documents(text):
-        yield from _flatten_document(document, source)
+def _parse_documents(text: str | bytes, source: str) -> list[Object]:
+    try:
+        return [manifest.object for manifest in manifests.parse_manifests(source, text, require_name=False)]
+    except manifests.InvalidManifest as error:
+        raise ManifestError(source, error.reason) from None
 
 
-def _flatten_document(document: Any, source: str) -> Iterator[Object]:
-    if not isinstance(document, dict) or not document.get("kind") or not document.get("apiVersion"):
-        raise ManifestError(source, f"expected an object with apiVersion and kind, found {document!r:.80}")
-    if document["kind"] == "List":
-        for item in document.get("items") or ():
-            yield from _flatten_document(item, source)
-    elif not isinstance(document.get("metadata"), dict):
-        raise ManifestError(source, f"expected metadata with a name in the {document['kind']}")
-    else:
-        yield document
+def _flatten_object(obj: Object) -> Iterator[Object]:
+    for manifest in manifests.expand_lists(manifests.Manifest("the object", obj)):
+        if problem := manifests.describe_missing_identity(manifest.object, require_name=False):
+            raise ManifestError(manifest.source, problem)
+        yield manifest.object

@@ -31,6 +31,13 @@ def add_cluster_arguments(parser: argparse.ArgumentParser, *, every_namespace: b
         group.add_argument("-A", "--all-namespaces", action="store_true", help="select objects in all namespaces")
 
 
+def add_manifest_arguments(parser: argparse.ArgumentParser, text: str = "file, folder, URL or - (stdin)") -> None:
+    """Declare the options that select manifests. ``text`` is the help of ``-f``."""
+    parser.add_argument("-f", "--filename", action="append", default=[], metavar="FILE", help=text)
+    parser.add_argument("-R", "--recursive", action="store_true", help="include subfolders")
+    parser.add_argument("-k", "--kustomize", metavar="DIR", help="like -f, with the output of a kustomization")
+
+
 def add_point_in_time_argument(
     parser: argparse.ArgumentParser, name: str = "--at", text: str = "read what was then"
 ) -> None:

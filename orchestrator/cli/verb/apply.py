@@ -3,12 +3,15 @@
 from __future__ import annotations
 
 import argparse
+import json
+import re
 from typing import Any
 
+from orchestrator.api.files.refusals import explain_refusal
 from orchestrator.cli.errors import CommandError, print_error
-from orchestrator.cli.remote import manifests
+from orchestrator.cli.remote import manifests, ownership
 from orchestrator.cli.remote import session as sessions
-from orchestrator.cli.remote.connection import APPLY, ApiError
+from orchestrator.cli.remote.connection import APPLY, JSON_PATCH, ApiError
 from orchestrator.cli.remote.manifests import Manifest
 from orchestrator.cli.remote.resource import DiscoveredResource
 from orchestrator.cli.remote.session import FIELD_MANAGER, CommandSession
@@ -16,23 +19,18 @@ from orchestrator.cli.show import output
 from orchestrator.cli.show.progress import show_progress
 
 Object = dict[str, Any]
+MAX_ADOPTION_ATTEMPTS = 5
+UNSAFE_IN_YAML = re.compile("[\x7f-\x9f\u2028\u2029\ufeff\ufffe\uffff]")
+"""Characters that JSON allows in strings, but that a YAML parser refuses or changes. Servers parse applies as YAML."""
 
 
 def arguments(parser: argparse.ArgumentParser) -> None:
-    parser.add_argument(
-        "-f",
-        "--filename",
-        action="append",
-        required=True,
-        metavar="FILE",
-        help="file, folder, URL or - (standard input)",
-    )
-    parser.add_argument("-R", "--recursive", action="store_true", help="include subfolders")
+    sessions.add_manifest_arguments(parser)
     parser.add_argument(
         "--dry-run", choices=("none", "server", "client"), default="none", help="change nothing on the server"
     )
     parser.add_argument(
-        "--force-conflicts", action="store_true", help="take over fields owned by another field manager"
+        "--force-conflicts", action="store_true", help="also take over fields that a controller or another tool owns"
     )
     parser.add_argument(
         "--field-manager", default=FIELD_MANAGER, metavar="NAME", help=f"the field manager (default {FIELD_MANAGER})"
@@ -44,9 +42,11 @@ def arguments(parser: argparse.ArgumentParser) -> None:
 
 def run(options: argparse.Namespace) -> int:
     """Apply every object, also after failures; each failure prints its own line."""
+    if not options.filename and not options.kustomize:
+        raise CommandError("podium apply: expected -f FILE or -k DIR", code=2)
     code = 0
     output.needs_full_objects(options.output)
-    loaded = manifests.read_manifests(options.filename, recursive=options.recursive)
+    loaded = manifests.read_selected_manifests(options)
     applied = []
     with CommandSession.from_options(options) as session, show_progress(f"applying {len(loaded)} objects") as spinner:
         for manifest in loaded:
@@ -54,7 +54,7 @@ def run(options: argparse.Namespace) -> int:
             try:
                 resource, obj, result_text = apply_manifest(session, manifest, options)
             except CommandError as error:
-                code = print_error(f"{manifest.source}: {explain_error(error)}")
+                code = print_error(explain_error(manifest, error))
                 continue
             applied.append((resource, obj))
             if not options.output:
@@ -79,25 +79,55 @@ def apply_manifest(
         return resource, obj, "applied (client dry run)"
     dry = options.dry_run == "server"
     path = resource.build_path(session.resolve_namespace(resource, obj), name)
-    before = fetch_resource_version(session, path)
-    query = {
-        "fieldManager": options.field_manager,
-        "fieldValidation": "Strict",
-        "force": "true" if options.force_conflicts else "false",
-        "dryRun": "All" if dry else "",
-    }
-    code, after = session.connection.request("PATCH", path, query, obj, content=APPLY)
+    current = fetch_object(session, path)
+    is_default_manager = options.field_manager == FIELD_MANAGER
+    obj = {**obj, "metadata": {key: value for key, value in obj["metadata"].items() if key != "managedFields"}}
+    if current is not None and is_default_manager:
+        obj = ownership.update_last_applied(obj, current)
+    query = {"fieldManager": options.field_manager, "fieldValidation": "Strict", "dryRun": "All" if dry else ""}
+    if current is not None and is_default_manager and not dry and ownership.build_adoption_patch(current):
+        send_apply(session, path, obj, query | {"dryRun": "All"}, force=options.force_conflicts)
+        obj = adopt_kubectl_fields(session, path, obj)
+    code, after = send_apply(session, path, obj, query, force=options.force_conflicts)
+    before = current["metadata"].get("resourceVersion") if current else None
     return resource, after, describe_outcome(code, before, after["metadata"].get("resourceVersion"), dry=dry)
 
 
-def fetch_resource_version(session: CommandSession, path: str) -> str | None:
+def send_apply(
+    session: CommandSession, path: str, obj: Object, query: dict[str, str], *, force: bool
+) -> tuple[int, Object]:
+    """Send a server-side apply. The default field manager wins conflicts with kubectl and ``podium`` by itself."""
+    body = UNSAFE_IN_YAML.sub(lambda match: f"\\u{ord(match[0]):04x}", json.dumps(obj, ensure_ascii=False)).encode()
     try:
-        version: str | None = session.connection.get(path)["metadata"].get("resourceVersion")
+        return session.connection.request("PATCH", path, {**query, "force": force}, body, content=APPLY)
+    except ApiError as error:
+        if force or query["fieldManager"] != FIELD_MANAGER or not ownership.conflicts_only_with_commands(error):
+            raise
+    return send_apply(session, path, obj, query, force=True)
+
+
+def adopt_kubectl_fields(session: CommandSession, path: str, obj: Object) -> Object:
+    """Take over the fields of ``kubectl apply``. Returns ``obj``, with the new resourceVersion if it has one."""
+    for remaining_attempts in reversed(range(MAX_ADOPTION_ATTEMPTS)):
+        patch = ownership.build_adoption_patch(session.connection.get(path))
+        try:
+            _, patched = session.connection.request("PATCH", path, None, patch, content=JSON_PATCH)
+            break
+        except ApiError as error:
+            if error.code != 409 or not remaining_attempts:
+                raise
+    if "resourceVersion" not in obj["metadata"]:
+        return obj
+    return {**obj, "metadata": {**obj["metadata"], "resourceVersion": patched["metadata"]["resourceVersion"]}}
+
+
+def fetch_object(session: CommandSession, path: str) -> Object | None:
+    try:
+        return session.connection.get(path)
     except ApiError as error:
         if error.code != 404:
             raise
         return None
-    return version
 
 
 def describe_outcome(code: int, before: str | None, after: str | None, *, dry: bool) -> str:
@@ -105,8 +135,7 @@ def describe_outcome(code: int, before: str | None, after: str | None, *, dry: b
     return f"{verb} (server dry run)" if dry else verb
 
 
-def explain_error(error: CommandError) -> str:
-    """The error's message. For a field conflict it adds a hint at ``--force-conflicts``."""
-    if isinstance(error, ApiError) and error.reason == "Conflict" and "conflict" in str(error):
-        return f"{error}; --force-conflicts takes the fields over"
-    return str(error)
+def explain_error(manifest: Manifest, error: CommandError) -> str:
+    """The file, line and cause of an error. For a field conflict it adds a hint at ``--force-conflicts``."""
+    is_conflict = isinstance(error, ApiError) and error.reason == "Conflict" and "conflict" in str(error)
+    return explain_refusal(manifest, error) + ("; --force-conflicts takes the fields over" if is_conflict else "")

@@ -24,10 +24,7 @@ POLICY_BY_CASCADE = {"background": "Background", "foreground": "Foreground", "or
 
 def arguments(parser: argparse.ArgumentParser) -> None:
     parser.add_argument("what", nargs="*", help="pod web-1 · deploy/web svc/web · pods -l app=web · pods --all")
-    parser.add_argument(
-        "-f", "--filename", action="append", default=[], metavar="FILE", help="delete the objects of this manifest"
-    )
-    parser.add_argument("-R", "--recursive", action="store_true", help="include subfolders")
+    sessions.add_manifest_arguments(parser, "delete the objects of this manifest")
     parser.add_argument("-l", "--selector", default="", metavar="LABELS")
     parser.add_argument("--field-selector", default="", metavar="FIELDS")
     parser.add_argument("--all", action="store_true", help="every object of the type in the namespace")
@@ -83,7 +80,7 @@ def run(options: argparse.Namespace) -> int:
 
 
 def select_targets(session: CommandSession, options: argparse.Namespace) -> list[DeleteTarget]:
-    if not options.filename:
+    if not options.filename and not options.kustomize:
         if options.field_selector and not options.selector:
             options.all = True
         if options.field_selector:
@@ -94,7 +91,7 @@ def select_targets(session: CommandSession, options: argparse.Namespace) -> list
     from orchestrator.cli.remote import manifests
 
     targets = []
-    for manifest in manifests.read_manifests(options.filename, recursive=options.recursive):
+    for manifest in manifests.read_selected_manifests(options):
         obj = manifest.object
         resource = session.discovery.find_kind(obj["apiVersion"], obj["kind"])
         targets.append((resource, session.resolve_namespace(resource, obj), obj["metadata"]["name"]))

@@ -6,6 +6,7 @@ import argparse
 from collections.abc import Iterator, Mapping
 from typing import Any
 
+from orchestrator.api.files.refusals import explain_refusal
 from orchestrator.apimachinery.differences import describe_differences
 from orchestrator.cli.errors import CommandError
 from orchestrator.cli.remote import arguments as words
@@ -25,10 +26,7 @@ def arguments(parser: argparse.ArgumentParser) -> None:
     parser.add_argument("what", nargs="*", help="deploy/web · pods · deploy,svc -l app=web")
     sessions.add_point_in_time_argument(parser, text="compare with then")
     sessions.add_point_in_time_argument(parser, "--to", "a later point in time (default: now)")
-    parser.add_argument(
-        "-f", "--filename", action="append", metavar="FILE", help="show what `podium apply -f FILE` would change"
-    )
-    parser.add_argument("-R", "--recursive", action="store_true", help="include subfolders")
+    sessions.add_manifest_arguments(parser, "show what `podium apply -f FILE` would change")
     parser.add_argument("-l", "--selector", default="", metavar="LABELS")
     parser.add_argument("--status", action="store_true", help="show changes of the status too")
     sessions.add_cluster_arguments(parser, every_namespace=True)
@@ -36,9 +34,10 @@ def arguments(parser: argparse.ArgumentParser) -> None:
 
 def run(options: argparse.Namespace) -> int:
     """Print the differences. As with kubectl, exit code 1 means that something differs."""
-    if bool(options.filename) == bool(options.at):
+    has_manifests = bool(options.filename or options.kustomize)
+    if has_manifests == bool(options.at):
         raise CommandError("expected --at REVISION|TIME with objects, or -f FILE", code=2)
-    before, after = read_current_and_dry_run_objects(options) if options.filename else read_both_versions(options)
+    before, after = read_current_and_dry_run_objects(options) if has_manifests else read_both_versions(options)
     diff_lines = list(format_diff(before, after, status=options.status))
     print(*diff_lines, sep="\n", end="\n" if diff_lines else "")
     return 1 if diff_lines else 0
@@ -75,8 +74,11 @@ def read_current_and_dry_run_objects(options: argparse.Namespace) -> tuple[Objec
     after: ObjectsByTitle = {}
     apply_options = argparse.Namespace(dry_run="server", field_manager=FIELD_MANAGER, force_conflicts=True)
     with CommandSession.from_options(options) as session:
-        for manifest in manifests.read_manifests(options.filename, recursive=options.recursive):
-            resource, obj, _ = apply_manifest(session, manifest, apply_options)
+        for manifest in manifests.read_selected_manifests(options):
+            try:
+                resource, obj, _ = apply_manifest(session, manifest, apply_options)
+            except CommandError as error:
+                raise CommandError(explain_refusal(manifest, error)) from error
             title = resource.format_name(obj["metadata"]["name"])
             after[title] = obj
             try:

@@ -9,6 +9,7 @@ import subprocess
 import tempfile
 from pathlib import Path
 
+from orchestrator.api.files.refusals import explain_refusal
 from orchestrator.cli.errors import CommandError
 from orchestrator.cli.remote import arguments as words
 from orchestrator.cli.remote import manifests
@@ -34,14 +35,23 @@ def run(options: argparse.Namespace) -> int:
             print(f"{title} not changed")
             return 0
         try:
-            obj = manifests.parse_manifests(str(draft), after)[0].object
-            path = resource.build_path(session.resolve_namespace(resource), name, options.subresource)
-            session.connection.request("PUT", path, {"fieldManager": FIELD_MANAGER, "fieldValidation": "Strict"}, obj)
+            replace_object(
+                session, resource.build_path(session.resolve_namespace(resource), name, options.subresource), draft
+            )
         except CommandError as error:
             raise CommandError(f"{error}; your text is kept in {draft}") from error
         draft.unlink()
         print(f"{title} edited")
     return 0
+
+
+def replace_object(session: CommandSession, path: str, draft: Path) -> None:
+    manifest = manifests.read_manifests([str(draft)])[0]
+    query = {"fieldManager": FIELD_MANAGER, "fieldValidation": "Strict"}
+    try:
+        session.connection.request("PUT", path, query, manifest.object)
+    except CommandError as error:
+        raise CommandError(explain_refusal(manifest, error)) from error
 
 
 def open_in_editor(text: str, prefix: str) -> tuple[str, Path]:

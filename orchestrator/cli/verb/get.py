@@ -22,10 +22,7 @@ Object = dict[str, Any]
 
 def arguments(parser: argparse.ArgumentParser) -> None:
     parser.add_argument("what", nargs="*", help="pods · pods,svc · pod web-1 web-2 · deploy/web svc/web · all")
-    parser.add_argument(
-        "-f", "--filename", action="append", default=[], metavar="FILE", help="get the objects of this manifest"
-    )
-    parser.add_argument("-R", "--recursive", action="store_true", help="include subfolders")
+    sessions.add_manifest_arguments(parser, "get the objects of this manifest")
     parser.add_argument("-l", "--selector", default="", metavar="LABELS", help="app=web,tier!=cache")
     parser.add_argument("--field-selector", default="", metavar="FIELDS", help="status.phase=Running")
     parser.add_argument("-w", "--watch", action="store_true", help="also print every change")
@@ -63,12 +60,12 @@ def run(options: argparse.Namespace) -> int:
 
 
 def select_requested_objects(session: CommandSession, options: argparse.Namespace) -> list[Selection]:
-    if not options.filename:
+    if not options.filename and not options.kustomize:
         return words.parse_selections(session, options.what)
     from orchestrator.cli.remote import manifests
 
     selections = []
-    for manifest in manifests.read_manifests(options.filename, recursive=options.recursive):
+    for manifest in manifests.read_selected_manifests(options):
         obj = manifest.object
         resource = session.discovery.find_kind(obj["apiVersion"], obj["kind"])
         session.own_namespace = session.resolve_namespace(resource, obj) or session.own_namespace

@@ -9,9 +9,9 @@ from typing import Any, NamedTuple
 
 import msgspec
 
-from orchestrator.api.codec import yamltext
-from orchestrator.api.codec.jsontext import BodyParseError
 from orchestrator.api.codec.type_check import check_and_prune
+from orchestrator.api.files.manifests import parse_documents
+from orchestrator.api.files.syntax import FileSyntaxError, decode_text
 from orchestrator.api.rules import find_rules
 from orchestrator.api.schema import load_schema
 from orchestrator.apimachinery.encoded import Object
@@ -142,8 +142,8 @@ def _parse_documents(text: bytes) -> Iterator[Any]:
     if len(text) > MAX_FILE_BYTES:
         raise ValueError(f"expected at most {MAX_FILE_BYTES} bytes")
     try:
-        documents = list(yamltext.parse_documents(text))
-    except BodyParseError as failure:
+        documents = [document for document in parse_documents(decode_text(text)) if document is not None]
+    except FileSyntaxError as failure:
         raise ValueError(f"neither YAML nor JSON: {failure}") from failure
     for document in documents:
         if (

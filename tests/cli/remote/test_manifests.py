@@ -17,7 +17,7 @@ def get_names(parsed: list[manifests.Manifest]) -> list[str]:
 def test_several_documents_are_several_objects_and_empty_ones_none() -> None:
     parsed = manifests.parse_manifests("f", POD % "a" + "---\n---\n" + POD % "b")
     assert get_names(parsed) == ["a", "b"]
-    assert parsed[1].source == "f (document 3)"
+    assert (parsed[1].source, parsed[1].locate_field().line) == ("f", 6)
 
 
 def test_the_items_of_a_list_take_its_kind() -> None:
@@ -50,11 +50,11 @@ def test_values_mean_what_they_mean_to_the_server() -> None:
 @pytest.mark.parametrize(
     ("text", "said"),
     [
-        ("a: [", "f is not valid YAML at line 2: "),
-        ("- a", "f: expected an object, found list"),
-        ("kind: Pod", "f: apiVersion is not set"),
-        ("apiVersion: v1", "f: kind is not set"),
-        ("apiVersion: v1\nkind: Pod", "f: Pod has no metadata.name"),
+        ("a: [b", r"f: line 1 opens a '\[' that lacks"),
+        ("- a", "f: line 1: expected an object with apiVersion and kind, found a list"),
+        ("kind: Pod", "f: line 1: .* apiVersion is not set"),
+        ("apiVersion: v1", "f: line 1: .* kind is not set"),
+        ("apiVersion: v1\nkind: Pod", "f: line 1: expected metadata with a name in the Pod"),
     ],
 )
 def test_an_invalid_object_is_reported_with_its_location(text: str, said: str) -> None:
@@ -88,5 +88,5 @@ def test_a_file_may_be_saved_in_usual_encodings(tmp_path: Path, encoding: str, e
 
 def test_another_encoding_is_named_in_the_error(tmp_path: Path) -> None:
     (tmp_path / "a.yaml").write_bytes("kind: grün".encode("latin-1"))
-    with pytest.raises(CommandError, match=r"a.yaml is not valid YAML: .*invalid leading UTF-8 octet"):
+    with pytest.raises(CommandError, match=r"a.yaml: line 1 is not encoded in UTF-8"):
         manifests.read_manifests([str(tmp_path / "a.yaml")])

@@ -1,6 +1,7 @@
 from __future__ import annotations
 
 from orchestrator.cli.remote.connection import ApiError
+from orchestrator.cli.remote.manifests import Manifest
 from orchestrator.cli.verb.apply import describe_outcome, explain_error
 
 
@@ -13,4 +14,4 @@ def test_the_output_says_whether_the_object_was_created_configured_or_unchanged(
 
 def test_a_conflict_names_the_option_that_overrides_it() -> None:
     error = ApiError({"code": 409, "reason": "Conflict", "message": 'Apply failed with 1 conflict: conflict with "x"'})
-    assert explain_error(error).endswith("; --force-conflicts takes the fields over")
+    assert explain_error(Manifest("f", {}), error).endswith("; --force-conflicts takes the fields over")

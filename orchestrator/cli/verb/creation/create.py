@@ -13,8 +13,7 @@ GENERATORS = {**create_workloads.GENERATORS, **create_config.GENERATORS, **creat
 
 
 def arguments(parser: argparse.ArgumentParser) -> None:
-    parser.add_argument("-f", "--filename", action="append", default=[], metavar="FILE", help="file, folder, URL or -")
-    parser.add_argument("-R", "--recursive", action="store_true", help="include subfolders")
+    sessions.add_manifest_arguments(parser)
     add_common_arguments(parser)
     kinds = parser.add_subparsers(dest="what", metavar="KIND", help=" · ".join(GENERATORS))
     for name, (declare, _) in GENERATORS.items():
@@ -43,7 +42,7 @@ def add_common_arguments(parser: argparse.ArgumentParser) -> None:
 
 
 def run(options: argparse.Namespace) -> int:
-    if options.filename:
+    if options.filename or options.kustomize:
         return create_from_manifests(options)
     if options.what is None:
         raise CommandError(f"create what? -f FILE, or one of {', '.join(GENERATORS)}", code=2)
@@ -53,13 +52,14 @@ def run(options: argparse.Namespace) -> int:
 
 
 def create_from_manifests(options: argparse.Namespace) -> int:
+    from orchestrator.api.files.refusals import explain_refusal
     from orchestrator.cli.remote import manifests
 
     code = 0
     with CommandSession.from_options(options) as session:
-        for manifest in manifests.read_manifests(options.filename, recursive=options.recursive):
+        for manifest in manifests.read_selected_manifests(options):
             try:
                 create_objects.create_and_print(session, [manifest.object], options)
             except CommandError as error:
-                code = print_error(f"{manifest.source}: {error}")
+                code = print_error(explain_refusal(manifest, error))
     return code
