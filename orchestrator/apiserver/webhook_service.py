@@ -53,6 +53,11 @@ class WebhookService:
 def load_webhook_kubeconfig(path: Path) -> WebhookService:
     """Read a webhook's kubeconfig file. Raises ValueError, whose message names the file."""
     try:
-        return WebhookService(load_kubeconfig(path))
+        access = load_kubeconfig(path, environment={})
     except KubeconfigError as error:
         raise ValueError(str(error)) from error
+    if access.plugin is not None:
+        raise ValueError(
+            f"kubeconfig {path}: a webhook needs a certificate, token or password, not a credential plugin"
+        )
+    return WebhookService(access)

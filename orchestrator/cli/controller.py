@@ -32,7 +32,7 @@ def run(options: argparse.Namespace) -> int:
 
     classes = [_import_controller_class(reference) for reference in options.controllers]
     try:
-        access = load_kubeconfig(options.kubeconfig, context=options.context)
+        access = load_kubeconfig(options.kubeconfig, context=options.context).resolve_credentials()
     except KubeconfigError as error:
         raise CommandError(str(error)) from error
     print(

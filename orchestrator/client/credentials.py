@@ -9,8 +9,27 @@ import ssl
 import tempfile
 from base64 import b64encode
 from pathlib import Path
+from typing import Any
 
 from orchestrator.client.kubeconfig import ClusterAccess
+
+
+class NamedServerContext(ssl.SSLContext):
+    """A context that expects ``server_name`` in the server's certificate (``tls-server-name`` of a kubeconfig),
+    whichever host a connection is made to."""
+
+    server_name = ""
+
+    def wrap_socket(self, *args: Any, **options: Any) -> ssl.SSLSocket:
+        return super().wrap_socket(*args, **options | {"server_hostname": self.server_name})
+
+    def wrap_bio(self, *args: Any, **options: Any) -> ssl.SSLObject:
+        return super().wrap_bio(*args, **options | {"server_hostname": self.server_name})
+
+
+def list_identity_headers(access: ClusterAccess) -> list[tuple[str, str]]:
+    """The headers for authentication and impersonation. A name may occur several times."""
+    return [*build_authorization_headers(access).items(), *access.impersonation]
 
 
 def build_authorization_headers(access: ClusterAccess) -> dict[str, str]:
@@ -28,9 +47,14 @@ def create_tls_context(access: ClusterAccess) -> ssl.SSLContext | None:
     """A context that verifies the server and presents the client certificate, or None if the server uses plain HTTP."""
     if access.server.lower().startswith("http:"):
         return None
-    context = ssl.create_default_context(cadata=access.authority.decode() if access.authority else None)
-    # Python 3.13 sets VERIFY_X509_STRICT by default, which rejects the certificates of many clusters.
-    context.verify_flags &= ~ssl.VERIFY_X509_STRICT
+    # ``create_default_context`` would set VERIFY_X509_STRICT, which rejects the certificates of many clusters.
+    context = (NamedServerContext if access.server_name else ssl.SSLContext)(ssl.PROTOCOL_TLS_CLIENT)
+    if isinstance(context, NamedServerContext):
+        context.server_name = access.server_name
+    if access.authority:
+        context.load_verify_locations(cadata=access.authority.decode("ascii", "ignore"))
+    else:
+        context.load_default_certs()
     context.verify_flags |= ssl.VERIFY_X509_PARTIAL_CHAIN  # As in Go, the authority need not be a root.
     if access.insecure:
         context.check_hostname = False
@@ -42,7 +66,8 @@ def create_tls_context(access: ClusterAccess) -> ssl.SSLContext | None:
 
 def load_client_certificate(context: ssl.SSLContext, certificate: bytes, key: bytes) -> None:
     """Load a PEM certificate and its key. OpenSSL reads them only from a file, here a private temporary file."""
-    with tempfile.NamedTemporaryFile() as pem_file:
-        pem_file.write(certificate + b"\n" + key)
-        pem_file.flush()
-        context.load_cert_chain(pem_file.name)
+    with tempfile.TemporaryDirectory() as folder:  # Windows cannot open a temporary file that is still open.
+        pem_file = Path(folder, "client.pem")
+        pem_file.touch(mode=0o600)
+        pem_file.write_bytes(certificate + b"\n" + key)
+        context.load_cert_chain(pem_file)

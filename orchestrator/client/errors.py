@@ -18,3 +18,11 @@ class KubeconfigError(Exception):
     def __init__(self, path: str, expected: str, found: str) -> None:
         super().__init__(f"kubeconfig {path}: expected {expected}, found {found}")
         self.path = path
+
+
+class CredentialPluginError(KubeconfigError):
+    """The credential plugin of a kubeconfig has not supplied credentials."""
+
+    def __init__(self, path: str, problem: str) -> None:
+        Exception.__init__(self, f"kubeconfig {path}: {problem}")
+        self.path = path

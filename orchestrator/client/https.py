@@ -18,9 +18,10 @@ import orjson
 from actors import Ref
 from orchestrator.apimachinery import errors
 from orchestrator.apimachinery.encoded import Object, decode_part, encode, encode_part
-from orchestrator.client.credentials import build_authorization_headers, create_tls_context
-from orchestrator.client.errors import TransportError
+from orchestrator.client.credentials import list_identity_headers
+from orchestrator.client.errors import KubeconfigError, TransportError
 from orchestrator.client.kubeconfig import ClusterAccess
+from orchestrator.client.kubeconfig.connector import create_connector
 from orchestrator.client.protocol import ClientRequest, Options, Request, Response, Target, Verb
 from orchestrator.store.protocol import Changes, Event, Refusal, Value, WatchEnded, WatchFrame
 
@@ -106,9 +107,10 @@ class HttpTransport:
             METHODS[request.verb],
             access.server + build_url_path(request.target) + build_query_string(request.options),
             data=build_request_body(request),
-            headers=self._build_headers(request),
+            headers=_build_headers(access, request),
             timeout=self._timeout,
         ) as response:
+            access.note_response(response.status)
             if response.status == UNAVAILABLE:
                 self._switch_server(access)
             return _parse_response(response.status, await response.read(), request)
@@ -116,6 +118,8 @@ class HttpTransport:
     async def _call_with_failover(self, operation: str, safe: bool, send: Callable[[ClusterAccess], Awaitable[R]]) -> R:
         """Try the servers in turn. ``safe`` says that the request may be repeated. Raises ``TransportError``."""
         for remaining in reversed(range(1 + len(self._access.others))):
+            if self._access.plugin is not None:
+                await self._refresh_credentials(operation)
             access = self._access
             try:
                 return await send(access)
@@ -124,6 +128,18 @@ class HttpTransport:
                 if not remaining or not (safe or isinstance(failure, NOT_SENT_ERRORS)):
                     raise TransportError(operation, f"{type(failure).__name__}: {failure}") from failure
         raise AssertionError("the last server's failure was raised")
+
+    async def _refresh_credentials(self, operation: str) -> None:
+        """Take the current credentials of the credential plugin, which runs in a thread if they have expired."""
+        plugin = self._access.plugin
+        assert plugin is not None
+        try:
+            credentials = plugin.get_cached_credentials() or await asyncio.to_thread(plugin.fetch_credentials)
+        except KubeconfigError as error:
+            raise TransportError(operation, str(error)) from error
+        self._access = msgspec.structs.replace(self._access, token=credentials.token)
+        if credentials.certificate != self._access.certificate:
+            await self.replace_credentials(self._access.authority, credentials.certificate, credentials.key)
 
     def _switch_server(self, access: ClusterAccess) -> None:
         """Switch to the next server, unless a concurrent request already did.
@@ -174,10 +190,14 @@ class HttpTransport:
 
     async def _open_watch_stream(self, access: ClusterAccess, request: Request) -> aiohttp.ClientResponse:
         url = access.server + build_url_path(request.target) + build_query_string(request.options, watch=True)
-        return await self._get_session().get(url, headers=self._build_headers(request), timeout=NO_TIMEOUT)
+        response = await self._get_session().get(url, headers=_build_headers(access, request), timeout=NO_TIMEOUT)
+        access.note_response(response.status)
+        return response
 
     async def iter_watch_lines(self, request: Request) -> AsyncIterator[list[bytes]]:
         """The raw lines of a watch, one JSON document each, in lists of those that arrived together."""
+        if self._access.plugin is not None:
+            await self._refresh_credentials("watch")
         async with await self._open_watch_stream(self._access, request) as response:
             if response.status >= 400:
                 raise errors.from_status(_decode_json_body(await response.read(), response.status))
@@ -202,17 +222,8 @@ class HttpTransport:
 
     def _get_session(self) -> aiohttp.ClientSession:
         if self._session is None:
-            connector = aiohttp.TCPConnector(ssl=create_tls_context(self._access) or False, limit=0)
-            self._session = aiohttp.ClientSession(connector=connector, read_bufsize=2**18)
+            self._session = aiohttp.ClientSession(connector=create_connector(self._access), read_bufsize=2**18)
         return self._session
-
-    def _build_headers(self, request: Request) -> dict[str, str]:
-        headers = {"Accept": "application/json"}
-        if request.verb == Verb.PATCH and request.patch_type is not None:
-            headers["Content-Type"] = f"application/{request.patch_type}"
-        elif request.verb in (Verb.CREATE, Verb.UPDATE, Verb.DELETE, Verb.DELETECOLLECTION):
-            headers["Content-Type"] = "application/json"
-        return headers | build_authorization_headers(self._access)
 
     async def _forward_watch_events(
         self, response: aiohttp.ClientResponse, target: Target, subscriber: Ref[WatchFrame], number: int, tag: str
@@ -231,6 +242,15 @@ class HttpTransport:
         finally:
             response.close()
         subscriber.tell_nowait(WatchEnded(number, tag, reason, message))
+
+
+def _build_headers(access: ClusterAccess, request: Request) -> list[tuple[str, str]]:
+    headers = [("Accept", "application/json"), *list_identity_headers(access)]
+    if request.verb == Verb.PATCH and request.patch_type is not None:
+        headers.append(("Content-Type", f"application/{request.patch_type}"))
+    elif request.verb in (Verb.CREATE, Verb.UPDATE, Verb.DELETE, Verb.DELETECOLLECTION):
+        headers.append(("Content-Type", "application/json"))
+    return headers
 
 
 async def _iter_line_batches(response: aiohttp.ClientResponse) -> AsyncIterator[list[bytes]]:

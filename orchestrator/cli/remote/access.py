@@ -16,21 +16,20 @@ from orchestrator.daemon import datadir
 def load_access(path: str | None, context: str | None, environment: Mapping[str, str], home: Path) -> ClusterAccess:
     """Server and credentials from the kubeconfig. Raises ``CommandError`` with the paths searched if there is none."""
     files = list_kubeconfig_candidates(path, environment, home)
-    existing = [file for file in files if file.exists()]
-    if not existing:
-        searched = ", ".join(str(file) for file in files)
-        raise CommandError(f"there is no kubeconfig at {searched}; `podium up` makes one, --kubeconfig selects another")
+    has_file = any(map(os.path.exists, files))
+    # Without a path, the reader merges the files of $KUBECONFIG, or uses the service account of a pod.
+    only_file = files[0] if len(files) == 1 and (has_file or path) else None
     try:
-        return kubeconfig.load_merged_kubeconfigs(existing, context=context or "")
+        return kubeconfig.load_kubeconfig(only_file, context=context or "", environment=environment, home=home)
     except KubeconfigError as error:
-        raise CommandError(str(error)) from error
+        searched = ", ".join(map(str, files))
+        missing = f"there is no kubeconfig at {searched}; `podium up` makes one, --kubeconfig selects another"
+        raise CommandError(str(error) if has_file else missing) from error
 
 
 def list_kubeconfig_candidates(path: str | None, environment: Mapping[str, str], home: Path) -> list[Path]:
     """The kubeconfig files in kubectl's order of precedence, else the one of the cluster on this machine."""
-    if path:
-        return [Path(path).expanduser()]
-    if from_environment := [part for part in environment.get("KUBECONFIG", "").split(os.pathsep) if part]:
-        return [Path(part).expanduser() for part in from_environment]
-    default_file = home / ".kube" / "config"
-    return [default_file] if default_file.exists() else [datadir.default_data_dir() / "kubeconfig"]
+    files = kubeconfig.list_kubeconfig_paths(path, environment, home)
+    if path or environment.get("KUBECONFIG") or files[0].exists():
+        return files
+    return [datadir.default_data_dir() / "kubeconfig"]

@@ -3,8 +3,7 @@
 from __future__ import annotations
 
 import http.client
-import select
-import socket
+import selectors
 import ssl
 from collections.abc import Iterator, Mapping
 from pathlib import Path
@@ -15,11 +14,15 @@ import msgspec
 
 from orchestrator.apimachinery.status_error import StatusError
 from orchestrator.cli.errors import CommandError
-from orchestrator.client.credentials import build_authorization_headers, create_tls_context
+from orchestrator.client.credentials import create_tls_context, list_identity_headers
+from orchestrator.client.errors import KubeconfigError
 from orchestrator.client.kubeconfig import ClusterAccess
+from orchestrator.client.kubeconfig.proxy import build_proxy_arguments
 
 Object = dict[str, Any]
 Query = Mapping[str, str | int | bool | None]
+Headers = Any
+"""An ``HTTPMessage``, in which a name can repeat. ``http.client`` accepts it although it is not a ``Mapping``."""
 
 JSON = "application/json"
 APPLY = "application/apply-patch+yaml"
@@ -63,6 +66,8 @@ class ApiConnection:
         """A prefix for request paths. ``remote.point_in_time`` sets it to read the cluster as it was at an earlier
         time."""
         self._timeout = timeout_seconds
+        self._base_path = urlsplit(access.server).path
+        """The path in the URL of a server behind a gateway, such as Rancher."""
         self._keepalive: http.client.HTTPConnection | None = None
 
     def get(self, path: str, query: Query | None = None, *, accept: str = JSON) -> Object:
@@ -85,6 +90,7 @@ class ApiConnection:
             method, self.prefix + path + format_query(query), payload, self._build_headers(accept, content)
         )
         data = self._read_body(response)
+        self.access.note_response(response.status)
         self._record_warnings(response)
         document = decode_response_body(data, response.status)
         if response.status >= 400:
@@ -93,8 +99,9 @@ class ApiConnection:
 
     def upload(self, path: str, file: Path) -> bytes:
         """POST a file without a timeout, and return the response. Raises the same errors as ``request``."""
+        headers = self._build_headers(JSON, "application/octet-stream")
+        headers["Content-Length"] = str(file.stat().st_size)
         connection = self._connect_with_failover(None)
-        headers = {**self._build_headers(JSON, "application/octet-stream"), "Content-Length": str(file.stat().st_size)}
         with file.open("rb") as content:
             response = self._send_request(connection, "POST", path, content, headers)
         with response:
@@ -110,10 +117,10 @@ class ApiConnection:
 
     def open_stream(self, path: str, query: Query | None = None, *, accept: str = JSON) -> http.client.HTTPResponse:
         """GET a streamed response without a timeout; the caller closes it. Raises the same errors as ``request``."""
+        headers = self._build_headers(accept, JSON)
         connection = self._connect_with_failover(None)
-        response = self._send_request(
-            connection, "GET", self.prefix + path + format_query(query), None, self._build_headers(accept, JSON)
-        )
+        response = self._send_request(connection, "GET", self.prefix + path + format_query(query), None, headers)
+        self.access.note_response(response.status)
         if response.status >= 400:
             raise ApiError(decode_response_body(response.read(), response.status))
         self._record_warnings(response)
@@ -133,19 +140,33 @@ class ApiConnection:
             self._keepalive.close()
             self._keepalive = None
 
-    def _build_headers(self, accept: str, content: str) -> dict[str, str]:
-        headers = {"Accept": accept, "Content-Type": content, "User-Agent": "podium"}
-        return headers | build_authorization_headers(self.access)
+    def refresh_credentials(self) -> ClusterAccess:
+        """Run the credential plugin, if there is one and its credentials have expired. Raises ``CommandError``."""
+        try:
+            access = self.access.resolve_credentials()
+        except KubeconfigError as error:
+            raise CommandError(str(error)) from error
+        if access.certificate != self.access.certificate:
+            self.close()
+        self.access = access
+        return access
+
+    def _build_headers(self, accept: str, content: str) -> Headers:
+        headers = http.client.HTTPMessage()
+        common = [("Accept", accept), ("Content-Type", content), ("User-Agent", "podium")]
+        for name, value in (*common, *list_identity_headers(self.refresh_credentials())):
+            headers[name] = value
+        return headers
 
     def _send_on_keepalive(
-        self, method: str, url: str, payload: bytes | None, headers: dict[str, str]
+        self, method: str, url: str, payload: bytes | None, headers: Headers
     ) -> http.client.HTTPResponse:
         """Send on the open connection. If the server had closed it, a GET is retried once on a new connection."""
         if self._keepalive is not None and _is_closed_by_server(self._keepalive):
             self.close()
         if self._keepalive is not None:
             try:
-                self._keepalive.request(method, url, payload, headers)
+                self._keepalive.request(method, self._base_path + url, payload, headers)
                 return self._keepalive.getresponse()
             except (http.client.RemoteDisconnected, BrokenPipeError, ConnectionResetError) as failure:
                 self.close()
@@ -165,10 +186,10 @@ class ApiConnection:
         method: str,
         url: str,
         payload: bytes | IO[bytes] | None,
-        headers: dict[str, str],
+        headers: Headers,
     ) -> http.client.HTTPResponse:
         try:
-            connection.request(method, url, payload, headers)
+            connection.request(method, self._base_path + url, payload, headers)
             return connection.getresponse()
         except (OSError, http.client.HTTPException) as failure:
             connection.close()
@@ -211,12 +232,10 @@ class ApiConnection:
         return self._create_connection(timeout)
 
     def _create_connection(self, timeout: float | None) -> http.client.HTTPConnection:
-        parts = urlsplit(self.access.server)
-        host, port = parts.hostname or "", parts.port
-        context = create_tls_context(self.access)
-        if context is None:
-            return http.client.HTTPConnection(host, port, timeout=timeout)
-        return NamedHttpsConnection(host, port, timeout, context, self.access.server_name or host)
+        try:
+            return ServerConnection(self.access, timeout)
+        except ssl.SSLError as error:
+            raise CommandError(f"a certificate or key in the kubeconfig is invalid: {error.reason or error}") from error
 
     def _record_warnings(self, response: http.client.HTTPResponse) -> None:
         for value in response.headers.get_all("Warning") or ():
@@ -225,20 +244,34 @@ class ApiConnection:
                 self.warnings.append(text)
 
 
-class NamedHttpsConnection(http.client.HTTPSConnection):
-    """HTTPS that expects ``server_name`` in the server's certificate (``tls-server-name`` of a kubeconfig)."""
+class ServerConnection(http.client.HTTPConnection):
+    """A connection to ``access.server``, with the TLS settings and through the proxy of ``access``."""
 
-    def __init__(
-        self, host: str, port: int | None, timeout: float | None, context: ssl.SSLContext, server_name: str
-    ) -> None:
-        super().__init__(host, port, timeout=timeout, context=context)
-        self._tls = context
-        self._server_name = server_name
+    def __init__(self, access: ClusterAccess, timeout: float | None) -> None:
+        self._tls = create_tls_context(access)
+        self._proxy = access.proxy
+        self.default_port = http.client.HTTPS_PORT if self._tls else http.client.HTTP_PORT
+        parts = urlsplit(access.server)
+        super().__init__(parts.hostname or "", parts.port or self.default_port, timeout=timeout)
 
     def connect(self) -> None:
-        plain = socket.create_connection((self.host, self.port), self.timeout)
-        plain.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
-        self.sock = self._tls.wrap_socket(plain, server_hostname=self._server_name)
+        if self._proxy:
+            self._connect_through_proxy()
+            return
+        super().connect()
+        if self._tls is not None:
+            self.sock = self._tls.wrap_socket(self.sock, server_hostname=self.host)
+
+    def _connect_through_proxy(self) -> None:
+        from python_socks import ProxyError
+        from python_socks.sync.v2 import Proxy
+
+        try:
+            stream = Proxy(**build_proxy_arguments(self._proxy)).connect(self.host, self.port, self._tls, self.timeout)
+        except ProxyError as error:
+            raise ConnectionError(f"the proxy failed: {error}") from error
+        self.sock = stream.socket
+        self.sock.settimeout(self.timeout)
 
 
 def format_query(query: Query | None) -> str:
@@ -282,6 +315,6 @@ def _is_closed_by_server(connection: http.client.HTTPConnection) -> bool:
     """Whether the server has closed an idle connection, which is the only way for the connection to become readable."""
     if connection.sock is None:
         return False
-    poller = select.poll()
-    poller.register(connection.sock, select.POLLIN)
-    return bool(poller.poll(0))
+    with selectors.DefaultSelector() as selector:
+        selector.register(connection.sock, selectors.EVENT_READ)
+        return bool(selector.select(0))

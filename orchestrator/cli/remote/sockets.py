@@ -4,14 +4,14 @@ from __future__ import annotations
 
 from collections.abc import AsyncIterator, Sequence
 from contextlib import asynccontextmanager
-from typing import Any
 from urllib.parse import urlencode
 
 import aiohttp
 
 from orchestrator.cli.errors import CommandError
 from orchestrator.cli.remote.connection import ApiConnection, ApiError, decode_response_body
-from orchestrator.client.credentials import build_authorization_headers, create_tls_context
+from orchestrator.client.credentials import list_identity_headers
+from orchestrator.client.kubeconfig.connector import create_connector
 
 MAX_MESSAGE_BYTES = 16 * 2**20
 HEARTBEAT_SECONDS = 30.0
@@ -23,15 +23,14 @@ async def open_websocket(
     connection: ApiConnection, path: str, query: Sequence[tuple[str, str]], protocols: Sequence[str]
 ) -> AsyncIterator[aiohttp.ClientWebSocketResponse]:
     """Open a WebSocket. Raises ``ApiError`` with the server's message when it refuses the upgrade."""
-    access = connection.access
+    access = connection.refresh_credentials()
     url = f"{access.server}{path}?{urlencode(query)}"
-    headers = build_authorization_headers(access)
-    connector = aiohttp.TCPConnector(ssl=create_tls_context(access) or False)
-    async with aiohttp.ClientSession(connector=connector, headers=headers) as session:
-        options: dict[str, Any] = {"server_hostname": access.server_name} if access.server_name else {}
+    async with aiohttp.ClientSession(
+        connector=create_connector(access), headers=list_identity_headers(access)
+    ) as session:
         try:
             socket = await session.ws_connect(
-                url, protocols=protocols, max_msg_size=MAX_MESSAGE_BYTES, heartbeat=HEARTBEAT_SECONDS, **options
+                url, protocols=protocols, max_msg_size=MAX_MESSAGE_BYTES, heartbeat=HEARTBEAT_SECONDS
             )
         except aiohttp.WSServerHandshakeError as error:
             raise await fetch_upgrade_error(session, url, error.status) from error
