@@ -15,7 +15,7 @@ In reading order:
   ``reset``, ``service/``
 - ``token`` with ``joining_roles``, ``join`` with ``join_options``, ``joined_status`` (nodes on other machines)
 - ``kubeconfig``, ``ui``, ``version``, ``controller``, ``test``, ``fork``, ``simulate``, ``bench``, ``image/``,
-  ``backup/``, ``certificate/``, ``store/``
+  ``completion/``, ``backup/``, ``certificate/``, ``store/``
 - ``verb/``, ``remote/`` (requests to a cluster), ``show/``, ``describe/`` and ``live/`` (output)
 
 This package may import every other one, but heavy packages only inside functions: ``podium --help`` and ``podium get``

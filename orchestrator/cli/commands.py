@@ -32,6 +32,7 @@ COMMANDS: tuple[Command, ...] = (
     Command("backup", "backup", "create, list and restore backups of the cluster", CLUSTER_GROUP),
     Command("reset", "reset", "delete the cluster's data", CLUSTER_GROUP),
     Command("version", "version", "print the versions of the command and the server", CLUSTER_GROUP),
+    Command("completion", "completion", "print the completion script for bash, zsh or fish", CLUSTER_GROUP),
     Command("store", "store", "manage the store: serve, check, repair, snapshots, members", CLUSTER_GROUP),
     Command("test", "test", "run a command with a cluster of its own", CLUSTER_GROUP),
     Command("advance", "verb.advance", "let time pass in a cluster under test", CLUSTER_GROUP),

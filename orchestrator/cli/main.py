@@ -5,6 +5,7 @@ from __future__ import annotations
 import argparse
 import contextlib
 import importlib
+import os
 import sys
 from collections.abc import Sequence
 
@@ -28,6 +29,7 @@ def format_usage(commands: dict[str, Command]) -> str:
 def parse_arguments(parser: argparse.ArgumentParser, argv: list[str]) -> argparse.Namespace:
     """Parse options and positional arguments in any order. Arguments after ``--`` go to ``options.after`` unparsed."""
     end = argv.index("--") if "--" in argv else len(argv)
+    _keep_options_of_parent(parser)
     try:
         options = parser.parse_intermixed_args(argv[:end])
     except TypeError:  # ``parse_intermixed_args`` does not support subcommands.
@@ -36,10 +38,51 @@ def parse_arguments(parser: argparse.ArgumentParser, argv: list[str]) -> argpars
     return options
 
 
+def _keep_options_of_parent(parser: argparse.ArgumentParser) -> None:
+    """Keep a subcommand's default from replacing an option that stands before it, as in ``create -n shop job``."""
+    own_names = {action.dest for action in parser._actions if action.option_strings}
+    for action in parser._actions:
+        for subparser in action.choices.values() if isinstance(action, argparse._SubParsersAction) else ():
+            _keep_options_of_parent(subparser)
+            for option in subparser._actions:
+                if option.dest in own_names and option.default == parser.get_default(option.dest):
+                    option.default = argparse.SUPPRESS
+
+
+def split_command_line(words: list[str]) -> tuple[str, list[str]]:
+    """The name of the command, and its arguments. As with kubectl, options may stand before the name."""
+    commands, end = index_commands(), words.index("--") if "--" in words else len(words)
+    if not words or not words[0].startswith("-"):
+        return words[0] if words else "help", words[1:]
+    for index, word in enumerate(words[:end]):
+        if word in commands and not _may_expect_value(commands[word], words[index - 1]):
+            rest = words[index + 1 :]
+            first_option = next((number for number, text in enumerate(rest) if text.startswith("-")), len(rest))
+            return word, [*rest[:first_option], *words[:index], *rest[first_option:]]
+    return words[0], words[1:]
+
+
+def _may_expect_value(command: Command, word: str) -> bool:
+    """Whether ``word`` is an option without its value, and not a switch of ``command``."""
+    if not word.startswith("-") or "=" in word or (len(word) > 2 and not word.startswith("--")):
+        return False
+    parser = argparse.ArgumentParser()
+    _add_arguments(command, parser)
+    return not any(word in action.option_strings and action.nargs == 0 for action in parser._actions)
+
+
+def _add_arguments(command: Command, parser: argparse.ArgumentParser) -> None:
+    importlib.import_module(f"orchestrator.cli.{command.module}").arguments(parser)
+
+
 @restore_standard_streams()
 def main(arguments: Sequence[str] | None = None) -> int:
     """Run one command and return its exit code: 0 success, 1 failure, 2 invalid arguments, 130 interrupted."""
-    name, *argv = (sys.argv[1:] if arguments is None else arguments) or ["help"]
+    if arguments is None and "_ARGCOMPLETE" in os.environ:
+        from orchestrator.cli.completion import complete_command_line
+
+        complete_command_line(index_commands(), _add_arguments)
+    name, argv = split_command_line(list(sys.argv[1:] if arguments is None else arguments))
     try:
         code = _run_command(name, argv)
         _flush_stdout()
@@ -60,12 +103,17 @@ def main(arguments: Sequence[str] | None = None) -> int:
 
 def _run_command(name: str, argv: list[str]) -> int:
     commands = index_commands()
+    if name == "--version":
+        name, argv = "version", ["--client"]
+    if name == "help" and argv and argv[0] in commands:
+        name, argv = argv[0], [*argv[1:], "--help"]
     if name in ("-h", "--help", "help"):
         print(format_usage(commands))
         return 0
     command = commands.get(name)
     if command is None:
-        raise CommandError(f"podium: unknown command {name!r}; `podium help` lists the commands", code=2)
+        problem = f"no command follows {name}" if name.startswith("-") else f"unknown command {name!r}"
+        raise CommandError(f"podium: {problem}; `podium help` lists the commands", code=2)
     module = importlib.import_module(f"orchestrator.cli.{command.module}")
     parser = argparse.ArgumentParser(prog=f"podium {name}", description=command.help, allow_abbrev=False)
     module.arguments(parser)

@@ -1,25 +1,59 @@
-"""``podium version``: the version of the command, and of the server if it runs."""
+"""``podium version``: the version of the command, and of the server that the other verbs would use."""
 
 from __future__ import annotations
 
 import argparse
+import os
+from contextlib import closing
 from pathlib import Path
 
+from orchestrator.cli.errors import CommandError
+from orchestrator.cli.remote import access
+from orchestrator.cli.remote.connection import ApiConnection, ApiError
+from orchestrator.cli.remote.session import add_cluster_arguments
 from orchestrator.daemon import datadir
 from orchestrator.version import __version__
 
+TIMEOUT_SECONDS = 5.0
+
 
 def arguments(parser: argparse.ArgumentParser) -> None:
-    parser.add_argument(
-        "--data-dir",
-        type=Path,
-        default=datadir.default_data_dir(),
-        help="data directory of the cluster (default ~/.podium)",
-    )
+    parser.add_argument("--client", action="store_true", help="print only the version of the command")
+    parser.add_argument("--data-dir", type=Path, help="ask the cluster of this data directory, not of the kubeconfig")
+    add_cluster_arguments(parser)
 
 
 def run(options: argparse.Namespace) -> int:
     print(f"podium {__version__}")
-    record = next(iter(datadir.inspect_data_dir(options.data_dir).find_running_daemons().values()), None)
-    print(f"server {record.version} · {record.url} · pid {record.pid}" if record else "server: not running")
+    if options.client:
+        return 0
+    if options.data_dir:
+        print(describe_daemon(options.data_dir) or "server: not running")
+        return 0
+    try:
+        print(describe_server(options))
+    except CommandError as error:
+        if options.kubeconfig or options.context:
+            raise
+        print(describe_daemon(datadir.default_data_dir()) or f"server: not running ({error})")
     return 0
+
+
+def describe_daemon(data_dir: Path) -> str:
+    """The version and address of the daemon that runs in ``data_dir``; "" if none runs."""
+    record = next(iter(datadir.inspect_data_dir(data_dir).find_running_daemons().values()), None)
+    return f"server {record.version} · {record.url} · pid {record.pid}" if record else ""
+
+
+def describe_server(options: argparse.Namespace) -> str:
+    """The versions and the address of the kubeconfig's server, which need not be Podium. Raises ``CommandError``."""
+    from orchestrator.client.nodes.joining import CLUSTER_INFO_PATH
+
+    cluster_access = access.load_access(options.kubeconfig, options.context, os.environ, Path.home())
+    with closing(ApiConnection(cluster_access, TIMEOUT_SECONDS)) as connection:
+        kubernetes = f"Kubernetes {connection.get('/version').get('gitVersion', 'of an unknown version')}"
+        try:
+            podium = f"{connection.get(CLUSTER_INFO_PATH)['version']} · "
+        except (ApiError, KeyError):
+            podium = ""
+        return f"server {podium}{connection.access.server} · {kubernetes}"

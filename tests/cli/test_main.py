@@ -9,7 +9,8 @@ from pathlib import Path
 import pytest
 
 from orchestrator.cli.commands import VERBS
-from orchestrator.cli.main import main, parse_arguments
+from orchestrator.cli.main import main, parse_arguments, split_command_line
+from orchestrator.version import __version__
 
 HEAVY = ("asyncio", "aiohttp", "orjson", "rich", "cryptography", "numpy", "actors", "orchestrator.store")
 """Slow imports that ``podium get`` must avoid."""
@@ -56,3 +57,28 @@ def test_output_that_cannot_be_written_is_one_line(mode: str, word: str) -> None
     with Path("/dev/full").open("w") as full:
         process = subprocess.run(command, stdout=full, stderr=subprocess.PIPE, text=True, check=False)
     assert (process.returncode, process.stderr) == (1, f"podium {word}: No space left on device\n")
+
+
+@pytest.mark.parametrize(
+    ("line", "expected"),
+    [
+        ("-n shop get pods -o wide", "get pods -n shop -o wide"),
+        ("-n test -A get pods", "get pods -n test -A"),
+        ("--context=a -nshop create job b -- get", "create job b --context=a -nshop -- get"),
+        ("--namespace get describe pods", "describe pods --namespace get"),
+    ],
+)
+def test_options_may_stand_before_the_command(line: str, expected: str) -> None:
+    name, *arguments = expected.split()
+    assert split_command_line(line.split()) == (name, arguments)
+
+
+def test_an_option_before_a_subcommand_is_kept() -> None:
+    parser = argparse.ArgumentParser()
+    importlib.import_module("orchestrator.cli.verb.creation.create").arguments(parser)
+    assert parse_arguments(parser, ["-n", "shop", "configmap", "a"]).namespace == "shop"
+
+
+def test_the_version_flag_needs_no_cluster(capsys: pytest.CaptureFixture[str]) -> None:
+    assert main(["--version"]) == 0
+    assert capsys.readouterr().out == f"podium {__version__}\n"
