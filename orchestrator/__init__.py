@@ -9,7 +9,8 @@ packages that follow it here:
 - ``ui`` (the web page), ``apiserver``, ``diagnostics`` (``podium why``), ``network`` (Services, DNS, Ingress)
 - ``controllers``, ``kubelet``, ``scheduler``, and the ``client`` through which they reach the API server
 - ``api`` (kinds and their schemas), ``store`` (the replicated key-value store)
-- ``http`` (protocols), ``pki`` (certificates), ``apimachinery`` (what all kinds share), ``version``
+- ``http`` (protocols), ``pki`` (certificates), ``apimachinery`` (what all kinds share), ``version``,
+  ``extras`` (the command that installs an optional feature)
 
 ARCHITECTURE.md follows a request through the packages.
 """

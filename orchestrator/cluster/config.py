@@ -34,59 +34,85 @@ class ClusterConfig:
     """
 
     data_dir: Path | None = None
+    """The directory that stores the cluster's state. The daemon's default is ``~/.podium``."""
     listen: tuple[str, int] | None = None
+    """The ``HOST:PORT`` of the API server. The daemon's default is ``127.0.0.1:6443``.
+
+    ``[::]:6443`` listens on every IPv4 and IPv6 address.
+    """
     nodes: int = 1
+    """The number of nodes on this machine."""
     runtime: str = "auto"
+    """What runs containers: ``auto``, ``docker``, ``cri``, ``process`` or ``simulated``."""
     images: dict[str, list[str]] = field(default_factory=dict)
     """For the process runtime: the program and arguments that each image name stands for."""
     registry_mirrors: dict[str, list[str]] = field(default_factory=dict)
-    """For the docker and cri runtimes: for each registry host, the mirrors that are tried before it."""
+    """For the docker and cri runtimes: for each registry host, the mirrors that are tried before the registry.
+
+    An example is ``docker.io: [mirror.example:5000]``. The host ``*`` stands for all other registries.
+    """
     container_runtime_endpoint: str = ""
-    """For the cri runtime: its socket. Empty: that of containerd or CRI-O."""
+    """For the cri runtime: the runtime's socket, such as ``unix:///run/containerd/containerd.sock``.
+
+    The default is the environment variable ``CONTAINER_RUNTIME_ENDPOINT``, or the usual socket of containerd or CRI-O.
+    """
     behaviours: list[dict[str, Any]] = field(default_factory=list)
-    """For the simulated runtime: rules for ``kubelet.runtime.behaviour.read_rule``. The first match applies."""
+    """For the simulated runtime: rules that define how containers behave. The first matching rule applies."""
     service_cidr: str = "10.96.0.0/12"
-    """The address range of Services: one network, or an IPv4 and an IPv6 network separated by a comma (dual stack)."""
+    """The range of ClusterIPs: one network, or an IPv4 and an IPv6 network separated by a comma (dual stack).
+
+    If another cluster on this machine uses the default range, the daemon takes a free network in 10.80.0.0/12. Without
+    root, the daemon takes a network in 127.96.0.0/12, or on Docker in 10.160.0.0/11.
+    """
     pod_cidr: str = ""
-    """The address range of pods of the process runtime. Empty: a network of their own if ``kernel`` is set, else
-    loopback addresses. A range in 127.0.0.0/8 always means loopback."""
+    """The range of pod addresses on the process and docker runtimes, with an optional second range for IPv6.
+
+    By default, a daemon that runs as root chooses an unused network, and other process pods get loopback addresses. A
+    range in 127.0.0.0/8 always means loopback.
+    """
     load_balancer_addresses: str = ""
     """The IPv4 addresses at which other machines reach Services of type LoadBalancer.
 
-    If empty, such a Service uses its cluster IP.
+    Give ranges such as ``192.168.1.240-192.168.1.250`` or networks, separated by commas. By default, a LoadBalancer
+    Service uses its ClusterIP.
     """
     cluster_domain: str = "cluster.local"
+    """The domain of cluster DNS."""
     scheduler: SchedulerConfiguration | None = None
-    """The scheduler's configuration. None selects the default profile with all installed plugins."""
+    """A KubeSchedulerConfiguration, or the path of such a file. By default, all installed plugins run."""
     member: int = 0
     """The number of this store member, counted from 1; 0 if the store has only one member."""
     members: dict[int, str] = field(default_factory=dict)
     """The addresses (``tcp://host:port``) at which the founding members reach each other, including this one."""
     store: str = ""
-    """``etcd://HOST:PORT[,HOST:PORT...]``: use an etcd for storage. Empty: use the log in ``data_dir``."""
+    """``etcd://HOST:PORT[,HOST:PORT...]`` stores the cluster in an existing etcd instead of the data directory."""
     etcd: EtcdSettings = field(default_factory=EtcdSettings, kw_only=True)
     """TLS, authentication and compaction of the etcd in ``store``."""
     encryption_keys: Path | None = None
-    """A file of keys, created if missing; the first one encrypts Secrets in the log. None: no encryption."""
+    """A file with the keys that encrypt Secrets on disk. A missing file is created. By default, nothing is encrypted.
+    """
     place: dict[str, str] = field(default_factory=dict)
-    """The worker process of each component that runs outside this one. ``cluster.placement`` lists the names."""
+    """The components that run in worker processes, such as ``scheduler: worker``. By default, there is one process."""
     apiserver: dict[str, Any] = field(default_factory=dict)
-    """Settings of the API server by the names of kube-apiserver's flags (``apiserver.flags``)."""
+    """Settings of the API server, named like the flags of kube-apiserver."""
     kubelet: dict[str, Any] = field(default_factory=dict)
-    """Settings of nodes by the names of KubeletConfiguration (``cluster.kubelet_settings``)."""
+    """Settings of all nodes or of single nodes, named like the fields of KubeletConfiguration."""
     kubelet_ports: bool | None = None
-    """Whether each node serves the API of its kubelet at an HTTPS port.
+    """Whether each node serves the kubelet API on an HTTPS port.
 
-    If None, only the real (not simulated) nodes of a daemon serve it.
+    By default, only the real (not simulated) nodes of a daemon serve the kubelet API.
     """
     tls_names: tuple[str, ...] = ()
-    """Further host names and addresses in the certificate of the API server."""
-    joins: bool = False
-    """Whether this member joins an existing group: it has no vote until the group has added it."""
-    history: ArchiveRetention | None = None
-    """How much of the history of changes to record in ``data_dir``.
+    """Additional host names and addresses for the certificate of the API server.
 
-    If None, only the store's own history is kept. ``podium up`` turns recording on.
+    With ``listen: 0.0.0.0:6443``, the certificate already contains the names and addresses of the machine.
+    """
+    joins: bool = False
+    """Whether this member joins an existing control plane. The member has no vote until the group has added it."""
+    history: ArchiveRetention | None = None
+    """How much of the history of changes to record in the data directory, or ``off``.
+
+    The daemon's default is ``{age: 24h, size: 1Gi}``. An embedded cluster records nothing by default.
     """
     node_name: str = ""
     """The name of this process's only node, if it has joined a cluster (``daemon.joining``). Empty: nodes are
@@ -96,11 +122,12 @@ class ClusterConfig:
     kernel: bool = False
     """Whether routes and other kernel state may be changed. Only the daemon does this."""
     faults: bool | None = None
-    """Whether the daemon accepts requests to inject faults. If None, it does so if its nodes are simulated."""
+    """Whether administrators may inject faults into the daemon. By default, only the simulated runtime allows faults.
+    """
     backup: BackupPolicy | None = None
     """Where backups go, and the schedule on which the daemon creates them."""
     node_prefix: str = ""
-    """The names of this process's nodes are this prefix and a number. Empty: ``node``, or ``node-N`` for member N."""
+    """The prefix of the numbered node names on this machine. The default is ``node``, or ``node-N`` for member N."""
     machine_address: str = ""
     """The IP address at which other machines reach this member. The daemon finds it at every start."""
     ingress_allowed_networks: tuple[ipaddress.IPv4Network | ipaddress.IPv6Network, ...] = ()

@@ -12,7 +12,8 @@ import time
 from collections.abc import Iterator
 from pathlib import Path
 
-from orchestrator.kubelet.runtime.cri.address import INSTALL_COMMAND, is_installed
+from orchestrator.extras import format_install_command
+from orchestrator.kubelet.runtime.cri.address import is_installed
 from orchestrator.kubelet.runtime.process.firewall import remove_egress
 from tests.e2e.binaries import skip_unavailable
 from tests.e2e.images import IMAGE, USERS, build_busybox_archive
@@ -95,7 +96,7 @@ def start_containerd(folder: Path) -> Iterator[Containerd]:
             "no containerd with CNI plugins (Debian: containerd, containernetworking-plugins), or not root"
         )
     if not is_installed():
-        skip_unavailable(f"the packages of the extra cri are missing: {INSTALL_COMMAND}")
+        skip_unavailable(f"the packages of the extra cri are missing: {format_install_command('cri')}")
     (folder / "cni").mkdir()
     (folder / "config.toml").write_text(CONFIG.format(plugins=PLUGINS, folder=folder))
     containerd = Containerd(folder)

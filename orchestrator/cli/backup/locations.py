@@ -14,6 +14,7 @@ from typing import IO
 from orchestrator.cli.backup.errors import BackupError
 from orchestrator.cli.backup.folder import Folder, StoredArchive
 from orchestrator.cluster.backup_policy import S3_SCHEME
+from orchestrator.extras import format_install_command
 
 SUFFIXES = (".tar.gz", ".tar.gz.age")
 ROTATED = "rotated"
@@ -76,7 +77,7 @@ def open_folder(location: str, s3_endpoint: str) -> Folder:
         try:
             from orchestrator.cli.backup.s3 import S3Folder
         except ModuleNotFoundError as error:
-            raise BackupError("S3 needs further packages: pip install 'podium[s3]'") from error
+            raise BackupError(f"S3 needs further packages: {format_install_command('s3')}") from error
         return S3Folder(location, s3_endpoint)
     if "://" in location:
         raise BackupError(f"expected a path or {S3_SCHEME}BUCKET/PREFIX, found {location}")

@@ -29,6 +29,7 @@ from orchestrator.cluster.nodes.shutdown import is_machine_shutting_down, shut_d
 from orchestrator.cluster.nodes.stopping import PodStopOptions, remove_pods, stop_pods
 from orchestrator.cluster.owner_labels import CONTAINERS_DIRECTORY, CRI_DIRECTORY, compute_owner_hash
 from orchestrator.controllers.stages.claims import StageClaims
+from orchestrator.extras import format_install_command
 from orchestrator.kubelet.kubelet import Kubelet
 from orchestrator.kubelet.kwok_kubelet import KwokAwareKubelet
 from orchestrator.kubelet.messages import KubeletRequest
@@ -38,7 +39,7 @@ from orchestrator.kubelet.node.registrations import RegistrationLimiter
 from orchestrator.kubelet.node.skewed_clock import SkewedClock
 from orchestrator.kubelet.probes.prober import Prober, SimulatedProber, SlowProber
 from orchestrator.kubelet.runtime.behaviour import Behaviours, read_rule
-from orchestrator.kubelet.runtime.cri.address import INSTALL_COMMAND, find_socket, is_installed
+from orchestrator.kubelet.runtime.cri.address import find_socket, is_installed
 from orchestrator.kubelet.runtime.docker.address import find_address
 from orchestrator.kubelet.runtime.process.network import LoopbackNetwork, PodNetwork
 from orchestrator.kubelet.runtime.runtime import Runtime
@@ -374,7 +375,7 @@ class NodeFactory:
 
     def _build_cri_factory(self, config: NodeConfig, client: Client, recorder: EventRecorder) -> KubeletFactory:
         if not is_installed():
-            raise ConfigError("runtime", f"the cri runtime needs further packages: {INSTALL_COMMAND}")
+            raise ConfigError("runtime", f"the cri runtime needs further packages: {format_install_command('cri')}")
         from orchestrator.cluster.nodes.image_disks import measure_cri_disk
         from orchestrator.kubelet.runtime.cri.files import store_socket
         from orchestrator.kubelet.runtime.cri.runtime import CriRuntime
@@ -512,7 +513,7 @@ def _choose_runtime(config: ClusterConfig) -> tuple[str, str]:
     if socket is None:
         return "process", "no Docker engine found"
     if not is_installed():
-        return "process", f"no Docker engine found; to use {socket}, {INSTALL_COMMAND}"
+        return "process", f"no Docker engine found; to use {socket}, {format_install_command('cri')}"
     return "cri", f"no Docker engine found; using {socket}"
 
 

@@ -7,12 +7,12 @@ from pathlib import Path
 
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.client.nodes.usage import FilesystemStats
+from orchestrator.extras import format_install_command
 from orchestrator.kubelet.csi.root import KubeletRoot
 from orchestrator.kubelet.csi.volume_spec import CsiVolumeSpec, from_inline_volume, from_persistent_volume
 from orchestrator.kubelet.csi.volumes import CsiVolumes
 from orchestrator.kubelet.mountinfo import has_writable_labels, read_mounts
 from orchestrator.kubelet.pods.pod import Pod
-from orchestrator.kubelet.runtime.cri.address import INSTALL_COMMAND
 from orchestrator.kubelet.runtime.errors import RuntimeFailure
 from orchestrator.kubelet.runtime.process.proc_stats import disk_usage
 from orchestrator.kubelet.volumes.access import VolumeAccess, read_volume_access
@@ -81,7 +81,7 @@ class VolumeMounter:
 
     def _require_csi(self) -> CsiVolumes:
         if self.csi is None:
-            raise RuntimeFailure("FailedMount", f"CSI volumes need more libraries: {INSTALL_COMMAND}")
+            raise RuntimeFailure("FailedMount", f"CSI volumes need more libraries: {format_install_command('cri')}")
         return self.csi
 
     async def _resolve_source(self, pod: Pod, volume: Object) -> CsiVolumeSpec | NfsExport | None:

@@ -12,7 +12,6 @@ ENDPOINT_VARIABLE = "CONTAINER_RUNTIME_ENDPOINT"
 """The variable that ``crictl`` reads."""
 DEFAULT_SOCKETS = (Path("/run/containerd/containerd.sock"), Path("/run/crio/crio.sock"))
 UNIX_SCHEME = "unix://"
-INSTALL_COMMAND = "pip install 'podium[cri]'"
 
 
 def find_socket(endpoint: str = "", environment: Mapping[str, str] | None = None) -> Path | None:
