@@ -11,7 +11,7 @@ DEV := $(VENV)/.installed-dev
 ##@ Everyday
 
 up: install ## start a cluster in the background and run examples/web.yaml on it
-	@$(BIN)/podium up --detach --runtime process --demo examples/web.yaml
+	@$(BIN)/podium up --detach --demo examples/web.yaml
 
 down: ## stop the cluster
 	@if [ -x $(BIN)/podium ]; then $(BIN)/podium down; else echo "Podium is not installed here, so it is not running"; fi

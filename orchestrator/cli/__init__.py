@@ -12,7 +12,7 @@ In reading order:
 
 - ``main`` (runs one command), ``commands`` (lists the commands), ``errors``, ``hints`` (commands that messages suggest)
 - ``up`` with ``background``, ``last_start``, ``members/`` and ``demo``; ``status`` with ``status_view``; ``down``,
-  ``reset``, ``service/``
+  ``reset``, ``service/``, ``clusters/`` (names of clusters, ``podium list``), ``doctor/``
 - ``token`` with ``joining_roles``, ``join`` with ``join_options``, ``joined_status`` (nodes on other machines)
 - ``kubeconfig``, ``ui``, ``version``, ``controller``, ``test``, ``fork``, ``simulate``, ``bench``, ``image/``,
   ``completion/``, ``backup/``, ``certificate/``, ``store/``

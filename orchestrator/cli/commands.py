@@ -21,7 +21,9 @@ OBJECTS_GROUP = "objects of any cluster"
 COMMANDS: tuple[Command, ...] = (
     Command("up", "up", "start Podium", CLUSTER_GROUP),
     Command("down", "down", "stop Podium", CLUSTER_GROUP),
+    Command("list", "clusters.listing", "list the clusters of this machine", CLUSTER_GROUP),
     Command("status", "status", "show the health of each component and actor", CLUSTER_GROUP),
+    Command("doctor", "doctor", "check this machine and a cluster, and suggest remedies", CLUSTER_GROUP),
     Command("service", "service", "install or uninstall a systemd unit that runs Podium", CLUSTER_GROUP),
     Command("token", "token", "create, list and delete the tokens by which machines join", CLUSTER_GROUP),
     Command("join", "join", "run a node of another machine's cluster on this one", CLUSTER_GROUP),

@@ -11,6 +11,7 @@ import sys
 from pathlib import Path
 from typing import Any
 
+from orchestrator.cli.clusters.arguments import add_cluster_name_argument
 from orchestrator.cli.errors import CommandError
 
 
@@ -22,6 +23,7 @@ def arguments(parser: argparse.ArgumentParser) -> None:
         "--kubeconfig", type=Path, help="kubeconfig of the cluster (default $KUBECONFIG or ~/.kube/config)"
     )
     parser.add_argument("--context", default="", help="a context of the kubeconfig")
+    add_cluster_name_argument(parser)
     parser.add_argument("--lease", default="", metavar="NAMESPACE/NAME", help="reconcile only while holding this Lease")
 
 

@@ -16,27 +16,34 @@ from orchestrator.apimachinery.errors import StatusError
 from orchestrator.cli.errors import CommandError
 from orchestrator.client.client import Client
 from orchestrator.client.https import HttpTransport
-from orchestrator.client.kinds import DEPLOYMENTS, Kind, find_kind
+from orchestrator.client.kinds import DEPLOYMENTS, NODES, Kind, find_kind
 from orchestrator.client.kubeconfig import load_kubeconfig
+from orchestrator.cluster.host.ports import is_port_free
 from orchestrator.daemon.progress import format_duration
 
+LOOPBACK = "127.0.0.1"
 READY_SECONDS = 60.0
 RESPONSE_SECONDS = 10.0
 POLL_SECONDS = 0.02
 
 
-def run_demo(manifest: Path, kubeconfig: Path) -> None:
-    """Print one line with the Deployments and the URLs. Raises ``CommandError`` when something does not get ready."""
+def run_demo(manifest: Path, kubeconfig: Path, *, is_named: bool = False) -> None:
+    """Print one line with the Deployments and the URLs. Raises ``CommandError`` when something does not get ready.
+
+    Only one cluster can have a NodePort at 127.0.0.1, so the URLs of a named cluster have the address of a node.
+    """
     documents = [document for document in yaml.safe_load_all(manifest.read_bytes()) if document]
-    print(asyncio.run(_apply_and_wait(manifest, documents, kubeconfig)))
+    print(asyncio.run(_apply_and_wait(manifest, documents, kubeconfig, is_named=is_named)))
 
 
-async def _apply_and_wait(manifest: Path, documents: list[Object], kubeconfig: Path) -> str:
+async def _apply_and_wait(manifest: Path, documents: list[Object], kubeconfig: Path, *, is_named: bool) -> str:
     transport = HttpTransport(load_kubeconfig(kubeconfig))
     try:
         client = Client(transport)
         began = time.monotonic()
         await _wait_for_service_account(client)
+        ports = [port for document in documents for port in _list_node_ports(document)]
+        is_loopback_free = not is_named and all(is_port_free(LOOPBACK, port) for port in ports)
         for document in documents:
             document.setdefault("metadata", {}).setdefault("namespace", "default")
             await client.apply(_resolve_kind(document), document)
@@ -44,8 +51,8 @@ async def _apply_and_wait(manifest: Path, documents: list[Object], kubeconfig: P
         for document in documents:
             if document["kind"] == "Deployment":
                 summary_parts.append(await _wait_for_deployment(client, document, began))
-        for document in documents:
-            summary_parts += [await _wait_for_node_port(port) for port in _list_node_ports(document)]
+        host = LOOPBACK if is_loopback_free else await _find_node_address(client)
+        summary_parts += [await _wait_for_node_port(f"http://{host}:{port}") for port in ports]
         return " · ".join(summary_parts)
     except StatusError as error:
         raise CommandError(f"{manifest}: {error}") from error
@@ -93,8 +100,13 @@ def _list_node_ports(document: Object) -> list[int]:
     return [port["nodePort"] for port in document["spec"].get("ports", ()) if "nodePort" in port]
 
 
-async def _wait_for_node_port(port: int) -> str:
-    url = f"http://127.0.0.1:{port}"
+async def _find_node_address(client: Client) -> str:
+    nodes = (await client.list(NODES)).objects()
+    addresses = (address for node in nodes for address in node.get("status", {}).get("addresses") or ())
+    return next((address["address"] for address in addresses if address["type"] == "InternalIP"), LOOPBACK)
+
+
+async def _wait_for_node_port(url: str) -> str:
     deadline = time.monotonic() + RESPONSE_SECONDS
     while time.monotonic() < deadline:
         if await asyncio.to_thread(_fetch_http_status, url) is not None:
@@ -105,7 +117,7 @@ async def _wait_for_node_port(port: int) -> str:
 
 def _fetch_http_status(url: str) -> Any:
     try:
-        with urllib.request.urlopen(url, timeout=2) as response:
+        with urllib.request.build_opener(urllib.request.ProxyHandler({})).open(url, timeout=2) as response:
             return response.status
     except (urllib.error.URLError, OSError):
         return None

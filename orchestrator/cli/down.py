@@ -10,6 +10,7 @@ from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
 from pathlib import Path
 
+from orchestrator.cli.clusters.arguments import add_data_dir_arguments
 from orchestrator.cli.errors import CommandError
 from orchestrator.cli.hints import format_podium_command
 from orchestrator.cluster.host import shutdown_request
@@ -25,12 +26,7 @@ POLL_SECONDS = 0.02
 
 
 def arguments(parser: argparse.ArgumentParser) -> None:
-    parser.add_argument(
-        "--data-dir",
-        type=Path,
-        default=datadir.default_data_dir(),
-        help="data directory of the cluster (default ~/.podium)",
-    )
+    add_data_dir_arguments(parser, default=datadir.default_data_dir(), positional=True)
     mode_group = parser.add_mutually_exclusive_group()
     mode_group.add_argument(
         "--shutdown",

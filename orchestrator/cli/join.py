@@ -14,6 +14,7 @@ from urllib.parse import urlsplit
 import msgspec
 
 from orchestrator.cli.background import launch_daemon
+from orchestrator.cli.clusters.arguments import add_data_dir_arguments
 from orchestrator.cli.errors import CommandError
 from orchestrator.cli.hints import format_podium_command
 from orchestrator.cli.join_options import choose_node_name, load_node_config, require_token
@@ -49,7 +50,7 @@ def arguments(parser: argparse.ArgumentParser) -> None:
     parser.add_argument("--labels", type=parse_labels, default={}, metavar="KEY=VALUE,...")
     parser.add_argument("--taints", type=parse_taints, default=[], metavar="KEY=VALUE:EFFECT,...")
     parser.add_argument("--config", type=Path, help="a YAML file of settings, as for `podium up`")
-    parser.add_argument("--data-dir", type=Path, default=datadir.default_data_dir(), help="default ~/.podium")
+    add_data_dir_arguments(parser, default=datadir.default_data_dir(), creates=True)
 
 
 def parse_servers(text: str) -> list[str]:

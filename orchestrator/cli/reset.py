@@ -5,20 +5,23 @@ from __future__ import annotations
 import argparse
 import asyncio
 import os
+import sys
 from contextlib import suppress
 from pathlib import Path
 
 from orchestrator.cli import last_start
+from orchestrator.cli.clusters.arguments import add_data_dir_arguments
 from orchestrator.cli.errors import CommandError
 from orchestrator.cli.hints import format_podium_command
 from orchestrator.cluster.membership import NODE_NAMES_FILE
-from orchestrator.daemon import datadir
+from orchestrator.daemon import datadir, named_clusters
+from orchestrator.daemon.api_port import PORT_FILE
 from orchestrator.daemon.log_file import LOG_FILES
 
 CLUSTER_FILES = (
     *("nftables", "joined"),
     *("store", "pki", "pods", "volumes", "claims", "nodes", "kubeconfig", "daemon.json", "identity"),
-    *(*LOG_FILES, "kubeconfig-copies", "runtime", "shutdown"),
+    *(*LOG_FILES, "kubeconfig-copies", "runtime", "shutdown", datadir.ADMIN_KUBECONFIG, PORT_FILE),
     *("service-range", "history", datadir.FOUNDERS_FILE, datadir.JOIN_FILE, last_start.FILE),
     *(datadir.RESTORE_STAGING, datadir.RESTORE_MARKER, datadir.RESTORED_SETTINGS, datadir.LAST_BACKUP_FILE),
     NODE_NAMES_FILE,
@@ -26,7 +29,14 @@ CLUSTER_FILES = (
     "network",  # Deleted last: after a failed reset, this entry tells the next one that Docker can delete the rest.
 )
 """The files and folders that a cluster creates in its data directory."""
-TEMPORARY_FILES = ("daemon.tmp", "kubeconfig.part", "options.json.part", "service-range.part")
+TEMPORARY_FILES = (
+    "daemon.tmp",
+    "kubeconfig.part",
+    "options.json.part",
+    "service-range.part",
+    "admin.kubeconfig.part",
+    "port.part",
+)
 """The half-written files that a crash can leave."""
 RESET_MARKER = "reset.incomplete"
 """The file that exists during a reset, so that a reset which has failed halfway can be repeated."""
@@ -39,12 +49,7 @@ IDENTIFYING_FILES = (
 
 
 def arguments(parser: argparse.ArgumentParser) -> None:
-    parser.add_argument(
-        "--data-dir",
-        type=Path,
-        default=datadir.default_data_dir(),
-        help="data directory of the cluster (default ~/.podium)",
-    )
+    add_data_dir_arguments(parser, default=datadir.default_data_dir(), positional=True)
     parser.add_argument("--yes", "-y", action="store_true", help="do not ask for confirmation")
 
 
@@ -59,20 +64,42 @@ def run(options: argparse.Namespace) -> int:
     names = (*TEMPORARY_FILES, *CLUSTER_FILES)
     paths = [data_dir / name for data_dir in directories for name in names if (data_dir / name).exists()]
     if not any((data_dir / name).exists() for data_dir in directories for name in IDENTIFYING_FILES):
+        _remove_named_directory(directory, paths)
         print(f"there is no cluster in {directory}")
         return 0
     if not options.yes and not _ask_for_confirmation(directory):
         return 1
     with suppress(OSError):  # A full disk must not prevent the reset.
         (directory / RESET_MARKER).touch()
+    _remove_kubeconfig_entries(directory)
     containers = asyncio.run(_delete_cluster_data(directories, _expand_mount_points(paths)))
     (directory / RESET_MARKER).unlink(missing_ok=True)
     for member in directories[:-1]:
         if not any(member.iterdir()):
             member.rmdir()
+    _remove_named_directory(directory, [])
     containers_note = f" and {containers} containers that still existed" if containers else ""
     print(f"deleted the cluster in {directory}{containers_note}")
     return 0
+
+
+def _remove_kubeconfig_entries(directory: Path) -> None:
+    from orchestrator.daemon.kubeconfig_files import list_user_kubeconfigs, remove_cluster
+
+    for error in remove_cluster(directory, list_user_kubeconfigs(os.environ)):
+        print(f"podium reset: the cluster may remain in a kubeconfig: {error}", file=sys.stderr)
+
+
+def _remove_named_directory(directory: Path, leftovers: list[Path]) -> None:
+    """Free the name of a cluster, unless its directory has other files, such as backups.
+
+    ``leftovers`` are the files of a first start that failed.
+    """
+    if named_clusters.get_cluster_name(directory):
+        with suppress(OSError):
+            for path in leftovers:
+                path.unlink()
+            directory.rmdir()
 
 
 def _expand_mount_points(paths: list[Path]) -> list[Path]:

@@ -6,6 +6,7 @@ import argparse
 import shutil
 from pathlib import Path
 
+from orchestrator.cli.clusters.arguments import add_data_dir_arguments
 from orchestrator.cli.errors import CommandError
 from orchestrator.cli.hints import format_podium_command
 from orchestrator.cli.status_view import render_status
@@ -15,12 +16,7 @@ STATUS_PATH = "/podium/v1/status"
 
 
 def arguments(parser: argparse.ArgumentParser) -> None:
-    parser.add_argument(
-        "--data-dir",
-        type=Path,
-        default=datadir.default_data_dir(),
-        help="data directory of the cluster (default ~/.podium)",
-    )
+    add_data_dir_arguments(parser, default=datadir.default_data_dir(), positional=True)
     parser.add_argument("--kubeconfig", metavar="FILE", help="show the Podium cluster of this kubeconfig instead")
     parser.add_argument("-o", "--output", choices=("json",), default="")
 
@@ -40,7 +36,7 @@ def run(options: argparse.Namespace) -> int:
     from orchestrator.cli.remote import access
     from orchestrator.cli.remote.connection import ApiConnection, ApiError
 
-    file = options.kubeconfig or str(daemon_dir / "kubeconfig")
+    file = options.kubeconfig or str(datadir.find_admin_kubeconfig(daemon_dir))
     connection = ApiConnection(access.load_access(file, None, {}, Path.home()))
     try:
         status = connection.get(STATUS_PATH)

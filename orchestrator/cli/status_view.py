@@ -6,6 +6,7 @@ import textwrap
 from collections.abc import Iterator, Sequence
 from typing import Any, NamedTuple
 
+from orchestrator.cluster.degradation import Degradation
 from orchestrator.daemon.progress import format_duration
 
 Object = dict[str, Any]
@@ -26,6 +27,7 @@ def render_status(status: Object, width: int) -> list[str]:
         format_summary(status),
         *format_components(status),
         *format_member_problems(status),
+        *format_degradations(status, width),
         *format_certificates(status.get("certificates")),
         *unready,
         "",
@@ -58,6 +60,11 @@ def format_member_problems(status: Object) -> Iterator[str]:
             yield f"{DEGRADED} member {member['member']} is a learner and has no vote yet"
     if members and not status["store"].get("leader"):
         yield f"{DOWN} no majority: pods keep running, but objects cannot be read or changed"
+
+
+def format_degradations(status: Object, width: int) -> Iterator[str]:
+    for entry in status.get("degradations") or ():
+        yield from textwrap.wrap(f"{DEGRADED} {Degradation(**entry).format_line()}", width, subsequent_indent="  ")
 
 
 def format_certificates(certificates: Object | None) -> Iterator[str]:

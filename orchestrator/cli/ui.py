@@ -7,6 +7,7 @@ import os
 import webbrowser
 from pathlib import Path
 
+from orchestrator.cli.clusters.arguments import add_cluster_name_argument
 from orchestrator.cli.errors import CommandError
 
 LINKS_PATH = "/podium/v1/links"
@@ -18,6 +19,7 @@ def arguments(parser: argparse.ArgumentParser) -> None:
     parser.add_argument("--print", action="store_true", dest="only_print", help="print the link, open no browser")
     parser.add_argument("--kubeconfig", metavar="FILE", help="use this file instead of $KUBECONFIG or ~/.kube/config")
     parser.add_argument("--context", metavar="NAME", help="a context of the kubeconfig (default: its current one)")
+    add_cluster_name_argument(parser)
 
 
 def run(options: argparse.Namespace) -> int:

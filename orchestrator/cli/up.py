@@ -6,6 +6,7 @@ import argparse
 import json
 import sys
 import time
+from collections.abc import Callable
 from dataclasses import replace
 from functools import partial
 from pathlib import Path
@@ -13,8 +14,10 @@ from typing import Any
 
 from orchestrator.cli import last_start
 from orchestrator.cli.background import MemberNotReady, start_detached_daemon, wait_for_starting_daemon
+from orchestrator.cli.clusters.arguments import add_data_dir_arguments
+from orchestrator.cli.clusters.contexts import connect_kubectl
 from orchestrator.cli.errors import CommandError
-from orchestrator.cli.hints import format_kubeconfig_export, format_podium_command
+from orchestrator.cli.hints import format_podium_command
 from orchestrator.cluster.config import (
     DEFAULT_PORT,
     RUNTIMES,
@@ -27,10 +30,13 @@ from orchestrator.cluster.config import (
 )
 from orchestrator.cluster.errors import ConfigError, StartError
 from orchestrator.cluster.host.privileges import may_change_network
-from orchestrator.daemon import datadir
+from orchestrator.daemon import datadir, named_clusters
+from orchestrator.daemon.api_port import choose_default_port
 from orchestrator.daemon.datadir import DataDirKind
 from orchestrator.daemon.progress import format_duration
 from orchestrator.store.archive.retention import ArchiveRetention
+
+DEFAULT_HOST = "127.0.0.1"
 
 
 def arguments(parser: argparse.ArgumentParser) -> None:
@@ -41,9 +47,11 @@ def arguments(parser: argparse.ArgumentParser) -> None:
         choices=RUNTIMES,
         help="what runs containers (default auto: Docker, else containerd or CRI-O, else processes)",
     )
-    parser.add_argument("--data-dir", type=Path, help="where its state lives (default ~/.podium)")
+    add_data_dir_arguments(parser, positional=True, creates=True)
     parser.add_argument(
-        "--listen", help=f"HOST:PORT of the API (default 127.0.0.1:{DEFAULT_PORT}; port 0 takes a free one)"
+        "--listen",
+        help=f"HOST:PORT of the API (default: the last port, else 127.0.0.1:{DEFAULT_PORT} or a free port; "
+        "port 0 means the last port or a free port)",
     )
     parser.add_argument(
         "--tls-san",
@@ -122,28 +130,34 @@ def start_daemon(options: argparse.Namespace, config: ClusterConfig) -> int:
     if running is None and not options.detach:
         from orchestrator.daemon.process import run_daemon as run_daemon
 
-        return run_daemon(config, on_started=save_options)
+        return run_daemon(config, on_started=partial(finish_foreground_start, config.data_dir, save_options))
     if running is None:
         began = time.monotonic()
         running = start_detached_daemon(config)
         save_options()
         print(running.startup_message(time.monotonic() - began))
     else:
-        print(f"Podium is up already · {running.url} · pid {running.pid}")
+        print(f"Podium is up already · {running.url} · pid {running.pid}{running.format_degradations()}")
         if names := find_unapplied_settings(config, running):
             print(
                 f"it keeps its {', '.join(names)}: to change that, "
                 f"`{format_podium_command('down', config.data_dir)}` first"
             )
+    kubectl_command = connect_kubectl(config.data_dir)
     if options.demo:
         from orchestrator.cli.demo import run_demo
 
-        run_demo(options.demo, config.data_dir / "kubeconfig")
+        run_demo(options.demo, datadir.find_admin_kubeconfig(config.data_dir), is_named=bool(config.name))
     print(
-        f"next: {format_kubeconfig_export(config.data_dir / 'kubeconfig')} && kubectl get pods · "
-        f"{format_podium_command('status', config.data_dir)} · {format_stop_command(options, config.data_dir)}"
+        f"next: {kubectl_command} · "
+        f"{format_podium_command('status', config.data_dir)} · {format_podium_command('down', config.data_dir)}"
     )
     return 0
+
+
+def finish_foreground_start(data_dir: Path, save_options: Callable[[], None]) -> None:
+    save_options()
+    connect_kubectl(data_dir)
 
 
 def check_data_dir(contents: datadir.DataDirContents, config: ClusterConfig, member_count: int) -> None:
@@ -229,10 +243,10 @@ def start_members(options: argparse.Namespace, config: ClusterConfig) -> int:
     urls = " ".join(record.url for record in records)
     print(
         f"Podium {records[0].version} is up in {format_duration(time.monotonic() - began)} "
-        f"· {len(records)} members · {urls}"
+        f"· {len(records)} members · {urls}{records[0].format_degradations()}"
     )
-    stop = format_stop_command(options, config.data_dir)
-    print(f"next: {format_kubeconfig_export(config.data_dir / 'kubeconfig')} && kubectl get pods · {stop}")
+    stop = format_podium_command("down", config.data_dir)
+    print(f"next: {connect_kubectl(config.data_dir)} · {stop}")
     return 0
 
 
@@ -251,19 +265,14 @@ def find_unapplied_settings(config: ClusterConfig, running: datadir.DaemonRecord
     defaults = document(ClusterConfig(config.data_dir, ("127.0.0.1", DEFAULT_PORT), history=ArchiveRetention()))
     requested: dict[str, Any] = json.loads(json.dumps(document(config)))
     running_settings = running.settings or requested
+    if config.listen in ((DEFAULT_HOST, 0), (str(running_settings.get("listen")).rpartition(":")[0].strip("[]"), 0)):
+        del requested["listen"]
     return [name for name, value in requested.items() if value not in (defaults.get(name), running_settings.get(name))]
-
-
-def format_stop_command(options: argparse.Namespace, data_dir: Path) -> str:
-    return "make down" if options.demo else format_podium_command("down", data_dir)
 
 
 def build_cluster_config(options: argparse.Namespace) -> ClusterConfig:
     """The configuration from the defaults, the file and the command line; later ones win."""
-    listen, kernel = ("127.0.0.1", DEFAULT_PORT), may_change_network()
-    config = ClusterConfig(
-        data_dir=datadir.default_data_dir(), listen=listen, kernel=kernel, history=ArchiveRetention()
-    )
+    config = ClusterConfig(data_dir=datadir.default_data_dir(), kernel=may_change_network(), history=ArchiveRetention())
     if options.config:
         config = load(options.config, config)
     overrides: dict[str, Any] = {name: getattr(options, name) for name in ("nodes", "runtime", "data_dir", "store")}
@@ -275,4 +284,8 @@ def build_cluster_config(options: argparse.Namespace) -> ClusterConfig:
         overrides["place"] = {**config.place, **placement(options.place)}
     config = replace(config, **{name: value for name, value in overrides.items() if value is not None})
     assert config.data_dir is not None
-    return replace(config, data_dir=config.data_dir.expanduser().absolute())
+    data_dir = config.data_dir.expanduser().absolute()
+    listen = config.listen or (DEFAULT_HOST, choose_default_port(data_dir, DEFAULT_HOST))
+    return replace(
+        config, data_dir=data_dir, listen=listen, name=named_clusters.get_cluster_name(data_dir) or config.name
+    )

@@ -6,6 +6,7 @@ worker has informers of its own. The components cannot tell the difference.
 
 from __future__ import annotations
 
+import asyncio
 from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
 from functools import cached_property, partial
@@ -28,6 +29,7 @@ from orchestrator.client.protocol import Identity, Target
 from orchestrator.client.recorder import EventRecorder
 from orchestrator.client.view import View
 from orchestrator.cluster.config import ClusterConfig
+from orchestrator.cluster.degradation import Degradation
 from orchestrator.cluster.identities import ADMIN_IDENTITY, build_component_identity, build_node_identity
 from orchestrator.cluster.keys import Pki
 from orchestrator.cluster.members.admission_route import ADMISSION_ACTOR, build_admission_route
@@ -91,6 +93,9 @@ class ComponentFactory:
             self.nodes.use_docker(self.network.contained.engine, self.network.contained.network)
         self.kubelet_ports: dict[str, int] = {}
         """The kubelet's HTTPS port for each node that has one. Set before the kubelets are created."""
+        self.kubelets_started = asyncio.Event()
+        """Cleared while controllers run before the kubelets, so that requests for a kubelet wait for it."""
+        self.kubelets_started.set()
         self._spawn_informer = spawn_informer
         self.client_for = client_for
         self.server_config = ServerConfig(
@@ -106,6 +111,10 @@ class ComponentFactory:
         )
         self._factories: dict[str, ActorFactory | None] = {}
         self._recorders: dict[str, EventRecorder] = {}
+
+    def list_degradations(self, *, is_starting: bool = False) -> list[Degradation]:
+        """The features of this machine's network and nodes that do not work."""
+        return [*self.network.list_degradations(is_starting=is_starting), *self.nodes.list_degradations()]
 
     def get_factory(self, part: str) -> ActorFactory | None:
         """The factory of a component, by its name in ``--place``; a kubelet's is ``kubelet/NODE``.
@@ -220,6 +229,7 @@ class ComponentFactory:
         """Send the provisioner's request to the kubelet of ``node``. Raises ``ActorError``."""
         if self.nodes.runtime == "simulated" and KUBELET_AUTHORITY_ANNOTATION not in node.annotations:
             return VolumeDirectory()
+        await self.kubelets_started.wait()
         kubelet = get_kubelet_ref(self._system, self._config, node.name, self._home)
         directory: VolumeDirectory = await kubelet.ask(request, VOLUME_SECONDS)
         return directory

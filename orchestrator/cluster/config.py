@@ -132,6 +132,8 @@ class ClusterConfig:
     """The IP address at which other machines reach this member. The daemon finds it at every start."""
     ingress_allowed_networks: tuple[ipaddress.IPv4Network | ipaddress.IPv6Network, ...] = ()
     """The loopback and link-local networks that the backends of Ingresses and Gateways may be in."""
+    name: str = field(default="", kw_only=True)
+    """The name of the cluster, which ``podium up NAME`` sets. A named cluster gets addresses of its own."""
 
     def __post_init__(self) -> None:
         if self.place:
@@ -419,6 +421,7 @@ def document(config: ClusterConfig) -> dict[str, Any]:
         "store": config.store,
         "etcd": format_etcd_settings(config.etcd),
         "nodePrefix": config.node_prefix,
+        "name": config.name,
         "tlsSAN": list(config.tls_names),
         "ingressAllowedNetworks": [str(network) for network in config.ingress_allowed_networks],
         "apiserver": config.apiserver,

@@ -212,10 +212,12 @@ class ClusterRuntime:
         self.node_factory.update_shared_config(**self.node_overrides)
         await self.network.prepare()
         await self.node_factory.prepare()
+        self.network.check_pod_access(self.node_factory.runtime)
         self._bind_kubelet_ports()
         self.network.pod_interfaces = self.node_factory.runtime != "process" or not self.node_factory.pod_network.shared
         await system.spawn(self._build_workers_supervisor(), name="workers")
         await self._start_http_server(placed=True)
+        self.components.kubelets_started.clear()
         await system.spawn(self._build_control_plane_supervisor(), name="control-plane")
         await system.spawn(self._build_network_supervisor(), name="network")
         await system.spawn(self._build_nodes_supervisor(), name="nodes")
@@ -223,6 +225,7 @@ class ClusterRuntime:
             await system.spawn(self._build_kubelet_servers_supervisor(self._ports), name="kubelet-ports")
         for spec in (*self._build_fleet_specs(), *self._build_joined_node_specs(), *self._build_addon_specs()):
             await system.spawn(spec)
+        self.components.kubelets_started.set()
         if self.config.machine_address:
             await self._start_router()
         await system.spawn(self._build_metrics_supervisor(), name="metrics")
@@ -547,7 +550,9 @@ class ClusterRuntime:
 
     def _build_reporter_spec(self) -> ChildSpec:
         renewer = self.system.ref(renewal.ACTOR_NAME) if self._build_renewer_specs() else None
-        report = StatusReportBuilder(self.system, self.store, self.client, self.system.clock, renewer)
+        report = StatusReportBuilder(
+            self.system, self.store, self.client, self.system.clock, renewer, self.components.list_degradations
+        )
         return build_component_spec(lambda: StatusReporter(report), "report")
 
     def _build_etcd_gateway_spec(self, data_dir: Path) -> ChildSpec:

@@ -5,6 +5,7 @@ Rates are averages since the previous report; in the first one, since the start.
 
 from __future__ import annotations
 
+from collections.abc import Callable, Sequence
 from typing import Any
 
 import msgspec
@@ -15,6 +16,7 @@ from orchestrator.client.client import Client
 from orchestrator.client.kinds import NODES, PODS
 from orchestrator.client.protocol import Options
 from orchestrator.client.requests import list_
+from orchestrator.cluster.degradation import Degradation
 from orchestrator.cluster.membership import format_system_name, is_member_connected
 from orchestrator.cluster.renewal import ReportKeys
 from orchestrator.store.protocol import MemberList, MembershipRequest, StoreRequest, StoreStatus
@@ -51,7 +53,9 @@ class StatusReportBuilder:
         client: Client,
         clock: Clock,
         renewer: Ref[ReportKeys] | None = None,
+        list_degradations: Callable[[], Sequence[Degradation]] = tuple,
     ) -> None:
+        self._list_degradations = list_degradations
         self._renewer = renewer
         self._system = system
         self._store = store
@@ -79,6 +83,7 @@ class StatusReportBuilder:
             "revision": store.revision,
             "nodes": {"ready": len(nodes) - len(unready), "total": len(nodes)},
             "unready": [*unready, *find_nodes_under_pressure(nodes)][:MAX_UNREADY],
+            "degradations": [entry._asdict() for entry in self._list_degradations()],
             "pods": await self._count_pods() if has_majority else 0,
             "members": members,
             "store": msgspec.structs.asdict(store),

@@ -2,7 +2,8 @@
 
 In reading order: ``process`` (runs the daemon from start to signal), ``datadir`` (the data directory, and the record by
 which commands find a running daemon), ``lifecycle`` (steps of the start) with ``runtime_choice`` and ``systemd``,
-``logger`` with ``log_file``, ``kubeconfig_files`` (the kubeconfig and its copies), ``progress``, ``backup_scheduler``,
+``named_clusters``, ``api_port`` (keeps the port stable), ``logger`` with ``log_file``, ``kubeconfig_files`` (the
+kubeconfig and its copies) with ``kubeconfig_entries`` and ``kubeconfig_editing``, ``progress``, ``backup_scheduler``,
 ``member`` (the steps of a member), ``restarts`` (a new run while the pods keep running),
 ``worker`` (sets up a worker process), ``joining/`` (a
 node of a cluster on another machine), ``memory/`` (the memory policy). Next: ``orchestrator.cluster``, which defines

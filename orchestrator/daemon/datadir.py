@@ -11,6 +11,7 @@ from enum import Enum
 from pathlib import Path
 from typing import Any
 
+from orchestrator.cluster.degradation import Degradation
 from orchestrator.daemon.progress import format_duration
 
 LOG_FILE = "store/log.sqlite"
@@ -33,11 +34,18 @@ MEMBER_FILE = "member.json"
 """The file in which a member remembers its group (``cluster.members.state_file``)."""
 PROCESS_FILE = "process.json"
 """The file that identifies a daemon's process from its first moment, long before ``daemon.json`` is written."""
+ADMIN_KUBECONFIG = "admin.kubeconfig"
+"""The kubeconfig as the daemon has generated it. The user may edit the file ``kubeconfig``, but not this file."""
 
 
 def default_data_dir() -> Path:
     """The default data directory: ``$PODIUM_DATA_DIR`` or ``~/.podium``."""
     return Path(os.environ.get("PODIUM_DATA_DIR") or Path.home() / ".podium")
+
+
+def find_admin_kubeconfig(data_dir: Path) -> Path:
+    """The kubeconfig with which commands reach the daemon. Daemons of earlier releases write only ``kubeconfig``."""
+    return data_dir / (ADMIN_KUBECONFIG if os.path.exists(data_dir / ADMIN_KUBECONFIG) else "kubeconfig")
 
 
 STOPPING = "stopping"
@@ -65,6 +73,8 @@ class DaemonRecord:
     """Whether the daemon is stopping and has finished stopping its pods."""
     settings: dict[str, Any] = field(default_factory=dict)
     """The daemon's configuration as a JSON document; empty for a joined node."""
+    degradations: list[dict[str, str]] = field(default_factory=list)
+    """The ``problem`` and the ``remedy`` for each feature that did not work when the daemon started."""
 
     def is_alive(self) -> bool:
         return process_start_ticks(self.pid) == self.start_ticks
@@ -74,7 +84,11 @@ class DaemonRecord:
         nodes = f"{self.nodes} node" + ("s" if self.nodes != 1 else "")
         note = f" ({self.runtime_note})" if self.runtime_note else ""
         headline = f"Podium {self.version} is up in {format_duration(seconds)}"
-        return f"{headline} · {self.url} · {nodes} · {self.runtime} runtime{note}"
+        return f"{headline} · {self.url} · {nodes} · {self.runtime} runtime{note}{self.format_degradations()}"
+
+    def format_degradations(self) -> str:
+        """The lines that follow the startup message, each preceded by a line break."""
+        return "".join(f"\n{Degradation(**entry).format_line()}" for entry in self.degradations)
 
 
 def record_path(data_dir: Path) -> Path:

@@ -1,102 +1,211 @@
-"""Writes the daemon's kubeconfig, and keeps the copies current that ``podium kubeconfig --merge`` has made."""
+"""Writes a cluster's kubeconfigs, merges the cluster into the user's kubeconfig, and keeps those copies current.
+
+``admin.kubeconfig`` in the data directory is exactly what the daemon has generated, and Podium's commands use it.
+``kubeconfig`` has the same entries, but belongs to the user, who may set a namespace or add contexts there.
+"""
 
 from __future__ import annotations
 
-import base64
 import json
+import os
+from collections.abc import Mapping
+from contextlib import suppress
 from pathlib import Path
-from typing import Any
 
 from actors.log import Log
+from orchestrator.daemon import named_clusters
+from orchestrator.daemon.datadir import ADMIN_KUBECONFIG, find_admin_kubeconfig, list_member_directories
+from orchestrator.daemon.kubeconfig_editing import KubeconfigFileError, edit_document, read_document
+from orchestrator.daemon.kubeconfig_entries import SECTIONS, ClusterEntries, Object, index_section
 from orchestrator.pki.certificates import write_private_file
-from orchestrator.pki.inspection import is_issued_by, read_subject
 
 COPIES_FILE = "kubeconfig-copies"
 """The file in the data directory that lists the merged kubeconfigs, one path on each line."""
-CERTIFICATE, AUTHORITY = "client-certificate-data", "certificate-authority-data"
-Object = dict[str, Any]
 
 log = Log(name="orchestrator.daemon")
 
 
+def publish_kubeconfig(data_dir: Path, text: str) -> None:
+    """Store the kubeconfig that the daemon has generated, and update every file that has the cluster's entries.
+
+    ``admin.kubeconfig`` comes last, so that the other files are updated again after a crash.
+    """
+    current = _rename_entries(json.loads(text), named_clusters.get_cluster_name(data_dir))
+    previous, text = _read_generated(data_dir), json.dumps(current, indent=2) + "\n"
+    entries = ClusterEntries(data_dir, current, previous)
+    if previous and previous != current:
+        for path in filter(os.path.exists, _list_copies(data_dir)):
+            _update_copy(path, entries)
+    _update_own_file(data_dir / "kubeconfig", entries, text)
+    if previous != current:
+        write_private_file(data_dir / ADMIN_KUBECONFIG, text.encode())
+    elif not (data_dir / ADMIN_KUBECONFIG).exists():
+        with suppress(OSError):  # A full disk must not prevent the first start after an upgrade.
+            write_private_file(data_dir / ADMIN_KUBECONFIG, text.encode())
+
+
+def load_entries(data_dir: Path) -> ClusterEntries:
+    """The editor for the entries of the cluster in ``data_dir``."""
+    generated = _read_generated(data_dir)
+    return ClusterEntries(data_dir, generated, generated)
+
+
+def list_user_kubeconfigs(environment: Mapping[str, str]) -> list[Path]:
+    """The files that kubectl reads, in its order of precedence."""
+    paths = [Path(part).expanduser().absolute() for part in environment.get("KUBECONFIG", "").split(os.pathsep) if part]
+    return list(dict.fromkeys(paths)) or [_get_default_kubeconfig()]
+
+
+def list_merge_targets(environment: Mapping[str, str]) -> list[Path]:
+    """The files of kubectl that may get a cluster's entries.
+
+    The kubeconfig in a data directory is left out, because a reset of that cluster deletes the file.
+    """
+    paths = [path for path in list_user_kubeconfigs(environment) if not _is_in_data_dir(path)]
+    return paths or [_get_default_kubeconfig()]
+
+
+def merge_cluster(data_dir: Path, paths: list[Path], *, always_select: bool) -> tuple[Path, str]:
+    """Add the cluster to kubectl's files ``paths``. Returns the file with the entries and the name of the context.
+
+    The context becomes the current context if it is new or ``always_select`` is set. Raises ``KubeconfigFileError``.
+    """
+    entries, documents = load_entries(data_dir), {path: read_document(path) for path in paths}
+    if not all(entries.current.get(section) for section in SECTIONS):
+        raise KubeconfigFileError(f"{find_admin_kubeconfig(data_dir)} is damaged; a restart of the cluster repairs it")
+    target = next((path for path, document in documents.items() if entries.find(document).contexts), paths[0])
+    others = [document for path, document in documents.items() if path != target]
+    taken_names = {name for document in others for section in SECTIONS for name in index_section(document, section)}
+    record_copy(data_dir, target)
+    with edit_document(target) as document:
+        is_new = not entries.find(document).contexts
+        document.setdefault("apiVersion", "v1")
+        document.setdefault("kind", "Config")
+        context = entries.add(document, taken_names)
+        entries.mark_owner(document)
+    with edit_document(paths[0]) as document:
+        if (
+            always_select
+            or is_new
+            or not any(other.get("current-context") for other in (document, *documents.values()))
+        ):
+            document["current-context"] = context
+    return target, context
+
+
+def remove_cluster(data_dir: Path, paths: list[Path]) -> list[str]:
+    """Remove the cluster's entries from its recorded copies and from ``paths``. Returns the errors."""
+    entries = load_entries(data_dir)
+    errors, removed_contexts = [], []
+    copies = [path for path in dict.fromkeys([*paths, *_list_copies(data_dir)]) if not _is_in_data_dir(path)]
+    for path in copies:
+        try:
+            if any(entries.find(read_document(path))):
+                with edit_document(path) as document:
+                    removed_contexts += entries.remove(document)
+        except KubeconfigFileError as error:
+            errors.append(str(error))
+    for path in copies:
+        with suppress(KubeconfigFileError):
+            _unset_removed_context(path, removed_contexts)
+    return errors
+
+
 def record_copy(data_dir: Path, target: Path) -> None:
     """Remember that ``target`` has a copy of the administrator's credentials."""
-    paths = dict.fromkeys([*_read_recorded_copies(data_dir), target.absolute()])
-    write_private_file(data_dir / COPIES_FILE, "".join(f"{path}\n" for path in paths).encode())
+    paths = _read_recorded_copies(data_dir)
+    if target.absolute() not in paths:
+        lines = "".join(f"{path}\n" for path in (*paths, target.absolute()))
+        write_private_file(data_dir / COPIES_FILE, lines.encode())
 
 
-def publish_kubeconfig(data_dir: Path, text: str) -> None:
-    """Write ``<data_dir>/kubeconfig``. The copies come first, so that they are updated again after a crash."""
-    path = data_dir / "kubeconfig"
-    old_text = path.read_text(errors="replace") if path.exists() else ""
-    if text == old_text:
-        return
-    new = json.loads(text)
-    credentials = new["users"][0]["user"][CERTIFICATE], new["clusters"][0]["cluster"][AUTHORITY]
-    if old_text and not all(f'"{value}"' in old_text for value in credentials):
-        for copy in _list_copies(data_dir):
-            _update_copy(copy, new, old_text)
-    write_private_file(path, text.encode())
+def _unset_removed_context(path: Path, removed_contexts: list[str]) -> None:
+    if read_document(path).get("current-context") in removed_contexts:
+        with edit_document(path) as document:
+            if document.get("current-context") in set(removed_contexts) - index_section(document, "contexts").keys():
+                document["current-context"] = ""
 
 
-def renew_credentials(kubeconfig: Object, new: Object, old_text: str) -> bool:
-    """Put the credentials of ``new`` into the entries of ``kubeconfig`` that belong to the same cluster.
+def _rename_entries(generated: Object, cluster_name: str) -> Object:
+    """Give the entries of a generated kubeconfig the names of the cluster ``cluster_name``."""
+    if cluster_name:
+        name = named_clusters.format_context_name(cluster_name)
+        generated["clusters"][0]["name"] = generated["contexts"][0]["name"] = generated["current-context"] = name
+        generated["users"][0]["name"] = f"{name}-admin"
+        generated["contexts"][0]["context"] |= {"cluster": name, "user": f"{name}-admin"}
+    return generated
 
-    Entries are recognized by their certificates, because users rename entries and all clusters have the same name.
-    Returns whether there were such entries.
-    """
-    new_user, authority = new["users"][0]["user"], new["clusters"][0]["cluster"][AUTHORITY]
-    users = {
-        entry["name"]: entry["user"]
-        for entry in kubeconfig.get("users") or ()
-        if _is_administrator((entry.get("user") or {}).get(CERTIFICATE), new_user[CERTIFICATE], authority, old_text)
+
+def _update_own_file(path: Path, entries: ClusterEntries, text: str) -> None:
+    """Update the cluster's entries in ``path``. A file that is missing or damaged is replaced by ``text``."""
+    original = _read_or_ignore(path)
+    if not any(entries.find(original)):
+        write_private_file(path, text.encode())
+    elif (
+        entries.previous != entries.current
+        or not entries.find(original).contexts
+        or not original.get("current-context")
+    ):
+        try:
+            with edit_document(path) as document:
+                context = entries.add(document)
+                if document.get("current-context") not in index_section(document, "contexts"):
+                    document["current-context"] = context
+        except KubeconfigFileError as error:
+            raise OSError(str(error)) from error
+
+
+def _update_copy(path: Path, entries: ClusterEntries) -> None:
+    try:
+        if any(entries.find(read_document(path))):
+            with edit_document(path) as document:
+                entries.update(document)
+    except KubeconfigFileError as error:
+        log.warning("a copy of the kubeconfig is not updated", path=str(path), reason=str(error))
+
+
+def _read_generated(data_dir: Path) -> Object:
+    """The kubeconfig that the daemon generated last; {} if there is none."""
+    if generated := _read_or_ignore(data_dir / ADMIN_KUBECONFIG):
+        return generated
+    # Earlier releases wrote only ``kubeconfig``, to which the user may have added entries.
+    document = _read_or_ignore(data_dir / "kubeconfig")
+    name = named_clusters.format_context_name(named_clusters.get_cluster_name(data_dir))
+    sections = {
+        section: [entry for entry in document.get(section) or () if entry["name"] in (name, f"{name}-admin")]
+        for section in SECTIONS
     }
-    for user in users.values():
-        user.update(new_user)
-    contexts = [entry["context"] for entry in kubeconfig.get("contexts") or ()]
-    cluster_names = {context.get("cluster") for context in contexts if context.get("user") in users}
-    for entry in kubeconfig.get("clusters") or ():
-        if entry["name"] in cluster_names and AUTHORITY in entry["cluster"]:
-            entry["cluster"][AUTHORITY] = authority
-    return bool(users)
+    return document and document | sections | {"current-context": name}
 
 
-def _is_administrator(certificate: str | None, current: str, authority: str, old_text: str) -> bool:
-    """Whether ``certificate`` is a predecessor of ``current``. All three certificates are in base64."""
-    if not certificate:
+def _read_or_ignore(path: Path) -> Object:
+    try:
+        return read_document(path)
+    except KubeconfigFileError:
+        return {}
+
+
+def _get_default_kubeconfig() -> Path:
+    return Path.home() / ".kube" / "config"
+
+
+def _is_in_data_dir(path: Path) -> bool:
+    if path.name not in ("kubeconfig", ADMIN_KUBECONFIG):
         return False
-    if f'"{certificate}"' in old_text:
-        return True
-    pem = base64.b64decode(certificate)
-    if not is_issued_by(pem, base64.b64decode(authority).decode()):
-        return False
-    return read_subject(pem) == read_subject(base64.b64decode(current))
+    folder = path.parent
+    is_usual_dir = folder == named_clusters.get_data_dir(named_clusters.DEFAULT_NAME)
+    return is_usual_dir or bool(named_clusters.get_cluster_name(folder)) or os.path.exists(folder / "pki/tokens.key")
 
 
 def _list_copies(data_dir: Path) -> list[Path]:
-    """The recorded copies, the default kubeconfig and, for a member, the kubeconfig and the copies of its group."""
-    paths = [*_read_recorded_copies(data_dir), Path("~/.kube/config").expanduser()]
-    if data_dir.name.startswith("member-"):
-        paths += [data_dir.parent / "kubeconfig", *_read_recorded_copies(data_dir.parent)]
+    """The recorded copies, the default kubeconfig and, for a member, the kubeconfigs and the copies of its group."""
+    paths = [*_read_recorded_copies(data_dir), _get_default_kubeconfig()]
+    if data_dir in list_member_directories(data_dir.parent):
+        group_dir = data_dir.parent
+        paths += [group_dir / "kubeconfig", group_dir / ADMIN_KUBECONFIG, *_read_recorded_copies(group_dir)]
     return list(dict.fromkeys(paths))
 
 
 def _read_recorded_copies(data_dir: Path) -> list[Path]:
     path = data_dir / COPIES_FILE
-    return [Path(line) for line in path.read_text(errors="replace").splitlines()] if path.exists() else []
-
-
-def _update_copy(path: Path, new: Object, old_text: str) -> None:
-    import yaml
-
-    try:
-        text = path.read_text()
-        kubeconfig = yaml.safe_load(text)
-        if kubeconfig and renew_credentials(kubeconfig, new, old_text):
-            is_json = text.startswith("{")
-            text = json.dumps(kubeconfig, indent=2) + "\n" if is_json else yaml.safe_dump(kubeconfig, sort_keys=False)
-            write_private_file(path.resolve(), text.encode(), mode=path.stat().st_mode & 0o777)
-    except FileNotFoundError:
-        return
-    except (OSError, ValueError, LookupError, TypeError, AttributeError, yaml.YAMLError) as error:
-        log.warning("a copy of the kubeconfig is not updated", path=str(path), reason=" ".join(str(error).split()))
+    return [Path(line) for line in path.read_text(errors="replace").splitlines()] if path.is_file() else []

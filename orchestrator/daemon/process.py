@@ -28,9 +28,10 @@ from orchestrator.cluster.config import ClusterConfig, document, settings
 from orchestrator.cluster.errors import ConfigError, StartError
 from orchestrator.cluster.host.disk_reserve import RESERVE_BYTES, is_disk_full
 from orchestrator.cluster.host.loop import create_event_loop
-from orchestrator.cluster.host.ports import find_free_port, open_listener
+from orchestrator.cluster.host.ports import open_listener
 from orchestrator.cluster.host.privileges import may_change_network
-from orchestrator.cluster.network.service_range import assign_service_range
+from orchestrator.cluster.network.service_range import RangeArbiter, assign_service_range
+from orchestrator.daemon.api_port import choose_port, save_port
 from orchestrator.daemon.datadir import (
     STOPPING,
     DaemonRecord,
@@ -45,6 +46,7 @@ from orchestrator.daemon.log_file import DaemonLogFile
 from orchestrator.daemon.logger import BestEffortLogger
 from orchestrator.daemon.member import resolve_member_config, spawn_member_actors, start_cluster
 from orchestrator.daemon.memory.policy import DEDICATED
+from orchestrator.daemon.named_clusters import list_other_daemon_dirs
 from orchestrator.daemon.progress import ProgressPrinter
 from orchestrator.daemon.restarts import RunControl
 from orchestrator.daemon.systemd import ServiceNotifier
@@ -96,13 +98,20 @@ def _run_until_stopped(
     """Run the cluster, and run it again after it has become a member or its machine has changed its address."""
     from orchestrator.cluster.keys import create_keys_in_subprocess
 
-    control, resolved = RunControl(), assign_service_range(resolve_member_config(config))
+    control, resolved = RunControl(), _resolve_config(config)
     wait_for_keys = create_keys_in_subprocess(resolved, _server_url(config), time.time())
     with asyncio.Runner(loop_factory=create_event_loop) as runner:
         runner.run(serve_cluster(resolved, ready_fd, start_time, wait_for_keys, on_started, notifier, control))
         while not control.stop_signal:
-            resolved = assign_service_range(resolve_member_config(config))
+            resolved = _resolve_config(config)
             runner.run(serve_cluster(resolved, ready_fd, time.monotonic(), lambda: None, on_started, notifier, control))
+
+
+def _resolve_config(config: ClusterConfig) -> ClusterConfig:
+    """Return ``config`` with the member and the Service range of its data directory. Raises ``StartError``."""
+    assert config.data_dir is not None
+    neighbours = partial(list_other_daemon_dirs, config.data_dir)
+    return assign_service_range(resolve_member_config(config), is_available=RangeArbiter(neighbours).reserve)
 
 
 def report_start_failure(command: str, error: Exception, data_dir: Path, ready_fd: int | None) -> None:
@@ -197,6 +206,11 @@ async def serve_cluster(
         record = _build_record(
             config, url, cluster.node_factory.runtime, cluster.node_factory.note, time.monotonic() - start_time
         )
+        record = replace(
+            record, degradations=[entry._asdict() for entry in cluster.components.list_degradations(is_starting=True)]
+        )
+        assert config.listen is not None
+        save_port(directory, config.listen[1])
         write_record(directory, record)
         on_started()
         await announce_start(cluster.system, config, record, notifier)
@@ -318,7 +332,7 @@ def _prepare_dir_and_port(config: ClusterConfig) -> ClusterConfig:
     except OSError as error:
         raise StartError(f"cannot use {config.data_dir}: {error.strerror}; choose another with --data-dir") from error
     try:
-        port = port or find_free_port(host)
+        port = port or choose_port(config.data_dir, host)
         with open_listener(host, port):
             ports = config.runtime != "simulated" if config.kubelet_ports is None else config.kubelet_ports
             return replace(config, listen=(host, port), kubelet_ports=ports)

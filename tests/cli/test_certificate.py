@@ -96,6 +96,7 @@ def test_merged_copies_follow_a_renewal_and_other_clusters_stay(tmp_path: Path) 
     assert main(["certificate", "rotate", "authority"]) == 0
     current, copy = json.loads(start(tmp_path / "data").kubeconfig), yaml.safe_load(merged.read_text())
     assert copy["users"] == [{"name": "renamed", "user": current["users"][0]["user"]}]
+    del copy["clusters"][0]["cluster"]["extensions"]  # A merge records the data directory there.
     assert copy["clusters"] == current["clusters"]
     assert (tmp_path / ".kube/config").read_text() == other_cluster
 

@@ -17,6 +17,7 @@ from datetime import UTC, datetime
 from pathlib import Path
 
 from orchestrator.cli.backup.errors import BackupError
+from orchestrator.cli.clusters.arguments import add_data_dir_arguments
 from orchestrator.cli.errors import CommandError
 from orchestrator.cli.hints import format_podium_command
 from orchestrator.cluster.backup_policy import BackupPolicy
@@ -43,7 +44,7 @@ def arguments(parser: argparse.ArgumentParser) -> None:
     restore.add_argument("--force", action="store_true", help="move the cluster in the data directory aside")
     for action in (create, listing, restore):
         action.add_argument("--s3-endpoint", metavar="URL", help="the S3 server (default: $AWS_ENDPOINT_URL, or AWS)")
-        action.add_argument("--data-dir", type=Path, help="data directory of the cluster (default ~/.podium)")
+        add_data_dir_arguments(action, creates=action is restore)
 
 
 def run(options: argparse.Namespace) -> int:

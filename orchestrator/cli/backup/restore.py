@@ -27,7 +27,9 @@ from orchestrator.cli.hints import format_podium_command
 from orchestrator.cli.reset import CLUSTER_FILES
 from orchestrator.cli.store.gateway import is_store_running
 from orchestrator.cluster.cleanup import remove_orphaned_pods
+from orchestrator.daemon.api_port import PORT_FILE
 from orchestrator.daemon.datadir import (
+    ADMIN_KUBECONFIG,
     LOG_FILE,
     RESTORE_MARKER,
     RESTORE_STAGING,
@@ -38,6 +40,7 @@ from orchestrator.daemon.datadir import (
     read_record,
 )
 from orchestrator.daemon.log_file import LOG_FILES
+from orchestrator.daemon.named_clusters import CLUSTERS_DIRECTORY
 from orchestrator.kubelet.runtime.errors import RuntimeFailure
 from orchestrator.kubelet.volumes.local import CLAIMS_DIRECTORY
 from orchestrator.store.backup import restore_snapshot
@@ -49,7 +52,12 @@ from orchestrator.store.snapshot_file import SnapshotDamaged
 MIN_REVISION_BUMP = 1_000_000_000
 MAX_WRITES_PER_SECOND = 100_000
 """More than a store can commit. A later restore of the same backup thus starts ahead of an earlier restore."""
-KEPT_ENTRIES = (RESTORE_MARKER, RESTORE_STAGING, CLAIMS_DIRECTORY, "kubeconfig", "kubeconfig-copies", *LOG_FILES)
+KEPT_ENTRIES = (
+    RESTORE_MARKER,
+    RESTORE_STAGING,
+    CLAIMS_DIRECTORY,
+    *("kubeconfig", ADMIN_KUBECONFIG, "kubeconfig-copies", PORT_FILE, CLUSTERS_DIRECTORY, *LOG_FILES),
+)
 """The entries of a data directory that stay in place, unless the archive has an entry of the same name.
 
 The next start needs the old kubeconfig to recognize the merged copies, into which it writes the restored credentials.

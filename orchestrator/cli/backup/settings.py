@@ -21,7 +21,7 @@ from orchestrator.cluster.members.state_file import FIXED_SETTINGS, read_member_
 from orchestrator.daemon.datadir import RESTORED_SETTINGS, DataDirContents
 
 CONFIG_FILE = f"{RESTORED_SETTINGS}/config.yaml"
-LOCAL_SETTINGS = ("dataDir", "store", "etcd", "member", "members", "joins", "nodePrefix")
+LOCAL_SETTINGS = ("dataDir", "store", "etcd", "member", "members", "joins", "nodePrefix", "name")
 """The settings that tie a daemon to the original's state. A restored cluster has its own log and one member."""
 
 Document = dict[str, Any]

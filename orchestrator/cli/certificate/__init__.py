@@ -11,6 +11,7 @@ from __future__ import annotations
 import argparse
 from pathlib import Path
 
+from orchestrator.cli.clusters.arguments import add_data_dir_arguments
 from orchestrator.cli.errors import CommandError
 from orchestrator.daemon import datadir
 from orchestrator.pki.errors import PkiError
@@ -33,12 +34,7 @@ def arguments(parser: argparse.ArgumentParser) -> None:
     rotate.add_argument("--finish", action="store_true", help="end the overlap: stop trusting the old key")
     rotate.add_argument("--force", action="store_true", help="finish even if that locks out nodes, members or pods")
     for action in (check, rotate):
-        action.add_argument(
-            "--data-dir",
-            type=Path,
-            default=datadir.default_data_dir(),
-            help="data directory of the cluster (default ~/.podium)",
-        )
+        add_data_dir_arguments(action, default=datadir.default_data_dir())
 
 
 def run(options: argparse.Namespace) -> int:

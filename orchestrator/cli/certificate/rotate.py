@@ -18,7 +18,7 @@ from orchestrator.cli.remote.access import load_access
 from orchestrator.cli.remote.connection import ApiConnection
 from orchestrator.cli.status import STATUS_PATH
 from orchestrator.client.nodes.joining import KUBELET_AUTHORITY_ANNOTATION, SIGNING_AUTHORITY_ANNOTATION
-from orchestrator.daemon.datadir import DataDirContents, DataDirKind
+from orchestrator.daemon.datadir import DataDirContents, DataDirKind, find_admin_kubeconfig
 from orchestrator.pki import keyring as keyrings
 from orchestrator.pki.certificates import CertKeyPair
 from orchestrator.pki.errors import PkiError
@@ -189,12 +189,12 @@ def _wait_for_adoption(daemon_dir: Path) -> None:
     """
     deadline = time.monotonic() + ADOPTION_SECONDS
     while True:
-        kubeconfig = (daemon_dir / "kubeconfig").read_bytes()
+        kubeconfig = find_admin_kubeconfig(daemon_dir).read_bytes()
         try:
             problem = _fetch_certificate_status(daemon_dir).get("problem")
         except CommandError as error:  # The daemon may have switched keys before it has rewritten the kubeconfig.
             problem = str(error)
-        if not problem and kubeconfig == (daemon_dir / "kubeconfig").read_bytes():
+        if not problem and kubeconfig == find_admin_kubeconfig(daemon_dir).read_bytes():
             return
         problem = problem or "its kubeconfig keeps changing"
         if time.monotonic() > deadline:
@@ -207,7 +207,7 @@ def _fetch_certificate_status(daemon_dir: Path) -> dict[str, Any]:
 
 
 def _fetch_document(daemon_dir: Path, path: str) -> dict[str, Any]:
-    connection = ApiConnection(load_access(str(daemon_dir / "kubeconfig"), None, {}, Path.home()))
+    connection = ApiConnection(load_access(str(find_admin_kubeconfig(daemon_dir)), None, {}, Path.home()))
     try:
         return connection.get(path)
     finally:

@@ -25,6 +25,7 @@ from orchestrator.cluster.host.ports import find_free_ports
 from orchestrator.cluster.members.state_file import read_member_state
 from orchestrator.cluster.membership import MAX_MEMBERS
 from orchestrator.daemon import datadir
+from orchestrator.daemon.api_port import find_reusable_port
 from orchestrator.daemon.datadir import FOUNDERS_FILE, JOIN_FILE, list_member_directories
 
 
@@ -42,7 +43,12 @@ def build_member_configs(config: ClusterConfig, count: int) -> list[ClusterConfi
         replace(
             config,
             data_dir=config.data_dir / f"member-{number}",
-            listen=(host, port + number - 1 if port else next(ports)),
+            listen=(
+                host,
+                port + number - 1
+                if port
+                else find_reusable_port(config.data_dir / f"member-{number}", host) or next(ports),
+            ),
             nodes=_count_member_nodes(config.nodes, number, count),
             member=number,
             members=members,
@@ -70,7 +76,9 @@ def build_added_member_configs(
     host = config.listen[0]
     ports = find_free_ports(len(directories), host, used_ports)
     return [
-        load_joining_config(replace(config, listen=(host, port), nodes=0), directory)
+        load_joining_config(
+            replace(config, listen=(host, find_reusable_port(directory, host) or port), nodes=0), directory
+        )
         for directory, port in zip(directories, ports, strict=True)
     ]
 
@@ -135,6 +143,7 @@ def load_joining_config(config: ClusterConfig, directory: Path) -> ClusterConfig
 def start_all_members(configs: list[ClusterConfig], data_dir: Path) -> list[datadir.DaemonRecord]:
     """Start all members that do not run, at the same time: none of them serves requests before a majority runs."""
     from orchestrator.cluster.keys import copy_shared_keys
+    from orchestrator.daemon.kubeconfig_files import load_entries, publish_kubeconfig
 
     if not configs:
         raise CommandError(f"podium up: all members in {data_dir} were removed from their control plane")
@@ -149,10 +158,8 @@ def start_all_members(configs: list[ClusterConfig], data_dir: Path) -> list[data
     with ThreadPoolExecutor(len(configs)) as pool:
         records = list(pool.map(start_member, configs))
     assert configs[0].data_dir is not None
-    kubeconfig = data_dir / "kubeconfig"
-    kubeconfig.touch(mode=0o600)
-    document = json.loads((configs[0].data_dir / "kubeconfig").read_text())
+    document = load_entries(configs[0].data_dir).current
     servers = {"name": SERVERS_EXTENSION, "extension": [record.url for record in records]}
     document["clusters"][0]["cluster"]["extensions"] = [servers]
-    kubeconfig.write_text(json.dumps(document, indent=2) + "\n")
+    publish_kubeconfig(data_dir, json.dumps(document))
     return records

@@ -9,6 +9,7 @@ import time
 from pathlib import Path
 from typing import Any
 
+from orchestrator.cli.clusters.arguments import add_cluster_name_argument
 from orchestrator.cli.remote import access, discovery
 from orchestrator.cli.remote.connection import JSON, MERGE, ApiConnection, Query
 from orchestrator.cli.remote.durations import POINT_IN_TIME_EXAMPLES
@@ -26,6 +27,7 @@ def add_cluster_arguments(parser: argparse.ArgumentParser, *, every_namespace: b
     group = parser.add_argument_group("which cluster")
     group.add_argument("--kubeconfig", metavar="FILE", help="use this file instead of $KUBECONFIG or ~/.kube/config")
     group.add_argument("--context", metavar="NAME", help="a context of the kubeconfig (default: its current one)")
+    add_cluster_name_argument(group)
     group.add_argument("-n", "--namespace", metavar="NAME", help="default: the namespace of the context")
     if every_namespace:
         group.add_argument("-A", "--all-namespaces", action="store_true", help="select objects in all namespaces")

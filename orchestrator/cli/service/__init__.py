@@ -10,11 +10,12 @@ import sys
 from pathlib import Path
 
 from orchestrator.cli import down, up
+from orchestrator.cli.clusters.arguments import add_data_dir_arguments
 from orchestrator.cli.errors import CommandError
 from orchestrator.cli.hints import format_kubeconfig_export, format_podium_command
 from orchestrator.cli.service.unit import HEADER, format_unit
 from orchestrator.cluster.errors import ConfigError
-from orchestrator.daemon import datadir
+from orchestrator.daemon import datadir, named_clusters
 from orchestrator.daemon.datadir import DataDirKind
 
 SYSTEM_UNIT_DIRECTORY = Path("/etc/systemd/system")
@@ -28,8 +29,10 @@ def arguments(parser: argparse.ArgumentParser) -> None:
     parser.add_argument(
         "--user", action="store_true", help="use this user's service manager (the default without root)"
     )
-    parser.add_argument("--name", type=parse_unit_name, default="podium", help="name of the unit (default podium)")
-    parser.add_argument("--data-dir", type=Path, help="data directory of the cluster (default ~/.podium)")
+    parser.add_argument(
+        "--name", type=parse_unit_name, help="name of the unit (default podium, or podium-NAME for a named cluster)"
+    )
+    add_data_dir_arguments(parser, creates=True)
     parser.add_argument("--print", action="store_true", help="with install: print the unit and change nothing")
 
 
@@ -42,7 +45,9 @@ def parse_unit_name(text: str) -> str:
 def run(options: argparse.Namespace) -> int:
     user = options.user or os.geteuid() != 0
     config_home = Path(os.environ.get("XDG_CONFIG_HOME") or Path.home() / ".config")
-    path = (config_home / "systemd" / "user" if user else SYSTEM_UNIT_DIRECTORY) / f"{options.name}.service"
+    cluster_name = named_clusters.get_cluster_name(options.data_dir) if options.data_dir else ""
+    unit_name = options.name or named_clusters.format_context_name(cluster_name)
+    path = (config_home / "systemd" / "user" if user else SYSTEM_UNIT_DIRECTORY) / f"{unit_name}.service"
     if options.action == "uninstall":
         if options.print or options.after:
             raise CommandError("podium service: --print and the options of `podium up` need install", code=2)
@@ -64,6 +69,8 @@ def build_daemon_arguments(data_dir: Path | None, up_arguments: list[str]) -> tu
     parser = argparse.ArgumentParser(prog="podium service install --", allow_abbrev=False)
     up.arguments(parser)
     options = parser.parse_args(up_arguments, argparse.Namespace(data_dir=data_dir))
+    if options.cluster:
+        raise CommandError("podium service: select the cluster with --cluster NAME, before --", code=2)
     if options.detach or options.members != 1 or options.demo or options.join:
         raise CommandError("podium service: a unit cannot use --detach, --members, --join or --demo", code=2)
     try:

@@ -11,6 +11,7 @@ import importlib
 from pathlib import Path
 from typing import TYPE_CHECKING
 
+from orchestrator.cli.clusters.arguments import add_data_dir_arguments
 from orchestrator.cli.errors import CommandError
 from orchestrator.daemon import datadir
 
@@ -41,8 +42,7 @@ def arguments(parser: argparse.ArgumentParser) -> None:
 
 def add_data_dir_argument(parser: argparse.ArgumentParser, default: object = argparse.SUPPRESS) -> None:
     """Declare ``--data-dir``. Nested actions (``store member list``) accept it too, after the action's name."""
-    help_text = "data directory of the cluster (default ~/.podium)"
-    parser.add_argument("--data-dir", type=Path, default=default, help=help_text)
+    add_data_dir_arguments(parser, default=default)
 
 
 def add_keys_argument(parser: argparse.ArgumentParser) -> None:

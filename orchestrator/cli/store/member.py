@@ -13,6 +13,7 @@ from orchestrator.cli.hints import format_podium_command
 from orchestrator.cli.store import add_data_dir_argument, add_keys_argument, gateway
 from orchestrator.cluster.errors import StartError
 from orchestrator.daemon import datadir
+from orchestrator.daemon.datadir import find_admin_kubeconfig
 
 MEMBER_ACTIONS = {
     "promote": ("cluster/member/promote", "ID", "turn a learner that has caught up into a voter"),
@@ -100,7 +101,7 @@ def add_member(options: argparse.Namespace) -> None:
     daemon_dir = next(iter(contents.find_running_daemons()), None)
     if daemon_dir is None or contents.kind is datadir.DataDirKind.NODE:
         raise CommandError(f"podium store: no member runs in {contents.path}, which holds {contents.kind.value}")
-    access = load_kubeconfig(daemon_dir / "kubeconfig")
+    access = load_kubeconfig(find_admin_kubeconfig(daemon_dir))
     admitted = admission.request_admission("podium store", access, AdmissionRequest(address))
     directory = options.data_dir / f"member-{admitted.member}"
     try:

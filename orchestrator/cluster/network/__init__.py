@@ -3,5 +3,5 @@
 In reading order: ``builder`` (creates the proxy, DNS and routers), ``service_range``, ``dual_stack`` and
 ``node_addresses`` (choose addresses), ``network_container`` and ``engine_range`` (Docker without root), ``routes`` (to
 other machines), ``machine_ranges`` (the ranges that this machine uses),
-``nftables_rules``, ``cleanup`` (after killed clusters).
+``nftables_rules``, ``degradations`` (why pods reach no Services), ``cleanup`` (after killed clusters).
 """

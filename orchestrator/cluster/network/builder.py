@@ -22,10 +22,18 @@ from orchestrator.apimachinery.addresses import parse_networks
 from orchestrator.client.informers import Informers
 from orchestrator.client.recorder import EventRecorder
 from orchestrator.cluster.config import ClusterConfig
+from orchestrator.cluster.degradation import Degradation
 from orchestrator.cluster.errors import ConfigError
 from orchestrator.cluster.host import addresses
 from orchestrator.cluster.membership import list_node_names
 from orchestrator.cluster.network.cleanup import DaemonMarker, remove_orphaned_networks
+from orchestrator.cluster.network.degradations import (
+    CONTAINER_DOWN,
+    NO_SERVICES,
+    RESTART_REMEDY,
+    describe_shared_range,
+    find_service_degradation,
+)
 from orchestrator.cluster.network.dual_stack import (
     check_dual_stack_support,
     enable_ipv6_forwarding,
@@ -38,7 +46,7 @@ from orchestrator.cluster.network.nftables_rules import (
     has_service_rules,
     release_rules,
 )
-from orchestrator.cluster.network.service_range import uses_network_container
+from orchestrator.cluster.network.service_range import reserve_range, uses_network_container
 from orchestrator.cluster.owner_labels import compute_owner_hash
 from orchestrator.kubelet.runtime.docker.address import find_address
 from orchestrator.network.dns.resolv import MachineNameservers
@@ -58,6 +66,8 @@ if TYPE_CHECKING:
     from orchestrator.network.proxy.policy.filter import PodFilter
 
 LOOPBACK, IPV6_LOOPBACK = "127.0.0.1", "::1"
+NAMED_LOOPBACK_POOL = ipaddress.IPv4Network("127.16.0.0/12")
+"""The addresses for the nodes of named clusters that may not change the network."""
 DNS_HOST_NUMBER = 10
 """Cluster DNS has the tenth address of the Service range, as with kubeadm."""
 DNS_PORT = 53
@@ -101,12 +111,13 @@ class ClusterNetwork:
         self._reachable = routed or loopback or self.contained is not None
         self._is_routed = routed
         self.node_network: ipaddress.IPv4Network | None = None
-        """The range of this machine's node addresses, or None if all nodes use 127.0.0.1. ``prepare`` sets it."""
+        """The range of this machine's node addresses, or None if all nodes share one address. ``prepare`` sets it."""
         self.node_ipv6_network: ipaddress.IPv6Network | None = None
         """The IPv6 addresses of this machine's nodes, in dual-stack clusters."""
         self._node_ranges: Sequence[str] = ()
         self.pod_interfaces = True
         """Whether each pod has a network interface of its own. Known once the nodes are prepared."""
+        self._degradations: list[Degradation] = []
 
     @property
     def nameservers(self) -> tuple[str, ...]:
@@ -130,9 +141,7 @@ class ClusterNetwork:
             await self._addresses.prepare()
         except OSError as error:
             self._reachable = False
-            log.warning("cluster addresses are not reachable from this machine", reason=str(error))
-        if self._has_real_nodes and not self._config.kernel and self.contained is None:
-            _warn_of_missing_container(self._config, reachable=self._reachable)
+            self._report_degradation(f"{NO_SERVICES}, because their route cannot be added ({error})", RESTART_REMEDY)
         if self._is_routed and not self._config.node_address:
             await self._prepare_node_addresses()
         if self._has_real_nodes and self._config.service_ipv6 is not None:
@@ -161,13 +170,35 @@ class ClusterNetwork:
                 )
                 self.node_ipv6_network = ipv6_range
         except OSError as error:
-            log.warning("all nodes have the address 127.0.0.1", reason=str(error))
+            problem = f"all nodes share a loopback address, because their route cannot be added ({error})"
+            self._report_degradation(problem, RESTART_REMEDY)
+
+    def check_pod_access(self, runtime: str) -> None:
+        """Record what keeps the pods of a daemon from Services. Call it after ``prepare``, with the runtime in use."""
+        config = self._config
+        if not self._has_real_nodes or config.data_dir is None or (config.listen is None and not config.node_name):
+            return
+        if degradation := find_service_degradation(config, runtime, has_container=self.contained is not None):
+            self._report_degradation(*degradation)
+        elif (
+            config.kubelet_ports and not (config.member or config.node_name) and not reserve_range(config.service_cidr)
+        ):
+            self._report_degradation(*describe_shared_range(config))
+
+    def _report_degradation(self, problem: str, remedy: str) -> None:
+        log.warning(problem, remedy=remedy)
+        self._degradations.append(Degradation(problem, remedy))
+
+    def list_degradations(self, *, is_starting: bool = False) -> list[Degradation]:
+        """What does not work now. The network container starts in the background, so ``is_starting`` ignores it."""
+        is_container_down = not is_starting and self._sockets is not None and not self._sockets.is_running()
+        return [*self._degradations, *([CONTAINER_DOWN] if is_container_down else [])]
 
     def get_node_address(self, name: str) -> str:
         """The address of a node of this machine. Call it after ``prepare``."""
         if self.node_network is None:
             gateway = self.contained.gateway if self.contained else ""
-            return self._config.node_address or gateway or LOOPBACK
+            return self._config.node_address or gateway or _choose_loopback_address(self._config)
         return str(self.node_network[list_node_names(self._config).index(name) + 1])
 
     def get_node_ipv6(self, name: str) -> str:
@@ -303,8 +334,15 @@ class ClusterNetwork:
         def create_router() -> IngressRouter:
             from orchestrator.network.ingress.router import IngressRouter
 
+            config = self._config
             return IngressRouter(
-                client, informers, recorder, addresses, default_pair, self._config.ingress_allowed_networks
+                client,
+                informers,
+                recorder,
+                addresses,
+                default_pair,
+                config.ingress_allowed_networks,
+                keeps_ports=not config.member,
             )
 
         return create_router
@@ -369,16 +407,11 @@ def _has_docker(config: ClusterConfig) -> bool:
     return False
 
 
-def _warn_of_missing_container(config: ClusterConfig, *, reachable: bool) -> None:
-    if config.listen is None and not config.node_name:
-        return  # an embedded cluster
-    if _has_docker(config):
-        remedy = "run the daemon as root"
-        if not config.member and not config.node_name:
-            remedy += ", or reset the cluster; it needs an engine of this machine and a free range"
-        log.warning("pods reach neither Services nor DNS", range=config.service_cidr, remedy=remedy)
-    elif not reachable and uses_network_container(config):
-        log.warning("the addresses of Services need Docker, with which they were chosen", range=config.service_cidr)
+def _choose_loopback_address(config: ClusterConfig) -> str:
+    """The nodes' loopback address. Each named cluster has its own address, so that NodePorts do not collide."""
+    if not config.name:
+        return LOOPBACK
+    return str(NAMED_LOOPBACK_POOL[int(compute_owner_hash(config.data_dir), 16) % NAMED_LOOPBACK_POOL.num_addresses])
 
 
 def get_advertise_address(config: ClusterConfig) -> str:

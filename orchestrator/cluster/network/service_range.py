@@ -9,12 +9,14 @@ import errno
 import hashlib
 import ipaddress
 import socket
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterable, Iterator
+from contextlib import suppress
 from dataclasses import fields, replace
 from pathlib import Path
 
 from orchestrator.cluster.config import ClusterConfig
 from orchestrator.cluster.errors import StartError
+from orchestrator.cluster.host.reservations import reserve
 from orchestrator.cluster.owner_labels import NETWORK_DIRECTORY
 from orchestrator.pki.certificates import write_private_file
 
@@ -39,11 +41,39 @@ DNS_HOST_NUMBER, DNS_PORTS = 10, (53, 5353)
 """Where the DNS server of another daemon listens in its loopback range. The port depends on that daemon's user."""
 
 
-def assign_service_range(config: ClusterConfig, is_local: Callable[[str], bool] | None = None) -> ClusterConfig:
+class RangeArbiter:
+    """Keeps a new cluster from the ranges that the machine's network does not show yet.
+
+    These are the ranges of daemons that start at the same time, and of the stopped clusters in ``list_data_dirs()``.
+    """
+
+    def __init__(self, list_data_dirs: Callable[[], Iterable[Path]]) -> None:
+        self._list_data_dirs = list_data_dirs
+
+    def reserve(self, services: str) -> bool:
+        """Reserve the range ``services`` for this process. Returns False if another cluster has the range."""
+        for data_dir in self._list_data_dirs():
+            with suppress(OSError, ValueError):
+                if services in read_stored_ranges(data_dir):
+                    return False
+        return reserve_range(services)
+
+
+def reserve_range(services: str) -> bool:
+    """Reserve a Service range until this process ends. Returns False if another daemon has reserved the range."""
+    return reserve(f"services/{services}")
+
+
+def assign_service_range(
+    config: ClusterConfig,
+    is_local: Callable[[str], bool] | None = None,
+    *,
+    is_available: Callable[[str], bool] = lambda services: True,
+) -> ClusterConfig:
     """Return ``config`` with a range that no other cluster of this machine uses. Raises StartError if there is none.
 
     A configured range stays, and so does that of members: all of them serve the same Services. ``is_local`` says
-    whether an address is one of this machine.
+    whether an address is one of this machine. ``is_available`` has the last word on each range that seems free.
     """
     if config.member or config.runtime == "simulated":
         return config
@@ -59,10 +89,12 @@ def assign_service_range(config: ClusterConfig, is_local: Callable[[str], bool] 
         return config  # An older version, which chose no range, created this data directory.
     owner = str(config.data_dir)
     if config.kernel:
-        service_range = next(_iter_free_ranges(owner, is_local or is_local_address), None)
+        free_ranges = _iter_free_ranges(owner, is_local or is_local_address)
+        allowed_ranges = (text for text in free_ranges if not config.name or text != DEFAULT_RANGE)
+        service_range = next(filter(is_available, allowed_ranges), None)
     else:
-        service_range = _allocate_container_range(config, config.data_dir) or next(
-            _iter_free_loopback_ranges(owner), None
+        service_range = _allocate_container_range(config, config.data_dir, is_available) or next(
+            filter(is_available, _iter_free_loopback_ranges(owner)), None
         )
     if service_range is None:
         network = ALTERNATIVE_POOL if config.kernel else LOOPBACK_POOL
@@ -85,7 +117,7 @@ def _load_range(path: Path) -> str:
     return text
 
 
-def _allocate_container_range(config: ClusterConfig, data_dir: Path) -> str | None:
+def _allocate_container_range(config: ClusterConfig, data_dir: Path, is_available: Callable[[str], bool]) -> str | None:
     """A range for the network container; None if there can be no such container."""
     from orchestrator.cluster.network.engine_range import query_used_ranges
 
@@ -93,11 +125,10 @@ def _allocate_container_range(config: ClusterConfig, data_dir: Path) -> str | No
     if ranges is None:
         return None
     previous = [ranges.own] if ranges.own is not None and ranges.own.subnet_of(CONTAINER_POOL) else []
-    network = next(filter(ranges.is_free, (*previous, *_candidate_networks(str(data_dir), CONTAINER_POOL))), None)
-    if network is None:
-        return None
-    services = str(next(network.subnets()))
-    _save_container_range(data_dir, services)
+    networks = filter(ranges.is_free, (*previous, *_candidate_networks(str(data_dir), CONTAINER_POOL)))
+    services = next(filter(is_available, (str(next(network.subnets())) for network in networks)), None)
+    if services is not None:
+        _save_container_range(data_dir, services)
     return services
 
 

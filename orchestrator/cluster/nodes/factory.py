@@ -21,9 +21,11 @@ from orchestrator.apimachinery.addresses import parse_networks
 from orchestrator.client.client import Client
 from orchestrator.client.recorder import EventRecorder
 from orchestrator.cluster.config import ClusterConfig
+from orchestrator.cluster.degradation import Degradation
 from orchestrator.cluster.errors import ConfigError
 from orchestrator.cluster.membership import list_node_names
 from orchestrator.cluster.network.dual_stack import get_pod_ipv6_range
+from orchestrator.cluster.nodes.engines import check_docker, choose_runtime, describe_process_fallback
 from orchestrator.cluster.nodes.node_settings import load_node_settings, open_static_manifests
 from orchestrator.cluster.nodes.shutdown import is_machine_shutting_down, shut_down_nodes
 from orchestrator.cluster.nodes.stopping import PodStopOptions, remove_pods, stop_pods
@@ -40,7 +42,6 @@ from orchestrator.kubelet.node.skewed_clock import SkewedClock
 from orchestrator.kubelet.probes.prober import Prober, SimulatedProber, SlowProber
 from orchestrator.kubelet.runtime.behaviour import Behaviours, read_rule
 from orchestrator.kubelet.runtime.cri.address import find_socket, is_installed
-from orchestrator.kubelet.runtime.docker.address import find_address
 from orchestrator.kubelet.runtime.process.network import LoopbackNetwork, PodNetwork
 from orchestrator.kubelet.runtime.runtime import Runtime
 from orchestrator.kubelet.runtime.simulated import SimulatedRuntime, SimulatedWorld
@@ -107,7 +108,8 @@ class NodeFactory:
         """The runtimes of simulated nodes, by node name."""
         self.latency_seconds = 0.0
         """The longest time that an operation of a simulated runtime takes. Set it before nodes are created."""
-        self.runtime, self.note = _choose_runtime(config)
+        self.runtime, self.note = choose_runtime(config)
+        self._degradations: list[Degradation] = []
         self.pod_network: PodNetwork = LoopbackNetwork()
         """The network of pods of the process runtime; ``prepare`` sets it before nodes are created."""
         self.keep_containers = False
@@ -165,12 +167,22 @@ class NodeFactory:
         if self.runtime == "cri" and self._config.runtime == "auto":
             await self._fall_back_if_cri_unavailable()
         if self.runtime == "process":
-            self.pod_network = await _create_pod_network(self._config)
+            self.pod_network = await _create_pod_network(self._config, self._report_degradation)
             await self._prepare_isolation()
         if self.runtime == "docker" and self._config.kernel and self._needs_docker_network():
             self._docker_network = await self._open_docker_network()
         if self._config.kernel and self._pod_interface:
             await self._allow_services_in_firewall()
+
+    def _report_degradation(self, problem: str, remedy: str) -> None:
+        log.warning(problem, remedy=remedy)
+        self._degradations.append(Degradation(problem, remedy))
+
+    def list_degradations(self) -> list[Degradation]:
+        """The features of the nodes that do not work now. Call it after ``prepare``."""
+        if self.runtime == "docker" and (problem := check_docker(allow_remote=True)):
+            return [*self._degradations, Degradation(f"no pod can start ({problem.reason})", problem.remedy)]
+        return self._degradations
 
     async def _prepare_isolation(self) -> None:
         from orchestrator.cluster.nodes.pod_isolation import build_isolation_policy
@@ -192,7 +204,8 @@ class NodeFactory:
 
         error = await asyncio.to_thread(allow_services, self._pod_interface, self._service_ranges)
         if error:
-            log.warning("a firewall may keep pods from Services", reason=error)
+            remedy = f"let the firewall accept packets from {self._pod_interface} to {self._config.service_cidr}"
+            self._report_degradation(f"a firewall may keep pods from Services ({error})", remedy)
 
     async def _disallow_services_in_firewall(self) -> None:
         from orchestrator.kubelet.runtime.process.firewall import disallow_services
@@ -225,7 +238,7 @@ class NodeFactory:
         socket = find_socket(self._config.container_runtime_endpoint)
         error = await check_socket(socket) if socket is not None else "its socket is gone"
         if error:
-            self.runtime, self.note = "process", f"no Docker engine found, and {error}"
+            self.runtime, self.note = "process", describe_process_fallback(error)
 
     async def stop_pods(self, kubelets: Sequence[Ref[KubeletRequest]]) -> None:
         """Let the pods end unless ``keep_containers`` is set. Call it while ``kubelets`` run. The pods stay in the
@@ -476,7 +489,7 @@ def is_externally_reachable(config: ClusterConfig) -> bool:
         return config.listen is not None and config.listen[0] != "localhost"
 
 
-async def _create_pod_network(config: ClusterConfig) -> PodNetwork:
+async def _create_pod_network(config: ClusterConfig, report_degradation: Callable[[str, str], None]) -> PodNetwork:
     """A network namespace for each pod if kernel and permissions allow it, else loopback addresses."""
     requested_range = config.pod_ipv4
     if config.kernel and config.data_dir is not None and not (requested_range and requested_range.is_loopback):
@@ -489,32 +502,13 @@ async def _create_pod_network(config: ClusterConfig) -> PodNetwork:
         except OSError as error:
             if config.service_ipv6 is not None:
                 raise ConfigError("serviceCIDR", f"pods cannot have two addresses: {error}") from error
-            log.warning("pods have loopback addresses", reason=str(error))
+            problem = f"pods have loopback addresses and no NetworkPolicies, because their bridge failed ({error})"
+            report_degradation(problem, "use `--runtime docker`, or permit network namespaces and bridges")
             await bridge.release(keep=True)
     return LoopbackNetwork(
         _hash_to_number(str(config.data_dir)),
         requested_range if requested_range and requested_range.is_loopback else None,
     )
-
-
-def _choose_runtime(config: ClusterConfig) -> tuple[str, str]:
-    """The runtime, and a note for the user if it was chosen automatically."""
-    if config.runtime != "auto":
-        return config.runtime, ""
-    try:
-        if find_address().is_usable():
-            return "docker", ""
-    except ValueError as error:
-        return "process", str(error)
-    try:
-        socket = find_socket(config.container_runtime_endpoint)
-    except ValueError as error:
-        return "process", str(error)
-    if socket is None:
-        return "process", "no Docker engine found"
-    if not is_installed():
-        return "process", f"no Docker engine found; to use {socket}, {format_install_command('cri')}"
-    return "cri", f"no Docker engine found; using {socket}"
 
 
 def _hash_to_number(text: str) -> int:

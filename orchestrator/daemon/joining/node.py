@@ -124,6 +124,7 @@ class JoinedNode:
         await nodes.prepare()
         self._ports.prepare({name: self._membership.address})
         self.components.kubelet_ports = self._ports.ports_by_node
+        network.check_pod_access(nodes.runtime)
         network.pod_interfaces = nodes.runtime != "process" or not nodes.pod_network.shared
         parts = [part for part in NETWORK_COMPONENTS if self.components.get_factory(part) is not None]
         await system.spawn(build_supervisor(one_for_one, *map(self._build_component_spec, parts)), name="network")

@@ -6,6 +6,7 @@ import asyncio
 import os
 import signal
 import time
+from dataclasses import replace
 from pathlib import Path
 
 from orchestrator.cluster.config import ClusterConfig, settings
@@ -105,6 +106,8 @@ async def serve_node(
         daemon_record = DaemonRecord(
             os.getpid(), ticks, membership.url, 1, factory.runtime, factory.note, __version__, round(seconds, 3)
         )
+        degradations = [entry._asdict() for entry in node.components.list_degradations(is_starting=True)]
+        daemon_record = replace(daemon_record, degradations=degradations)
         write_record(data_dir, daemon_record)
         await announce_start(node.system, config, daemon_record, notifier)
         report_start_outcome(ready_fd, {"url": membership.url})
@@ -128,5 +131,5 @@ def format_joined_message(daemon_record: DaemonRecord, name: str, seconds: float
     note = f" ({daemon_record.runtime_note})" if daemon_record.runtime_note else ""
     return (
         f"Node {name} has joined {daemon_record.url} in {format_duration(seconds)} "
-        f"· {daemon_record.runtime} runtime{note}"
+        f"· {daemon_record.runtime} runtime{note}{daemon_record.format_degradations()}"
     )

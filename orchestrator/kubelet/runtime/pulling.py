@@ -2,12 +2,25 @@
 
 from __future__ import annotations
 
+import asyncio
 import re
+from collections.abc import AsyncIterator
 from typing import Protocol
+from weakref import WeakValueDictionary
 
 from orchestrator.kubelet.runtime.docker.mirrors import Mirrors, mirror_names, qualify_image_name
-from orchestrator.kubelet.runtime.errors import OnlyLocalImage, RuntimeFailure, never_pull_error, pull_error
+from orchestrator.kubelet.runtime.errors import (
+    ImageFailure,
+    OnlyLocalImage,
+    RuntimeFailure,
+    never_pull_error,
+    pull_error,
+)
 from orchestrator.kubelet.runtime.runtime import FindLogins, Login, Logins
+
+BUILT_IN_REPOSITORIES = ("podium/web", "podium/sh", "podium.dev/web", "podium.dev/sh", "podium.dev/pause")
+_build_locks: WeakValueDictionary[str, asyncio.Lock] = WeakValueDictionary()
+"""A lock for each built-in image, so that the replicas of a workload build their image only once."""
 
 # Docker, Podman, containerd and CRI-O report the cause of a failed pull only as text.
 _OVERLOADED = re.compile(
@@ -34,11 +47,16 @@ class ImagePuller(Protocol):
     async def list_pulled_names(self, image_id: str) -> list[str]:
         """The names under which the runtime knows that the image is in a registry."""
 
+    async def load_archive(self, archive: AsyncIterator[bytes]) -> None:
+        """Store the image of an archive in the format of ``docker save``."""
+
 
 async def apply_pull_policy(
     puller: ImagePuller, image: str, policy: str, logins: FindLogins | None, mirrors: Mirrors
 ) -> str:
     """Provide an image and return its id. Raises ``ImageFailure``, which may be an ``OnlyLocalImage``."""
+    if is_built_in(image):
+        return await _provide_built_in_image(puller, image)
     names = (*mirror_names(image, mirrors), qualify_image_name(image))
     local_id = await puller.find_image_id(names)
     if local_id and policy != "Always":
@@ -62,6 +80,30 @@ async def apply_pull_policy(
         if pulled_from.isdisjoint(map(get_repository, names)):
             raise OnlyLocalImage(error, local_id)
     raise error
+
+
+async def _provide_built_in_image(puller: ImagePuller, image: str) -> str:
+    """Build the image unless it is present. No registry is asked, because strangers could own these names there."""
+    from orchestrator.kubelet.runtime.images.archive import build_image_archive
+
+    async def stream_archive(archive: bytes) -> AsyncIterator[bytes]:
+        yield archive
+
+    names = (qualify_image_name(image),)
+    async with _build_locks.setdefault(names[0], asyncio.Lock()):
+        if image_id := await puller.find_image_id(names):
+            return image_id
+        try:
+            await puller.load_archive(stream_archive(await asyncio.to_thread(build_image_archive, image)))
+        except (OSError, ValueError, RuntimeFailure) as error:
+            reason = error.message if isinstance(error, RuntimeFailure) else error
+            raise ImageFailure("ErrImagePull", f'the built-in image "{image}" cannot be built: {reason}') from error
+        return await puller.find_image_id(names)
+
+
+def is_built_in(image: str) -> bool:
+    """Whether Podium builds the image itself. Any tag is accepted, but no digest."""
+    return "@" not in image and get_repository(image).removeprefix("docker.io/") in BUILT_IN_REPOSITORIES
 
 
 def is_missing_or_unreachable(error: str) -> bool:

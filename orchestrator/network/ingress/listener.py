@@ -31,10 +31,13 @@ class IngressListener:
         self.http = 0
         self.https = 0
 
-    async def open(self) -> None:
-        """Start listening for HTTP and HTTPS. Raises ``OSError`` if an address does not belong to this machine."""
-        self.http = await self._listen_on_first_free(HTTP_PORTS, None)
-        self.https = await self._listen_on_first_free(HTTPS_PORTS, self._tls)
+    async def open(self, preferred_ports: Sequence[int] = ()) -> None:
+        """Start listening for HTTP and HTTPS. Raises ``OSError`` if an address does not belong to this machine.
+
+        ``preferred_ports`` are the HTTP port and the HTTPS port to try first.
+        """
+        self.http = await self._listen_on_first_free((*preferred_ports[:1], *HTTP_PORTS), None)
+        self.https = await self._listen_on_first_free((*preferred_ports[1:], *HTTPS_PORTS), self._tls)
 
     async def _listen_on_first_free(self, ports: Sequence[int], tls: ssl.SSLContext | None) -> int:
         for port in ports[:-1]:

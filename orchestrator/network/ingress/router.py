@@ -43,7 +43,8 @@ class IngressRouter(Actor):
     """The actor that routes the traffic of all Ingresses of its class.
 
     It listens on ``addresses``; the status names the first of each IP family. ``default_pair`` returns the current
-    certificate and key for hosts without a Secret.
+    certificate and key for hosts without a Secret. With ``keeps_ports`` the router first tries the ports in the
+    status of the Ingresses, so that the clusters of one machine keep their ports in whatever order they start.
     """
 
     def __init__(
@@ -54,7 +55,10 @@ class IngressRouter(Actor):
         addresses: Sequence[str],
         default_pair: KeyPairFactory,
         allowed_networks: Sequence[Network] = (),
+        *,
+        keeps_ports: bool = False,
     ) -> None:
+        self._keeps_ports = keeps_ports
         self._client = client
         self._allowed_networks = allowed_networks
         self._informers = informers
@@ -117,7 +121,7 @@ class IngressRouter(Actor):
         if not ingresses:
             return  # An open listener stays open, because clients already know its ports.
         if self._listener is None:
-            await self._start_listener()
+            await self._start_listener(_find_published_ports(ingresses) if self._keeps_ports else ())
         assert self._certificates is not None
         assert self._listener is not None
         self._certificates.hosts = dict(self._load_host_certificates(ingresses))
@@ -134,12 +138,12 @@ class IngressRouter(Actor):
             ingress_class.spec.get("controller") == CONTROLLER if ingress_class is not None else name == INGRESS_CLASS
         )
 
-    async def _start_listener(self) -> None:
+    async def _start_listener(self, preferred_ports: Sequence[int]) -> None:
         self._forwarder = Forwarder()
         pair = await self.context.blocking(self._default_pair)
         self._certificates = CertificateSelector(make_server_context(*pair), self._default_pair)
         self._listener = IngressListener(self._handle_request, self._addresses, self._certificates.default_context)
-        await self._listener.open()
+        await self._listener.open(preferred_ports)
         self.context.log.info("serving Ingresses", http=self._listener.http, https=self._listener.https)
 
     def _load_host_certificates(self, ingresses: Sequence[View]) -> Iterator[tuple[str, ssl.SSLContext]]:
@@ -202,6 +206,13 @@ class IngressRouter(Actor):
         assert self._forwarder is not None
         http2 = self._backends.speaks_http2(backend, request)
         return await self._forwarder.forward(request, round_robin(endpoints, next(self._round_robin)), http2=http2)
+
+
+def _find_published_ports(ingresses: Sequence[View]) -> Sequence[int]:
+    """The HTTP port and the HTTPS port in the status of an Ingress; empty if the usual ports were in use."""
+    entries = (entry for view in ingresses for entry in (view.status.get("loadBalancer") or {}).get("ingress") or ())
+    port_lists = ([port.get("port", 0) for port in entry.get("ports") or ()] for entry in entries)
+    return next((ports for ports in port_lists if len(ports) == 2 and all(0 < port < 2**16 for port in ports)), ())
 
 
 def first_address_per_family(addresses: Sequence[str]) -> list[str]:

@@ -57,10 +57,13 @@ class ContainerSockets:
         sock.setblocking(False)
         return sock
 
+    def is_running(self) -> bool:
+        with suppress(OSError), self._connect_to_server():
+            return True
+        return False
+
     async def wait_running(self) -> None:
-        while True:
-            with suppress(OSError), self._connect_to_server():
-                return
+        while not self.is_running():  # noqa: ASYNC110
             await asyncio.sleep(POLL_SECONDS)
 
     async def watch_restarts(self, on_started: Callable[[], object]) -> None:

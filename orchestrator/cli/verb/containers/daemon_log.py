@@ -12,7 +12,7 @@ from datetime import datetime
 from pathlib import Path
 
 from orchestrator.cli.errors import CommandError
-from orchestrator.daemon import datadir
+from orchestrator.daemon import datadir, named_clusters
 from orchestrator.daemon.log_file import LOG_FILES, is_open_at
 
 POLL_SECONDS = 0.2
@@ -23,7 +23,9 @@ POD_OPTIONS = ("what", "selector", "container", "all_containers", "previous", "p
 def print_daemon_log(options: argparse.Namespace) -> int:
     if any(getattr(options, name) for name in POD_OPTIONS):
         raise CommandError("podium logs: --daemon takes only --follow, --tail, --since and --since-time", code=2)
-    data_dir = (options.data_dir or datadir.default_data_dir()).expanduser()
+    data_dir = (
+        options.data_dir or named_clusters.get_data_dir(options.cluster or named_clusters.DEFAULT_NAME)
+    ).expanduser()
     if datadir.inspect_data_dir(data_dir).kind is datadir.DataDirKind.GROUP:
         raise CommandError(f"podium logs: each member has its own log; use --data-dir {data_dir / 'member-1'}", code=2)
     if not (data_dir / LOG_FILES[0]).exists():

@@ -2,6 +2,10 @@
 
 from __future__ import annotations
 
+import tempfile
+from collections.abc import AsyncIterator
+from pathlib import Path
+
 from orchestrator.client.nodes.images import NodeImage
 from orchestrator.kubelet.runtime.cri import api_pb2 as api
 from orchestrator.kubelet.runtime.cri.client import CallFailure, CriClient
@@ -35,6 +39,11 @@ class CriPuller:
         reference = await _pull_image(self._client, name, login)
         # containerd responds with the image's id, but CRI-O may respond with its name and digest.
         return (await find_image(self._client, reference)).id or reference
+
+    async def load_archive(self, archive: AsyncIterator[bytes]) -> None:
+        from orchestrator.kubelet.runtime.cri.image_store import load_images
+
+        await load_images(self._client, archive, Path(tempfile.gettempdir()))
 
     async def list_pulled_names(self, image_id: str) -> list[str]:
         return list((await find_image(self._client, image_id)).repo_digests)

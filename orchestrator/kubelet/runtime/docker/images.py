@@ -49,6 +49,9 @@ class DockerPuller:
         await _pull_image(self._docker, name, login)
         return await _tag_with_original_name(self._docker, name, self._image)
 
+    async def load_archive(self, archive: AsyncIterator[bytes]) -> None:
+        await load_images(self._docker, archive)
+
     async def list_pulled_names(self, image_id: str) -> list[str]:
         with translate_engine_errors("ErrImagePull"):
             return read_pulled_names(await self._docker.images.inspect(image_id), await self._docker.system.info())

@@ -134,11 +134,24 @@ class DemoWebServer:
         connection.close()
 
 
+def find_own_address() -> str:
+    """The address that the container engine has given to this host name in ``/etc/hosts``."""
+    try:
+        with open("/etc/hosts", "rb") as hosts:
+            entries = [line.split() for line in hosts]
+    except OSError:
+        entries = []
+    hostname = _socket.gethostname().encode()
+    return next((entry[0].decode() for entry in entries if hostname in entry[1:]), "0.0.0.0")
+
+
 def main() -> None:
     address = os.environ.get("POD_IP") or "0.0.0.0"
     name = os.environ.get("POD_NAME") or os.environ.get("HOSTNAME") or "podium"
     port = int(os.environ.get("PORT") or "8080")
     server = DemoWebServer(address, port, name, everywhere=bool(os.environ.get("POD_IPV6")))
+    if address == "0.0.0.0":
+        server.address = find_own_address()
     _signal.signal(_signal.SIGTERM, server.stop)
     _signal.signal(_signal.SIGINT, server.stop)
     os.write(1, f"{name} listens on {address}:{port}\n".encode())

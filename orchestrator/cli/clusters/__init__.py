@@ -1,0 +1,5 @@
+"""Several clusters on one machine.
+
+In reading order: ``arguments`` (the options by which every command selects a cluster), ``contexts`` (adds a named
+cluster to the user's kubeconfig when it starts), ``listing`` (``podium list``).
+"""

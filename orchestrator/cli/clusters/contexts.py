@@ -1,0 +1,31 @@
+"""Makes a cluster that has just started available to kubectl."""
+
+from __future__ import annotations
+
+import os
+import sys
+from pathlib import Path
+
+from orchestrator.cli.hints import format_kubeconfig_export
+from orchestrator.daemon import named_clusters
+
+
+def connect_kubectl(data_dir: Path) -> str:
+    """Merge a named cluster into the user's kubeconfig. Returns the command that lists the pods of the cluster.
+
+    A kubeconfig that cannot be changed causes only a warning, because the cluster works without it.
+    """
+    export_command = f"{format_kubeconfig_export(data_dir / 'kubeconfig')} && kubectl get pods"
+    if not named_clusters.get_cluster_name(data_dir):
+        return export_command
+    from orchestrator.daemon import kubeconfig_files
+    from orchestrator.daemon.kubeconfig_editing import KubeconfigFileError
+
+    targets = kubeconfig_files.list_merge_targets(os.environ)
+    try:
+        target, context = kubeconfig_files.merge_cluster(data_dir, targets, always_select=False)
+    except KubeconfigFileError as error:
+        print(f"podium up: the cluster has no context in your kubeconfig: {error}", file=sys.stderr)
+        return export_command
+    is_read_by_kubectl = target in kubeconfig_files.list_user_kubeconfigs(os.environ)
+    return f"kubectl --context {context} get pods" if is_read_by_kubectl else export_command

@@ -1,0 +1,141 @@
+"""Checks the cluster in a data directory: its daemons, its health, and whether kubectl reaches it."""
+
+from __future__ import annotations
+
+import os
+from collections.abc import Iterator
+from pathlib import Path
+from typing import Any
+
+from orchestrator.cli.doctor.findings import Finding, report_error, report_ok, report_warning
+from orchestrator.cli.down import was_killed
+from orchestrator.cli.errors import CommandError
+from orchestrator.cli.hints import format_podium_command
+from orchestrator.cli.status import STATUS_PATH
+from orchestrator.cli.status_view import compute_health, format_member_problems, format_restarts
+from orchestrator.daemon import datadir, kubeconfig_files
+from orchestrator.daemon.api_port import find_reusable_port, read_last_port
+from orchestrator.daemon.datadir import DaemonRecord, DataDirKind
+from orchestrator.daemon.kubeconfig_editing import KubeconfigFileError, read_document
+from orchestrator.daemon.kubeconfig_entries import index_section
+from orchestrator.version import __version__
+
+Object = dict[str, Any]
+EXPIRY_WARNING_SECONDS = 14 * 86400
+
+
+def check_cluster(data_dir: Path) -> Iterator[Finding]:
+    if os.path.exists(data_dir) and not os.access(data_dir, os.R_OK | os.X_OK):
+        return  # The check of the machine reports this.
+    contents = datadir.inspect_data_dir(data_dir)
+    records = contents.find_running_daemons()
+    if contents.kind is DataDirKind.RESTORING:
+        yield report_error("cluster", f"{data_dir} holds {contents.kind.value}", "run `podium backup restore` again")
+    elif contents.kind is DataDirKind.EMPTY and not records:
+        yield report_ok("cluster", f"there is no cluster yet; `{format_podium_command('up', data_dir)}` creates it")
+    else:
+        for daemon_dir in contents.daemon_dirs:
+            record = records.get(daemon_dir)
+            yield from _check_daemon(record, daemon_dir) if record else _check_stopped_daemon(daemon_dir)
+    if records and contents.kind is DataDirKind.NODE:
+        yield from _report_degradations(records[data_dir].degradations)
+    elif records:
+        yield from _check_api(next(iter(records)))
+        yield _check_kubeconfig(data_dir)
+
+
+def _check_stopped_daemon(data_dir: Path) -> Iterator[Finding]:
+    is_node = datadir.inspect_data_dir(data_dir).kind is DataDirKind.NODE
+    start, logs = (format_podium_command(words, data_dir) for words in ("join" if is_node else "up", "logs --daemon"))
+    if datadir.read_process_id(data_dir) is not None:
+        yield report_warning("daemon", f"it is starting in {data_dir}", f"wait, or read `{logs}`")
+        return
+    if was_killed(data_dir):
+        yield report_error("daemon", f"it crashed or was killed in {data_dir}", f"read `{logs}`, then run `{start}`")
+    else:
+        yield report_warning("daemon", f"it is not running in {data_dir}", f"run `{start}`")
+    if (port := read_last_port(data_dir)) and not find_reusable_port(data_dir, "127.0.0.1"):
+        remedy = "stop that program, or start the cluster without --listen so that it takes another port"
+        yield report_warning("port", f"another program listens on the cluster's port {port}", remedy)
+
+
+def _check_daemon(record: DaemonRecord, data_dir: Path) -> Iterator[Finding]:
+    yield report_ok("daemon", f"process {record.pid} serves {record.url} with the {record.runtime} runtime")
+    if record.version != __version__:
+        remedy = f"run `{format_podium_command('down --keep-containers', data_dir)}`, then start the cluster again"
+        yield report_warning("version", f"the daemon is {record.version}, but this command is {__version__}", remedy)
+    if record.runtime == "process":
+        message = "pods run as processes, so ordinary images such as nginx do not start"
+        yield report_warning("runtime", message, "for real containers, run `podium up NAME --runtime docker`")
+
+
+def _check_api(daemon_dir: Path) -> Iterator[Finding]:
+    from orchestrator.cli.remote.access import load_access
+    from orchestrator.cli.remote.connection import ApiConnection
+
+    try:
+        connection = ApiConnection(load_access(str(datadir.find_admin_kubeconfig(daemon_dir)), None, {}, Path.home()))
+        try:
+            status = connection.get(STATUS_PATH)
+        finally:
+            connection.close()
+    except CommandError as error:
+        remedy = f"read `{format_podium_command('logs --daemon', daemon_dir)}`, then restart the cluster"
+        yield report_error("API server", str(error), remedy)
+        return
+    yield from check_status(status, daemon_dir)
+
+
+def check_status(status: Object, data_dir: Path) -> Iterator[Finding]:
+    """The findings in the status report of a running daemon."""
+    logs, nodes = format_podium_command("logs --daemon", data_dir), status["nodes"]
+    yield report_ok("API server", f"it answers, and {nodes['ready']} of {nodes['total']} nodes are ready")
+    yield from _report_degradations(status.get("degradations") or [])
+    for node in status.get("unready") or ():
+        yield report_error(f"node {node['name']}", node["message"], f"run `podium why node/{node['name']}`")
+    for line in format_member_problems(status):
+        yield report_error("control plane", line.partition(" ")[2], "start the missing members with `podium up`")
+    health = compute_health(status["tree"])
+    if health.alive < health.total:
+        yield report_error("components", f"{health.total - health.alive} actors are not running", f"read `{logs}`")
+    elif health.worst is not None:
+        yield report_warning("components", format_restarts(health.worst), f"read `{logs}`")
+    if certificates := status.get("certificates"):
+        yield _check_certificates(certificates, data_dir)
+
+
+def _report_degradations(degradations: list[dict[str, str]]) -> Iterator[Finding]:
+    return (report_error("cluster", entry["problem"], entry["remedy"]) for entry in degradations)
+
+
+def _check_certificates(certificates: Object, data_dir: Path) -> Finding:
+    remedy = f"run `{format_podium_command('certificate check', data_dir)}`"
+    if certificates["problem"]:
+        return report_error("certificates", f"they cannot be renewed: {certificates['problem']}", remedy)
+    expiry = certificates["nextExpiry"]
+    message = f"the next one to expire is {expiry['name']}, on {expiry['time'][:10]}"
+    if expiry["seconds"] < EXPIRY_WARNING_SECONDS:
+        return report_warning("certificates", message, remedy)
+    return report_ok("certificates", message)
+
+
+def _check_kubeconfig(data_dir: Path) -> Finding:
+    """Check that the current context of kubectl leads to this cluster."""
+    entries, merge_command = (
+        kubeconfig_files.load_entries(data_dir),
+        format_podium_command("kubeconfig --merge", data_dir),
+    )
+    try:
+        documents = [read_document(path) for path in kubeconfig_files.list_user_kubeconfigs(os.environ)]
+    except KubeconfigFileError as error:
+        return report_error("kubeconfig", str(error), f"repair or move the file, then run `{merge_command}`")
+    current = next(filter(None, (document.get("current-context") for document in documents)), "")
+    clusters = {name for document in documents for name in entries.find(document).clusters}
+    all_contexts = (item for document in documents for item in index_section(document, "contexts").items())
+    contexts = [name for name, context in all_contexts if context.get("cluster") in clusters]
+    if current in contexts:
+        return report_ok("kubeconfig", f"kubectl uses this cluster, with the context {current}")
+    if contexts:
+        message = f"the current context of kubectl is {current or 'not set'}"
+        return report_warning("kubeconfig", message, f"run `kubectl config use-context {contexts[0]}`")
+    return report_warning("kubeconfig", "kubectl has no context for this cluster", f"run `{merge_command}`")

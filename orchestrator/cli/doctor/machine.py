@@ -1,0 +1,98 @@
+"""Checks whether this machine and this user can run a cluster."""
+
+from __future__ import annotations
+
+import os
+import shutil
+import sys
+from collections.abc import Iterator
+from pathlib import Path
+
+from orchestrator.extras import format_install_command
+from orchestrator.cli.doctor.findings import Finding, report_error, report_ok, report_warning
+from orchestrator.cli.status_view import format_bytes
+from orchestrator.cluster.host.disk_reserve import RESERVE_BYTES
+from orchestrator.cluster.host.privileges import may_change_network
+from orchestrator.cluster.nodes.engines import check_cri, check_docker
+from orchestrator.daemon import datadir
+from orchestrator.daemon.runtime_choice import read_last_runtime
+from orchestrator.kubelet.runtime.cri.address import is_installed
+
+LOW_DISK_BYTES = 1024**3
+MIN_OPEN_FILES = 4096
+"""Each connection and each pod needs a file descriptor."""
+
+
+def check_machine(data_dir: Path) -> Iterator[Finding]:
+    yield from _check_data_dir(data_dir)
+    if shutil.which("kubectl"):
+        yield report_ok("kubectl", str(shutil.which("kubectl")))
+    else:
+        yield report_warning(
+            "kubectl", "it is not installed", "install kubectl, or use `podium get` and `podium apply`"
+        )
+    if sys.platform != "linux":
+        yield report_warning("system", "pods run only on Linux", "use `--runtime simulated`, or a Linux machine")
+        return
+    daemon_dirs = datadir.inspect_data_dir(data_dir).daemon_dirs if os.access(data_dir, os.X_OK) else ()
+    runtime = next(filter(None, map(read_last_runtime, daemon_dirs)), "")
+    if runtime != "simulated":
+        yield from _check_runtime(runtime)
+        yield _check_network()
+    yield from _check_file_limit()
+
+
+def _check_data_dir(data_dir: Path) -> Iterator[Finding]:
+    existing = next(path for path in (data_dir, *data_dir.parents) if os.path.exists(path))
+    if not existing.is_dir() or not os.access(existing, os.W_OK | os.X_OK):
+        remedy = "run Podium as the owner of the directory, or choose another directory with --data-dir"
+        yield report_error("data directory", f"{existing} is not a directory that this user may write to", remedy)
+        return
+    free_bytes = shutil.disk_usage(existing).free
+    message = f"{data_dir} has {format_bytes(free_bytes)} of free space"
+    if free_bytes < LOW_DISK_BYTES:
+        report = report_error if free_bytes < 2 * RESERVE_BYTES else report_warning
+        yield report("data directory", message, "free disk space, because a node with a full disk evicts its pods")
+    else:
+        yield report_ok("data directory", message)
+
+
+def _check_runtime(runtime: str) -> Iterator[Finding]:
+    """Check the engines. ``runtime`` is the runtime of the cluster, or "" if there is no cluster yet."""
+    docker_problem = check_docker(allow_remote=runtime == "docker")
+    if runtime == "cri":
+        if not is_installed():
+            yield report_error("containerd", "the cri runtime needs further packages", f"run `{format_install_command('cri')}`")
+        elif problem := check_cri(""):
+            yield report_warning("containerd", problem.reason, problem.remedy)
+    elif docker_problem is None:
+        yield report_ok("Docker", "the engine accepts connections")
+    elif runtime == "docker":
+        yield report_error("Docker", docker_problem.reason, docker_problem.remedy)
+    else:
+        yield report_warning("Docker", docker_problem.reason, f"for real containers, {docker_problem.remedy}")
+    if runtime == "process" or (not runtime and docker_problem):
+        from orchestrator.kubelet.runtime.process.isolation.kernel_support import detect_kernel_support
+
+        if limits := detect_kernel_support().describe_limits():
+            yield report_warning("process runtime", limits, "permit user namespaces, or use the docker runtime")
+
+
+def _check_network() -> Finding:
+    if not may_change_network():
+        message = "this user may not change the network, so NetworkPolicies are not enforced"
+        return report_warning("network", message, "run Podium as root if you need NetworkPolicies")
+    if shutil.which("nft") is None:
+        return report_warning(
+            "network", "without nft, NetworkPolicies are not enforced", "install the package nftables"
+        )
+    return report_ok("network", "this user may change routes and nftables rules")
+
+
+def _check_file_limit() -> Iterator[Finding]:
+    import resource
+
+    limit = resource.getrlimit(resource.RLIMIT_NOFILE)[1]
+    if 0 <= limit < MIN_OPEN_FILES:
+        remedy = f"raise the hard limit (`ulimit -Hn`) to at least {MIN_OPEN_FILES}"
+        yield report_warning("open files", f"a process may open only {limit} files", remedy)

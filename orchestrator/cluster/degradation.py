@@ -1,0 +1,15 @@
+"""Describes a feature that does not work in a cluster, for ``podium up``, ``status``, ``why`` and ``doctor``."""
+
+from __future__ import annotations
+
+from typing import NamedTuple
+
+
+class Degradation(NamedTuple):
+    """``problem`` says what does not work and why. ``remedy`` says what the user can do about it."""
+
+    problem: str
+    remedy: str
+
+    def format_line(self) -> str:
+        return f"degraded: {self.problem}. Next: {self.remedy}."

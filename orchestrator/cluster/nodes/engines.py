@@ -1,0 +1,110 @@
+"""Finds the container engine that this user can use, and explains why an engine cannot be used."""
+
+from __future__ import annotations
+
+import errno
+import os
+import socket
+from pathlib import Path
+from typing import NamedTuple
+
+from orchestrator.extras import format_install_command
+from orchestrator.cluster.config import ClusterConfig
+from orchestrator.kubelet.runtime.cri.address import find_socket, is_installed
+from orchestrator.kubelet.runtime.docker.address import DEFAULT_SOCKET, find_address
+
+
+class EngineProblem(NamedTuple):
+    """Why an engine cannot be used, and what to do about it. ``is_temporary`` is true if the engine may yet start."""
+
+    reason: str
+    remedy: str
+    is_temporary: bool = False
+
+
+def choose_runtime(config: ClusterConfig) -> tuple[str, str]:
+    """The runtime, and a note for the user if the runtime was chosen automatically and is not Docker."""
+    if config.runtime != "auto":
+        return config.runtime, ""
+    docker_problem = check_docker()
+    if docker_problem is None:
+        return "docker", ""
+    try:
+        cri_socket = find_socket(config.container_runtime_endpoint)
+    except ValueError as error:
+        return "process", describe_process_fallback(str(error))
+    if cri_socket is None:
+        return "process", describe_process_fallback()
+    if not is_installed():
+        return "process", describe_process_fallback(f"{cri_socket} needs `{format_install_command('cri')}`")
+    return "cri", f"{docker_problem.reason}; using {cri_socket}"
+
+
+def describe_process_fallback(cri_problem: str = "") -> str:
+    """Why pods run as processes, and how to get real containers."""
+    reason, remedy, _ = check_docker() or EngineProblem("Docker has started only now", "keep it running")
+    reasons = f"{reason}, and {cri_problem}" if cri_problem else reason
+    return f"{reasons}; for real containers, {remedy}, then create a cluster with `podium up NAME`"
+
+
+def check_docker(*, allow_remote: bool = False) -> EngineProblem | None:
+    """Why this user cannot use the engine of the ``docker`` command; None if the engine accepts connections."""
+    try:
+        address = find_address()
+    except ValueError as error:
+        return EngineProblem(str(error), "correct the configuration of the docker command")
+    if address.socket is None:
+        reason = f"the Docker engine {address.url} is not on this machine"
+        return None if allow_remote else EngineProblem(reason, "choose it with `--runtime docker`")
+    connect_error = probe_socket(address.socket)
+    if connect_error is None:
+        return None
+    if isinstance(connect_error, PermissionError):
+        return EngineProblem(
+            f"no permission to use Docker's socket {address.socket}", _describe_group_remedy(address.socket)
+        )
+    if connect_error.errno == errno.ENOENT and str(address.socket) == DEFAULT_SOCKET:
+        return EngineProblem("no Docker engine found", "install and start Docker", is_temporary=True)
+    reason = f"Docker does not answer at {address.socket}: {connect_error.strerror or connect_error}"
+    return EngineProblem(reason, "start Docker", is_temporary=True)
+
+
+def check_cri(endpoint: str) -> EngineProblem | None:
+    """Why this user cannot connect to containerd or CRI-O; None if their socket accepts connections."""
+    try:
+        path = find_socket(endpoint)
+    except ValueError as error:
+        return EngineProblem(str(error), "correct the setting containerRuntimeEndpoint")
+    if path is None:
+        return EngineProblem("found no socket that this user may use", "start containerd, and run Podium as root", True)
+    connect_error = probe_socket(path)
+    if isinstance(connect_error, PermissionError):
+        return EngineProblem(f"no permission to use {path}", "run Podium as root")
+    return connect_error and EngineProblem(f"{path}: {connect_error.strerror or connect_error}", "start it", True)
+
+
+def probe_socket(path: Path) -> OSError | None:
+    """The error of a connection to a Unix socket; None if a server listens there."""
+    with socket.socket(socket.AF_UNIX) as probe:
+        probe.setblocking(False)
+        try:
+            probe.connect(str(path))
+        except BlockingIOError:
+            return None  # The server's backlog is full.
+        except OSError as error:
+            return error
+    return None
+
+
+def _describe_group_remedy(path: Path) -> str:
+    import grp
+    import pwd
+
+    try:
+        group = grp.getgrgid(path.stat().st_gid)
+        if group.gr_gid and pwd.getpwuid(os.getuid()).pw_name in group.gr_mem:
+            return f"log in again so that your membership in the group {group.gr_name} applies"
+        name = group.gr_name if group.gr_gid else "docker"
+    except (KeyError, OSError):
+        name = "docker"
+    return f"join the group {name} (`sudo usermod -aG {name} $USER`) and log in again"
