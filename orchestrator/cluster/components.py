@@ -93,9 +93,9 @@ class ComponentFactory:
             self.nodes.use_docker(self.network.contained.engine, self.network.contained.network)
         self.kubelet_ports: dict[str, int] = {}
         """The kubelet's HTTPS port for each node that has one. Set before the kubelets are created."""
-        self.kubelets_started = asyncio.Event()
-        """Cleared while controllers run before the kubelets, so that requests for a kubelet wait for it."""
-        self.kubelets_started.set()
+        self.started = asyncio.Event()
+        """Cleared while the controllers run before the kubelets and the metrics collector, which they must wait for."""
+        self.started.set()
         self._spawn_informer = spawn_informer
         self.client_for = client_for
         self.server_config = ServerConfig(
@@ -147,9 +147,11 @@ class ComponentFactory:
         The function holds only the ref of the metrics collector, so it does not keep this object alive.
         """
         collector: Ref[MeasureNow] = self._system.ref("metrics/collector", self._home)
+        started = self.started
 
         async def read_usage() -> Usage:
             """Ask the collector for the usage. The result is empty if the collector does not answer."""
+            await started.wait()
             try:
                 return await collector.ask(MeasureNow(), MEASURE_SECONDS)
             except ActorError:
@@ -229,7 +231,7 @@ class ComponentFactory:
         """Send the provisioner's request to the kubelet of ``node``. Raises ``ActorError``."""
         if self.nodes.runtime == "simulated" and KUBELET_AUTHORITY_ANNOTATION not in node.annotations:
             return VolumeDirectory()
-        await self.kubelets_started.wait()
+        await self.started.wait()
         kubelet = get_kubelet_ref(self._system, self._config, node.name, self._home)
         directory: VolumeDirectory = await kubelet.ask(request, VOLUME_SECONDS)
         return directory

@@ -217,7 +217,7 @@ class ClusterRuntime:
         self.network.pod_interfaces = self.node_factory.runtime != "process" or not self.node_factory.pod_network.shared
         await system.spawn(self._build_workers_supervisor(), name="workers")
         await self._start_http_server(placed=True)
-        self.components.kubelets_started.clear()
+        self.components.started.clear()
         await system.spawn(self._build_control_plane_supervisor(), name="control-plane")
         await system.spawn(self._build_network_supervisor(), name="network")
         await system.spawn(self._build_nodes_supervisor(), name="nodes")
@@ -225,10 +225,10 @@ class ClusterRuntime:
             await system.spawn(self._build_kubelet_servers_supervisor(self._ports), name="kubelet-ports")
         for spec in (*self._build_fleet_specs(), *self._build_joined_node_specs(), *self._build_addon_specs()):
             await system.spawn(spec)
-        self.components.kubelets_started.set()
         if self.config.machine_address:
             await self._start_router()
         await system.spawn(self._build_metrics_supervisor(), name="metrics")
+        self.components.started.set()
         if self.config.data_dir is not None:
             await system.spawn(self._build_etcd_gateway_spec(self.config.data_dir))
 
