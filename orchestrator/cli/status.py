@@ -9,7 +9,9 @@ from pathlib import Path
 from orchestrator.cli.clusters.arguments import add_data_dir_arguments
 from orchestrator.cli.errors import CommandError
 from orchestrator.cli.hints import format_podium_command
+from orchestrator.cli.remote.connection import ApiConnection, ApiError
 from orchestrator.cli.status_view import render_status
+from orchestrator.cluster.degradation import Degradation
 from orchestrator.daemon import datadir
 
 STATUS_PATH = "/podium/v1/status"
@@ -34,7 +36,6 @@ def run(options: argparse.Namespace) -> int:
             assert membership is not None, "a node that runs has written it"
             return print_node_status(options.data_dir, running, membership, json=options.output == "json")
     from orchestrator.cli.remote import access
-    from orchestrator.cli.remote.connection import ApiConnection, ApiError
 
     file = options.kubeconfig or str(datadir.find_admin_kubeconfig(daemon_dir))
     connection = ApiConnection(access.load_access(file, None, {}, Path.home()))
@@ -53,6 +54,14 @@ def run(options: argparse.Namespace) -> int:
     else:
         print("\n".join(render_status(status, shutil.get_terminal_size((120, 24)).columns)))
     return 0
+
+
+def fetch_degradations(connection: ApiConnection) -> list[Degradation]:
+    """The features that do not work in the cluster; none if access is denied or the server is not Podium."""
+    try:
+        return [Degradation(**entry) for entry in connection.get(STATUS_PATH).get("degradations") or ()]
+    except ApiError:
+        return []
 
 
 def find_running_daemon(contents: datadir.DataDirContents) -> tuple[Path, datadir.DaemonRecord]:

@@ -36,8 +36,9 @@ class ClusterConfig:
     data_dir: Path | None = None
     """The directory that stores the cluster's state. The daemon's default is ``~/.podium``."""
     listen: tuple[str, int] | None = None
-    """The ``HOST:PORT`` of the API server. The daemon's default is ``127.0.0.1:6443``.
+    """The ``HOST:PORT`` of the API server. The daemon's default is the port of the last start at 127.0.0.1.
 
+    A new cluster without a name takes port 6443 if that port is free, and every other new cluster takes a free port.
     ``[::]:6443`` listens on every IPv4 and IPv6 address.
     """
     nodes: int = 1

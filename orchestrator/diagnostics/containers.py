@@ -124,6 +124,12 @@ def _explain_image_failure(pod: Object, container: Object, waiting: Object) -> S
             "Load the image on the node, or set imagePullPolicy: IfNotPresent.",
         )
     detail = BACK_OFF.sub("", to_clause(waiting.get("message", "")))
+    if "the process runtime has no program" in detail:
+        return RootCause(
+            f"{name}: the {where} cannot run, because the node has the process runtime, which runs no ordinary images",
+            "Create a cluster with real containers (podium up NAME --runtime docker), or map the image to a program "
+            "in the setting images.",
+        )
     detail = f": {detail}" if detail else ""
     for secret in pod["spec"].get("imagePullSecrets") or ():
         if (yield from is_missing(SECRETS, secret["name"], pod["metadata"]["namespace"])):

@@ -68,7 +68,7 @@ class _SelectKubeconfig(argparse.Action):
         value: Any,
         option_string: str | None = None,
     ) -> None:
-        if getattr(namespace, "kubeconfig", None) and not namespace.cluster:
+        if getattr(namespace, "kubeconfig", None) and not getattr(namespace, "cluster", None):
             parser.error("--kubeconfig and --cluster both select a cluster; give only one of them")
         namespace.cluster, namespace.kubeconfig = value, named_clusters.get_data_dir(value) / "kubeconfig"
 

@@ -8,7 +8,6 @@ import sys
 from collections.abc import Iterator
 from pathlib import Path
 
-from orchestrator.extras import format_install_command
 from orchestrator.cli.doctor.findings import Finding, report_error, report_ok, report_warning
 from orchestrator.cli.status_view import format_bytes
 from orchestrator.cluster.host.disk_reserve import RESERVE_BYTES
@@ -16,6 +15,7 @@ from orchestrator.cluster.host.privileges import may_change_network
 from orchestrator.cluster.nodes.engines import check_cri, check_docker
 from orchestrator.daemon import datadir
 from orchestrator.daemon.runtime_choice import read_last_runtime
+from orchestrator.extras import format_install_command
 from orchestrator.kubelet.runtime.cri.address import is_installed
 
 LOW_DISK_BYTES = 1024**3
@@ -62,7 +62,9 @@ def _check_runtime(runtime: str) -> Iterator[Finding]:
     docker_problem = check_docker(allow_remote=runtime == "docker")
     if runtime == "cri":
         if not is_installed():
-            yield report_error("containerd", "the cri runtime needs further packages", f"run `{format_install_command('cri')}`")
+            yield report_error(
+                "containerd", "the cri runtime needs further packages", f"run `{format_install_command('cri')}`"
+            )
         elif problem := check_cri(""):
             yield report_warning("containerd", problem.reason, problem.remedy)
     elif docker_problem is None:

@@ -22,9 +22,22 @@ def load_access(path: str | None, context: str | None, environment: Mapping[str,
     try:
         return kubeconfig.load_kubeconfig(only_file, context=context or "", environment=environment, home=home)
     except KubeconfigError as error:
+        if not (path or context or environment.get("KUBECONFIG")) and _should_use_default_cluster(files[0]):
+            return load_access(str(datadir.default_data_dir() / "kubeconfig"), None, environment, home)
         searched = ", ".join(map(str, files))
         missing = f"there is no kubeconfig at {searched}; `podium up` makes one, --kubeconfig selects another"
         raise CommandError(str(error) if has_file else missing) from error
+
+
+def _should_use_default_cluster(user_file: Path) -> bool:
+    """Whether the default cluster exists and ``user_file`` selects no context, as after ``podium reset NAME``."""
+    from orchestrator.daemon.kubeconfig_editing import KubeconfigFileError, read_document
+
+    try:
+        has_context = bool(read_document(user_file).get("current-context"))
+    except KubeconfigFileError:
+        return False
+    return not has_context and (datadir.default_data_dir() / "kubeconfig").exists()
 
 
 def list_kubeconfig_candidates(path: str | None, environment: Mapping[str, str], home: Path) -> list[Path]:

@@ -11,6 +11,7 @@ from orchestrator.cli.remote import session as sessions
 from orchestrator.cli.remote.connection import ApiError, Query
 from orchestrator.cli.remote.resource import DiscoveredResource
 from orchestrator.cli.remote.session import CommandSession
+from orchestrator.cli.status import fetch_degradations
 from orchestrator.client.kinds import PODS, Kind
 from orchestrator.diagnostics.diagnosis import explain_object
 from orchestrator.diagnostics.report import format_chain
@@ -42,13 +43,19 @@ def run(options: argparse.Namespace) -> int:
                 f"{resource.format_name(name)} is as it should be" if root_cause is None else root_cause.line,
                 flush=True,
             )
+        degradations = fetch_degradations(session.connection)
         cause_chain = NO_CHAIN if options.short else _fetch_cause_chain(session, resource.build_path(namespace, name))
         if options.json:
             reason = root_cause or RootCause("")
+            result = {"sentence": reason.sentence, "next": reason.next, "path": list(reason.path), **cause_chain}
             print(
-                json.dumps({"sentence": reason.sentence, "next": reason.next, "path": list(reason.path), **cause_chain})
+                json.dumps(
+                    result | {"degradations": [entry._asdict() for entry in degradations]} if degradations else result
+                )
             )
             return 0
+        for degradation in degradations:
+            print(degradation.format_line())
         if root_cause is not None and len(root_cause.path) > 1 and not options.short:
             print(f"found by way of {' -> '.join(root_cause.path)}")
         for line in format_chain(cause_chain, session.now):

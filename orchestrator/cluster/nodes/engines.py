@@ -8,8 +8,8 @@ import socket
 from pathlib import Path
 from typing import NamedTuple
 
-from orchestrator.extras import format_install_command
 from orchestrator.cluster.config import ClusterConfig
+from orchestrator.extras import format_install_command
 from orchestrator.kubelet.runtime.cri.address import find_socket, is_installed
 from orchestrator.kubelet.runtime.docker.address import DEFAULT_SOCKET, find_address
 
