@@ -83,7 +83,7 @@ def _parse_document(text: str) -> Any:
     class Loader(yaml.SafeLoader):
         """Keeps timestamps as text, because PyYAML would write them back in a format that kubectl does not accept."""
 
-    Loader.add_constructor("tag:yaml.org,2002:timestamp", Loader.construct_yaml_str)
+    Loader.add_constructor("tag:yaml.org,2002:timestamp", lambda loader, node: node.value)
     try:
         return yaml.load(text, Loader) or {}
     except yaml.YAMLError as error:

@@ -80,7 +80,9 @@ def check_cri(endpoint: str) -> EngineProblem | None:
     connect_error = probe_socket(path)
     if isinstance(connect_error, PermissionError):
         return EngineProblem(f"no permission to use {path}", "run Podium as root")
-    return connect_error and EngineProblem(f"{path}: {connect_error.strerror or connect_error}", "start it", True)
+    if connect_error is None:
+        return None
+    return EngineProblem(f"{path}: {connect_error.strerror or connect_error}", "start it", True)
 
 
 def probe_socket(path: Path) -> OSError | None:
