@@ -6,7 +6,7 @@ RUNTIME := $(VENV)/.installed
 DEV := $(VENV)/.installed-dev
 
 .DEFAULT_GOAL := help
-.PHONY: up down test check format test-slow test-e2e test-examples test-full coverage mutants simulate-store simulate-cluster conformance conformance-gateway test-operators test-charts test-envtest test-kr8s test-kubespawner oracle oracle-compare schema cri api-docs ui lock wheels install install-dev clean help
+.PHONY: up down test check format test-slow test-e2e test-examples test-full coverage mutants simulate-store simulate-cluster conformance conformance-gateway test-operators test-charts test-envtest test-kr8s test-kubespawner oracle oracle-compare schema cri docs docs-serve ui lock wheels install install-dev clean help
 
 ##@ Everyday
 
@@ -113,8 +113,11 @@ cri: ## regenerate the messages for container runtimes, device plugins and CSI d
 	@$(PROTOC)/bin/python -m pip install --quiet grpcio-tools==1.74.0 setuptools
 	@$(PROTOC)/bin/python -m grpc_tools.protoc -I . --python_out=. --pyi_out=. $(CRI)
 
-api-docs: $(DEV) ## regenerate docs/api/actors.md from signatures and docstrings
-	@$(BIN)/python tools/api_docs.py
+docs: $(DEV) ## build the documentation site into .cache/site
+	@$(BIN)/python -m mkdocs build --strict
+
+docs-serve: $(DEV) ## preview the documentation site in a browser
+	@$(BIN)/python -m mkdocs serve
 
 ui: ## build the web page into orchestrator/ui/site; needs Node.js
 	@cd orchestrator/ui/web && npm ci --silent && npm run --silent build

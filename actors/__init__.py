@@ -1,7 +1,7 @@
 """An actor library for asyncio: serial actors, bounded mailboxes, supervision, remote nodes and injected time.
 
 The library is independent of ``orchestrator``, which is built on it. The numbered guarantees are in
-``docs/SEMANTICS.md``, the manual is ``docs/actors.md``. Modules and packages in reading order:
+``docs/reference/actor-semantics.md``, the manual is ``docs/guides/actors.md``. Modules and packages in reading order:
 
 - The API: ``message`` (message types), ``actor`` (the base class), ``context`` (what an actor can do), ``ref``
   (addresses), ``system`` (starts and stops everything), ``errors``.

@@ -10,7 +10,7 @@ import pytest
 from orchestrator.apiserver.writes.write import Write
 
 ROOT = Path(__file__).parents[1]
-PAGES = ["ARCHITECTURE.md", "docs/GLOSSARY.md", "docs/designs/0001-interfaces.md"]
+PAGES = ["ARCHITECTURE.md", "docs/reference/glossary.md", "docs/designs/0001-interfaces.md"]
 MAX_MODULES_PER_FOLDER = 25
 
 

@@ -2,7 +2,7 @@
 
 ``registry.CONTROLLERS`` lists them all; ``orchestrator.cluster`` starts each as a supervised actor with its own
 ServiceAccount. They read informer caches and write through ``client``, and never import the API server, the store or
-another component. How to add one: docs/controllers.md.
+another component. How to add one: docs/development/add-a-controller.md.
 
 In reading order:
 

@@ -1,4 +1,4 @@
-"""The built-in controllers with their actors' names and ServiceAccounts. To add one: docs/controllers.md."""
+"""The built-in controllers with their actors' names and ServiceAccounts. To add one: docs/development/add-a-controller.md."""
 
 from __future__ import annotations
 

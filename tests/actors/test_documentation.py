@@ -12,7 +12,7 @@ from typing import Any
 import pytest
 
 import actors
-from tools import api_docs
+from tools.docs import api as api_docs
 
 MODULES = api_docs.import_packages()
 
@@ -62,7 +62,7 @@ def test_the_page_has_an_entry_for_each_name() -> None:
     page = api_docs.render_page()
     for module in MODULES:
         for name in api_docs.public_names(module):
-            assert re.search(rf"^### (class )?`(async )?{name}\b", page, re.MULTILINE), name
+            assert re.search(rf"^### {name}\n\n`(class |async )?{name}\b", page, re.MULTILINE), name
 
 
 def test_the_page_leaves_out_internals_which_stay_callable() -> None:
@@ -72,5 +72,5 @@ def test_the_page_leaves_out_internals_which_stay_callable() -> None:
         assert not re.search(rf"^- `(async )?{name}\(", page.partition("## actors.metrics")[0], re.MULTILINE)
     assert not re.search(
         r"\b(Cell|Runtime|Frame|Later)\b[,) `]",
-        "\n".join(re.findall(r"^(?:- |### (?:class )?)`.*?`", page, re.MULTILINE)),
+        "\n".join(re.findall(r"^(?:- )?`(?!`).*?`", page, re.MULTILINE)),
     )

@@ -1,4 +1,4 @@
-"""Every numbered sentence of docs/SEMANTICS.md is cited by a test."""
+"""Every numbered sentence of docs/reference/actor-semantics.md is cited by a test."""
 
 from __future__ import annotations
 
@@ -9,7 +9,7 @@ ROOT = Path(__file__).parents[2]
 
 
 def test_every_sentence_has_a_test() -> None:
-    numbers = re.findall(r"^(\d+\.\d+)\. ", (ROOT / "docs/SEMANTICS.md").read_text(), re.MULTILINE)
+    numbers = re.findall(r"^(\d+\.\d+)\. ", (ROOT / "docs/reference/actor-semantics.md").read_text(), re.MULTILINE)
     sentences = set(numbers)
     assert len(sentences) == len(numbers), "a number names two sentences"
     cited: set[str] = set()

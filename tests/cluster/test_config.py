@@ -105,7 +105,8 @@ def test_the_example_is_accepted() -> None:
 
 def test_each_documented_setting_is_accepted(tmp_path: Path) -> None:
     """Blocks with a ``kind`` are the files that the other ones name."""
-    pages = [(ROOT / f"docs/{page}.md").read_text() for page in ("operating", "nodes", "network", "apiserver")]
+    guides = ("clusters", "configure-nodes", "simulation", "dual-stack", "authentication", "audit-log")
+    pages = [(ROOT / f"docs/guides/{guide}.md").read_text() for guide in guides]
     blocks = re.findall(r"```yaml\n(.*?)```", "".join(pages), re.DOTALL)
     files = {"login.yaml": "AuthenticationConfiguration", "audit.yaml": "Policy"}
     policy = "apiVersion: audit.k8s.io/v1\nkind: Policy\nrules: [{level: Metadata}]\n"

@@ -90,7 +90,7 @@ def main() -> int:
     programs = (options.programs / "bin" if (options.programs / "bin").is_dir() else options.programs).absolute()
     missing = [name for name in ("ginkgo", "e2e.test", "kubectl") if shutil.which(programs / name) is None]
     if missing:
-        print(f"expected {', '.join(missing)} in {programs}: see docs/conformance.md", file=sys.stderr)
+        print(f"expected {', '.join(missing)} in {programs}: see docs/reference/conformance.md", file=sys.stderr)
         return 2
     options.output.mkdir(parents=True, exist_ok=True)
     log, report = options.output / "log.txt", options.output / "report.json"

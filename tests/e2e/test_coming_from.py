@@ -1,4 +1,4 @@
-"""The commands in docs/testing.md for those who come from kind, as they stand there."""
+"""The commands in docs/guides/switch.md for those who come from kind, as they stand there."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ SECONDS = 120
 
 def run_documented_commands(part: str, folder: Path, programs: Path, seconds: float, block: int = 0) -> str:
     """Run a block of commands of a part of the manual in ``folder``. Returns their output."""
-    text = (ROOT / "docs/testing.md").read_text().partition(f"## Coming from {part}\n")[2]
+    text = (ROOT / "docs/guides/switch.md").read_text().partition(f"## Coming from {part}\n")[2]
     script = re.findall(r"```sh\n(.*?)```", text, re.DOTALL)[block]
     return run_script(script, folder, programs, seconds)
 

@@ -1,4 +1,4 @@
-"""The commands in docs/testing.md for users of envtest, as they are written there."""
+"""The commands in docs/guides/switch.md for users of envtest, as they are written there."""
 
 import re
 import shutil

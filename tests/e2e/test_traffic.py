@@ -1,7 +1,7 @@
 """No request to a Service or an Ingress fails while their pods are updated, deleted, drained and killed.
 
 ``make test-full ARGS=prove-traffic`` runs it. The pods have a readiness probe, and sleep before they are stopped, as
-``docs/network.md`` advises.
+``docs/guides/expose-services.md`` advises.
 """
 
 from __future__ import annotations

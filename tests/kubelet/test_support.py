@@ -30,7 +30,7 @@ REAL_RUNTIME_SUPPORT = {
     "process": PROCESS,
     "process without network": SUPPORT_WITHOUT_NETWORK,
 }
-MANUAL = Path(__file__).parents[2] / "docs/nodes.md"
+MANUAL = Path(__file__).parents[2] / "docs/reference/pod-fields.md"
 
 
 def walk_leaf_paths(kind: Type, path: str) -> Iterator[str]:
@@ -83,7 +83,7 @@ def test_the_simulated_runtime_supports_every_field() -> None:
 @pytest.mark.parametrize("name", ["docker", "cri", "process"])
 def test_what_a_runtime_cannot_do_is_in_the_manual(name: str) -> None:
     text = MANUAL.read_text()
-    section = text[text.index(f"### Fields that the {name} runtime") :].split("\n##")[0]
+    section = text[text.index(f"## Fields that the {name} runtime") :].split("\n##")[0]
     fields = (*REAL_RUNTIME_SUPPORT[name].refused, *REAL_RUNTIME_SUPPORT[name].unenforced)
     assert [path for path in fields if f"`{path}`" not in section] == []
 

@@ -9,7 +9,11 @@ from pathlib import Path
 import pytest
 
 ROOT = Path(__file__).parents[2]
-PAGES = ("embedding.md", "testing.md", "controllers.md")
+PAGES = (
+    *(f"guides/{name}.md" for name in ("embedding", "faults", "fork", "simulation", "write-a-controller")),
+    *(f"guides/{name}.md" for name in ("pytest", "switch", "test-operators")),
+    "development/add-a-controller.md",
+)
 FILES = [
     *ROOT.glob("examples/embedding/*.py"),
     *ROOT.glob("examples/controllers/*.py"),

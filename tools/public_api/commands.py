@@ -28,10 +28,10 @@ def describe_commands(root: Path) -> Iterator[str]:
     with contextlib.redirect_stdout(io.StringIO()) as usage:
         main(["help"])
     for command in re.findall(r"^  ([a-z][\w-]*) ", usage.getvalue(), re.MULTILINE):
-        yield from _describe_parser(command, _capture_parser(main, command))
+        yield from _describe_parser(command, capture_parser(main, command))
 
 
-def _capture_parser(main: Callable[[list[str]], int], command: str) -> argparse.ArgumentParser:
+def capture_parser(main: Callable[[list[str]], int], command: str) -> argparse.ArgumentParser:
     def stop_command(parser: argparse.ArgumentParser, *_: object) -> NoReturn:
         raise ParserBuilt(parser)
 

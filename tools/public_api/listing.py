@@ -71,10 +71,10 @@ def _parse_owner(entry: str) -> str:
 
 
 def _read_docs(root: Path) -> str:
-    """Read the user's docs and the examples. Generated pages and design notes are omitted: they name internals."""
+    """Read the user's docs and the examples. Pages for contributors are omitted: they name internals."""
     paths = [
         root / "README.md",
-        *root.glob("docs/*.md"),
+        *(path for path in root.glob("docs/**/*.md") if path.parent.name not in ("designs", "development")),
         *root.glob("examples/**/*.md"),
         *root.glob("examples/**/*.py"),
     ]

@@ -15,10 +15,10 @@ VARIABLE = r"\b(?:[A-Z][A-Z0-9]*(?:_[A-Z0-9]+)+|KUBECONFIG|EDITOR)\b"
 
 def describe_settings(released_placements: set[str]) -> Iterator[str]:
     """Describe the settings, and the components that the setting ``place`` accepts."""
-    yield from (f"setting {name}" for name in _list_alternatives({"?": ""}))
+    yield from (f"setting {name}" for name in list_alternatives({"?": ""}))
     for section in SECTIONS:
-        yield from (f"setting {section}.{name}" for name in _list_alternatives({section: {"?": ""}}))
-    for component in {*_list_alternatives({"place": {"?": "worker"}}), *released_placements}:
+        yield from (f"setting {section}.{name}" for name in list_alternatives({section: {"?": ""}}))
+    for component in {*list_alternatives({"place": {"?": "worker"}}), *released_placements}:
         if not _validate_settings({"place": {component: "worker"}}):
             yield f"placement {component}"
 
@@ -33,7 +33,7 @@ def describe_environment_variables(root: Path, mentions: str) -> Iterator[str]:
     yield from (f"variable {name}" for name in documented & literals)
 
 
-def _list_alternatives(document: dict[str, Any]) -> list[str]:
+def list_alternatives(document: dict[str, Any]) -> list[str]:
     """List the valid names that the error for a document with an unknown name offers."""
     error = _validate_settings(document)
     alternatives = re.search(r"[\w-]+(?:, (?!found )[\w-]+)+", error)

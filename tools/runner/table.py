@@ -47,6 +47,7 @@ def split_tests(prefix: str, command: str, *parts: Part, serial: bool = False) -
 STEPS = [
     Step("unit", "ci", PYTEST),
     Step("check", "ci", "make check"),
+    Step("docs", "ci", "python -m mkdocs build --strict"),
     Step("examples", "ci", f"{EXAMPLES} examples"),
     *split_tests(
         "e2e",
@@ -55,6 +56,7 @@ STEPS = [
         Part("runtimes", "ci", "kubelet e2e/test_pod_fields.py e2e/test_node_life.py"),
         Part("ui", "ci", "e2e/test_ui.py"),
         Part("other", "ci", "."),
+        Part("install", "full", "docs/test_installation.py"),
         Part("envtest", "full", "e2e/test_coming_from_envtest.py"),
         Part("confinement", "full", "e2e/test_confinement.py"),
         Part("backup", "full", "e2e/test_backup.py e2e/test_backup_s3.py"),

@@ -1,0 +1,112 @@
+site_name: Podium
+site_description: Kubernetes in Python, for local development, tests and simulations
+site_dir: .cache/site
+strict: true
+use_directory_urls: false
+hooks: [tools/docs/hooks.py]
+
+validation:
+  omitted_files: warn
+  absolute_links: warn
+  unrecognized_links: warn
+  anchors: warn
+
+theme:
+  name: material
+  font: false
+  features: [navigation.tabs, navigation.sections, navigation.footer, content.code.copy, search.highlight]
+  palette:
+    - {media: "(prefers-color-scheme: light)", scheme: default}
+    - {media: "(prefers-color-scheme: dark)", scheme: slate}
+
+markdown_extensions:
+  - tables
+  - pymdownx.highlight
+  - pymdownx.superfences
+  - toc: {permalink: true}
+
+nav:
+  - Introduction: index.md
+  - Getting started:
+      - getting-started/installation.md
+      - getting-started/run-containers.md
+      - getting-started/test-an-operator.md
+      - getting-started/simulate-a-large-cluster.md
+      - getting-started/build-with-actors.md
+  - Guides:
+      - Develop locally:
+          - guides/clusters.md
+          - guides/switch.md
+          - guides/images.md
+          - guides/expose-services.md
+          - guides/storage.md
+          - guides/rootless.md
+      - Inspect a cluster:
+          - guides/web-page.md
+          - guides/diagnose.md
+          - guides/history.md
+          - guides/fork.md
+      - Test and simulate:
+          - guides/pytest.md
+          - guides/test-operators.md
+          - guides/podium-test.md
+          - guides/embedding.md
+          - guides/faults.md
+          - guides/simulation.md
+      - Extend Podium:
+          - guides/write-a-controller.md
+          - guides/configure-the-scheduler.md
+          - guides/scheduler-plugins.md
+      - Set up nodes:
+          - guides/configure-nodes.md
+          - guides/containerd.md
+          - guides/add-machines.md
+          - guides/dual-stack.md
+          - guides/static-pods.md
+          - guides/devices.md
+          - guides/monitor-nodes.md
+      - Operate a cluster:
+          - guides/runbook.md
+          - guides/systemd.md
+          - guides/backup.md
+          - guides/high-availability.md
+          - guides/certificates.md
+          - guides/authentication.md
+          - guides/audit-log.md
+          - guides/encrypt-secrets.md
+          - guides/maintain-the-store.md
+          - guides/external-etcd.md
+          - guides/serve-etcd-api.md
+      - Use the actor library:
+          - guides/actors.md
+          - guides/actors-in-services.md
+  - Concepts:
+      - concepts/runtimes.md
+      - concepts/daemon.md
+      - concepts/nodes.md
+      - concepts/networking.md
+      - concepts/api-server.md
+      - concepts/scheduler.md
+      - concepts/store.md
+      - concepts/virtual-time.md
+      - concepts/security.md
+  - Reference:
+      - reference/commands.md
+      - reference/settings.md
+      - reference/python-api.md
+      - reference/actors-api.md
+      - reference/actor-semantics.md
+      - reference/pod-fields.md
+      - reference/conformance.md
+      - reference/store-formats.md
+      - reference/glossary.md
+  - Troubleshooting: troubleshooting.md
+  - Comparison: comparison.md
+  - Development:
+      - development/documentation.md
+      - development/add-a-controller.md
+      - development/simulations.md
+      - Design decisions:
+          - designs/0001-interfaces.md
+          - designs/0002-what-mail-costs.md
+          - designs/0003-expressions.md

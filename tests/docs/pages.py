@@ -1,0 +1,56 @@
+"""Runs the code blocks of a page of Getting started as a reader would: in order and in one shell."""
+
+import re
+import subprocess
+from pathlib import Path
+
+ROOT = Path(__file__).parents[2]
+PAGES = ROOT / "docs/getting-started"
+BLOCK = re.compile(
+    r'^(?P<install><!-- install -->\n)?```(?P<language>\w*)(?: title="(?P<file>[^"]+)")?\n(?P<code>.*?)^```$',
+    re.MULTILINE | re.DOTALL,
+)
+EXPECTED_OUTPUT = {
+    "installation.md": [r"^node-1 +Ready"],
+    "run-containers.md": [r"^web-\S+ +1/1 +Running", r"(?i)(insufficient|too little) cpu", r"rolled back"],
+    "test-an-operator.md": [r"1 passed", r"^node-3 +Ready"],
+    "simulate-a-large-cluster.md": [r"^web +1000/1000", r"default/web: 1000 ready; left zone-a-"],
+    "build-with-actors.md": [r"^balance: 100$", r"^balance after the crash: 5$"],
+}
+"""What each page tells the reader to expect, as patterns for the output of its commands."""
+PAGE_SECONDS = 300
+STOP_CLUSTERS = 'for data in ~/.podium "$PWD/large"; do podium down --data-dir "$data" >/dev/null 2>&1 || true; done'
+
+
+def build_script(page, *, install):
+    """Convert a page to a shell script. Blocks that need a package index are included only with ``install``."""
+    commands = [f"trap '{STOP_CLUSTERS}' EXIT"]
+    for block in BLOCK.finditer((PAGES / page).read_text()):
+        if block["file"]:
+            commands.append(f"cat > {block['file']} <<'END_OF_BLOCK'\n{block['code']}END_OF_BLOCK")
+        else:
+            assert block["language"] == "sh", f"{page} has a {block['language']} block that no test runs"
+            if install or not block["install"]:
+                commands.append(block["code"])
+    return "\n".join(commands)
+
+
+def run_script(script, folder, environment, **process_options):
+    """Run a script that stops at its first failing command, and return the output."""
+    result = subprocess.run(
+        ["timeout", str(PAGE_SECONDS), "bash", "-e", "-c", script],
+        cwd=folder,
+        env=environment,
+        stdin=subprocess.DEVNULL,
+        stdout=subprocess.PIPE,
+        stderr=subprocess.STDOUT,
+        text=True,
+        **process_options,
+    )
+    assert result.returncode == 0, result.stdout
+    return result.stdout
+
+
+def check_output(page, output):
+    assert [pattern for pattern in EXPECTED_OUTPUT[page] if not re.search(pattern, output, re.MULTILINE)] == [], output
+    assert "DeprecationWarning" not in output

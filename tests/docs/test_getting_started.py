@@ -1,0 +1,26 @@
+"""Each page of Getting started works as written, with the Podium of this source tree."""
+
+import os
+import sys
+from pathlib import Path
+
+import pytest
+
+from tests.docs.pages import EXPECTED_OUTPUT, PAGES, ROOT, build_script, check_output, run_script
+
+
+def test_every_page_is_tested():
+    assert {path.name for path in PAGES.iterdir()} == set(EXPECTED_OUTPUT)
+
+
+@pytest.mark.e2e
+@pytest.mark.parametrize("page", EXPECTED_OUTPUT)
+def test_the_page_works_as_written(page, tmp_path_factory):
+    home = tmp_path_factory.mktemp("home")
+    environment = {
+        **{name: value for name, value in os.environ.items() if name.startswith("DOCKER_")},
+        "HOME": str(home),
+        "PATH": f"{Path(sys.executable).parent}:{os.environ['PATH']}",
+        "PYTHONPATH": str(ROOT),
+    }
+    check_output(page, run_script(build_script(page, install=False), home, environment))

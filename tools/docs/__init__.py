@@ -1,0 +1,4 @@
+"""Builds the generated parts of the documentation site.
+
+``hooks`` (called by MkDocs) inserts the output of ``commands``, ``settings`` and ``api`` into the reference pages.
+"""

@@ -1,0 +1,116 @@
+"""Renders the references of the Python API from signatures and docstrings."""
+
+from __future__ import annotations
+
+import importlib
+import inspect
+import re
+from collections.abc import Iterator
+from types import ModuleType
+from typing import Any
+
+ACTOR_PACKAGES = ("actors", "actors.metrics", "actors.spans", "actors.remoting", "actors.testing")
+CLUSTER_PACKAGES = (
+    "orchestrator",
+    "orchestrator.testing",
+    "orchestrator.embedding.injection.injector",
+    "orchestrator.embedding.blocking",
+)
+INTERNAL_BASES = "orchestrator.embedding."
+"""A class is documented with the members that it inherits from the classes of this package."""
+ACTOR_CALLBACKS = ("start", "receive", "stop", "on_child_exit")
+"""Callbacks of actors, which are documented only at ``Actor``."""
+INTERNAL_MEMBERS = {
+    "Backoff": {"seconds"},
+    "ChildSpec": {"kind", "check_arguments"},
+    "DeterministicLoop": {
+        *("advance", "call_soon_threadsafe", "choose", "close", "create_connection", "create_server", "getaddrinfo"),
+        *("run_in_executor", "subprocess_exec", "subprocess_shell"),
+    },
+    "Groups": {"monitor", "demonitor", "forget", "hear"},
+    "Intensity": {"exceeded"},
+    "MemoryNetwork": {"join", "gone", "carry"},
+    "MemoryStore": {"apply"},
+    "Probe": {"took"},
+    "Ref": {"deliver", "check_cycle", "watch", "unwatch"},
+    "SharedMemoryStore": {"delay", "expire"},
+    "StartFailed": {"trace"},
+    "System": {"spawn_under", "follow", "forwarded", "make", "create", "host", "gave_up"},
+    "Tls": {"context", "list_peer_names"},
+}
+"""Members that only the library calls, by class. They stay callable, but the reference leaves them out."""
+INTERNAL_CONSTRUCTORS = ("Context", "Faults", "BlockingCluster", "BlockingFaults", "Groups", "Ref", "Stream", "Timer")
+"""Classes whose objects only the library creates."""
+
+
+def import_packages(names: tuple[str, ...] = ACTOR_PACKAGES) -> list[ModuleType]:
+    return [importlib.import_module(name) for name in names]
+
+
+def public_names(module: ModuleType) -> list[str]:
+    """The names that the module exports, also lazily, or else the public names that the module itself defines."""
+    names = next((vars(module)[table] for table in ("__all__", "PUBLIC", "PLACES") if table in vars(module)), None)
+    if names is not None:
+        return sorted(names)
+    own = (name for name, value in vars(module).items() if getattr(value, "__module__", None) == module.__name__)
+    return sorted(name for name in own if not name.startswith("_"))
+
+
+def public_members(cls: type) -> Iterator[tuple[str, Any]]:
+    """The public methods and properties that ``cls`` defines itself or inherits from an internal base class."""
+    owners = [base for base in reversed(cls.__mro__) if base is cls or base.__module__.startswith(INTERNAL_BASES)]
+    for name, value in {name: value for owner in owners for name, value in vars(owner).items()}.items():
+        inherited = name in ACTOR_CALLBACKS and cls.__name__ != "Actor"
+        if name.startswith("_") or inherited or name in INTERNAL_MEMBERS.get(cls.__name__, ()):
+            continue
+        if isinstance(value, property):
+            yield name, value.fget
+        elif inspect.isfunction(value) or isinstance(value, classmethod | staticmethod):
+            yield name, getattr(value, "__func__", value)
+
+
+def own_doc(value: Any) -> str:
+    """The docstring. A method without one has that of the method that it overrides."""
+    text = value.__dict__.get("__doc__") if inspect.isclass(value) else inspect.getdoc(value)
+    return inspect.cleandoc(text) if text else ""
+
+
+def format_signature(name: str, value: Any) -> str:
+    try:
+        parameters = str(inspect.signature(value))
+    except (TypeError, ValueError):
+        return name
+    text = re.sub(
+        r"['\"]|\bself, |\(self\)", lambda match: "()" if match.group() == "(self)" else "", name + parameters
+    )
+    return f"async {text}" if inspect.iscoroutinefunction(value) else text
+
+
+def _is_property(cls: type, name: str) -> bool:
+    return isinstance(inspect.getattr_static(cls, name), property)
+
+
+def render_page(packages: tuple[str, ...] = ACTOR_PACKAGES) -> str:
+    lines = []
+    for module in import_packages(packages):
+        lines += [f"## {module.__name__}", "", inspect.cleandoc(module.__doc__ or "").split("\n\n")[0], ""]
+        for name in public_names(module):
+            lines += _render_entry(name, getattr(module, name))
+    return "\n".join(lines)
+
+
+def _render_entry(name: str, value: Any) -> list[str]:
+    if inspect.isclass(value):
+        heading = name if name in INTERNAL_CONSTRUCTORS else format_signature(name, value)
+        lines = [f"### {name}", "", f"`class {heading}`", "", own_doc(value), ""]
+        for member, function in public_members(value):
+            heading = member if _is_property(value, member) else format_signature(member, function)
+            lines += [f"- `{heading}`: {_indent_continuation(own_doc(function))}"]
+        return [*lines, ""]
+    if inspect.isfunction(value):
+        return [f"### {name}", "", f"`{format_signature(name, value)}`", "", own_doc(value), ""]
+    return [f"### {name}", "", f"`{name} = {value!r}`", ""]
+
+
+def _indent_continuation(text: str) -> str:
+    return text.replace("\n", "\n    ")

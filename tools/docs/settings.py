@@ -1,0 +1,52 @@
+"""Renders the reference of the configuration file from the fields of ``ClusterConfig`` and their docstrings."""
+
+from __future__ import annotations
+
+import ast
+import inspect
+from itertools import pairwise
+
+from orchestrator.cluster.config import FIELDS_BY_YAML_NAME, ClusterConfig
+from tools.public_api.settings import SECTIONS, list_alternatives
+
+GUIDES = {
+    "apiserver": "[Authentication](../guides/authentication.md), [Audit log](../guides/audit-log.md)",
+    "backup": "[Backup and restore](../guides/backup.md#schedule)",
+    "behaviours": "[Simulate nodes and containers](../guides/simulation.md#define-what-containers-do)",
+    "encryptionKeys": "[Encrypt Secrets at rest](../guides/encrypt-secrets.md)",
+    "etcd": "[Store the cluster in etcd](../guides/external-etcd.md)",
+    "history": "[See and undo past changes](../guides/history.md)",
+    "kubelet": "[Configure nodes](../guides/configure-nodes.md)",
+    "scheduler": "[Configure the scheduler](../guides/configure-the-scheduler.md)",
+}
+"""The guides that explain the structure of a setting's value."""
+
+
+def render_settings() -> str:
+    """Render every setting that the configuration file accepts. Raises ValueError for a setting without a docstring."""
+    docstrings = _read_field_docstrings()
+    defaults = ClusterConfig()
+    paragraphs = []
+    for name in sorted(list_alternatives({"?": ""})):
+        field_name = FIELDS_BY_YAML_NAME.get(name, name)
+        if field_name not in docstrings:
+            raise ValueError(f"ClusterConfig.{field_name} needs a docstring for the reference of the settings")
+        paragraphs += [f"## {name}", docstrings[field_name]]
+        default = getattr(defaults, field_name)
+        if default and isinstance(default, str | int):
+            paragraphs.append(f"Default: `{default}`")
+        if name in SECTIONS:
+            paragraphs.append("Keys: " + ", ".join(f"`{key}`" for key in list_alternatives({name: {"?": ""}})))
+        if name in GUIDES:
+            paragraphs.append(f"See also: {GUIDES[name]}")
+    return "\n\n".join(paragraphs)
+
+
+def _read_field_docstrings() -> dict[str, str]:
+    """Read the docstrings from the source, because Python does not keep the docstrings of attributes."""
+    (class_definition,) = ast.parse(inspect.getsource(ClusterConfig)).body
+    return {
+        statement.target.id: inspect.cleandoc(following.value.value)
+        for statement, following in pairwise(class_definition.body)
+        if isinstance(statement, ast.AnnAssign) and isinstance(following, ast.Expr)
+    }
