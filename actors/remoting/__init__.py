@@ -1,7 +1,7 @@
 """Connects systems, called nodes, so that refs work across processes and machines.
 
-Users enter by ``System.listen``, ``System.connect`` and ``System.spawn_node``; chapter 15 of ``docs/reference/actor-semantics.md``
-lists the guarantees. Modules in reading order:
+Users enter by ``System.listen``, ``System.connect`` and ``System.spawn_node``; chapter 15 of
+``docs/reference/actor-semantics.md`` lists the guarantees. Modules in reading order:
 
 - Pure protocol code, without sockets or clock: ``wire`` (frame formats), ``handshake``, ``session`` (the protocol
   state of one connection), ``security`` (authentication), ``limits`` (all bounds).

@@ -1,4 +1,7 @@
-"""The built-in controllers with their actors' names and ServiceAccounts. To add one: docs/development/add-a-controller.md."""
+"""The built-in controllers with their actors' names and ServiceAccounts.
+
+To add a controller, see docs/development/add-a-controller.md.
+"""
 
 from __future__ import annotations
 

@@ -1,1 +1,1 @@
-"""Runs the conformance suite of Kubernetes against Podium. ``docs/reference/conformance.md`` says how, and with what result."""
+"""Runs the conformance suite of Kubernetes against Podium. See ``docs/reference/conformance.md``."""

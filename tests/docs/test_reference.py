@@ -28,7 +28,9 @@ def test_each_released_setting_is_listed():
 
 def test_the_cluster_is_documented_with_its_inherited_methods():
     section = api.render_page(api.CLUSTER_PACKAGES).partition("### Cluster\n")[2].partition("\n### ")[0]
-    assert [text for text in ("load_balancer_addresses", "`async apply(", "`async advance(") if text not in section] == []
+    assert [
+        text for text in ("load_balancer_addresses", "`async apply(", "`async advance(") if text not in section
+    ] == []
 
 
 def test_a_link_into_the_source_becomes_a_path_and_a_broken_link_warns(caplog):
