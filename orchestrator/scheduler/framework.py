@@ -21,6 +21,7 @@ from typing import ClassVar, NamedTuple, Protocol, TypeVar
 import numpy as np
 from numpy.typing import NDArray
 
+from orchestrator.api.reason import Reason
 from orchestrator.scheduler.constraints.terms import SYSTEM_SPREADING, DefaultSpreading, Labels
 from orchestrator.scheduler.shape import Shape
 from orchestrator.scheduler.snapshot import PODS, Ints, Mask, Snapshot
@@ -144,6 +145,13 @@ class Filter(ABC):
     def session(self, shape: Shape, snapshot: Snapshot) -> FilterSession | None:
         """For ``Scope.CLUSTER``: state that is kept during a run of pods. None: a run places only one pod."""
         return None
+
+    def explain(self, shape: Shape, nodes: Nodes, reason: str) -> Sequence[Reason]:
+        """The objects and fields because of which ``blocks`` rejected these nodes with ``reason``.
+
+        Only ``podium why`` calls this method, so it may be slow.
+        """
+        return [Reason(f"{reason} (the scheduler plugin {self.name})")]
 
 
 class Score(ABC):

@@ -8,11 +8,12 @@ its victims, the lowest sum of priorities, the fewest victims, and the latest st
 from __future__ import annotations
 
 from collections.abc import Iterable, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from random import Random
 
 import numpy as np
 
+from orchestrator.api.reason import Reason, format_names
 from orchestrator.apimachinery.selectors import Selector
 from orchestrator.scheduler.decision import format_reason_counts
 from orchestrator.scheduler.framework import Filter, Nodes, Profile, Scope
@@ -107,6 +108,27 @@ def find_preemption(
     count = len(best.victims)
     text = f"preemption: found a potential placement for pod on node {node}, preempting {count} victims"
     return PreemptionResult(text, node, best.victims, node)
+
+
+def explain_preemption(
+    snapshot: Snapshot, pod: QueuedPod, resolvable: Mask, profile: Profile, priority_class: str
+) -> Reason | None:
+    """Why preemption has not made room for the pod; None if no setting or victim of preemption decides that."""
+    shape, owner = pod.shape, priority_class and f"priorityclass/{priority_class}"
+    if _has_terminating_victims(snapshot, pod, resolvable):
+        neighbors = snapshot.on_node[snapshot.columns[pod.nominated]].values()
+        victim = min(other.name for other in neighbors if other.terminating and other.shape.priority < shape.priority)
+        text = f"it waits for room on {pod.nominated} until pod/{victim} is gone"
+        return Reason(text, "status.nominatedNodeName", awaited=f"pod/{victim}")
+    preempting_pod = replace(pod, shape=replace(shape, preemption_policy="PreemptLowerPriority"))
+    result = find_preemption(snapshot, preempting_pod, resolvable, profile, (), Random(0))
+    if result.node and shape.preemption_policy == "Never":
+        victims = format_names(f"pod/{victim.name}" for victim in result.victims)
+        text = f"it would displace {victims} on {result.node}, but its preemptionPolicy is Never"
+        return Reason(text, "preemptionPolicy", owner, "Use a PriorityClass with PreemptLowerPriority, or make room.")
+    if not result.node and priority_class and resolvable.any():
+        return Reason(f"removing the pods with a priority below {shape.priority} would not make room", "value", owner)
+    return None
 
 
 def _has_terminating_victims(snapshot: Snapshot, pod: QueuedPod, resolvable: Mask) -> bool:

@@ -73,15 +73,15 @@ def explain_placement(configuration: SchedulerConfiguration | None, key: str, no
         )
     if pod.spec.get("resourceClaims"):
         return asdict(PlacementExplanation(node, "it can reach the devices of the pod's claims (spec.resourceClaims)"))
-    shapes = ShapeCache(_build_sibling_index(views), profiles_by_name)
+    shapes = ShapeCache(build_sibling_index(views), profiles_by_name)
     return asdict(
         _evaluate_placement(
-            _build_snapshot(views, shapes), shapes.get_shape(info), profile, node, nominated=info.nominated == node
+            build_snapshot(views, shapes), shapes.get_shape(info), profile, node, nominated=info.nominated == node
         )
     )
 
 
-def _build_sibling_index(views: Mapping[str, Sequence[View]]) -> SiblingIndex:
+def build_sibling_index(views: Mapping[str, Sequence[View]]) -> SiblingIndex:
     def get_owner_selector(namespace: str, owner: Owner) -> Object | None:
         key = f"{namespace}/{owner.name}"
         workload = next((view for view in views.get(WORKLOADS.get(owner.kind, ""), ()) if view.key == key), None)
@@ -94,7 +94,7 @@ def _build_sibling_index(views: Mapping[str, Sequence[View]]) -> SiblingIndex:
     return siblings
 
 
-def _build_snapshot(views: Mapping[str, Sequence[View]], shapes: ShapeCache) -> Snapshot:
+def build_snapshot(views: Mapping[str, Sequence[View]], shapes: ShapeCache) -> Snapshot:
     snapshot = Snapshot()
     volumes = snapshot.volumes
     for view in views["namespaces"]:

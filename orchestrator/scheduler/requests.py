@@ -37,6 +37,16 @@ def parse_amounts(resources: Mapping[str, Any] | None) -> Amounts:
     return {name: _parse_amount(name, str(text)) for name, text in (resources or {}).items()}
 
 
+def format_amount(resource: str, amount: int) -> str:
+    """An amount as a quantity, such as ``500m`` or ``2Gi``."""
+    if resource == "cpu":
+        return f"{amount}m" if amount % 1000 else str(amount // 1000)
+    for suffix, factor in (("Gi", 2**30), ("Mi", 2**20), ("Ki", 2**10)):
+        if amount and not amount % factor and "/" not in resource:
+            return f"{amount // factor}{suffix}"
+    return str(amount)
+
+
 def pod_requests(spec: Object) -> Amounts:
     """What the pod takes from a node's allocatable resources. Zero amounts are left out."""
     return {name: amount for name, amount in _sum_pod_requests(spec, {}).items() if amount}

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from orchestrator.api.pod_totals import sum_pod_resources
+from orchestrator.api.reason import Reason
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.quantity import Quantity
 from orchestrator.apiserver.mirror import ObjectMirror
@@ -21,10 +22,30 @@ def apply_limit_range_defaults(mirror: ObjectMirror, write: Write) -> None:
     notes: list[str] = []
     for limit_range in mirror.items("", "limitranges", write.call.namespace):
         for limit in _iter_limits_of_type(limit_range, "Container"):
+            if write.wants_reasons:
+                _record_defaults(write, limit_range["metadata"]["name"], limit, obj["spec"])
             _apply_pod_defaults(obj["spec"], limit, notes)
     if notes:
         annotations = obj["metadata"].get("annotations") or {}
         obj["metadata"]["annotations"] = annotations | {ANNOTATION: "LimitRanger plugin set: " + "; ".join(notes)}
+
+
+def _record_defaults(write: Write, range_name: str, limit: Object, spec: Object) -> None:
+    """Record the defaults that the pod is about to get, because validation or a quota may refuse their values."""
+    containers = [*(spec.get("containers") or ()), *(spec.get("initContainers") or ())]
+    for part, field in (("limits", "default"), ("requests", "defaultRequest")):
+        for name, value in (limit.get(field) or {}).items():
+            if any(name not in ((container.get("resources") or {}).get(part) or {}) for container in containers):
+                text = f"the {name} {SINGULAR_NAMES[part]} {value} is the default of a LimitRange"
+                remedy = f"Set resources.{part}.{name} in the template, or change limitrange/{range_name}."
+                write.record_reason(Reason(text, f"spec.limits.{field}", f"limitrange/{range_name}", remedy), name)
+
+
+def _record_bounds(write: Write, range_name: str) -> None:
+    for field, keyword in (("min", "minimum "), ("max", "maximum "), ("maxLimitRequestRatio", "request ratio")):
+        remedy = f"Change the resources in the template, or limitrange/{range_name}."
+        reason = Reason("a LimitRange sets this bound", f"spec.limits.{field}", f"limitrange/{range_name}", remedy)
+        write.record_reason(reason, keyword)
 
 
 def _iter_limits_of_type(limit_range: Object, kind: str) -> Iterator[Object]:
@@ -58,6 +79,7 @@ def check_limits(mirror: ObjectMirror, write: Write) -> None:
         violations = list(_find_violations(limit_range, write.new, write.resource.kind == "Pod"))
         if violations:
             text = violations[0] if len(violations) == 1 else f"[{', '.join(violations)}]"
+            _record_bounds(write, limit_range["metadata"]["name"])
             raise write.forbidden(text)
 
 

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from orchestrator.api.reason import Reason
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apiserver.keys import object_key
 from orchestrator.apiserver.mirror import ObjectMirror
@@ -39,7 +40,9 @@ def _restore_priority_fields(spec: Object, old: Object) -> None:
 def _get_priority_class(mirror: ObjectMirror, write: Write, name: str) -> Object:
     priority_class = mirror.get(object_key(GROUP, "priorityclasses", "", name))
     if priority_class is None:
-        raise write.forbidden(f"no PriorityClass with name {name} was found")
+        remedy = f"Create priorityclass/{name}, or correct the name."
+        decision = Reason("the pod names that class", "spec.priorityClassName", remedy=remedy)
+        raise write.forbidden(f"no PriorityClass with name {name} was found", decision)
     return priority_class
 
 

@@ -11,6 +11,7 @@ from collections.abc import Awaitable, Callable, Sequence
 
 from orchestrator.api.quota_scopes import is_in_quota_scope
 from orchestrator.api.quota_usage import Usage, compute_quota_usage, find_unspecified_resources
+from orchestrator.api.reason import Reason
 from orchestrator.apimachinery import errors
 from orchestrator.apimachinery.encoded import Object, encode_part
 from orchestrator.apimachinery.quantity import Quantity
@@ -166,7 +167,9 @@ def _check_quota_exceeded(write: Write, quota: Object, used: Usage, added: Usage
     hard = _get_hard_limits(quota)
     if write.resource.kind == "Pod" and (unspecified := find_unspecified_resources(hard, write.new["spec"])):
         text = "; ".join(f"{name} for: {','.join(sorted(containers))}" for name, containers in unspecified.items())
-        return write.forbidden(f"failed quota: {quota['metadata']['name']}: must specify {text}")
+        remedy = "Set these resources in the template, or a default for them in a LimitRange."
+        decision = _explain_quota(quota, remedy)
+        return write.forbidden(f"failed quota: {quota['metadata']['name']}: must specify {text}", decision)
     exceeded = sorted(
         item
         for item, value in added.items()
@@ -178,4 +181,8 @@ def _check_quota_exceeded(write: Write, quota: Object, used: Usage, added: Usage
     used_text = ",".join(f"{item}={used[item]}" for item in exceeded)
     limit = ",".join(f"{item}={Quantity.parse(hard[item])}" for item in exceeded)
     reason = f"exceeded quota: {quota['metadata']['name']}, requested: {requested}, used: {used_text}, limited: {limit}"
-    return write.forbidden(reason)
+    return write.forbidden(reason, _explain_quota(quota, "Raise the quota, ask for less, or delete unused objects."))
+
+
+def _explain_quota(quota: Object, remedy: str) -> Reason:
+    return Reason("a quota limits these resources", "spec.hard", f"resourcequota/{quota['metadata']['name']}", remedy)

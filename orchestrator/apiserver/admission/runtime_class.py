@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from orchestrator.api.reason import Reason
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.quantity import Quantity
 from orchestrator.apiserver.keys import object_key
@@ -52,7 +53,9 @@ def check_overhead(mirror: ObjectMirror, write: Write) -> None:
 def _get_runtime_class(mirror: ObjectMirror, write: Write, name: str) -> Object:
     runtime_class = mirror.get(object_key(GROUP, "runtimeclasses", "", name))
     if runtime_class is None:
-        raise write.forbidden(f'pod rejected: RuntimeClass "{name}" not found')
+        remedy = f"Create runtimeclass/{name}, or correct the name."
+        decision = Reason("the pod names that class", "spec.runtimeClassName", remedy=remedy)
+        raise write.forbidden(f'pod rejected: RuntimeClass "{name}" not found', decision)
     return runtime_class
 
 

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import hashlib
 
+from orchestrator.api.reason import Reason
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.meta import MIRROR
 from orchestrator.apiserver.keys import object_key
@@ -31,7 +32,8 @@ def set_service_account(mirror: ObjectMirror, write: Write) -> None:
     account = mirror.get(object_key("", "serviceaccounts", namespace, name))
     if account is None:
         reason = f'error looking up service account {namespace}/{name}: serviceaccount "{name}" not found'
-        raise write.forbidden(reason)
+        remedy = f"Correct the name, or: kubectl create serviceaccount -n {namespace} {name}"
+        raise write.forbidden(reason, Reason("the pod names that account", "spec.serviceAccountName", remedy=remedy))
     if _should_mount_token(spec, account):
         _mount_token(spec, namespace, name)
     if not spec.get("imagePullSecrets") and account.get("imagePullSecrets"):

@@ -13,6 +13,7 @@ import msgspec
 from actors import Trace
 from orchestrator.api.custom.catalog import ResourceCatalog
 from orchestrator.api.quota_usage import Usage
+from orchestrator.api.reason import EXPLAINING_MANAGER, Reason, add_reasons_to_status
 from orchestrator.api.schema import Resource
 from orchestrator.apimachinery import errors
 from orchestrator.apimachinery.encoded import EncodedObject, Object
@@ -147,6 +148,8 @@ class Write(msgspec.Struct, gc=False, eq=False):
     """The mutating policies that were run."""
     annotations: dict[str, str] | None = None
     """What admission adds to the audit record of the request."""
+    reasons: list[tuple[Reason, str]] | None = None
+    """The arguments of the calls of ``record_reason``."""
     name_generated: bool = False
     """Whether the server generated the name."""
     discarded_names: int = 0
@@ -183,9 +186,21 @@ class Write(msgspec.Struct, gc=False, eq=False):
             return name
         return self.new["metadata"].get("generateName") or ""
 
-    def forbidden(self, reason: str) -> errors.StatusError:
+    def forbidden(self, reason: str, *decided_by: Reason) -> errors.StatusError:
         """Build the error that an admission plugin raises to refuse this write."""
+        for decision in decided_by:
+            self.record_reason(decision)
         return self.call.forbidden(reason, self.name)
+
+    @property
+    def wants_reasons(self) -> bool:
+        """Whether this is a dry run of ``podium why``, whose refusal names the deciding objects and fields."""
+        return self.call.options.dry_run and self.call.options.field_manager == EXPLAINING_MANAGER
+
+    def record_reason(self, reason: Reason, keyword: str = "") -> None:
+        """Add ``reason`` to the refusal of a dry run of ``podium why``, if the refusal's message has ``keyword``."""
+        if self.wants_reasons:
+            self.reasons = [*(self.reasons or ()), (reason, keyword)]
 
     def annotate(self, key: str, value: str) -> None:
         """Add to the audit record of the request. The first value of a key stays."""
@@ -231,7 +246,7 @@ class Write(msgspec.Struct, gc=False, eq=False):
             self.discarded_names += 1
             self.key = self.key[: self.key.rindex("/") + 1]
         self.stage, self.name_generated, self.fresh, self.reinvokes = 0, False, False, False
-        self.invoked_webhooks = self.invoked_policies = self.annotations = None
+        self.invoked_webhooks = self.invoked_policies = self.annotations = self.reasons = None
         self.current = self.predecessor = self.old = self.new = self.result = self.change = None
         self.cache_key = self.converted_result = self.converted_objects = None
         self.call.warnings.clear()
@@ -253,6 +268,9 @@ class Write(msgspec.Struct, gc=False, eq=False):
     def reject(self, error: errors.StatusError) -> None:
         # A frame that refers to its own error would keep the whole batch alive until a garbage collection.
         error.__traceback__ = None
+        if self.reasons:
+            reasons = [reason for reason, keyword in self.reasons if keyword in error.message]
+            error = errors.from_status(add_reasons_to_status(error.status, reasons))
         self.respond(error_response(error, self.call.warnings))
 
 

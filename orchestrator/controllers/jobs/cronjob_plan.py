@@ -11,6 +11,7 @@ from email.utils import format_datetime
 
 import msgspec
 
+from orchestrator.api.reason import Reason
 from orchestrator.apimachinery import conditions
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.timestamps import is_clock_unset, parse_time, rfc3339
@@ -64,6 +65,8 @@ class CronJobPlan(msgspec.Struct):
     """Events about a condition that can persist over several reconciles. Each is recorded only if the previous plan did
     not contain it, so that it is not repeated."""
     requeue_seconds: float | None = None
+    reason: Reason | None = None
+    """Why the plan starts no Job although the schedule asks for one."""
 
 
 def get_finished_condition(job: View) -> str:
@@ -99,6 +102,8 @@ def plan_cronjob(snapshot: CronJobSnapshot, schedule: CronSchedule | None) -> Cr
     if cron.deleting:
         return planned
     _trim_history(cron, snapshot.jobs, planned)
+    if cron.spec.get("suspend"):
+        planned.reason = Reason("starts no Jobs: it is suspended", "spec.suspend", remedy="Set spec.suspend to false.")
     if schedule is None or cron.spec.get("suspend"):
         return planned
     since = _compute_earliest_time(snapshot)
@@ -195,6 +200,11 @@ def _is_within_deadline(
     if deadline is not None and scheduled_time + deadline < snapshot.now:
         text = f"Missed scheduled time to start a job: {format_datetime(datetime.fromtimestamp(scheduled_time, UTC))}"
         planned.state_events.append(PlannedEvent("MissSchedule", text, warning=True, scheduled_time=scheduled_time))
+        text = f"missed its start at {rfc3339(scheduled_time)} by more than {deadline} s"
+        remedy = "Wait for the next scheduled time, or raise the deadline."
+        planned.reason = _explain_active_job(snapshot.cron, planned) or Reason(
+            text, "spec.startingDeadlineSeconds", remedy=remedy
+        )
         return False
     window_start = since if deadline is None else max(since, snapshot.now - deadline)
     if schedule.find_latest_time(window_start, snapshot.now)[1] >= MAX_MISSED_COUNT:
@@ -209,16 +219,26 @@ def _plan_job_start(snapshot: CronJobSnapshot, due: float, planned: CronJobPlan)
     if any(job.name == name for job in jobs):
         planned.started = due
     elif snapshot.is_name_taken(name):
-        return
+        text = f"cannot start job/{name}, because a Job that it does not own has that name"
+        planned.reason = Reason(text, "metadata.name", f"job/{name}", "Delete that Job, or wait for the next time.")
     elif planned.active and policy == "Forbid":
         text = "Not starting job because prior execution is running and concurrency policy is Forbid"
         planned.state_events.append(PlannedEvent("JobAlreadyActive", text, scheduled_time=due))
+        planned.reason = _explain_active_job(cron, planned)
     else:
         if policy == "Replace":
             active = {reference["uid"] for reference in planned.active}
             planned.replace = [job for job in jobs if job.uid in active]
             planned.active = []
         planned.start = due
+
+
+def _explain_active_job(cron: View, planned: CronJobPlan) -> Reason | None:
+    if not planned.active or cron.spec.get("concurrencyPolicy") != "Forbid":
+        return None
+    job = f"job/{planned.active[0]['name']}"
+    text = f"starts no other Job while {job} runs (concurrencyPolicy Forbid)"
+    return Reason(text, "concurrencyPolicy", remedy=f"Delete {job}, or set concurrencyPolicy to Replace.", awaited=job)
 
 
 def format_job_name(cron: View, scheduled_time: float) -> str:

@@ -6,6 +6,7 @@ from collections.abc import Sequence
 
 import msgspec
 
+from orchestrator.api.reason import Reason
 from orchestrator.apimachinery import conditions
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.timestamps import predates_clock_change, rfc3339
@@ -15,7 +16,13 @@ from orchestrator.controllers.jobs import indexes as job_indexes
 from orchestrator.controllers.jobs.accounting import PodTally
 from orchestrator.controllers.jobs.backoff import JobBackoff, collect_index_failures
 from orchestrator.controllers.jobs.pod import JobInfo, get_completion_index, has_pod_ended, has_tracking_finalizer
-from orchestrator.controllers.jobs.result import COMPLETE, JobResult, decide_job_result, seconds_until_deadline
+from orchestrator.controllers.jobs.result import (
+    COMPLETE,
+    JobResult,
+    decide_job_result,
+    explain_failure,
+    seconds_until_deadline,
+)
 from orchestrator.controllers.workloads.victims import choose_pods_to_delete
 
 BURST_PODS = 500
@@ -42,6 +49,8 @@ class JobPlan(msgspec.Struct):
     result: JobResult | None = None
     can_finish: bool = False
     requeue_seconds: float | None = None
+    reason: Reason | None = None
+    """Why the Job has failed, or why the plan creates fewer pods than the Job still needs."""
 
     def requeue_within(self, seconds: float) -> None:
         self.requeue_seconds = seconds if self.requeue_seconds is None else min(self.requeue_seconds, seconds)
@@ -74,10 +83,12 @@ def plan_job(snapshot: JobSnapshot, failures: JobBackoff) -> JobPlan:
             planned.discard = snapshot.live
         else:
             planned.delete = snapshot.live
+            planned.reason = explain_failure(planned.result, snapshot.job.spec)
         waits_for = snapshot.live or snapshot.terminating or snapshot.tally.has_uncounted_pods
         planned.can_finish = not waits_for
     elif snapshot.job_info.suspended:
         planned.discard = snapshot.live
+        planned.reason = Reason("is suspended", "spec.suspend", remedy="Set spec.suspend to false.")
     else:
         _plan_pod_changes(snapshot, failures, planned)
     planned.release = _find_releasable_pods(snapshot, planned)
@@ -105,6 +116,7 @@ def _plan_pod_changes(snapshot: JobSnapshot, failures: JobBackoff, planned: JobP
         return
     count = goal - len(live) - (len(snapshot.terminating) if job_info.only_failed else 0)
     if count <= 0:
+        planned.reason = _explain_no_creation(snapshot, is_short=len(live) < goal)
         return
     if job_info.index_limit is None and _is_backing_off(failures.retry_at, snapshot.now):
         planned.requeue_within(failures.retry_at - snapshot.now)
@@ -112,6 +124,16 @@ def _plan_pod_changes(snapshot: JobSnapshot, failures: JobBackoff, planned: JobP
         planned.create = _find_missing_indexes(snapshot, min(count, BURST_PODS), planned)
     else:
         planned.create = [MissingPod()] * min(count, BURST_PODS)
+
+
+def _explain_no_creation(snapshot: JobSnapshot, *, is_short: bool) -> Reason | None:
+    if not snapshot.job_info.parallelism:
+        text = "starts no pods because spec.parallelism is 0"
+        return Reason(text, "spec.parallelism", remedy="Set spec.parallelism to 1 or more.")
+    if is_short and snapshot.terminating:
+        pod = f"pod/{snapshot.terminating[0].name}"
+        return Reason(f"replaces {pod} only when it has ended", "spec.podReplacementPolicy", awaited=pod)
+    return None
 
 
 def _find_surplus_indexed_pods(snapshot: JobSnapshot) -> list[View]:

@@ -6,6 +6,7 @@ from collections.abc import Sequence
 
 import msgspec
 
+from orchestrator.api.reason import Reason
 from orchestrator.apimachinery import conditions
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.timestamps import parse_time
@@ -18,6 +19,14 @@ COMPLETE, FAILED = "Complete", "Failed"
 FAILURE_TARGET, SUCCESS_CRITERIA = "FailureTarget", "SuccessCriteriaMet"
 SUCCESS_POLICY_REASON = "SuccessPolicy"
 _INTERIM_CONDITIONS = {COMPLETE: SUCCESS_CRITERIA, FAILED: FAILURE_TARGET}
+_FAILURE_RULES = {
+    "BackoffLimitExceeded": ("backoffLimit", "its pods failed more than {} times"),
+    "DeadlineExceeded": ("activeDeadlineSeconds", "it took longer than {} s"),
+    "MaxFailedIndexesExceeded": ("maxFailedIndexes", "more than {} indexes failed"),
+    "FailedIndexes": ("backoffLimitPerIndex", "the pods of an index failed more than {} times"),
+    "PodFailurePolicy": ("podFailurePolicy", ""),
+}
+"""For each reason of a failure: the deciding field, and a text for its value ("": the result's message says more)."""
 
 
 class JobResult(msgspec.Struct, frozen=True):
@@ -31,6 +40,14 @@ class JobResult(msgspec.Struct, frozen=True):
     def interim_type(self) -> str:
         """The type of the interim condition, which announces the Job's result before all its pods have ended."""
         return _INTERIM_CONDITIONS[self.type]
+
+
+def explain_failure(result: JobResult, spec: Object) -> Reason:
+    """The setting of the Job that turned the failures of its pods, or their slowness, into ``result``."""
+    field, template = _FAILURE_RULES.get(result.reason, ("", ""))
+    cause = template.format(spec.get(field)) or result.message or result.reason
+    remedy = "Correct the template, delete the Job and create it again."
+    return Reason(f"failed because {cause}", field and f"spec.{field}", remedy=remedy)
 
 
 def is_job_finished(job: View) -> bool:

@@ -17,17 +17,23 @@ class NodeFit(msgspec.Struct, frozen=True):
     """A new pod may be created on the node."""
     may_stay: bool
     """A pod that runs on the node may stay."""
+    field: str = ""
+    """The field of the pod's spec that keeps new pods from the node; "" if they may start."""
 
 
 def check_node_fit(spec: Object, tolerations: Sequence[Object], node: View) -> NodeFit:
     """Whether a pod with this spec and these tolerations fits the node."""
     required_node = spec.get("nodeName") or node.name
-    if required_node != node.name or not _matches_node_selector(spec, node):
-        return NodeFit(False, False)
+    if required_node != node.name:
+        return NodeFit(False, False, "nodeName")
+    if not _matches_node_selector(spec, node):
+        return NodeFit(False, False, "nodeSelector")
     if not matches_terms(get_required_node_terms(spec), node.name, node.labels):
-        return NodeFit(False, False)
+        return NodeFit(False, False, "affinity.nodeAffinity")
     untolerated_effects = set(_iter_untolerated_effects(tolerations, node))
-    return NodeFit(not untolerated_effects, NO_EXECUTE not in untolerated_effects)
+    return NodeFit(
+        not untolerated_effects, NO_EXECUTE not in untolerated_effects, "tolerations" if untolerated_effects else ""
+    )
 
 
 def _matches_node_selector(spec: Object, node: View) -> bool:

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterable
 from functools import lru_cache
 
+from orchestrator.api.reason import Reason
 from orchestrator.api.volumes import BETA_CLASS
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.node_terms import matches_terms
@@ -96,13 +97,43 @@ def get_volume_capacity(volume: View) -> Quantity:
 
 def is_suitable_volume(volume: View, claim: View) -> bool:
     """Whether class, volume mode, access modes and size fit. The claim's selector is checked in ``choose_volume``."""
-    claim_spec, volume_spec = claim.spec, volume.spec
-    return (
-        get_storage_class_name(volume) == get_storage_class_name(claim)
-        and volume_spec.get("volumeMode", "Filesystem") == claim_spec.get("volumeMode", "Filesystem")
-        and set(claim_spec.get("accessModes") or ()) <= set(volume_spec.get("accessModes") or ())
-        and get_volume_capacity(volume) >= get_requested_storage(claim)
-    )
+    return not _find_mismatched_field(volume, claim)
+
+
+def _find_mismatched_field(volume: View, claim: View) -> str:
+    """The first field of the volume's spec that does not fit the claim; "" if all fit."""
+    if get_storage_class_name(volume) != get_storage_class_name(claim):
+        return "storageClassName"
+    if volume.spec.get("volumeMode", "Filesystem") != claim.spec.get("volumeMode", "Filesystem"):
+        return "volumeMode"
+    if not set(claim.spec.get("accessModes") or ()) <= set(volume.spec.get("accessModes") or ()):
+        return "accessModes"
+    return "capacity" if get_volume_capacity(volume) < get_requested_storage(claim) else ""
+
+
+def explain_unusable_volume(volume: View, claim: View) -> Reason | None:
+    """Why the claim cannot be bound to the volume on any node; None if it can."""
+    title, holder = f"persistentvolume/{volume.name}", volume.spec.get("claimRef")
+    if volume.deleting:
+        return Reason(f"{title} is being deleted", "metadata.deletionTimestamp", title)
+    if holder and not is_reserved_for(volume, claim):
+        state = "is Released and still belongs" if volume.status.get("phase") == "Released" else "belongs"
+        text = f"{title} {state} to persistentvolumeclaim/{holder.get('name')} in {holder.get('namespace')}"
+        return Reason(text, "spec.claimRef", title)
+    if field := _find_mismatched_field(volume, claim):
+        offered, wanted = _format_field(volume, field), _format_field(claim, field)
+        return Reason(f"{title} has {offered}, not {wanted}", f"spec.{field}", title)
+    selector = None if holder or claim.spec.get("volumeName") else claim.spec.get("selector")
+    if selector and not from_label_selector(selector).matches(volume.labels):
+        return Reason(f"{title} lacks the labels {from_label_selector(selector)}", "spec.selector")
+    return None
+
+
+def _format_field(view: View, field: str) -> str:
+    if field == "capacity":
+        return str(get_volume_capacity(view) if field in view.spec else get_requested_storage(view))
+    value = view.spec.get(field)
+    return ",".join(value) if isinstance(value, list) else value or "none"
 
 
 def is_reachable_from(volume: View, node: View | None) -> bool:

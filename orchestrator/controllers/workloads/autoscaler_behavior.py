@@ -7,6 +7,7 @@ from collections.abc import Iterable, Sequence
 
 import msgspec
 
+from orchestrator.api.reason import Reason
 from orchestrator.apimachinery.encoded import Object
 
 UP_RULES: Object = {
@@ -122,6 +123,25 @@ def apply_scaling_limits(
     if recommended > max_replicas:
         return _limit_to_maximum(max_replicas)
     return _limit_to_minimum(min_replicas) if recommended < min_replicas else LimitedReplicas(recommended)
+
+
+def explain_limit(spec: Object, reason: str) -> Reason | None:
+    """The setting behind the ``reason`` of a ``LimitedReplicas``; None for any other reason."""
+    if reason == TOO_MANY:
+        return Reason("the most it may", "spec.maxReplicas", remedy="Raise maxReplicas.")
+    if reason == TOO_FEW:
+        return Reason("the least it may", "spec.minReplicas", remedy="Lower minReplicas, if fewer will do.")
+    for direction, rules in zip(("Up", "Down"), get_scaling_rules(spec), strict=True):
+        field, scaling = f"spec.behavior.scale{direction}", f"scaling {direction.lower()}"
+        if reason in (f"Scale{direction}Limit", f"Scale{direction}Stabilized") and rules["selectPolicy"] == "Disabled":
+            return Reason(f"because {scaling} is disabled", f"{field}.selectPolicy", remedy="Set selectPolicy to Max.")
+        if reason == f"Scale{direction}Limit":
+            remedy = "Wait, or allow larger steps."
+            return Reason(f"because the rate of {scaling} is limited", f"{field}.policies", remedy=remedy)
+        if reason == f"Scale{direction}Stabilized":
+            text = f"because {scaling} waits {rules.get('stabilizationWindowSeconds', DOWN_WINDOW_SECONDS)} s"
+            return Reason(text, f"{field}.stabilizationWindowSeconds", remedy="Wait, or shorten the window.")
+    return None
 
 
 def _limit_to_maximum(max_replicas: int) -> LimitedReplicas:

@@ -6,6 +6,7 @@ from collections.abc import Iterable, Mapping, Sequence
 
 import msgspec
 
+from orchestrator.api.reason import Reason, format_names
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.client.view import View
 from orchestrator.controllers.framework.pods import FAILED, get_creation_time, get_pod_info, is_pod_available
@@ -23,6 +24,8 @@ class DaemonSetPlan(msgspec.Struct):
     failed: list[View] = []
     """The failed pods among ``delete``. They are replaced with back-off."""
     requeue_seconds: float | None = None
+    reason: Reason | None = None
+    """Why the plan does not proceed; None if nothing holds it back."""
 
 
 class DaemonSetSnapshot(msgspec.Struct, frozen=True):
@@ -75,7 +78,42 @@ def plan_daemon_pods(snapshot: DaemonSetSnapshot, backing_off: Mapping[str, floa
     if snapshot.daemon_info.rolling and not (planned.create or planned.delete):
         _plan_rolling_update(snapshot, planned)
     _requeue_for_availability(snapshot, planned)
+    if not (planned.create or planned.delete):
+        planned.reason = _explain_outdated_pods(snapshot) if snapshot.desired else _explain_unfit_nodes(snapshot)
     return planned
+
+
+def _explain_unfit_nodes(snapshot: DaemonSetSnapshot) -> Reason:
+    """Why no node gets a pod. The nodes that pass the most checks decide."""
+    spec, fields = snapshot.daemon_info.spec, {node_fit.field for node_fit in snapshot.nodes.values()}
+    if "tolerations" in fields:
+        nodes = format_names(f"node/{name}" for name, fit in snapshot.nodes.items() if fit.field == "tolerations")
+        text, remedy = "starts no pods: its tolerations do not cover the taints", "Add a toleration to the template."
+        return Reason(text, "spec.taints", nodes, remedy)
+    remedy = "Correct the template, or label a node: kubectl label node NAME KEY=VALUE"
+    if "affinity.nodeAffinity" in fields:
+        return Reason("has no pods: no node matches its affinity", "affinity.nodeAffinity", remedy=remedy)
+    if "nodeSelector" in fields:
+        labels = ",".join(f"{key}={value}" for key, value in sorted(spec["nodeSelector"].items()))
+        return Reason(f"has no pods: no node has the labels of nodeSelector {labels}", "nodeSelector", remedy=remedy)
+    if fields:
+        return Reason(f"has no pods: node/{spec['nodeName']} does not exist", "nodeName", remedy="Remove nodeName.")
+    return Reason("has no pods: the cluster has no node", remedy="Add a node.")
+
+
+def _explain_outdated_pods(snapshot: DaemonSetSnapshot) -> Reason | None:
+    """Why a plan without steps leaves pods at an older template; None if all pods are up to date."""
+    pods, field = [pod for node_pods in snapshot.pods.values() for pod in node_pods], "spec.updateStrategy"
+    outdated_count = sum(not snapshot.is_updated(pod) for pod in pods)
+    if not outdated_count:
+        return None
+    if not snapshot.daemon_info.rolling:
+        text = f"keeps {outdated_count} of {len(pods)} pods at an older template, because {field}.type is OnDelete"
+        return Reason(text, f"{field}.type", remedy="Delete these pods, or set the type to RollingUpdate.")
+    limit = "maxSurge" if resolve_int_or_percent(snapshot.daemon_info.max_surge, 1) else "maxUnavailable"
+    awaited = next((f"pod/{pod.name}" for pod in pods if not snapshot.is_available(pod)), "")
+    text = "updates no further node until more of its pods are available"
+    return Reason(text, f"{field}.rollingUpdate.{limit}", awaited=awaited)
 
 
 def _exclude_deleting(node_pods: Sequence[View]) -> list[View]:

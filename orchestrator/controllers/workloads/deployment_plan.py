@@ -6,6 +6,7 @@ from collections.abc import Sequence
 
 import msgspec
 
+from orchestrator.api.reason import Reason
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.client.view import View
 from orchestrator.controllers.workloads import deployment_revisions as revisions
@@ -48,6 +49,8 @@ class DeploymentPlan(msgspec.Struct, frozen=True):
     revision: str = ""
     """The new revision annotation of the Deployment; "" if it stays."""
     status: Object = {}
+    reason: Reason | None = None
+    """Why the plan does not proceed; None if nothing holds it back."""
 
 
 def plan_deployment(deployment: View, replicasets: Sequence[View], *, old_pods_run: bool, now: float) -> DeploymentPlan:
@@ -56,6 +59,33 @@ def plan_deployment(deployment: View, replicasets: Sequence[View], *, old_pods_r
     ``replicasets`` are the ReplicaSets that the Deployment owns. ``old_pods_run`` says whether pods of an older
     template still run.
     """
+    planned = _plan_step(deployment, replicasets, old_pods_run=old_pods_run, now=now)
+    if planned.create is not None or planned.scales:
+        return planned
+    return msgspec.structs.replace(planned, reason=_explain_waiting(deployment, replicasets, old_pods_run))
+
+
+def _explain_waiting(deployment: View, replicasets: Sequence[View], old_pods_run: bool) -> Reason | None:
+    """Why a plan without steps leaves the rollout unfinished; None if the rollout needs no further step."""
+    bounds, new = compute_bounds(deployment), revisions.find_new_replicaset(deployment, replicasets)
+    old_replicas = total_replicas([view for view in replicasets if view is not new])
+    is_finished = not old_replicas and (spec_replicas(new) if new else 0) == bounds.replicas
+    if is_finished:
+        return None
+    if deployment.spec.get("paused"):
+        remedy = f"kubectl rollout resume -n {deployment.namespace} deployment/{deployment.name}"
+        return Reason("is paused (spec.paused), so its new template is not rolled out", "spec.paused", remedy=remedy)
+    if not bounds.rolling:
+        text = "starts a new pod only when the old one is gone (spec.strategy.type Recreate)"
+        return Reason(text, "spec.strategy.type") if old_pods_run else None
+    text = (
+        f"cannot finish its rollout, in which it keeps {bounds.min_available} pods available (maxUnavailable) "
+        f"and has at most {bounds.max_replicas} (maxSurge)"
+    )
+    return Reason(text, "maxUnavailable", awaited=f"replicaset/{new.name}" if new else "")
+
+
+def _plan_step(deployment: View, replicasets: Sequence[View], *, old_pods_run: bool, now: float) -> DeploymentPlan:
     rollout_bounds = compute_bounds(deployment)
     new = revisions.find_new_replicaset(deployment, replicasets)
     old = [view for view in replicasets if view is not new]

@@ -10,6 +10,7 @@ from collections.abc import Iterable, Mapping, Sequence
 
 import msgspec
 
+from orchestrator.api.reason import Reason
 from orchestrator.apimachinery import conditions
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.errors import StatusError
@@ -43,6 +44,8 @@ RETRY_SECONDS = 15.0
 class DisruptionPlan(msgspec.Struct, frozen=True):
     status: Object
     requeue_seconds: float | None
+    reason: Reason | None = None
+    """Why the budget allows no eviction; None if it allows one."""
 
 
 def selector_of(view: View) -> Selector:
@@ -73,7 +76,29 @@ def plan_budget_status(budget: View, pods: Sequence[View], replicas: int, now: f
     }
     if disrupted:
         status["disruptedPods"] = disrupted
-    return DisruptionPlan(status, requeue_seconds)
+    return DisruptionPlan(status, requeue_seconds, None if allowed else _explain_no_disruption(budget, pods, status))
+
+
+def _explain_no_disruption(budget: View, pods: Sequence[View], status: Object) -> Reason:
+    spec, expected, healthy = budget.spec, status["expectedPods"], status["currentHealthy"]
+    field = next((name for name in ("maxUnavailable", "minAvailable") if spec.get(name) is not None), "")
+    if not pods:
+        text = f"protects nothing: no pod has the labels of spec.selector {selector_of(budget)}".rstrip()
+        return Reason(text, "spec.selector", remedy="Correct spec.selector, or the labels of the pods.")
+    if not field:
+        return Reason("allows no eviction: it sets neither minAvailable nor maxUnavailable", remedy="Set one of them.")
+    if not expected:
+        text = f"allows no eviction: pod/{pods[0].name} has no workload with replicas, to which {field} refers"
+        return Reason(text, field, remedy="Give spec.minAvailable as a number.")
+    if spec[field] in (0, "0%") and field == "maxUnavailable":
+        text = f"allows no eviction at all: spec.maxUnavailable is {spec[field]}"
+        return Reason(text, field, remedy="Set it to 1 or more, or delete the budget while you drain.")
+    counts = f"{healthy} of {expected} pods are healthy, and {field} {spec[field]} needs {status['desiredHealthy']}"
+    if status.get("disruptedPods"):
+        counts += f" (pod/{min(status['disruptedPods'])} was just evicted)"
+    unhealthy = next((f"pod/{pod.name}" for pod in pods if not get_pod_info(pod).ready or pod.deleting), "")
+    remedy = "Add replicas, repair the unhealthy pods, or relax the budget."
+    return Reason(f"allows no eviction: {counts}", field, remedy=remedy, awaited=unhealthy)
 
 
 def _count_expected_and_desired(spec: Object, pod_count: int, replicas: int) -> tuple[int, int]:

@@ -6,6 +6,7 @@ from collections.abc import Iterable, Sequence
 
 import msgspec
 
+from orchestrator.api.reason import Reason
 from orchestrator.client.view import View
 from orchestrator.controllers.framework.pods import RUNNING, get_pod_info, is_pod_available
 from orchestrator.controllers.workloads.controller_revisions import HASH_LABEL
@@ -19,6 +20,8 @@ class StatefulSetPlan(msgspec.Struct, frozen=True):
     delete: list[View] = []
     requeue_seconds: float | None = None
     """Seconds until the next ready pod becomes available."""
+    reason: Reason | None = None
+    """Why the plan does not proceed; None if nothing holds it back."""
 
 
 class StatefulSetSnapshot(msgspec.Struct, frozen=True):
@@ -65,7 +68,26 @@ def plan_statefulset(snapshot: StatefulSetSnapshot) -> StatefulSetPlan:
     step = _plan_ordered_step(snapshot) if snapshot.set_info.ordered else _plan_parallel_step(snapshot)
     if step is None:
         step = _plan_rolling_update(snapshot)
-    return msgspec.structs.replace(step, requeue_seconds=_seconds_until_available(snapshot))
+    reason = step.reason or (None if step.create or step.delete else _explain_outdated_pods(snapshot))
+    return msgspec.structs.replace(step, requeue_seconds=_seconds_until_available(snapshot), reason=reason)
+
+
+def _explain_outdated_pods(snapshot: StatefulSetSnapshot) -> Reason | None:
+    """Why a plan without steps leaves pods at an older template; None if all pods are up to date."""
+    wanted, field = snapshot.set_info, "spec.updateStrategy"
+    pods = {number: pod for number, pod in snapshot.pods.items() if number in wanted.ordinals}
+    outdated = [number for number, pod in pods.items() if pod.labels.get(HASH_LABEL) != snapshot.update_revision]
+    if not outdated:
+        return None
+    if not wanted.rolling:
+        text = f"keeps {len(outdated)} of {len(pods)} pods at an older template, because {field}.type is OnDelete"
+        return Reason(text, f"{field}.type", remedy="Delete these pods, or set the type to RollingUpdate.")
+    if max(outdated) < wanted.start + wanted.partition:
+        text = f"keeps the pods below number {wanted.start + wanted.partition} at the older template"
+        return Reason(text, f"{field}.rollingUpdate.partition", remedy="Set the partition to 0 to update them all.")
+    awaited = _find_first_unhealthy(snapshot)
+    text = f"updates no further pod while {wanted.max_unavailable} or more are unavailable"
+    return Reason(text, f"{field}.rollingUpdate.maxUnavailable", awaited=f"pod/{awaited.name}" if awaited else "")
 
 
 def _plan_ordered_step(snapshot: StatefulSetSnapshot) -> StatefulSetPlan | None:
@@ -78,8 +100,13 @@ def _plan_ordered_step(snapshot: StatefulSetSnapshot) -> StatefulSetPlan | None:
         if get_pod_info(view).finished:
             return StatefulSetPlan(delete=_exclude_deleting([view]))
         if not is_available(view, wanted, now):
-            return StatefulSetPlan()
+            return _wait_in_order(view)
     return _plan_scale_down(snapshot, _find_first_unhealthy(snapshot))
+
+
+def _wait_in_order(pod: View) -> StatefulSetPlan:
+    text = f"handles its pods in order and waits for pod/{pod.name}"
+    return StatefulSetPlan(reason=Reason(text, "spec.podManagementPolicy", awaited=f"pod/{pod.name}"))
 
 
 def _find_first_unhealthy(snapshot: StatefulSetSnapshot) -> View | None:
@@ -94,13 +121,13 @@ def _plan_scale_down(snapshot: StatefulSetSnapshot, unhealthy: View | None) -> S
         return None
     view = condemned[0]
     if view.deleting:
-        return StatefulSetPlan()
+        return _wait_in_order(view)
     if (
         not is_available(view, snapshot.set_info, snapshot.now)
         and view is not unhealthy
         and not get_pod_info(view).finished
     ):
-        return StatefulSetPlan()
+        return _wait_in_order(unhealthy or view)
     return StatefulSetPlan(delete=[view])
 
 

@@ -100,9 +100,11 @@ def _find_log_container(message: OpenLog, pod_state: PodState) -> RuntimeContain
 
 def _waiting_reason(pod_state: PodState, name: str) -> str:
     local_state = pod_state.observed.container_states.get(name)
-    if local_state is not None and local_state.failure is not None:
-        return f"trying and failing to pull image ({local_state.failure.reason})"
-    return "ContainerCreating"
+    failure = None if local_state is None else local_state.failure
+    if failure is None:
+        return "ContainerCreating"
+    is_pull_failure = bool(failure.backoff_reason)
+    return f"trying and failing to pull image ({failure.reason})" if is_pull_failure else failure.reason
 
 
 def _require_running_container(pod_state: PodState, name: str) -> RuntimeContainer:

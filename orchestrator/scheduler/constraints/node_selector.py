@@ -109,3 +109,13 @@ def read_preferred_terms(spec: Object) -> tuple[PreferredNodeTerm, ...]:
 def _get_node_affinity(spec: Object) -> Object:
     affinity: Object = (spec.get("affinity") or {}).get("nodeAffinity") or {}
     return affinity
+
+
+def format_node_terms(terms: Iterable[NodeTerm]) -> str:
+    """The terms as text, such as ``zone In a,b and disk Exists or gpu Exists``."""
+    return " or ".join(
+        " and ".join(
+            f"{rule.key} {rule.operator} {','.join(rule.values)}".rstrip() for rule in (*term.labels, *term.fields)
+        )
+        for term in terms
+    )

@@ -9,8 +9,10 @@ from itertools import pairwise
 
 import numpy as np
 
+from orchestrator.api.reason import Reason, format_names
 from orchestrator.scheduler.framework import MAX_SCORE, Block, Filter, Nodes, Scope, Score
 from orchestrator.scheduler.profiles.plugin_args import CUSTOM_MAX_SCORE, LEAST_ALLOCATED, MOST_ALLOCATED, RATIO
+from orchestrator.scheduler.requests import format_amount
 from orchestrator.scheduler.shape import Shape
 from orchestrator.scheduler.snapshot import PODS, Ints
 
@@ -48,6 +50,12 @@ class NodeResourcesFit(Filter):
     def _is_ignored(self, name: str) -> bool:
         group, slash, _ = name.partition("/")
         return bool(slash) and (name in self._ignored or group in self._ignored_groups)
+
+    def explain(self, shape: Shape, nodes: Nodes, reason: str) -> Sequence[Reason]:
+        if reason != TOO_MANY_PODS:
+            return [_explain_shortage(reason.removeprefix("Insufficient "), shape, nodes)]
+        owner = format_names(f"node/{name}" for name in nodes.names())
+        return [Reason("each node runs as many pods as it may", "status.allocatable.pods", owner, "Add a node.")]
 
 
 class FitStrategy(Enum):
@@ -122,3 +130,24 @@ def requested_and_capacity(name: str, shape: Shape, nodes: Nodes) -> tuple[Ints,
     if not amount and name != "ephemeral-storage":
         return capacity, np.zeros_like(capacity)
     return nodes.used(name) + amount, capacity
+
+
+def _explain_shortage(resource: str, shape: Shape, nodes: Nodes) -> Reason:
+    names, allocatable, field = list(nodes.names()), nodes.allocatable(resource), "resources.requests"
+    is_subset = len(nodes) < nodes.snapshot.node_count
+    if not allocatable.any():
+        text = f"it asks for {resource}, which {'none of them' if is_subset else 'no node'} has"
+        return Reason(text, field, remedy="Install the device plugin that offers it, or remove the request.")
+    request = f"it asks for {format_amount(resource, shape.requests[resource])} {resource} ({field})"
+    if overhead := (shape.spec.get("overhead") or {}).get(resource):
+        request += f", including {overhead} for its RuntimeClass (spec.overhead)"
+    if shape.requests[resource] > allocatable.max():
+        largest = f"the largest {'of them' if is_subset else 'node'}, {names[allocatable.argmax()]}"
+        text = f"{request}, and {largest}, has {format_amount(resource, int(allocatable.max()))}"
+        return Reason(text, field, remedy="Lower the request, or add a larger node.")
+    free = np.where(allocatable >= shape.requests[resource], np.maximum(allocatable - nodes.used(resource), 0), -1)
+    pods = nodes.snapshot.on_node[nodes.indexes()[free.argmax()]].values()
+    users = format_names(f"pod/{pod.name}" for pod in pods if pod.shape.requests.get(resource))
+    room = f"{names[free.argmax()]}, has {format_amount(resource, int(free.max()))} left beside {users}"
+    text = f"{request}, and the node with the most room, {room}"
+    return Reason(text, field, remedy="Lower requests, scale something down, or add a node.")

@@ -6,6 +6,7 @@ from collections.abc import Sequence
 
 import numpy as np
 
+from orchestrator.api.reason import Reason, format_names
 from orchestrator.scheduler.constraints.counters import AFFINITY, ANTI_AFFINITY, sum_by_domain
 from orchestrator.scheduler.constraints.terms import PodTerm
 from orchestrator.scheduler.framework import MAX_SCORE, Block, Filter, Nodes, Scope, Score
@@ -35,6 +36,11 @@ class InterPodAffinity(Filter):
 
     def session(self, shape: Shape, snapshot: Snapshot) -> AffinityFilterSession:
         return AffinityFilterSession(shape, snapshot)
+
+    def explain(self, shape: Shape, nodes: Nodes, reason: str) -> Sequence[Reason]:
+        if reason == REASON_AFFINITY:
+            return [_explain_affinity(shape, nodes)]
+        return _explain_anti_affinity(shape, nodes, of_placed_pods=reason == REASON_EXISTING)
 
 
 class InterPodAffinityScore(Score):
@@ -197,3 +203,41 @@ class AffinityScoreSession:
     def placed(self, column: int) -> None:
         for topology, amount in self._increment_by_topology.items():
             self._get_domain_sums(topology).add_at_node(column, amount)
+
+
+def _explain_affinity(shape: Shape, nodes: Nodes) -> Reason:
+    field, remedy = "spec.affinity.podAffinity", "Start the pods that it needs, or relax the rule."
+    for term in shape.terms.affinity:
+        if not nodes.cut(nodes.snapshot.domains(term.topology)).any():
+            text = f"{field} has the topologyKey {term.topology}, and the nodes lack that label"
+            return Reason(text, field, remedy="Correct the topologyKey, or label the nodes.")
+    wanted = " and ".join(_format_term(term) for term in shape.terms.affinity)
+    return Reason(f"{field} wants it beside pods {wanted} that do not run there", field, remedy=remedy)
+
+
+def _format_term(term: PodTerm) -> str:
+    scope = "that namespaceSelector selects" if term.pods.namespace_selector else format_names(term.pods.namespaces)
+    return f"with {term.pods.selector or 'any labels'} in the namespace {scope}"
+
+
+def _explain_anti_affinity(shape: Shape, nodes: Nodes, *, of_placed_pods: bool) -> list[Reason]:
+    """Name the pods in the domains of these nodes that the pod avoids, or that avoid the pod."""
+    snapshot, field = nodes.snapshot, "spec.affinity.podAntiAffinity"
+    domains_by_key: dict[str, set[int]] = {}
+    pods_by_key: dict[str, list[str]] = {}
+    for column in snapshot.columns.values():
+        for pod in snapshot.on_node[column].values():
+            avoiding, avoided = (pod.shape, shape) if of_placed_pods else (shape, pod.shape)
+            for term in avoiding.terms.anti_affinity:
+                domains = snapshot.domains(term.topology)
+                if term.topology not in domains_by_key:
+                    domains_by_key[term.topology] = set(nodes.cut(domains).tolist()) - {0}
+                if domains[column] in domains_by_key[term.topology] and _selects_own_pod(term, avoided, snapshot):
+                    pods_by_key.setdefault(term.topology, []).append(f"pod/{pod.name}")
+    reasons = []
+    for key, titles in pods_by_key.items():
+        pods = format_names(titles)
+        rule = f"{field} of {pods} keeps it away" if of_placed_pods else f"{field} keeps it away from {pods}"
+        owner, remedy = pods if of_placed_pods else "", "Add a node that fits, or relax the rule."
+        reasons.append(Reason(f"{rule} (topologyKey {key})", field, owner, remedy))
+    return reasons

@@ -6,7 +6,14 @@ from collections.abc import Iterable, Sequence
 
 import numpy as np
 
-from orchestrator.scheduler.constraints.node_selector import NAME_FIELD, NodeRequirement, NodeTerm, PreferredNodeTerm
+from orchestrator.api.reason import Reason
+from orchestrator.scheduler.constraints.node_selector import (
+    NAME_FIELD,
+    NodeRequirement,
+    NodeTerm,
+    PreferredNodeTerm,
+    format_node_terms,
+)
 from orchestrator.scheduler.framework import Block, Filter, Nodes, Normalize, Scope, Score
 from orchestrator.scheduler.shape import Shape
 from orchestrator.scheduler.snapshot import Ints, Mask, Snapshot
@@ -39,6 +46,11 @@ class NodeAffinity(Filter):
         enforced = ~match_any_term(self._added, nodes)
         return [Block(enforced, REASON_ENFORCED, False), Block(pod_block.nodes & ~enforced, REASON, False)]
 
+    def explain(self, shape: Shape, nodes: Nodes, reason: str) -> Sequence[Reason]:
+        if reason == REASON_ENFORCED:
+            return [Reason("the scheduler's profile allows other nodes only", "addedAffinity")]
+        return [explain_node_selection(shape, nodes)]
+
 
 class NodeNameTerms(Filter):
     """Required terms that list node names. They exclude all other nodes before any other filter runs."""
@@ -55,6 +67,9 @@ class NodeNameTerms(Filter):
     def blocks(self, shape: Shape, nodes: Nodes) -> Sequence[Block]:
         names = _required_node_names(shape) or frozenset()
         return [Block(~_match_names(names, nodes), REASON_NAMES, False)]
+
+    def explain(self, shape: Shape, nodes: Nodes, reason: str) -> Sequence[Reason]:
+        return [explain_node_selection(shape, nodes)]
 
 
 class PreferredNodeAffinity(Score):
@@ -136,3 +151,15 @@ def _match_label_requirement(requirement: NodeRequirement, nodes: Nodes) -> Mask
     verdicts = np.array([requirement.matches(None), *map(requirement.matches, labels.values)], np.bool_)
     matching: Mask = verdicts[nodes.cut(labels.ids)]
     return matching
+
+
+def explain_node_selection(shape: Shape, nodes: Nodes) -> Reason:
+    """Name the pod's ``nodeSelector``, its required affinity or both, whichever exclude these nodes."""
+    rules: dict[str, str] = {}
+    if any(not shape.node_selector.items() <= labels.items() for labels in nodes.labels()):
+        rules["spec.nodeSelector"] = ",".join(f"{key}={value}" for key, value in sorted(shape.node_selector.items()))
+    if shape.node_terms is not None and not match_any_term(shape.node_terms, nodes).all():
+        rules["spec.affinity.nodeAffinity"] = format_node_terms(shape.node_terms)
+    text = "none has the labels of " + " and ".join(f"{field} {value}" for field, value in rules.items())
+    remedy = "Correct the selector, or label a node: kubectl label node NAME KEY=VALUE"
+    return Reason(text, next(iter(rules), ""), remedy=remedy)

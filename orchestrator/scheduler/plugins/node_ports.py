@@ -6,6 +6,7 @@ from collections.abc import Sequence
 
 import numpy as np
 
+from orchestrator.api.reason import Reason, format_names
 from orchestrator.scheduler.framework import Block, Filter, Nodes, Scope
 from orchestrator.scheduler.shape import Shape
 from orchestrator.scheduler.snapshot import Mask, Snapshot
@@ -23,6 +24,19 @@ class NodePorts(Filter):
 
     def blocks(self, shape: Shape, nodes: Nodes) -> Sequence[Block]:
         return [Block(nodes.cut(_find_port_conflicts(shape, nodes.snapshot)) | (np.asarray(nodes.extra) > 0), REASON)]
+
+    def explain(self, shape: Shape, nodes: Nodes, reason: str) -> Sequence[Reason]:
+        conflicts = [
+            (port, f"pod/{pod.name}")
+            for pod in nodes.snapshot.pods_of(nodes.indexes())
+            for protocol, address, port in pod.shape.ports
+            for own_protocol, own_address, own_port in shape.ports
+            if (protocol, port) == (own_protocol, own_port)
+            and (address == own_address or ANY_ADDRESS in (address, own_address))
+        ]
+        ports, users = format_names(str(port) for port, _ in conflicts), format_names(user for _, user in conflicts)
+        remedy = "Use a Service instead of hostPort, or add a node."
+        return [Reason(f"another pod uses its hostPort {ports} there", "hostPort", users, remedy)]
 
 
 def _find_port_conflicts(shape: Shape, snapshot: Snapshot) -> Mask:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
+from orchestrator.api.reason import Reason, format_names
 from orchestrator.scheduler.constraints.taints import NO_SCHEDULE, UNSCHEDULABLE, Taint, is_tolerated
 from orchestrator.scheduler.framework import Block, Filter, Nodes, Scope
 from orchestrator.scheduler.shape import Shape
@@ -22,3 +23,7 @@ class NodeUnschedulable(Filter):
 
     def blocks(self, shape: Shape, nodes: Nodes) -> Sequence[Block]:
         return [Block(nodes.cut(nodes.snapshot.unschedulable), REASON, False)]
+
+    def explain(self, shape: Shape, nodes: Nodes, reason: str) -> Sequence[Reason]:
+        text = f"{format_names(f'node/{name}' for name in nodes.names())} accept no pods"
+        return [Reason(text, "spec.unschedulable", remedy=f"kubectl uncordon {min(nodes.names())}")]

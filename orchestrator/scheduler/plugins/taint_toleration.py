@@ -9,8 +9,11 @@ from collections.abc import Sequence
 
 import numpy as np
 
+from orchestrator.api.reason import Reason, format_names
 from orchestrator.scheduler.constraints.taints import (
     PREFER_NO_SCHEDULE,
+    UNSCHEDULABLE,
+    Taint,
     Toleration,
     count_untolerated_soft_taints,
     has_untolerated_taint,
@@ -33,6 +36,15 @@ class TaintToleration(Filter):
         verdicts = np.array([has_untolerated_taint(taints, shape.tolerations) for taints in nodes.snapshot.taint_sets])
         return [Block(verdicts[nodes.cut(nodes.snapshot.taint_ids)], REASON, False)]
 
+    def explain(self, shape: Shape, nodes: Nodes, reason: str) -> Sequence[Reason]:
+        nodes_by_taint: dict[Taint, list[str]] = {}
+        for node in filter(None, (nodes.snapshot.facts[column] for column in nodes.indexes())):
+            for taint in node.taints:
+                is_cordon = node.unschedulable and taint.key == UNSCHEDULABLE  # NodeUnschedulable explains this taint.
+                if not is_cordon and has_untolerated_taint((taint,), shape.tolerations):
+                    nodes_by_taint.setdefault(taint, []).append(node.name)
+        return [_explain_taint(taint, names) for taint, names in nodes_by_taint.items()]
+
 
 class TaintScore(Score):
     name = "TaintToleration"
@@ -51,3 +63,11 @@ class TaintScore(Score):
 
 def _select_soft_tolerations(tolerations: Sequence[Toleration]) -> list[Toleration]:
     return [toleration for toleration in tolerations if toleration.effect in ("", PREFER_NO_SCHEDULE)]
+
+
+def _explain_taint(taint: Taint, node_names: Sequence[str]) -> Reason:
+    text = f"it does not tolerate the taints of the nodes: {taint.key}{taint.value and '='}{taint.value}:{taint.effect}"
+    owner, first_node = format_names(f"node/{name}" for name in node_names), min(node_names)
+    remedy = f"Add a toleration to spec.tolerations, or remove the taint: kubectl taint nodes {first_node} {taint.key}-"
+    reflects_condition = taint.key.startswith("node.kubernetes.io/")
+    return Reason(text, "spec.taints", owner, remedy, f"node/{first_node}" if reflects_condition else "")

@@ -10,10 +10,12 @@ from collections.abc import Sequence
 import numpy as np
 from numpy.typing import NDArray
 
+from orchestrator.api.reason import Reason
 from orchestrator.scheduler.framework import MAX_SCORE, Block, Filter, Nodes, Scope, Score
 from orchestrator.scheduler.plugins.hard_groups import HardSpreadGroups, build_hard_groups
 from orchestrator.scheduler.plugins.spread_constraints import HardConstraint, SoftConstraint, labelled_nodes
 from orchestrator.scheduler.plugins.spread_groups import SoftSpreadGroups, build_soft_groups
+from orchestrator.scheduler.plugins.spread_reasons import explain_missing_label, explain_skew
 from orchestrator.scheduler.shape import Shape
 from orchestrator.scheduler.snapshot import Ints, Mask, Snapshot
 
@@ -34,6 +36,9 @@ class TopologySpread(Filter):
 
     def session(self, shape: Shape, snapshot: Snapshot) -> HardSpreadSession:
         return HardSpreadSession(shape, snapshot)
+
+    def explain(self, shape: Shape, nodes: Nodes, reason: str) -> Sequence[Reason]:
+        return self.session(shape, nodes.snapshot).explain(shape, nodes, unlabelled=reason == REASON_LABEL)
 
 
 class SpreadScore(Score):
@@ -74,6 +79,13 @@ class HardSpreadSession:
     def placed(self, column: int) -> None:
         for constraint in self._constraints:
             constraint.on_pod_placed(column)
+
+    def explain(self, shape: Shape, nodes: Nodes, *, unlabelled: bool) -> list[Reason]:
+        """The reasons of the constraints that reject some of these nodes, for a missing label or for their skew."""
+        constraints = self._constraints
+        if unlabelled:
+            return [explain_missing_label(rule, nodes) for rule in constraints if not nodes.cut(rule.domains).all()]
+        return [explain_skew(rule, shape, nodes) for rule in constraints if nodes.cut(rule.nodes_over_max_skew()).any()]
 
     def group_nodes(self, candidates: Mask) -> HardSpreadGroups | None:
         """Groups the candidate nodes that this filter treats alike, so that a run checks each group once.

@@ -6,6 +6,8 @@ from collections.abc import Callable, Sequence
 
 import numpy as np
 
+from orchestrator.api.reason import Reason, format_names
+from orchestrator.scheduler.constraints.node_selector import format_node_terms
 from orchestrator.scheduler.framework import Block, Filter, Nodes
 from orchestrator.scheduler.plugins.node_affinity import match_any_term
 from orchestrator.scheduler.shape import Shape
@@ -53,6 +55,15 @@ class VolumeBinding(Filter):
                 )
             )
         return blocks
+
+    def explain(self, shape: Shape, nodes: Nodes, reason: str) -> Sequence[Reason]:
+        claims = nodes.snapshot.volumes.pod_claims(shape)
+        assert isinstance(claims, PodClaims), "a pod whose claims are not ready is rejected before nodes are filtered"
+        if reason in (REASON_NODE, REASON_LOST):
+            reasons = [_explain_bound_claim(claim, nodes) for claim in claims.bound]
+        else:
+            reasons = [_explain_delayed_claim(claim, nodes) for claim in claims.delayed]
+        return list(filter(None, reasons)) or super().explain(shape, nodes, reason)
 
 
 def plan_volumes(shape: Shape, snapshot: Snapshot, column: int) -> VolumePlan:
@@ -155,3 +166,32 @@ def _match_allowed_topologies(storage_class: StorageClassInfo, nodes: Nodes) -> 
             matching &= np.isin(nodes.cut(labels.ids), ids)
         allowed |= matching
     return allowed
+
+
+def _explain_bound_claim(claim: ClaimInfo, nodes: Nodes) -> Reason | None:
+    volume, title = nodes.snapshot.volumes.volumes.get(claim.volume), f"persistentvolumeclaim/{claim.name}"
+    if volume is None:
+        text = f"its volume {claim.volume} does not exist"
+        return Reason(text, "spec.volumeName", title, "Restore the volume, or create a new claim.")
+    if _nodes_reaching_volume(volume, nodes).all():
+        return None
+    text = f"its volume can be used only on nodes with {format_node_terms(volume.terms or ())}"
+    remedy = f"Add a node that fits, or replace {title}."
+    return Reason(text, "spec.nodeAffinity", f"persistentvolume/{volume.name}", remedy)
+
+
+def _explain_delayed_claim(claim: ClaimInfo, nodes: Nodes) -> Reason | None:
+    if _find_bindable_nodes([claim], nodes, _find_nodes_with_capacity).all():
+        return None
+    volumes, title = nodes.snapshot.volumes, f"persistentvolumeclaim/{claim.name}"
+    owner, remedy = f"storageclass/{claim.storage_class}", "Add a node or a volume that fits."
+    if claim.selected_node and set(nodes.names()) != {claim.selected_node}:
+        return Reason(f"{title} is provisioned for {claim.selected_node}", "metadata.annotations", title, remedy)
+    if _find_provisionable_nodes(claim, nodes).all():
+        text = f"no CSIStorageCapacity of {owner} has room for {title}"
+        return Reason(text, "spec.resources.requests.storage", title, "Free storage, or ask for less in a new claim.")
+    if volumes.classes[claim.storage_class].can_provision:
+        return Reason(f"{title} cannot be provisioned there", "allowedTopologies", owner, remedy)
+    if candidates := format_names((f"persistentvolume/{volume.name}" for volume in volumes.candidates(claim)), ""):
+        return Reason(f"the volumes that fit {title} are on other nodes", "spec.nodeAffinity", candidates, remedy)
+    return Reason(f"no free volume fits {title}", remedy="Create a volume that fits.", awaited=title)

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Iterable, Sequence
 
+from orchestrator.api.reason import Reason, format_names
 from orchestrator.scheduler.framework import Block, Filter, Nodes
 from orchestrator.scheduler.shape import Shape
 from orchestrator.scheduler.snapshot import Snapshot
@@ -26,6 +27,11 @@ class NodeVolumeLimits(Filter):
             if limits:
                 full[index] = _exceeds_volume_limit(requested, limits, nodes.snapshot, nodes.snapshot.columns[name])
         return [Block(full, REASON)]
+
+    def explain(self, shape: Shape, nodes: Nodes, reason: str) -> Sequence[Reason]:
+        owner = format_names(f"csinode/{name}" for name in nodes.names())
+        text, remedy = "no more volumes can be attached", "Add a node, or use fewer volumes."
+        return [Reason(text, "spec.drivers.allocatable.count", owner, remedy)]
 
 
 def _exceeds_volume_limit(requested: dict[str, str], limits: dict[str, int], snapshot: Snapshot, column: int) -> bool:

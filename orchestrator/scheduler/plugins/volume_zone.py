@@ -6,6 +6,7 @@ from collections.abc import Sequence
 
 import numpy as np
 
+from orchestrator.api.reason import Reason
 from orchestrator.scheduler.framework import Block, Filter, Nodes
 from orchestrator.scheduler.shape import Shape
 from orchestrator.scheduler.snapshot import Mask, Snapshot
@@ -34,6 +35,17 @@ class VolumeZone(Filter):
         for key, values in _read_volume_zones(shape, nodes.snapshot):
             allowed &= _match_zone_label(key, values, nodes)
         return [Block(zoned & ~allowed, REASON, False)]
+
+    def explain(self, shape: Shape, nodes: Nodes, reason: str) -> Sequence[Reason]:
+        volumes = nodes.snapshot.volumes
+        claims = filter(None, (volumes.claims.get(f"{shape.namespace}/{mount.name}") for mount in shape.claims))
+        remedy = "Add a node in that zone."
+        return [
+            Reason(f"its volume is in {key}={zones}", "metadata.labels", f"persistentvolume/{volume.name}", remedy)
+            for volume in filter(None, (volumes.volumes.get(claim.volume) for claim in claims))
+            for key, zones in volume.labels.items()
+            if key in ZONE_LABELS and not _match_zone_label(key, zones.split(SEPARATOR), nodes).all()
+        ]
 
 
 def _read_volume_zones(shape: Shape, snapshot: Snapshot) -> Sequence[tuple[str, list[str]]]:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from orchestrator.api.custom.definition import CustomResource
+from orchestrator.api.reason import Reason
 from orchestrator.api.schema import Resource
 from orchestrator.apimachinery import errors
 from orchestrator.apimachinery.encoded import Object, decode_parts
@@ -99,6 +100,7 @@ class PodSecurity:
         if enforce:
             pod_violations = find_violations(policy.enforce, metadata, spec)
             if pod_violations:
+                write.record_reason(_explain_enforcement(write.call.namespace))
                 raise write.forbidden(f'violates PodSecurity "{policy.enforce}": {", ".join(map(str, pod_violations))}')
         pod_violations = find_violations(policy.warn, metadata, spec)
         if pod_violations:
@@ -175,3 +177,8 @@ def _format_explicit_modes(policy: SecurityPolicy, labels: Object) -> str:
         for position, (mode, standard) in enumerate(policy._asdict().items())
         if standard.level and any(label in labels for label in LABELS[2 * position : 2 * position + 2])
     )
+
+
+def _explain_enforcement(namespace: str) -> Reason:
+    label, remedy = "pod-security.kubernetes.io/enforce", "Change securityContext, or the labels of the namespace."
+    return Reason("the namespace's label or its default sets the level", label, f"namespace/{namespace}", remedy)

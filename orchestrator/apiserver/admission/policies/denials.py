@@ -6,6 +6,7 @@ from collections.abc import Sequence
 
 import msgspec
 
+from orchestrator.api.reason import Reason
 from orchestrator.apimachinery import errors
 from orchestrator.apiserver.admission.policies.selection import PolicyInvocation
 from orchestrator.apiserver.writes.write import Write
@@ -29,6 +30,8 @@ def validation_denied_error(write: Write, denial: Denial) -> errors.StatusError:
     place = f" with binding '{denial.binding}'" if denial.binding else ""
     name = denial.invocation.policy.name
     message = f"ValidatingAdmissionPolicy '{name}'{place} denied request: {denial.message}"
+    owner, remedy = f"validatingadmissionpolicy/{name}", "Change the template as the policy demands."
+    write.record_reason(Reason("a policy checks this request", "spec.validations", owner, remedy))
     reason = denial.reason or "Invalid"
     return _build_denial_error(write, f"{write.forbidden(message).message}", reason, CODES.get(reason, 422), [message])
 

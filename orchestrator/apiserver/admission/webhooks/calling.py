@@ -5,6 +5,7 @@ from __future__ import annotations
 import random
 from typing import Any
 
+from orchestrator.api.reason import Reason
 from orchestrator.apiserver.admission.matching.request import build_admission_request
 from orchestrator.apiserver.admission.webhooks.client import WebhookClient
 from orchestrator.apiserver.admission.webhooks.configurations import WebhookInvocation
@@ -43,12 +44,15 @@ class WebhookCaller:
         Raises ``StatusError`` if the webhook denies the request, or cannot be called.
         """
         webhook = invocation.webhook
+        owner = f"{'mutating' if mutating else 'validating'}webhookconfiguration/{webhook.configuration}"
         if write.call.options.dry_run and not webhook.dry_run:
             raise dry_run_unsupported_error(webhook.name)
         try:
             response = await self._exchange_review(write, invocation, new, old, mutating=mutating)
         except CallFailed as failure:
             if not webhook.ignores_failure:
+                text, remedy = "the webhook must respond", "Repair its server, or set failurePolicy to Ignore."
+                write.record_reason(Reason(text, "failurePolicy", owner, remedy), webhook.name)
                 raise call_failed_error(webhook.name, failure.reason) from failure
             write.annotate(failed_open, webhook.name)
             return None
@@ -57,6 +61,8 @@ class WebhookCaller:
         warnings = write.call.warnings
         warnings.extend(text for text in dict.fromkeys(response.warnings) if text not in warnings)
         if not response.allowed:
+            remedy = "Change the template as the webhook demands."
+            write.record_reason(Reason("the webhook covers this request", "rules", owner, remedy), webhook.name)
             raise webhook_denied_error(webhook.name, response.status)
         return response
 
