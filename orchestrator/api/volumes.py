@@ -9,6 +9,12 @@ BETA_CLASS: Final = "volume.beta.kubernetes.io/storage-class"
 SELECTED_NODE: Final = "volume.kubernetes.io/selected-node"
 """The node for which a provisioner should create the claim's volume."""
 PROVISIONER: Final = "volume.kubernetes.io/storage-provisioner"
+BETA_PROVISIONER: Final = "volume.beta.kubernetes.io/storage-provisioner"
+"""The former name of ``PROVISIONER``, which older provisioners read."""
+DEFAULT_CLASS_ANNOTATIONS: Final = (
+    "storageclass.kubernetes.io/is-default-class",
+    "storageclass.beta.kubernetes.io/is-default-class",
+)
 BIND_COMPLETED: Final = "pv.kubernetes.io/bind-completed"
 BOUND_BY_CONTROLLER: Final = "pv.kubernetes.io/bound-by-controller"
 PROVISIONED_BY: Final = "pv.kubernetes.io/provisioned-by"

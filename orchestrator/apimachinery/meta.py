@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Collection, Mapping
+from collections.abc import Callable, Collection, Iterable, Mapping
 from typing import Any, Protocol
 
 from orchestrator.apimachinery.encoded import Object
@@ -32,6 +32,7 @@ __all__ = [
     "check_dns_label",
     "check_dns_subdomain",
     "controller_of",
+    "find_newest_default",
     "generate_name",
     "generation",
     "owner_reference",
@@ -331,3 +332,14 @@ def owner_reference(owner: Object, *, controller: bool = True, block_deletion: b
 def generation(obj: Object) -> int:
     """Returns ``metadata.generation``, or 0 if it is not set."""
     return int(obj.get("metadata", {}).get("generation") or 0)
+
+
+def find_newest_default(classes: Iterable[Object], annotation_keys: tuple[str, ...]) -> str:
+    """The name of the newest class with one of the annotations ``annotation_keys``, "" for none. Among classes created
+    in the same second, the first by name wins."""
+    defaults = [
+        (-parse_time(metadata["creationTimestamp"]), metadata["name"])
+        for metadata in (candidate["metadata"] for candidate in classes)
+        if any((metadata.get("annotations") or {}).get(key) == "true" for key in annotation_keys)
+    ]
+    return min(defaults)[1] if defaults else ""

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from orchestrator.apiserver.admission.storage_class import find_newest_default
+from orchestrator.apimachinery.meta import find_newest_default
 from orchestrator.apiserver.mirror import ObjectMirror
 from orchestrator.apiserver.writes.write import Write
 

@@ -167,6 +167,7 @@ CONTROLLERS: dict[str, tuple[RuleRow, ...]] = {
     "pv-protection-controller": (("get list update watch patch", "", "persistentvolumes"), EVENTS),
     "pvc-protection-controller": (
         ("get list update watch patch", "", "persistentvolumeclaims"),
+        ("patch update", "", "persistentvolumeclaims/status"),
         (READ, "", "pods"),
         EVENTS,
     ),

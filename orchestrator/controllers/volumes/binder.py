@@ -7,14 +7,16 @@ interrupted binding continues from what is stored.
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping
+from collections.abc import Iterable, Mapping, Sequence
 from typing import ClassVar
 
 import msgspec
 
 from orchestrator.api.volumes import (
+    BETA_PROVISIONER,
     BIND_COMPLETED,
     BOUND_BY_CONTROLLER,
+    DEFAULT_CLASS_ANNOTATIONS,
     LOCAL_PROVISIONER,
     NO_PROVISIONER,
     PROVISIONED_BY,
@@ -24,6 +26,7 @@ from orchestrator.api.volumes import (
 )
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.errors import StatusError
+from orchestrator.apimachinery.meta import find_newest_default
 from orchestrator.client.cache import Index
 from orchestrator.client.kinds import NODES, PERSISTENTVOLUMECLAIMS, PERSISTENTVOLUMES, PODS, STORAGECLASSES, Kind
 from orchestrator.client.protocol import Request, ResponseDetail
@@ -41,12 +44,14 @@ from orchestrator.controllers.volumes.matching import (
     BY_VOLUME_NAME,
     build_claim_ref,
     choose_volume,
+    find_mismatch,
+    find_reserved_volume,
     get_storage_class_name,
+    has_storage_class,
     index_by_claim_ref,
     index_by_volume_name,
     index_pending_by_class,
     is_reserved_for,
-    is_suitable_volume,
     list_pod_claim_keys,
 )
 
@@ -79,21 +84,44 @@ class ClaimSnapshot(msgspec.Struct, frozen=True):
     storage_class: View | None
     node: View | None
     """The node of the claim's first consumer, if known."""
+    default_class: str = ""
+    """The name of the default StorageClass; "" if there is none."""
+    unscheduled_pods: Sequence[str] = ()
+    """The names of the pods that use the claim and have no node yet."""
 
 
 def plan_claim(claim: View, snapshot: ClaimSnapshot) -> BindingStep:
     """Pure: the next step of a claim."""
     name = claim.spec.get("volumeName")
-    if BIND_COMPLETED in claim.annotations and name:
+    if BIND_COMPLETED in claim.annotations:
         return _plan_bound_claim(claim, snapshot.named_volume)
     if name:
         return _plan_prebound_claim(claim, snapshot.named_volume)
-    if _waits_for_consumer(snapshot) and not any(is_reserved_for(volume, claim) for volume in snapshot.volumes):
-        return BindingStep(event=PlannedEvent(WAIT, "waiting for first consumer to be created before binding"))
-    volume_match = choose_volume(claim, snapshot.volumes, snapshot.node)
-    if volume_match is not None:
-        return _plan_binding(claim, volume_match)
+    if (reserved := find_reserved_volume(claim, snapshot.volumes)) is not None:
+        return _plan_binding(claim, reserved)
+    if _waits_for_consumer(snapshot):
+        return BindingStep(event=_build_waiting_event(snapshot.unscheduled_pods))
+    if (volume := choose_volume(claim, snapshot.volumes, snapshot.node)) is not None:
+        return _plan_binding(claim, volume)
+    if snapshot.default_class and not has_storage_class(claim):
+        return _plan_default_class(claim, snapshot.default_class)
     return _plan_provisioning(claim, snapshot.storage_class)
+
+
+def _build_waiting_event(pod_names: Sequence[str]) -> PlannedEvent:
+    if not pod_names:
+        return PlannedEvent(WAIT, "waiting for first consumer to be created before binding")
+    noun = "pod" if len(pod_names) == 1 else "pods"
+    return PlannedEvent("WaitForPodScheduled", f"waiting for {noun} {','.join(pod_names)} to be scheduled")
+
+
+def _plan_default_class(claim: View, class_name: str) -> BindingStep:
+    """Give the default StorageClass to a claim that was created while there was none."""
+    document = {"metadata": {"resourceVersion": str(claim.revision)}, "spec": {"storageClassName": class_name}}
+    return BindingStep(
+        PERSISTENTVOLUMECLAIMS,
+        patch(PERSISTENTVOLUMECLAIMS, claim.name, claim.namespace, document, want=ResponseDetail.REVISION),
+    )
 
 
 def _waits_for_consumer(snapshot: ClaimSnapshot) -> bool:
@@ -102,14 +130,17 @@ def _waits_for_consumer(snapshot: ClaimSnapshot) -> bool:
 
 
 def _plan_bound_claim(claim: View, volume: View | None) -> BindingStep:
-    """A bound claim becomes Lost, for good, when its volume is gone or belongs to another claim."""
+    """A bound claim is Lost while its volume is gone or belongs to another claim."""
+    if not claim.spec.get("volumeName"):
+        return _plan_lost_claim(
+            claim, "Bound claim has lost reference to PersistentVolume. Data on the volume is lost!"
+        )
     if volume is None:
         return _plan_lost_claim(claim, "Bound claim has lost its PersistentVolume. Data on the volume is lost!")
     reference = volume.spec.get("claimRef")
     if reference and not is_reserved_for(volume, claim):
-        return _plan_lost_claim(
-            claim, "Bound claim has lost reference to PersistentVolume. Data on the volume is lost!"
-        )
+        text = "Two claims are bound to the same volume, this one is bound incorrectly"
+        return _plan_lost_claim(claim, text, reason="ClaimMisbound")
     if not reference or not reference.get("uid"):
         return _plan_reservation(claim, volume)
     status = _build_bound_status(claim, volume)
@@ -134,11 +165,11 @@ def _build_bound_status(claim: View, volume: View) -> Object:
     return status
 
 
-def _plan_lost_claim(claim: View, message: str) -> BindingStep:
+def _plan_lost_claim(claim: View, message: str, *, reason: str = "ClaimLost") -> BindingStep:
     if claim.status.get("phase") == "Lost":
         return NO_STEP
     step = _build_status_step(PERSISTENTVOLUMECLAIMS, claim, {"phase": "Lost", "capacity": None, "accessModes": None})
-    return msgspec.structs.replace(step, event=PlannedEvent("ClaimLost", message, warning=True))
+    return msgspec.structs.replace(step, event=PlannedEvent(reason, message, warning=True))
 
 
 def _plan_prebound_claim(claim: View, volume: View | None) -> BindingStep:
@@ -153,10 +184,10 @@ def _plan_prebound_claim(claim: View, volume: View | None) -> BindingStep:
                 "FailedBinding", f'volume "{volume.name}" already bound to a different claim.', warning=True
             )
         )
-    if not is_suitable_volume(volume, claim):
-        return BindingStep(
-            event=PlannedEvent("VolumeMismatch", f'volume "{volume.name}" does not fit the claim', warning=True)
-        )
+    # A volume and a claim that name each other are bound without any check.
+    if not volume.spec.get("claimRef") and (mismatch := find_mismatch(volume, claim)):
+        text = f'Cannot bind to requested volume "{volume.name}": {mismatch}'
+        return BindingStep(event=PlannedEvent("VolumeMismatch", text, warning=True))
     return _plan_binding(claim, volume)
 
 
@@ -207,7 +238,7 @@ def _plan_provisioning(claim: View, storage_class: View | None) -> BindingStep:
     if claim.annotations.get(PROVISIONER) == provisioner:
         text = f'Waiting for a volume to be created by the provisioner "{provisioner}"'
         return BindingStep(event=PlannedEvent("ExternalProvisioning", text))
-    document = {"metadata": {"annotations": {PROVISIONER: provisioner}}}
+    document = {"metadata": {"annotations": {PROVISIONER: provisioner, BETA_PROVISIONER: provisioner}}}
     return BindingStep(
         PERSISTENTVOLUMECLAIMS,
         patch(PERSISTENTVOLUMECLAIMS, claim.name, claim.namespace, document, want=ResponseDetail.REVISION),
@@ -224,9 +255,11 @@ def plan_volume(volume: View, claim: View | None) -> BindingStep:
     name = claim.spec.get("volumeName")
     if name == volume.name:
         return _plan_volume_phase(volume, "Bound")
-    if name and BOUND_BY_CONTROLLER in volume.annotations:
-        return _plan_unreservation(volume)
-    return _plan_released_volume(volume) if name and PROVISIONED_BY in volume.annotations else NO_STEP
+    if not name:
+        return NO_STEP
+    if PROVISIONED_BY in volume.annotations and volume.spec.get("persistentVolumeReclaimPolicy") == "Delete":
+        return _plan_released_volume(volume)
+    return _plan_unreservation(volume)
 
 
 def _plan_released_volume(volume: View) -> BindingStep:
@@ -245,10 +278,10 @@ def _plan_released_volume(volume: View) -> BindingStep:
 
 
 def _plan_unreservation(volume: View) -> BindingStep:
-    """Clears the ``claimRef`` of a volume whose claim was bound to another volume, so that it is available again."""
+    """Frees a volume whose claim was bound to another volume. A reservation that a user made keeps the claim's name."""
     document = {
         "metadata": {"annotations": {BOUND_BY_CONTROLLER: None}, "resourceVersion": str(volume.revision)},
-        "spec": {"claimRef": None},
+        "spec": {"claimRef": None if BOUND_BY_CONTROLLER in volume.annotations else {"uid": None}},
     }
     return BindingStep(
         PERSISTENTVOLUMES, patch(PERSISTENTVOLUMES, volume.name, "", document, want=ResponseDetail.REVISION)
@@ -302,16 +335,18 @@ class VolumeBinder(Controller, kind=PERSISTENTVOLUMECLAIMS):
     def _keys_for_storage_class(self, old: View | None, new: View | None) -> Iterable[str]:
         if new is None:
             return ()
-        return [claim.key for claim in self.cache(PERSISTENTVOLUMECLAIMS).by_index(BY_PENDING_CLASS, new.name)]
+        claims = self.cache(PERSISTENTVOLUMECLAIMS)
+        # The class may have become the default, which the claims without a class then get.
+        return [claim.key for name in (new.name, "") for claim in claims.by_index(BY_PENDING_CLASS, name)]
 
     def _has_no_claims(self) -> bool:
         return not len(self.cache(PERSISTENTVOLUMECLAIMS))
 
     def _keys_for_pod(self, old: View | None, new: View | None) -> Iterable[str]:
-        """The claims of a pod that has just been bound to a node: they may wait for their first consumer."""
+        """The claims of a pod that is new or has just got a node: they may wait for their first consumer."""
         if new is None or not (keys := list_pod_claim_keys(new)):
             return ()
-        return keys if get_pod_info(new).node and (old is None or not get_pod_info(old).node) else ()
+        return keys if old is None or get_pod_info(old).node != get_pod_info(new).node else ()
 
     async def reconcile(self, key: str) -> Outcome:
         if "/" not in key:
@@ -327,14 +362,18 @@ class VolumeBinder(Controller, kind=PERSISTENTVOLUMECLAIMS):
             and await self._volume_exists(claim.spec["volumeName"])
         ):
             return retry(f"{key}: its volume is not in the cache yet")
-        storage_class = self.cache(STORAGECLASSES).get_key(get_storage_class_name(claim))
-        return await self._execute_step(
-            key,
-            PERSISTENTVOLUMECLAIMS,
-            claim,
-            plan_claim(
-                claim, ClaimSnapshot(volumes.list(), named_volume_view, storage_class, self._find_consumer_node(claim))
-            ),
+        step = plan_claim(claim, self._take_snapshot(claim, named_volume_view))
+        return await self._execute_step(key, PERSISTENTVOLUMECLAIMS, claim, step)
+
+    def _take_snapshot(self, claim: View, named_volume: View | None) -> ClaimSnapshot:
+        classes, users = self.cache(STORAGECLASSES), self.cache(PODS).by_index(BY_CLAIM, claim.key)
+        return ClaimSnapshot(
+            self.cache(PERSISTENTVOLUMES).list(),
+            named_volume,
+            classes.get_key(get_storage_class_name(claim)),
+            self._find_consumer_node(claim),
+            find_newest_default(({"metadata": view.metadata} for view in classes.list()), DEFAULT_CLASS_ANNOTATIONS),
+            sorted(pod.name for pod in users if not get_pod_info(pod).node and not get_pod_info(pod).finished),
         )
 
     async def _reconcile_volume(self, name: str) -> Outcome:

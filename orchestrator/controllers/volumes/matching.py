@@ -25,6 +25,13 @@ BY_PENDING_CLASS = "pending"
 """Index of unbound claims: their StorageClass."""
 BY_VOLUME_NAME = "volumeName"
 """Index of claims: the volume in ``volumeName``."""
+MISMATCH_MESSAGES = {
+    "storageClassName": "storageClassName does not match",
+    "volumeAttributesClassName": "volumeAttributesClassName does not match",
+    "volumeMode": "incompatible volumeMode",
+    "accessModes": "incompatible accessMode",
+    "capacity": "requested PV is too small",
+}
 
 
 def get_storage_class_name(view: View) -> str:
@@ -95,17 +102,28 @@ def get_volume_capacity(volume: View) -> Quantity:
     return Quantity.parse((volume.spec.get("capacity") or {}).get("storage", "0"))
 
 
-def is_suitable_volume(volume: View, claim: View) -> bool:
-    """Whether class, volume mode, access modes and size fit. The claim's selector is checked in ``choose_volume``."""
-    return not _find_mismatched_field(volume, claim)
+def has_storage_class(claim: View) -> bool:
+    """Whether the claim has chosen a StorageClass. The name "" is a choice too, of a volume without a class."""
+    return claim.spec.get("storageClassName") is not None or BETA_CLASS in claim.annotations
+
+
+def find_mismatch(volume: View, claim: View) -> str:
+    """Why the volume does not suit the claim; "" if it does. The claim's selector is checked in ``choose_volume``."""
+    if volume.deleting:
+        return f'the volume is marked for deletion "{volume.name}"'
+    return MISMATCH_MESSAGES.get(_find_mismatched_field(volume, claim), "")
 
 
 def _find_mismatched_field(volume: View, claim: View) -> str:
-    """The first field of the volume's spec that does not fit the claim; "" if all fit."""
-    if get_storage_class_name(volume) != get_storage_class_name(claim):
+    """The first field of the volume's spec that does not fit the claim; "" if all fit.
+
+    A volume that is reserved for the claim may have any StorageClass.
+    """
+    if get_storage_class_name(volume) != get_storage_class_name(claim) and not is_reserved_for(volume, claim):
         return "storageClassName"
-    if volume.spec.get("volumeMode", "Filesystem") != claim.spec.get("volumeMode", "Filesystem"):
-        return "volumeMode"
+    for field, default in (("volumeAttributesClassName", ""), ("volumeMode", "Filesystem")):
+        if volume.spec.get(field, default) != claim.spec.get(field, default):
+            return field
     if not set(claim.spec.get("accessModes") or ()) <= set(volume.spec.get("accessModes") or ()):
         return "accessModes"
     return "capacity" if get_volume_capacity(volume) < get_requested_storage(claim) else ""
@@ -142,25 +160,30 @@ def is_reachable_from(volume: View, node: View | None) -> bool:
     return node is None or matches_terms(required, node.name, node.labels)
 
 
-def choose_volume(claim: View, volumes: Iterable[View], node: View | None) -> View | None:
-    """The volume reserved for the claim, or else the smallest available one that suits it."""
-    available: list[View] = []
+def find_reserved_volume(claim: View, volumes: Iterable[View]) -> View | None:
+    """The volume whose ``claimRef`` names the claim, if it suits the claim. The StorageClasses may differ."""
     for volume in volumes:
-        if volume.deleting:
+        if volume.deleting or not is_reserved_for(volume, claim):
             continue
-        if volume.spec.get("claimRef"):
-            if is_reserved_for(volume, claim) and (
-                volume.spec["claimRef"].get("uid") or is_suitable_volume(volume, claim)
-            ):
-                return volume
-        elif (
-            volume.status.get("phase") == "Available"
-            and is_suitable_volume(volume, claim)
-            and is_reachable_from(volume, node)
-        ):
-            available.append(volume)
-    label_selector = claim.spec.get("selector")
-    if label_selector:
-        selector = from_label_selector(label_selector)
-        available = [volume for volume in available if selector.matches(volume.labels)]
-    return min(available, key=lambda volume: (get_volume_capacity(volume).nanos, volume.name), default=None)
+        if volume.spec["claimRef"].get("uid") or not find_mismatch(volume, claim):
+            return volume
+    return None
+
+
+def choose_volume(claim: View, volumes: Iterable[View], node: View | None) -> View | None:
+    """Among the free volumes that suit the claim, the smallest of those with the fewest access modes."""
+    selector = from_label_selector(claim.spec.get("selector") or {})
+    available = [
+        volume
+        for volume in volumes
+        if not volume.spec.get("claimRef")
+        and volume.status.get("phase") == "Available"
+        and not find_mismatch(volume, claim)
+        and is_reachable_from(volume, node)
+        and selector.matches(volume.labels)
+    ]
+    return min(available, key=_rank_volume, default=None)
+
+
+def _rank_volume(volume: View) -> tuple[int, int, str]:
+    return len(volume.spec.get("accessModes") or ()), get_volume_capacity(volume).nanos, volume.name

@@ -1,7 +1,8 @@
 """Storage object in use protection: claims used by pods, bound volumes and the VolumeAttributesClasses of both are not
 removed until they are free.
 
-Admission adds the finalizers; these controllers remove them from deleted objects that are no longer in use.
+Admission adds the finalizers; these controllers remove them from deleted objects that are no longer in use. A bound
+claim also gets the condition ``Unused``, whose transition time tells since when no pod has needed the claim.
 """
 
 from __future__ import annotations
@@ -9,6 +10,7 @@ from __future__ import annotations
 from collections.abc import Iterable
 
 from orchestrator.api.quota_scopes import collect_attributes_classes
+from orchestrator.apimachinery import conditions
 from orchestrator.client.kinds import (
     PERSISTENTVOLUMECLAIMS,
     PERSISTENTVOLUMES,
@@ -29,15 +31,53 @@ from orchestrator.controllers.volumes.matching import BY_CLAIM, list_pod_claim_k
 CLAIM_FINALIZER = "kubernetes.io/pvc-protection"
 VOLUME_FINALIZER = "kubernetes.io/pv-protection"
 ATTRIBUTES_FINALIZER = "kubernetes.io/vac-protection"
+UNUSED = "Unused"
+UNUSED_REASON = ("NoPodsUsingPVC", "No pods are currently referencing this PVC")
+IN_USE_REASON = ("PodUsingPVC", "A pod is currently referencing this PVC")
 BY_ATTRIBUTES_CLASS = "volumeAttributesClass"
 """Index of claims and volumes: the VolumeAttributesClasses that they name."""
 
 
-def is_using_volumes(view: View) -> bool:
-    """Whether a pod uses its volumes: it has a node and is not finished. A pod without a node does not get one while
-    its claim is being deleted, so the two would wait for each other."""
-    pod_info = get_pod_info(view)
-    return not pod_info.finished and bool(pod_info.node)
+def is_holding_claim(pod: View, claim: View) -> bool:
+    """Whether a pod that refers to the claim prevents its removal, as even a finished pod on a node does.
+
+    A pod without a node does not get one while its claim is being deleted, so the two would wait for each other. So
+    would an ephemeral claim and its pod, if the pod has stopped and waits for its dependents.
+    """
+    if not get_pod_info(pod).node:
+        return False
+    has_stopped = pod.deleting and pod.metadata.get("deletionGracePeriodSeconds") == 0
+    return _names_claim(pod, claim) or (_owns_claim(pod, claim) and not has_stopped)
+
+
+def _names_claim(pod: View, claim: View) -> bool:
+    sources = (volume.get("persistentVolumeClaim") or {} for volume in pod.spec.get("volumes") or ())
+    return any(source.get("claimName") == claim.name for source in sources)
+
+
+def _owns_claim(pod: View, claim: View) -> bool:
+    return claim.owner is not None and claim.owner.uid == pod.uid
+
+
+def build_unused_patch(claim: View, pods: Iterable[View], now: float) -> Request | None:
+    """The write that updates the condition ``Unused`` of a bound claim; None if the condition is correct."""
+    is_unused = not any(
+        not get_pod_info(pod).finished and (_names_claim(pod, claim) or _owns_claim(pod, claim)) for pod in pods
+    )
+    reason, message = UNUSED_REASON if is_unused else IN_USE_REASON
+    current = claim.status.get("conditions") or []
+    if claim.status.get("phase") != "Bound" or (conditions.find(current, UNUSED) or {}).get("reason") == reason:
+        return None
+    status = {"conditions": conditions.put(current, conditions.make(UNUSED, is_unused, reason, message, now))}
+    document = {"metadata": {"resourceVersion": str(claim.revision)}, "status": status}
+    return patch(
+        PERSISTENTVOLUMECLAIMS,
+        claim.name,
+        claim.namespace,
+        document,
+        subresource="status",
+        want=ResponseDetail.REVISION,
+    )
 
 
 def build_unprotect_patch(kind: Kind, view: View, finalizer: str) -> Request | None:
@@ -51,7 +91,9 @@ def build_unprotect_patch(kind: Kind, view: View, finalizer: str) -> Request | N
 
 class _ProtectionController(Controller):
     async def _remove_finalizer(self, key: str, view: View, finalizer: str) -> Outcome:
-        request = build_unprotect_patch(self.kind, view, finalizer)
+        return await self._write_or_retry(key, build_unprotect_patch(self.kind, view, finalizer))
+
+    async def _write_or_retry(self, key: str, request: Request | None) -> Outcome:
         if request is None:
             return DONE
         failures = list_failed_writes(await self.write(key, self.kind, [request]))
@@ -59,28 +101,31 @@ class _ProtectionController(Controller):
 
 
 class ClaimProtectionController(_ProtectionController, kind=PERSISTENTVOLUMECLAIMS):
-    """Removes the finalizer of deleted claims that no pod uses."""
+    """Removes the finalizer of deleted claims that no pod uses, and maintains the condition ``Unused``."""
 
     def watches(self) -> list[WatchedKind]:
         return [
             WatchedKind(self.kind, own_keys),
             WatchedKind(
                 PODS,
-                IdleFilteredKeys(lambda: not len(self.cache(self.kind)), _keys_for_freed_claims),
+                IdleFilteredKeys(lambda: not len(self.cache(self.kind)), _keys_for_pod),
                 {BY_CLAIM: list_pod_claim_keys},
             ),
         ]
 
     async def reconcile(self, key: str) -> Outcome:
         claim = self.cache(self.kind).get_key(key)
-        if claim is None or not claim.deleting:
+        if claim is None:
             return DONE
-        if any(is_using_volumes(view) for view in self.cache(PODS).by_index(BY_CLAIM, key)):
+        pods = self.cache(PODS).by_index(BY_CLAIM, key)
+        if not claim.deleting:
+            return await self._write_or_retry(key, build_unused_patch(claim, pods, self.now()))
+        if any(is_holding_claim(pod, claim) for pod in pods):
             return DONE
         parts, live = PartDecoder(), await self.client.list(PODS, claim.namespace)
         if any(
-            key in list_pod_claim_keys(view) and is_using_volumes(view)
-            for view in (View(item, parts) for item in live.items)
+            key in list_pod_claim_keys(pod) and is_holding_claim(pod, claim)
+            for pod in (View(item, parts) for item in live.items)
         ):
             return retry(f"{key}: a pod that uses it is not in the cache yet")
         return await self._remove_finalizer(key, claim, CLAIM_FINALIZER)
@@ -135,9 +180,9 @@ def _keys_for_released_classes(old: View | None, new: View | None) -> Iterable[s
     return before.difference(index_by_attributes_class(new) if new is not None else ())
 
 
-def _keys_for_freed_claims(old: View | None, new: View | None) -> Iterable[str]:
-    """The claims of a pod that has stopped using them."""
-    view = new or old
-    if view is None or not (claims := list_pod_claim_keys(view)) or (new is not None and is_using_volumes(new)):
-        return ()
-    return claims
+def _keys_for_pod(old: View | None, new: View | None) -> Iterable[str]:
+    """The claims of a pod that has appeared, finished or is going away."""
+    if old is not None and new is not None and old.uid == new.uid:
+        keys = list_pod_claim_keys(new)
+        return keys if keys and (new.deleting or get_pod_info(new).finished) else ()
+    return [key for view in (old, new) if view is not None for key in list_pod_claim_keys(view)]

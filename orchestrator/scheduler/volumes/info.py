@@ -41,6 +41,7 @@ class ClaimInfo:
     selector: Selector | None
     owner: str
     """The pod for which an ephemeral claim was created."""
+    attributes_class: str = ""
 
     @property
     def key(self) -> str:
@@ -67,6 +68,7 @@ class VolumeInfo:
     """The nodes where the volume can be used; None: all."""
     driver: str
     handle: str
+    attributes_class: str = ""
 
     def is_reserved_for(self, claim: ClaimInfo) -> bool:
         return self.claim == claim.key and self.claim_uid in ("", claim.uid)
@@ -76,6 +78,7 @@ class VolumeInfo:
             not self.deleting
             and self.available
             and self.storage_class == claim.storage_class
+            and self.attributes_class == claim.attributes_class
             and self.volume_mode == claim.volume_mode
             and claim.modes <= self.modes
             and self.size >= claim.size
@@ -129,6 +132,7 @@ def read_claim_info(claim: Object) -> ClaimInfo:
         volume_mode=spec.get("volumeMode") or "Filesystem",
         selector=from_label_selector(selector) if selector else None,
         owner=owners[0]["name"] if owners else "",
+        attributes_class=spec.get("volumeAttributesClassName") or "",
     )
 
 
@@ -152,6 +156,7 @@ def read_volume_info(volume: Object) -> VolumeInfo:
         terms=None if required is None else tuple(map(parse_node_term, required.get("nodeSelectorTerms") or ())),
         driver=csi.get("driver", ""),
         handle=csi.get("volumeHandle", ""),
+        attributes_class=spec.get("volumeAttributesClassName") or "",
     )
 
 
