@@ -5,10 +5,12 @@ from __future__ import annotations
 import pytest
 
 from orchestrator.apimachinery.encoded import Object
-from orchestrator.client.kinds import ENDPOINTS, ENDPOINTSLICES, NODES, PODS, SERVICES
-from orchestrator.controllers.services.endpoints import EndpointsController
+from orchestrator.client.kinds import ENDPOINTS, ENDPOINTSLICES, EVENTS, NODES, PODS, SERVICES
+from orchestrator.controllers.services.endpoints import EndpointsController, plan_endpoints
 from orchestrator.controllers.services.endpointslice import EndpointSliceController
+from orchestrator.controllers.services.zone_hints import allocate_zones
 from tests.controllers.harness import ControllerHarness, bare_pod, ready_status, service
+from tests.controllers.views import view
 
 
 async def create_ready_pods(harness: ControllerHarness, count: int, app: str = "web", **spec: object) -> None:
@@ -168,3 +170,81 @@ async def test_endpoints_are_deleted_with_their_service() -> None:
         await harness.client.delete(SERVICES, "web", "default")
         await harness.settle(2.0)
         assert await harness.objects(ENDPOINTS) == []
+
+
+@pytest.mark.parametrize(("publish", "subsets"), [(True, 1), (False, 0)])
+def test_publishing_unready_addresses_includes_terminating_pods(publish: bool, subsets: int) -> None:
+    pod = bare_pod("web-0", {"app": "web"}) | {"status": ready_status(0.0)}
+    pod["metadata"]["deletionTimestamp"] = "2026-01-01T00:00:00Z"
+    endpoints = plan_endpoints(view(service(publishNotReadyAddresses=publish)), [view(pod)], None)
+    assert len(endpoints.get("subsets", ())) == subsets
+
+
+def test_endpoints_leave_out_a_pod_that_has_none_of_the_named_ports() -> None:
+    pod = bare_pod("web-0", {"app": "web"}) | {"status": ready_status(0.0)}
+    assert "subsets" not in plan_endpoints(view(service(ports=[{"port": 80, "targetPort": "http"}])), [view(pod)], None)
+
+
+async def test_the_endpoints_of_a_user_wait_for_their_service_and_are_deleted_with_it() -> None:
+    async with ControllerHarness.start() as harness:
+        await harness.start_controller(EndpointsController)
+        await harness.client.create(ENDPOINTS, {"metadata": {"name": "web", "namespace": "default"}})
+        await harness.settle()
+        await harness.client.create(SERVICES, service(selector=None))
+        await harness.settle()
+        assert len(await harness.objects(ENDPOINTS)) == 1
+        await harness.client.delete(SERVICES, "web", "default")
+        await harness.settle()
+        assert await harness.objects(ENDPOINTS) == []
+
+
+async def test_a_recreated_service_gets_slices_of_its_own_and_an_emptied_slice_has_no_ports() -> None:
+    async with ControllerHarness.start() as harness:
+        await harness.start_controller(EndpointSliceController)
+        await create_ready_pods(harness, 1)
+        await harness.client.create(SERVICES, service())
+        await harness.settle()
+        await harness.client.delete(SERVICES, "web", "default")
+        recreated = await harness.client.create(SERVICES, service())
+        await harness.settle()
+        (endpoint_slice,) = await harness.objects(ENDPOINTSLICES)
+        assert endpoint_slice["metadata"]["ownerReferences"][0]["uid"] == recreated["metadata"]["uid"]
+        await harness.client.patch(SERVICES, "web", "default", {"spec": {"selector": {"app": "none"}}})
+        await harness.settle()
+        (endpoint_slice,) = await harness.objects(ENDPOINTSLICES)
+        assert (endpoint_slice["endpoints"], endpoint_slice["ports"]) == ([], [])
+
+
+async def test_topology_aware_routing_follows_the_cpu_of_the_zones() -> None:
+    async def add_node_and_list_hints(name: str, zone: str, cpu: str) -> list[str]:
+        status = {"allocatable": {"cpu": cpu}, "conditions": [{"type": "Ready", "status": "True"}]}
+        metadata = {"name": name, "labels": {"topology.kubernetes.io/zone": zone}}
+        await harness.client.create(NODES, {"metadata": metadata, "status": status})
+        await harness.settle()
+        (endpoint_slice,) = await harness.objects(ENDPOINTSLICES)
+        return sorted(
+            entry["hints"]["forZones"][0]["name"] for entry in endpoint_slice["endpoints"] if "hints" in entry
+        )
+
+    async with ControllerHarness.start() as harness:
+        await harness.start_controller(EndpointSliceController)
+        manifest = service(trafficDistribution="PreferSameZone")
+        manifest["metadata"]["annotations"] = {"service.kubernetes.io/topology-mode": "Auto"}
+        await harness.client.create(SERVICES, manifest)
+        await create_ready_pods(harness, 4)
+        assert await add_node_and_list_hints("node-1", "a", "4") == []
+        assert await add_node_and_list_hints("node-2", "b", "4") == ["a", "a", "b", "b"]
+        assert await add_node_and_list_hints("node-3", "b", "8") == ["a", "b", "b", "b"]
+        assert await add_node_and_list_hints("node-4", "", "4") == []
+        reasons = [event["reason"] for event in await harness.objects(EVENTS)]
+        assert set(reasons) == {"TopologyAwareHintsDisabled", "TopologyAwareHintsEnabled"}
+
+
+@pytest.mark.parametrize(
+    ("home_zones", "problem"),
+    [("a", "Insufficient number"), ("aab", "Unable to allocate"), (["a", ""], "One or more endpoints")],
+)
+def test_endpoints_that_cannot_be_divided_fairly_get_no_hints(home_zones: str, problem: str) -> None:
+    allocation = allocate_zones({str(number): zone for number, zone in enumerate(home_zones)}, {"a": 0.5, "b": 0.5})
+    assert not allocation.zones
+    assert allocation.problem.startswith(problem)

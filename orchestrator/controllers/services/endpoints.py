@@ -3,11 +3,11 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Sequence
-from typing import ClassVar
+from typing import Any, ClassVar
 
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.client.kinds import ENDPOINTS, PODS, SERVICES
-from orchestrator.client.protocol import ResponseDetail
+from orchestrator.client.protocol import Request, ResponseDetail
 from orchestrator.client.requests import create, delete, update
 from orchestrator.client.subscription import IdleFilteredKeys
 from orchestrator.client.view import View
@@ -40,7 +40,7 @@ Ports = tuple[tuple[str, int, str, str], ...]
 def plan_endpoints(service: View, pods: Sequence[View], existing: View | None) -> Object | None:
     """Build the Endpoints object of a Service; None if ``existing`` is up to date. Pure."""
     live_members = list_service_members(service, pods, get_ip_families(service)[0])
-    live_members = [member for member in live_members if not member.terminating]
+    live_members = [member for member in live_members if _is_listed(member, service)]
     listed_members = sorted(live_members, key=lambda member: (not member.ready, member.address))[:MAX_ADDRESSES]
     subsets = _build_subsets(listed_members)
     labels = {**service.labels, MANAGED_BY_LABEL: MANAGER}
@@ -59,6 +59,13 @@ def plan_endpoints(service: View, pods: Sequence[View], existing: View | None) -
         metadata = {"name": service.name, "namespace": service.namespace, "labels": labels, "annotations": annotations}
     endpoints: Object = {"apiVersion": "v1", "kind": "Endpoints", "metadata": metadata}
     return {**endpoints, "subsets": subsets} if subsets else endpoints
+
+
+def _is_listed(member: ServiceMember, service: View) -> bool:
+    """Whether a pod belongs in the Endpoints. ``publishNotReadyAddresses`` keeps it there while it terminates."""
+    if member.terminating and not service.spec.get("publishNotReadyAddresses"):
+        return False
+    return bool(member.ports) or not service.spec.get("ports")
 
 
 def _build_subsets(listed_members: Sequence[ServiceMember]) -> list[Object]:
@@ -100,18 +107,28 @@ def _build_port(port: tuple[str, int, str, str]) -> Object:
 
 
 class EndpointsController(Controller, kind=SERVICES):
-    """Maintains the Endpoints of each Service with a selector; those of other Services belong to their authors."""
+    """Maintains the Endpoints of each Service with a selector, and deletes the Endpoints of any deleted Service."""
 
     pace_seconds: ClassVar[float] = 0.5
 
+    def __init__(self, *args: Any, **options: Any) -> None:
+        super().__init__(*args, **options)
+        self._abandoned_uids: dict[str, str] = {}
+        """By key, the uids of the Endpoints that existed when their Service was deleted."""
+
     def watches(self) -> list[WatchedKind]:
         return [
-            WatchedKind(SERVICES, own_keys, {BY_SELECTOR: index_by_selector}),
+            WatchedKind(SERVICES, self._keys_for_service, {BY_SELECTOR: index_by_selector}),
             WatchedKind(
                 PODS, IdleFilteredKeys(self._has_no_selector_services, self._keys_for_pod), {BY_LABEL: index_by_labels}
             ),
             WatchedKind(ENDPOINTS, own_keys),
         ]
+
+    def _keys_for_service(self, old: View | None, new: View | None) -> Iterable[str]:
+        if old is not None and new is None and (endpoints := self.cache(ENDPOINTS).get_key(old.key)) is not None:
+            self._abandoned_uids[old.key] = endpoints.uid
+        return own_keys(old, new)
 
     def _has_no_selector_services(self) -> bool:
         return self.cache(SERVICES).empty(BY_SELECTOR)
@@ -123,20 +140,27 @@ class EndpointsController(Controller, kind=SERVICES):
         service = self.cache(SERVICES).get_key(key)
         existing = self.cache(ENDPOINTS).get_key(key)
         if service is None:
-            is_managed = existing is not None and existing.labels.get(MANAGED_BY_LABEL) == MANAGER
-            requests = (
-                [delete(ENDPOINTS, existing.name, existing.namespace, uid=existing.uid)]
-                if existing is not None and is_managed
-                else []
-            )
-        elif not service.spec.get("selector") or service.spec.get("type") == "ExternalName":
+            return await self._delete_abandoned(key, existing)
+        self._abandoned_uids.pop(key, None)
+        if not service.spec.get("selector") or service.spec.get("type") == "ExternalName":
             return DONE
-        else:
-            desired = plan_endpoints(service, select_service_pods(self.cache(PODS), service), existing)
-            if desired is None:
-                return DONE
-            build_request = update if existing is not None else create
-            requests = [build_request(ENDPOINTS, desired, want=ResponseDetail.REVISION)]
-        failures = list_failed_writes(await self.write(key, ENDPOINTS, requests)) if requests else []
-        persistent = [message for _, reason, message in failures if reason != "NotFound"]
-        return retry(persistent[0]) if persistent else DONE
+        desired = plan_endpoints(service, select_service_pods(self.cache(PODS), service), existing)
+        if desired is None:
+            return DONE
+        build_request = update if existing is not None else create
+        return await self._write_or_retry(key, build_request(ENDPOINTS, desired, want=ResponseDetail.REVISION))
+
+    async def _delete_abandoned(self, key: str, endpoints: View | None) -> Outcome:
+        """Delete Endpoints without a Service, unless a user has created them ahead of their Service."""
+        if endpoints is None or (
+            endpoints.labels.get(MANAGED_BY_LABEL) != MANAGER and self._abandoned_uids.get(key) != endpoints.uid
+        ):
+            self._abandoned_uids.pop(key, None)
+            return DONE
+        return await self._write_or_retry(
+            key, delete(ENDPOINTS, endpoints.name, endpoints.namespace, uid=endpoints.uid)
+        )
+
+    async def _write_or_retry(self, key: str, request: Request) -> Outcome:
+        failures = list_failed_writes(await self.write(key, ENDPOINTS, [request]))
+        return retry(failures[0][2]) if failures and failures[0][1] != "NotFound" else DONE

@@ -7,13 +7,13 @@ slices that change anyway.
 from __future__ import annotations
 
 from collections.abc import Iterable, Mapping, Sequence
-from typing import ClassVar
+from typing import Any, ClassVar
 
 import msgspec
 
 from orchestrator.apimachinery.encoded import Object
-from orchestrator.client.cache import Cache, Index
-from orchestrator.client.kinds import ENDPOINTSLICES, NODES, PODS, SERVICES, Kind
+from orchestrator.client.cache import Cache
+from orchestrator.client.kinds import ENDPOINTSLICES, NODES, PODS, SERVICES
 from orchestrator.client.protocol import Request, ResponseDetail
 from orchestrator.client.requests import create, delete, update
 from orchestrator.client.subscription import IdleFilteredKeys
@@ -36,14 +36,22 @@ from orchestrator.controllers.services.membership import (
     list_service_members,
     select_service_pods,
 )
+from orchestrator.controllers.services.zone_hints import (
+    ZONE_LABEL,
+    allocate_zones,
+    compute_zone_shares,
+    has_automatic_hints,
+    read_zone_cpu,
+)
 
 MAX_ENDPOINTS = 100
 """Maximum of endpoints in one slice (kube-controller-manager's default)."""
 SERVICE_LABEL = "kubernetes.io/service-name"
 MANAGED_BY_LABEL = "endpointslice.kubernetes.io/managed-by"
 MANAGER = "endpointslice-controller.k8s.io"
-ZONE_LABEL = "topology.kubernetes.io/zone"
 BY_SERVICE = "managed-for-service"
+AUTOMATIC_HINTS = "automatic-hints"
+NO_ZONES: Mapping[str, float] = {}
 _RESERVED_LABELS = (SERVICE_LABEL, MANAGED_BY_LABEL, HEADLESS_LABEL)
 
 Ports = tuple[tuple[str, int, str, str], ...]
@@ -54,6 +62,8 @@ class EndpointSlicePlan(msgspec.Struct, frozen=True):
     update: list[Object]
     """The slices to update, as complete objects with their ``resourceVersion``."""
     delete: list[View]
+    hint_problems: dict[str, str] = {}
+    """For a Service with topology aware routing: by address family, why it gets no hints, or "" if it gets them."""
 
 
 def index_by_service(view: View) -> Iterable[str]:
@@ -64,35 +74,57 @@ def index_by_service(view: View) -> Iterable[str]:
     return (f"{view.namespace}/{labels[SERVICE_LABEL]}",)
 
 
+def index_by_automatic_hints(service: View) -> Iterable[str]:
+    """Index: the Services with topology aware routing."""
+    return (AUTOMATIC_HINTS,) if has_automatic_hints(service) else ()
+
+
 def plan_slices(
-    service: View, pods: Sequence[View], slices: Sequence[View], zones: Mapping[str, str]
+    service: View,
+    pods: Sequence[View],
+    slices: Sequence[View],
+    zones: Mapping[str, str],
+    shares: Mapping[str, float] = NO_ZONES,
 ) -> EndpointSlicePlan:
-    """Plan the changes to the slices of a Service. Pure. ``slices`` are the managed slices of this Service, and
-    ``zones`` has the zone of each node."""
+    """Plan the changes to the slices of a Service. Pure. ``slices`` are the managed slices with the Service's name,
+    ``zones`` has the zone of each node, and ``shares`` has each zone's fraction of the CPU."""
     result = EndpointSlicePlan([], [], [])
-    ip_families = get_ip_families(service)
-    for family in ip_families:
-        family_slices = [view for view in slices if view.rest.get("addressType") == family]
-        _plan_family(service, list_service_members(service, pods, family), family_slices, family, zones, result)
-    result.delete.extend(view for view in slices if view.rest.get("addressType") not in ip_families)
+    by_family: dict[str, list[View]] = {family: [] for family in get_ip_families(service)}
+    for view in slices:
+        is_owned = any(owner.uid == service.uid for owner in view.meta.ownerReferences)
+        family = view.rest.get("addressType", "")
+        (by_family[family] if is_owned and family in by_family else result.delete).append(view)
+    for family, family_slices in by_family.items():
+        groups: dict[Ports, dict[str, Object]] = {}
+        ready: dict[str, Object] = {}
+        for member in list_service_members(service, pods, family):
+            entry = groups.setdefault(member.ports, {})[member.view.uid] = build_endpoint(member, zones)
+            if member.ready:
+                ready[member.view.uid] = entry
+        if has_automatic_hints(service):
+            result.hint_problems[family] = _add_zone_hints(ready, shares)
+        elif distribution := service.spec.get("trafficDistribution"):
+            for entry in ready.values():
+                entry.update(_build_hints(entry, distribution))
+        _plan_family(service, groups, family_slices, family, result)
     return result
+
+
+def _add_zone_hints(ready: Mapping[str, Object], shares: Mapping[str, float]) -> str:
+    """Add the hints of topology aware routing to the ready endpoints. Returns why that is not possible, or ""."""
+    allocation = allocate_zones({uid: entry.get("zone", "") for uid, entry in ready.items()}, shares)
+    for uid, zone in allocation.zones.items():
+        ready[uid]["hints"] = {"forZones": [{"name": zone}]}
+    return allocation.problem
 
 
 def _plan_family(
     service: View,
-    family_members: Sequence[ServiceMember],
+    groups: Mapping[Ports, dict[str, Object]],
     slices: Sequence[View],
     family: str,
-    zones: Mapping[str, str],
     result: EndpointSlicePlan,
 ) -> None:
-    distribution = service.spec.get("trafficDistribution", "")
-    groups: dict[Ports, dict[str, Object]] = {}
-    for member in family_members:
-        entry = build_endpoint(member, zones)
-        if member.ready and distribution:
-            entry |= _build_hints(entry, distribution)
-        groups.setdefault(member.ports, {})[member.view.uid] = entry
     by_ports: dict[Ports, list[View]] = {}
     for view in slices:
         by_ports.setdefault(_read_slice_ports(view), []).append(view)
@@ -114,8 +146,8 @@ def _plan_placeholder_slice(service: View, family: str, slices: Sequence[View], 
         result.create.append(build_slice(service, family, (), []))
         return
     first, *others = slices
-    if first.rest.get("endpoints") or _build_slice_labels(service) != first.labels:
-        result.update.append(_build_updated_slice(first, service, []))
+    if first.rest.get("endpoints") or first.rest.get("ports") or _build_slice_labels(service) != first.labels:
+        result.update.append(_build_updated_slice(first, service, []) | {"ports": []})
     result.delete.extend(others)
 
 
@@ -261,17 +293,32 @@ class EndpointSliceController(Controller, kind=SERVICES):
 
     pace_seconds: ClassVar[float] = 0.1
 
+    def __init__(self, *args: Any, **options: Any) -> None:
+        super().__init__(*args, **options)
+        self._hint_problems: dict[str, dict[str, str]] = {}
+        """By key of a Service, the ``hint_problems`` that its last Events reported."""
+
     def watches(self) -> list[WatchedKind]:
         return [
-            WatchedKind(SERVICES, own_keys, {BY_SELECTOR: index_by_selector}),
+            WatchedKind(
+                SERVICES, own_keys, {BY_SELECTOR: index_by_selector, AUTOMATIC_HINTS: index_by_automatic_hints}
+            ),
+            WatchedKind(
+                NODES, IdleFilteredKeys(lambda: self.cache(SERVICES).empty(AUTOMATIC_HINTS), self._keys_for_node)
+            ),
             WatchedKind(
                 PODS, IdleFilteredKeys(self._has_no_selector_services, self._keys_for_pod), {BY_LABEL: index_by_labels}
             ),
             WatchedKind(ENDPOINTSLICES, self._keys_for_slice, {BY_SERVICE: index_by_service}),
         ]
 
-    def reads(self) -> Mapping[Kind, Mapping[str, Index]]:
-        return {NODES: {}}
+    def _keys_for_node(self, old: View | None, new: View | None) -> Iterable[str]:
+        """The Services with topology aware routing, if the node changes the CPU of a zone."""
+        services = self.cache(SERVICES).by_index(AUTOMATIC_HINTS, AUTOMATIC_HINTS)
+        if not services:
+            return ()
+        before, after = (node.memoize(read_zone_cpu) if node is not None else None for node in (old, new))
+        return [service.key for service in services] if before != after else ()
 
     def _has_no_selector_services(self) -> bool:
         return self.cache(SERVICES).empty(BY_SELECTOR)
@@ -285,12 +332,15 @@ class EndpointSliceController(Controller, kind=SERVICES):
     async def reconcile(self, key: str) -> Outcome:
         service = self.cache(SERVICES).get_key(key)
         if service is None or service.deleting:
+            self._hint_problems.pop(key, None)
             return DONE
         if not service.spec.get("selector") or service.spec.get("type") == "ExternalName":
             return DONE
         slices = self.cache(ENDPOINTSLICES).by_index(BY_SERVICE, key)
         pods = select_service_pods(self.cache(PODS), service)
-        planned = plan_slices(service, pods, slices, find_node_zones(self.cache(NODES), pods))
+        shares = compute_zone_shares(self.cache(NODES).list()) if has_automatic_hints(service) else NO_ZONES
+        planned = plan_slices(service, pods, slices, find_node_zones(self.cache(NODES), pods), shares)
+        self._report_hints(service, planned.hint_problems)
         requests: list[Request] = [
             *(create(ENDPOINTSLICES, manifest, want=ResponseDetail.REVISION) for manifest in planned.create),
             *(update(ENDPOINTSLICES, manifest, want=ResponseDetail.REVISION) for manifest in planned.update),
@@ -301,6 +351,17 @@ class EndpointSliceController(Controller, kind=SERVICES):
         failures = list_failed_writes(await self.write(key, ENDPOINTSLICES, requests))
         persistent = [message for _, reason, message in failures if reason != "NotFound"]
         return retry(persistent[0]) if persistent else DONE
+
+    def _report_hints(self, service: View, problems: dict[str, str]) -> None:
+        """Record an Event for each address family whose topology aware routing has started or stopped."""
+        reported = self._hint_problems.pop(service.key, {})
+        if problems:
+            self._hint_problems[service.key] = problems
+        for family, problem in problems.items():
+            if reported.get(family) != problem:
+                reason = "TopologyAwareHintsDisabled" if problem else "TopologyAwareHintsEnabled"
+                text = f"{problem or 'Topology Aware Hints has been enabled'}, addressType: {family}"
+                self.event(SERVICES, service, reason, text, warning=bool(problem))
 
 
 def find_node_zones(nodes: Cache, pods: Iterable[View]) -> dict[str, str]:
