@@ -15,9 +15,9 @@ from tests.cluster.objects import check_rollout, deployment, is_ready, is_rolled
 
 pytestmark = pytest.mark.slow
 
-GRACE_SECONDS = 40.0
+GRACE_SECONDS = 50.0
 """A node without heartbeats for this long counts as not ready (node-monitor-grace-period)."""
-NOTICED_SECONDS = 50.0
+NOTICED_SECONDS = 60.0
 TOLERATION_SECONDS = 300.0
 READY_PROBE = {"httpGet": {"port": 80}, "periodSeconds": 1, "failureThreshold": 1}
 

@@ -11,14 +11,14 @@ import pytest
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.errors import StatusError
 from orchestrator.apimachinery.timestamps import rfc3339
-from orchestrator.client.kinds import LEASES, NODES, PODS
+from orchestrator.client.kinds import EVENTS, LEASES, NODES, PODS
 from orchestrator.controllers.nodes.lifecycle import NodeLifecycleController
-from orchestrator.controllers.nodes.pod_gc import PodGarbageCollector, select_surplus_pods
+from orchestrator.controllers.nodes.pod_gc import PodGarbageCollector, find_deletion_reason, select_surplus_pods
 from orchestrator.controllers.nodes.stale_disruption import StaleDisruptionController
 from orchestrator.controllers.nodes.taint_eviction import TaintEvictionController
 from orchestrator.controllers.nodes.taints import compute_toleration_seconds
 from orchestrator.controllers.nodes.zones import compute_taint_intervals
-from tests.controllers.harness import ControllerHarness, bare_pod, ready_status
+from tests.controllers.harness import ControllerHarness, bare_pod, delay_informer, ready_status
 from tests.controllers.views import view
 
 NOT_READY = "node.kubernetes.io/not-ready"
@@ -244,7 +244,7 @@ async def test_lost_nodes_are_tainted_one_at_a_time_and_not_while_all_are_lost()
         for name in "abc":
             await harness.client.create(NODES, node(name))
         await harness.start_controller(NodeLifecycleController)
-        await advance_with_heartbeats(harness, 40, "a")
+        await advance_with_heartbeats(harness, 50, "a")
         await harness.settle(7.0)
         assert await count_evicting_nodes(harness) == 1
         await advance_with_heartbeats(harness, 20, "a")
@@ -290,3 +290,65 @@ async def test_a_disruption_that_does_not_happen_is_withdrawn_after_two_minutes(
         for seconds, expected in ((110.0, "True"), (15.0, status)):
             await harness.settle(seconds)
             assert (await harness.client.get(PODS, "web", "default"))["status"]["conditions"][0]["status"] == expected
+
+
+async def test_events_report_the_arrival_the_failure_and_the_removal_of_a_node() -> None:
+    async with ControllerHarness.start() as harness:
+        await harness.start_controller(NodeLifecycleController)
+        await harness.client.create(NODES, node("a"))
+        pod = await harness.client.create(PODS, bare_pod("p", {}, nodeName="a"))
+        await harness.client.update_status(PODS, {**pod, "status": ready_status(0.0)})
+        await harness.settle(70.0)
+        await harness.client.delete(NODES, "a")
+        await harness.settle(10.0)
+        events = [(event["involvedObject"]["name"], event["reason"]) for event in await harness.objects(EVENTS)]
+        expected = [("a", "NodeNotReady"), ("a", "RegisteredNode"), ("a", "RemovingNode"), ("p", "NodeNotReady")]
+        assert sorted(events) == expected
+
+
+async def test_a_node_gets_the_deprecated_labels_of_its_platform() -> None:
+    async with ControllerHarness.start() as harness:
+        await harness.start_controller(NodeLifecycleController)
+        labels = {"kubernetes.io/os": "linux", "kubernetes.io/arch": "arm64", "beta.kubernetes.io/arch": "amd64"}
+        await harness.client.create(NODES, node("a") | {"metadata": {"name": "a", "labels": labels}})
+        await harness.settle()
+        stored = (await harness.client.get(NODES, "a"))["metadata"]["labels"]
+        assert stored == labels | {"beta.kubernetes.io/os": "linux", "beta.kubernetes.io/arch": "arm64"}
+
+
+async def test_a_stale_cache_of_leases_does_not_make_a_node_unknown() -> None:
+    async with ControllerHarness.start() as harness:
+        harness.informers = harness.create_informers(lambda informer: delay_informer(informer, 500.0))
+        await harness.client.create(NODES, node("a"))
+        await harness.start_controller(NodeLifecycleController)
+        await advance_with_heartbeats(harness, 120, "a")
+        assert (await harness.client.get(NODES, "a"))["status"] == node("a")["status"]
+
+
+@pytest.mark.parametrize(("ready", "is_deleted"), [("True", False), ("Unknown", True)])
+def test_the_taint_out_of_service_counts_only_on_an_unready_node(ready: str, is_deleted: bool) -> None:
+    tainted = node("a") | {"spec": {"taints": [{"key": "node.kubernetes.io/out-of-service", "effect": "NoExecute"}]}}
+    tainted["status"]["conditions"][0]["status"] = ready
+    pod = bare_pod("p", {}, nodeName="a") | {"status": ready_status(0.0) if is_deleted else {}}
+    pod["metadata"]["deletionTimestamp"] = rfc3339(0.0)
+    assert (find_deletion_reason(view(pod), view(tainted), node_lost=False) is not None) is is_deleted
+
+
+async def test_a_deleted_pod_without_a_node_fails_while_a_finalizer_keeps_it() -> None:
+    async with ControllerHarness.start() as harness:
+        await harness.start_controller(PodGarbageCollector)
+        pod = bare_pod("p", {})
+        pod["metadata"]["finalizers"] = ["batch.kubernetes.io/job-tracking"]
+        await harness.client.create(PODS, pod)
+        await harness.client.delete(PODS, "p", "default")
+        await harness.settle()
+        assert (await harness.client.get(PODS, "p", "default"))["status"] == {"phase": "Failed"}
+
+
+def test_evicted_pods_are_surplus_before_older_pods() -> None:
+    pods = [
+        bare_pod(name, {}) | {"status": {"phase": "Failed", "reason": name.title()}} for name in ("error", "evicted")
+    ]
+    for number, pod in enumerate(pods):
+        pod["metadata"]["creationTimestamp"] = rfc3339(number)
+    assert [pod.name for pod in select_surplus_pods([view(pod) for pod in pods], 1)] == ["evicted"]

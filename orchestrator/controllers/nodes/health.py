@@ -20,6 +20,7 @@ from orchestrator.controllers.nodes.taints import (
 
 HEARTBEAT_CONDITIONS = ("Ready", "MemoryPressure", "DiskPressure", "PIDPressure")
 """The conditions that become Unknown when a node sends no heartbeats."""
+BETA_LABELS = {"kubernetes.io/os": "beta.kubernetes.io/os", "kubernetes.io/arch": "beta.kubernetes.io/arch"}
 _EVICTION_TAINTS = frozenset(((NOT_READY, NO_EXECUTE), (UNREACHABLE, NO_EXECUTE)))
 _MANAGED_TAINTS = _EVICTION_TAINTS | {
     (key, NO_SCHEDULE) for key in (NOT_READY, UNREACHABLE, UNSCHEDULABLE, *TAINT_BY_CONDITION.values())
@@ -31,6 +32,12 @@ def get_ready_status(node: View) -> str:
     """The status of the Ready condition; "" for a node that has not reported it yet."""
     condition = conditions.find(node.status.get("conditions") or [], "Ready")
     return str(condition["status"]) if condition is not None else ""
+
+
+def compute_beta_labels(node: View) -> dict[str, str]:
+    """The deprecated labels of operating system and architecture that are missing or differ from the stable labels."""
+    labels = node.labels
+    return {beta: labels[key] for key, beta in BETA_LABELS.items() if key in labels and labels.get(beta) != labels[key]}
 
 
 def has_eviction_taint(node: View) -> bool:

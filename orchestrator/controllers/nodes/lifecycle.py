@@ -1,4 +1,4 @@
-"""Node lifecycle: a node without heartbeats for 40 s becomes Ready=Unknown and tainted, and its pods not ready.
+"""Node lifecycle: a node without heartbeats for 50 s becomes Ready=Unknown and tainted, and its pods not ready.
 
 A heartbeat is a renewed Lease or a new node status. Its age is counted from the time when this controller saw it, so
 that neither a wrong clock on the node nor a restart of the controller makes a node look dead. ``zones`` limits how fast
@@ -16,10 +16,12 @@ import msgspec
 
 from actors import Tell, Timer
 from orchestrator.apimachinery.encoded import Object
+from orchestrator.apimachinery.errors import StatusError
 from orchestrator.client.cache import Index
 from orchestrator.client.kinds import LEASES, NODES, PODS, Kind
 from orchestrator.client.messages import Enqueue
-from orchestrator.client.protocol import ResponseDetail
+from orchestrator.client.protocol import Request, ResponseDetail
+from orchestrator.client.recorder import NORMAL, InvolvedObject, build_event_record, build_involved_object
 from orchestrator.client.requests import patch
 from orchestrator.client.view import View
 from orchestrator.controllers.framework.controller import Controller
@@ -29,6 +31,7 @@ from orchestrator.controllers.framework.pods import BY_NODE, index_by_node
 from orchestrator.controllers.nodes.health import (
     build_unknown_conditions,
     build_unready_conditions,
+    compute_beta_labels,
     compute_desired_taints,
     find_pods_still_ready,
     get_ready_status,
@@ -36,7 +39,7 @@ from orchestrator.controllers.nodes.health import (
 )
 from orchestrator.controllers.nodes.zones import NORMAL_INTERVAL_SECONDS, Zone, compute_taint_intervals, get_zone
 
-GRACE_SECONDS = 40.0
+GRACE_SECONDS = 50.0
 """Time without heartbeats after which a node counts as lost (kube-controller-manager's node-monitor-grace-period)."""
 STARTUP_GRACE_SECONDS = 60.0
 """The same time for a new node that has not reported its Ready condition yet."""
@@ -68,6 +71,10 @@ class NodeLifecycleController(Controller, kind=NODES):
         self._silent_nodes: set[str] = set()
         self._unready_nodes: set[str] = set()
         """The nodes that were not ready when they were last reconciled."""
+        self._ready_nodes: set[str] = set()
+        """The nodes that were ready when they were last reconciled."""
+        self._registered_nodes: dict[str, InvolvedObject] = {}
+        """The nodes that have had the Event ``RegisteredNode``, by name."""
         self._nodes_to_evict: set[str] = set()
         """The unready nodes that the rate limit of their zone has allowed to get the NoExecute taint."""
         self._zone_tainted_at: dict[Zone, float] = {}
@@ -117,6 +124,19 @@ class NodeLifecycleController(Controller, kind=NODES):
         for name in sorted(before ^ self._silent_nodes):
             self.queue.add(name)
         self._select_nodes_to_evict(now)
+        self._report_added_and_removed_nodes()
+
+    def _report_added_and_removed_nodes(self) -> None:
+        nodes, registered = self.cache(NODES), self._registered_nodes
+        records = []
+        for name in [name for name in registered if name not in self._heartbeats]:
+            text = f"Node {name} event: Removing Node {name} from Controller"
+            records.append(build_event_record(registered.pop(name), NORMAL, "RemovingNode", text))
+        for node in filter(None, (nodes.get_key(name) for name in self._heartbeats if name not in registered)):
+            registered[node.name] = build_involved_object(NODES, node)
+            text = f"Node {node.name} event: Registered Node {node.name} in Controller"
+            records.append(build_event_record(registered[node.name], NORMAL, "RegisteredNode", text))
+        self.recorder.events(records)
 
     def _select_nodes_to_evict(self, now: float) -> None:
         """Let unready nodes get the NoExecute taint at the rate of their zones, and enqueue the nodes that change."""
@@ -164,6 +184,7 @@ class NodeLifecycleController(Controller, kind=NODES):
     async def reconcile(self, key: str) -> Outcome:
         node = self.cache(NODES).get_key(key)
         if node is None:
+            self._ready_nodes.discard(key)
             self._unready_nodes.discard(key)
             self._nodes_to_evict.discard(key)
             return DONE
@@ -172,16 +193,43 @@ class NodeLifecycleController(Controller, kind=NODES):
         self._check_heartbeat(node, self.context.clock.monotonic())
         changed = build_unknown_conditions(node, now) if key in self._silent_nodes else None
         if changed is not None:
-            failures = list_failed_writes(await self.write(key, NODES, [_build_conditions_patch(node, changed)]))
-            if failures and failures[0][1] != "NotFound":
-                return retry(failures[0][2])
-            self.event(NODES, node, "NodeNotReady", f"Node {key} status is now: NodeNotReady")
-            return DONE  # The new conditions trigger the next reconcile, which sets the taints.
+            return await self._mark_node_unknown(node, changed)
+        if labels := compute_beta_labels(node):
+            change = {"metadata": {"uid": node.uid, "labels": labels}}
+            return await self._write_or_retry(key, patch(NODES, key, "", change, want=ResponseDetail.REVISION))
         state = get_ready_status(node)
+        self._report_lost_readiness(node, state)
         if failure := await self._update_taints(node, state, now):
             return retry(failure)
         # A kubelet that reports itself not ready, because its container runtime is down, still reports its pods.
         return await self._mark_pods_unready(key, now) if state == "Unknown" else DONE
+
+    async def _mark_node_unknown(self, node: View, changed: list[Object]) -> Outcome:
+        """Write the conditions of a silent node. They trigger the next reconcile, which sets the taints."""
+        observed_revision = self._heartbeats[node.name].lease
+        if await self._fetch_lease_revision(node.name) > observed_revision:
+            return retry("the node has renewed its Lease, which is not in the cache yet")
+        return await self._write_or_retry(node.name, _build_conditions_patch(node, changed))
+
+    async def _fetch_lease_revision(self, name: str) -> int:
+        try:
+            lease = await self.client.get(LEASES, name, LEASE_NAMESPACE)
+        except StatusError as error:
+            if error.code != 404:
+                raise
+            return 0
+        return int(lease["metadata"]["resourceVersion"])
+
+    async def _write_or_retry(self, key: str, request: Request) -> Outcome:
+        failures = list_failed_writes(await self.write(key, NODES, [request]))
+        return retry(failures[0][2]) if failures and failures[0][1] != "NotFound" else DONE
+
+    def _report_lost_readiness(self, node: View, state: str) -> None:
+        if state == "True":
+            self._ready_nodes.add(node.name)
+        elif node.name in self._ready_nodes:
+            self._ready_nodes.remove(node.name)
+            self.event(NODES, node, "NodeNotReady", f"Node {node.name} status is now: NodeNotReady")
 
     async def _update_taints(self, node: View, state: str, now: float) -> str:
         """Write the taints that the node's conditions call for. Returns the message of an error, or ""."""
@@ -205,6 +253,9 @@ class NodeLifecycleController(Controller, kind=NODES):
 
     async def _mark_pods_unready(self, key: str, now: float) -> Outcome:
         """Mark the pods of a silent node as not ready, because its kubelet cannot."""
+        pods = find_pods_still_ready(self.cache(PODS).by_index(BY_NODE, key))
+        for view in pods:
+            self.event(PODS, view, "NodeNotReady", "Node is not ready", warning=True)
         patches = [
             patch(
                 PODS,
@@ -214,7 +265,7 @@ class NodeLifecycleController(Controller, kind=NODES):
                 subresource="status",
                 want=ResponseDetail.REVISION,
             )
-            for view in find_pods_still_ready(self.cache(PODS).by_index(BY_NODE, key))
+            for view in pods
         ]
         if not patches:
             return DONE

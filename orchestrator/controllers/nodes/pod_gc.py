@@ -11,18 +11,20 @@ from typing import Any, ClassVar
 import msgspec
 
 from actors import Tell
+from orchestrator.apimachinery.errors import StatusError
 from orchestrator.client.cache import Cache
 from orchestrator.client.kinds import NODES, PODS
 from orchestrator.client.messages import Enqueue
 from orchestrator.client.protocol import Request, ResponseDetail
-from orchestrator.client.requests import delete
+from orchestrator.client.requests import delete, patch
 from orchestrator.client.view import View
 from orchestrator.controllers.framework.controller import Controller
 from orchestrator.controllers.framework.keys import WatchedKind
 from orchestrator.controllers.framework.outcome import DONE, Outcome, retry
 from orchestrator.controllers.framework.pods import BY_NODE, FAILED, get_creation_time, get_pod_info, index_by_node
 from orchestrator.controllers.nodes.disruption_target import build_disruption_patch
-from orchestrator.controllers.nodes.taints import NO_EXECUTE, NO_SCHEDULE, OUT_OF_SERVICE, get_taints
+from orchestrator.controllers.nodes.health import get_ready_status
+from orchestrator.controllers.nodes.taints import OUT_OF_SERVICE, get_taints
 
 PERIOD_SECONDS = 20.0
 QUARANTINE_SECONDS = 40.0
@@ -49,10 +51,8 @@ def index_finished_pods(view: View) -> Iterable[str]:
 
 
 def is_out_of_service(node: View) -> bool:
-    return any(
-        taint["key"] == OUT_OF_SERVICE and taint.get("effect") in (NO_EXECUTE, NO_SCHEDULE)
-        for taint in get_taints(node)
-    )
+    """Whether an administrator has declared an unready node shut down. The taint means nothing on a ready node."""
+    return any(taint["key"] == OUT_OF_SERVICE for taint in get_taints(node)) and get_ready_status(node) != "True"
 
 
 def find_deletion_reason(view: View, node: View | None, *, node_lost: bool) -> DeletionReason | None:
@@ -62,19 +62,21 @@ def find_deletion_reason(view: View, node: View | None, *, node_lost: bool) -> D
         return DeletionReason() if view.deleting else None
     if node is None:
         return DeletionReason("PodGC: node no longer exists") if node_lost else None
-    if view.deleting and not pod_info.ready and is_out_of_service(node):
-        return DeletionReason("PodGC: node is out of service")
-    return None
+    return DeletionReason() if view.deleting and is_out_of_service(node) else None
 
 
 def select_surplus_pods(pods: Sequence[View], limit: int = MAX_FINISHED_PODS) -> list[View]:
-    """The oldest finished pods above the limit."""
+    """The finished pods above the limit: evicted pods first, then the oldest."""
     excess = len(pods) - limit
-    return sorted(pods, key=lambda view: (get_creation_time(view), view.name))[:excess] if excess > 0 else []
+    return sorted(pods, key=_rank_finished_pod)[:excess] if excess > 0 else []
+
+
+def _rank_finished_pod(view: View) -> tuple[bool, float, str]:
+    return view.status.get("reason") != "Evicted", get_creation_time(view), view.name
 
 
 class PodGarbageCollector(Controller, kind=PODS):
-    """Deletes pods with a grace period of 0, which no kubelet has to confirm."""
+    """Marks pods as failed and deletes them with a grace period of 0, which no kubelet has to confirm."""
 
     workers: ClassVar[int] = 64
 
@@ -142,10 +144,32 @@ class PodGarbageCollector(Controller, kind=PODS):
         )
         if reason is None:
             return DONE
-        if reason.message and not get_pod_info(view).finished:
-            await self.client.batch([build_disruption_patch(view, REASON, reason.message, self.now(), phase=FAILED)])
+        if reason.message and await self._node_exists(name):
+            return DONE
+        if not get_pod_info(view).finished:
+            # A finalizer may keep the pod, and its owner may wait for a terminal phase.
+            (response,) = await self.client.batch([_build_failed_patch(view, reason, self.now())])
+            if response.code >= 400 and response.code != 404:
+                return retry(f"patch answered {response.code}")
         (response,) = await self.client.batch([_build_force_delete(view)])
         return retry(f"delete answered {response.code}") if response.code >= 400 and response.code != 404 else DONE
+
+    async def _node_exists(self, name: str) -> bool:
+        """Ask the server, because a stale cache must not cost a node its pods."""
+        try:
+            await self.client.get(NODES, name)
+        except StatusError as error:
+            if error.code != 404:
+                raise
+            return False
+        return True
+
+
+def _build_failed_patch(view: View, reason: DeletionReason, now: float) -> Request:
+    if reason.message:
+        return build_disruption_patch(view, REASON, reason.message, now, phase=FAILED)
+    change = {"metadata": {"uid": view.uid}, "status": {"phase": FAILED}}
+    return patch(PODS, view.name, view.namespace, change, subresource="status", want=ResponseDetail.REVISION)
 
 
 def _build_force_delete(view: View) -> Request:

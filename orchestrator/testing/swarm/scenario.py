@@ -28,7 +28,7 @@ from orchestrator.embedding.plan import KillOne
 CHAOS_SECONDS = 60.0
 """Virtual time in which steps happen; all faults end after it."""
 LONG_CHAOS_SECONDS = 420.0
-"""The duration of a scenario with long-lasting faults: the pods of a silent node are evicted after 340 s."""
+"""The duration of a scenario with long-lasting faults: the pods of a silent node are evicted after 350 s."""
 LONG_CHAOS_SHARE = 0.12
 HEAL_WEIGHT = 2
 """The weight of ``Heal`` among the drawn steps. Long scenarios never draw it."""

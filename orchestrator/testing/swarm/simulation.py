@@ -27,8 +27,8 @@ from orchestrator.testing.swarm.scenario import Scenario, draw_scenario, max_cac
 CONVERGENCE_SECONDS = 1_800.0
 """The time limit for converging after the last fault. Image pull back-off and eviction take 5 minutes, and a ReplicaSet
 with an exhausted quota retries every 1,000 s, as in Kubernetes."""
-DETECTION_SECONDS = 60.0
-"""The time within which the cluster detects even the last faults. Detecting a silent node takes 40 s."""
+DETECTION_SECONDS = 70.0
+"""The time within which the cluster detects even the last faults. Detecting a silent node takes 50 s."""
 SILENCE_DETECTION_SECONDS = SILENCE_SECONDS + 15.0
 """Replaces ``DETECTION_SECONDS`` if a watch was silenced: its informer detects that only after ``SILENCE_SECONDS``."""
 POLL_SECONDS = 5.0
