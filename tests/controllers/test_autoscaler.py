@@ -415,3 +415,32 @@ async def test_a_missing_target_is_reported() -> None:
         assert [condition["reason"] for condition in status["conditions"] if condition["type"] == "AbleToScale"] == [
             "FailedGetScale"
         ]
+
+
+def test_a_failed_metric_is_reported_and_keeps_its_place_among_the_current_metrics() -> None:
+    pods = three_pods()
+    missing = {"type": "Resource", "resource": {**HALF_CPU_METRIC["resource"], "name": "ephemeral-storage"}}
+    spec = {"maxReplicas": 10, "metrics": [missing, HALF_CPU_METRIC]}
+    measured = {view.key: measurement(100) for view in pods}
+    planned = plan_scale(spec, ScaleTarget(3, 3, "app=web"), pods, measured, ScalingHistory(), NOW)
+    assert planned.replicas == 6
+    assert [metric["type"] for metric in planned.metrics] == ["", "Resource"]
+    assert [reason for reason, _ in planned.warnings] == ["FailedGetResourceMetric"]
+
+
+def test_a_target_without_a_selector_is_reported() -> None:
+    planned = plan_scale({"maxReplicas": 10}, ScaleTarget(3, 3, ""), [], {}, ScalingHistory(), NOW)
+    assert [reason for reason, _ in planned.warnings] == ["SelectorRequired", "FailedComputeMetricsReplicas"]
+
+
+async def test_an_autoscaler_without_metrics_desires_no_replicas_and_writes_its_status_once() -> None:
+    metric = {
+        "type": "Pods",
+        "pods": {"metric": {"name": "m"}, "target": {"type": "AverageValue", "averageValue": "1"}},
+    }
+    async with start_autoscaler([metric]) as (system, client, _):
+        await system.clock.sleep(20.0)
+        first = await client.get(HORIZONTALPODAUTOSCALERS, "web", "default")
+        assert (first["status"]["desiredReplicas"], first["status"]["currentMetrics"]) == (0, [{"type": ""}])
+        await system.clock.sleep(40.0)
+        assert await client.get(HORIZONTALPODAUTOSCALERS, "web", "default") == first

@@ -71,6 +71,7 @@ STEADY_CHECK_KEY = ""
 
 READY = "ReadyForNewScale"
 ABLE, ACTIVE, LIMITED = "AbleToScale", "ScalingActive", "ScalingLimited"
+NO_REPLICA_COUNT = "FailedComputeMetricsReplicas"
 SCALED_TO_ZERO = "ScaledToZero"
 """True if this controller has scaled the target to zero, and so may scale it up again."""
 
@@ -84,6 +85,8 @@ class ReplicaRecommendation(msgspec.Struct, frozen=True):
     metrics: Sequence[Object]
     active_condition: tuple[bool, str, str]
     """Status, reason and message of the ScalingActive condition."""
+    warnings: Sequence[tuple[str, str]] = ()
+    """Reason and message of the Events about metrics that could not be read."""
 
 
 class AutoscalerPlan(msgspec.Struct, frozen=True):
@@ -95,6 +98,8 @@ class AutoscalerPlan(msgspec.Struct, frozen=True):
     rescale_reason: str
     metrics: Sequence[Object]
     conditions: Sequence[tuple[str, bool, str, str]]
+    warnings: Sequence[tuple[str, str]] = ()
+    """Reason and message of the Events to record."""
 
     def is_stable_at(self, current: int) -> bool:
         """Whether unchanged metrics keep the scale at ``current``, whatever the autoscaler's history.
@@ -133,14 +138,16 @@ def plan_scale(
         return AutoscalerPlan(min_replicas, None, "Current number of replicas below Spec.MinReplicas", (), [able])
     if not target.selector:
         text = "the HPA target's scale is missing a selector"
-        return AutoscalerPlan(None, None, "", (), [able, (ACTIVE, False, "InvalidSelector", text)])
+        warnings = [(reason, "selector is required") for reason in ("SelectorRequired", NO_REPLICA_COUNT)]
+        return AutoscalerPlan(None, None, "", (), [able, (ACTIVE, False, "InvalidSelector", text)], warnings)
     if rivals:
         text = f"pods by selector {target.selector} are controlled by more than one HPA (e.g. [{' '.join(rivals)}])"
-        return AutoscalerPlan(None, None, "", (), [able, (ACTIVE, False, "AmbiguousSelector", text)])
+        warnings = [(reason, text) for reason in ("AmbiguousSelector", NO_REPLICA_COUNT)]
+        return AutoscalerPlan(None, None, "", (), [able, (ACTIVE, False, "AmbiguousSelector", text)], warnings)
     recommendation = recommend_replicas(spec, target, pods, measured, now, readings)
     active = (ACTIVE, *recommendation.active_condition)
     if recommendation.replicas is None:
-        return AutoscalerPlan(None, None, "", recommendation.metrics, [able, active])
+        return AutoscalerPlan(None, None, "", recommendation.metrics, [able, active], recommendation.warnings)
     stable = stabilize_recommendation(spec, target.replicas, recommendation.replicas, history.recommendations, now)
     able = (ABLE, True, stable.reason or READY, stable.message or "recommended size matches current size")
     verdict = apply_scaling_limits(spec, target.replicas, stable.replicas, history.changes, now)
@@ -148,7 +155,12 @@ def plan_scale(
     bound = (LIMITED, True, verdict.reason, verdict.message) if verdict.reason else within
     replicas = max(verdict.replicas, min_replicas) if target.replicas == 0 else verdict.replicas
     return AutoscalerPlan(
-        replicas, recommendation.replicas, recommendation.rescale_reason, recommendation.metrics, [able, active, bound]
+        replicas,
+        recommendation.replicas,
+        recommendation.rescale_reason,
+        recommendation.metrics,
+        [able, active, bound],
+        recommendation.warnings,
     )
 
 
@@ -163,7 +175,7 @@ def recommend_replicas(
     """The greatest proposal. If some metric cannot be read, the others may only scale up."""
     current = target.replicas
     best: ReplicaProposal | None = None
-    failure: MetricError | None = None
+    failures: list[MetricError] = []
     entries: list[Object] = []
     for position, metric in enumerate(spec.get("metrics") or ()):
         try:
@@ -172,21 +184,25 @@ def recommend_replicas(
             else:
                 proposal = propose_for_resource_metric(metric, current, pods, measured, _read_tolerances(spec), now)
         except MetricError as error:
-            failure = failure or error
+            failures.append(error)
+            entries.append({"type": ""})  # Clients match the entries with the metrics of the spec by position.
             continue
         entries.append(proposal.status)
         if best is None or proposal.replicas > best.replicas:
             best = proposal
-    if failure is not None and (best is None or best.replicas < current):
-        text = f"the HPA was unable to compute the replica count: {failure}"
-        return ReplicaRecommendation(None, "", entries, (False, failure.reason, text))
+    warnings = [(failure.reason, str(failure)) for failure in failures]
+    if failures and (best is None or best.replicas < current):
+        text = f"the HPA was unable to compute the replica count: {failures[0]}"
+        summary = f"invalid metrics ({len(failures)} invalid out of {len(entries)}), first error is: {failures[0]}"
+        warnings.append((NO_REPLICA_COUNT, summary))
+        return ReplicaRecommendation(None, "", entries, (False, failures[0].reason, text), warnings)
     if best is None:
         return ReplicaRecommendation(
             None, "", (), (False, "InvalidMetricSourceType", "expected metrics in the spec, found none")
         )
     text = f"the HPA was able to successfully calculate a replica count from {best.name}"
     reason = f"{best.name} above target" if best.replicas > current else "All metrics below target"
-    return ReplicaRecommendation(best.replicas, reason, entries, (True, "ValidMetricFound", text))
+    return ReplicaRecommendation(best.replicas, reason, entries, (True, "ValidMetricFound", text), warnings)
 
 
 def _read_tolerances(spec: Object) -> Tolerances:
@@ -295,9 +311,7 @@ class AutoscalerController(Controller, kind=HORIZONTALPODAUTOSCALERS):
         status = view.status
         if self._unchanged.get(view.uid) != (view, target, planned):
             status = await self._execute_plan(view, kind, target, planned, history)
-            if status != view.status or not all(
-                is_true for condition_type, is_true, _, _ in planned.conditions if condition_type == ACTIVE
-            ):
+            if status != view.status or planned.warnings:
                 return status
             self._unchanged[view.uid] = view, target, planned
         if planned.recommended is not None and planned.is_stable_at(target.replicas) and not readings:
@@ -359,19 +373,19 @@ class AutoscalerController(Controller, kind=HORIZONTALPODAUTOSCALERS):
     ) -> Object:
         """Write the scale if it changes, record Events about problems, and return the new status."""
         now, new_conditions = self.now(), list(planned.conditions)
-        for condition_type, is_true, reason, message in new_conditions:
-            if condition_type == ACTIVE and not is_true and reason != "ScalingDisabled":
-                self.event(self.kind, view, reason, message, warning=True)
-                self.event(self.kind, view, "FailedComputeMetricsReplicas", message, warning=True)
-        replicas = target.replicas if planned.replicas is None else planned.replicas
-        if replicas != target.replicas:
+        for reason, message in planned.warnings:
+            self.event(self.kind, view, reason, message, warning=True)
+        # Without a decision, or if the scale cannot be written, ``desiredReplicas`` keeps its value.
+        replicas = 0 if planned.replicas is None and not planned.warnings and not target.replicas else planned.replicas
+        scaled_at = None
+        if replicas is not None and replicas != target.replicas:
             new_conditions[0] = await self._write_scale(view, kind, target, replicas, planned.rescale_reason)
             if new_conditions[0][1]:
                 history.changes.append(TimedReplicas(now, replicas - target.replicas))
                 new_conditions.append(_build_scaled_to_zero_condition(replicas))
+                scaled_at = now
             else:
-                replicas = target.replicas
-        scaled_at = now if replicas != target.replicas else None
+                replicas = None
         return self._build_status(view, target, replicas, new_conditions, planned.metrics, now, scaled_at)
 
     async def _read_target_scale(self, kind: Kind, name: str, namespace: str) -> ScaleTarget:
