@@ -2,11 +2,13 @@
 
 from __future__ import annotations
 
+from orchestrator.apimachinery import conditions
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.quantity import Quantity
 
 POD_LEVEL_PREFIXES = ("cpu", "memory", "hugepages-")
 """The name prefixes of the resources that can be set at pod level."""
+RESIZABLE = ("cpu", "memory")
 ZERO = Quantity.from_units(0)
 
 
@@ -38,6 +40,44 @@ def sum_pod_resources(spec: Object) -> Object:
         _add_amounts(sums, {name: value for name, value in overhead.items() if part == "requests" or name in sums})
         total[part] = {name: str(value) for name, value in sums.items()}
     return total
+
+
+def include_actual_resources(spec: Object, status: Object, generation: int) -> Object:
+    """The spec with the resources that a pod occupies during a resize.
+
+    A container occupies the larger of its desired and its actual resources, because only a finished resize frees any.
+    A resize that the node has refused as infeasible occupies nothing.
+    """
+    statuses = (*(status.get("containerStatuses") or ()), *(status.get("initContainerStatuses") or ()))
+    actual = {entry.get("name"): entry["resources"] for entry in statuses if entry.get("resources")}
+    if not actual:
+        return spec
+    infeasible = is_resize_infeasible(status, generation)
+    return spec | {
+        key: [_merge_resources(container, actual.get(container["name"], {}), infeasible) for container in spec[key]]
+        for key in ("containers", "initContainers")
+        if spec.get(key)
+    }
+
+
+def is_resize_infeasible(status: Object, generation: int) -> bool:
+    """Whether the node has refused the resize that the pod's current spec asks for."""
+    pending = conditions.find(status.get("conditions") or (), "PodResizePending") or {}
+    return bool(pending.get("reason") == "Infeasible" and pending.get("observedGeneration", generation) == generation)
+
+
+def _merge_resources(container: Object, actual: Object, infeasible: bool) -> Object:
+    if not actual:
+        return container
+    resources = dict(container.get("resources") or {})
+    for part in ("requests", "limits"):
+        desired = resources.pop(part, None) or {}
+        amounts = {name: amount for name, amount in desired.items() if not (infeasible and name in RESIZABLE)}
+        for name, amount in (actual.get(part) or {}).items():
+            amounts[name] = max(amounts.get(name, amount), amount, key=Quantity.parse)
+        if amounts:
+            resources[part] = amounts
+    return container | {"resources": resources}
 
 
 def _read_amounts(holder: Object, part: str) -> dict[str, Quantity]:

@@ -6,9 +6,9 @@ Admission and the quota controller both use this module: a recount that disagree
 from __future__ import annotations
 
 from orchestrator.api.groups.devices.allocation import compute_device_quota_usage
-from orchestrator.api.pod_totals import sum_pod_resources
+from orchestrator.api.pod_totals import include_actual_resources, sum_pod_resources
 from orchestrator.apimachinery.encoded import Object
-from orchestrator.apimachinery.quantity import Quantity
+from orchestrator.apimachinery.quantity import NANO, Quantity
 
 Usage = dict[str, Quantity]
 
@@ -34,7 +34,7 @@ def compute_quota_usage(resource: str, obj: Object) -> Usage:
         usage[resource] = _ONE
     match resource:
         case "pods":
-            usage |= _measure_pod_usage(spec, status)
+            usage |= _measure_pod_usage(include_actual_resources(spec, status, obj["metadata"].get("generation", 0)))
         case "services":
             usage |= _measure_service_usage(spec)
         case "persistentvolumeclaims":
@@ -60,36 +60,15 @@ def find_unspecified_resources(hard: Object, spec: Object) -> dict[str, list[str
     return unspecified
 
 
-def _measure_pod_usage(spec: Object, status: Object) -> Usage:
+def _measure_pod_usage(spec: Object) -> Usage:
     usage: Usage = {}
-    for part, amounts in sum_pod_resources(_include_actual_resources(spec, status)).items():
+    for part, amounts in sum_pod_resources(spec).items():
         for name, amount in amounts.items():
             if part == "requests" or name in COMPUTE_RESOURCES:
                 usage[f"{part}.{name}"] = Quantity.parse(amount)
             if part == "requests" and (name in COMPUTE_RESOURCES or name.startswith(HUGE_PAGES_PREFIX)):
                 usage[name] = Quantity.parse(amount)
     return usage
-
-
-def _include_actual_resources(spec: Object, status: Object) -> Object:
-    """The spec with the larger of the desired and actual resources, because only a finished resize frees quota."""
-    statuses = (*(status.get("containerStatuses") or ()), *(status.get("initContainerStatuses") or ()))
-    actual = {entry.get("name"): entry["resources"] for entry in statuses if entry.get("resources")}
-    if not actual:
-        return spec
-    return spec | {
-        key: [_raise_resources(container, actual.get(container["name"], {})) for container in spec.get(key) or ()]
-        for key in ("containers", "initContainers")
-    }
-
-
-def _raise_resources(container: Object, actual: Object) -> Object:
-    resources: Object = {}
-    for part in ("requests", "limits"):
-        amounts = resources[part] = dict((container.get("resources") or {}).get(part) or {})
-        for name, amount in (actual.get(part) or {}).items():
-            amounts[name] = max(amounts.get(name, amount), amount, key=Quantity.parse)
-    return container | {"resources": resources}
 
 
 def _measure_service_usage(spec: Object) -> Usage:
@@ -107,6 +86,8 @@ def _measure_claim_usage(annotations: Object, spec: Object, status: Object) -> U
     """A claim whose request was lowered after an expansion is still charged for the allocated size."""
     requests, allocated = (spec.get("resources") or {}).get("requests") or {}, status.get("allocatedResources") or {}
     storage = max(Quantity.parse(amounts.get("storage", "0")) for amounts in (requests, allocated))
+    if storage.nanos % NANO:
+        storage = Quantity.from_units(storage.value())  # A size such as 0.1Gi is not a whole number of bytes.
     usage = {"requests.storage": storage}
     if class_name := annotations.get(_CLASS_ANNOTATION, spec.get("storageClassName")):
         prefix = class_name + STORAGE_CLASS_INFIX

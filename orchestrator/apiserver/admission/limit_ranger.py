@@ -72,11 +72,12 @@ def _apply_container_defaults(container: Object, defaults: dict[str, Object], la
 
 
 def check_limits(mirror: ObjectMirror, write: Write) -> None:
-    """Check a new pod or claim against the minimum and maximum of each LimitRange. Raises Forbidden with all
-    violations."""
+    """Check a new or resized pod, or a claim, against each LimitRange. Raises Forbidden with all violations."""
     assert write.new is not None
+    if write.old is not None and write.old["metadata"].get("deletionTimestamp"):
+        return  # A LimitRange must not prevent the removal of finalizers.
     for limit_range in mirror.items("", "limitranges", write.call.namespace):
-        violations = list(_find_violations(limit_range, write.new, write.resource.kind == "Pod"))
+        violations = list(dict.fromkeys(_find_violations(limit_range, write.new, write.resource.kind == "Pod")))
         if violations:
             text = violations[0] if len(violations) == 1 else f"[{', '.join(violations)}]"
             _record_bounds(write, limit_range["metadata"]["name"])
@@ -89,12 +90,12 @@ def _find_violations(limit_range: Object, obj: Object, is_pod: bool) -> Iterator
         for limit in _iter_limits_of_type(limit_range, "PersistentVolumeClaim"):
             yield from _check_bounds(limit, requests, "PersistentVolumeClaim", requests_only=True)
         return
-    containers = [*(obj["spec"].get("initContainers") or ()), *(obj["spec"].get("containers") or ())]
+    containers = [*(obj["spec"].get("containers") or ()), *(obj["spec"].get("initContainers") or ())]
     for limit in _iter_limits_of_type(limit_range, "Container"):
         for container in containers:
             yield from _check_bounds(limit, container.get("resources") or {}, "Container")
     for limit in _iter_limits_of_type(limit_range, "Pod"):
-        yield from _check_bounds(limit, sum_pod_resources(obj["spec"]), "Pod")
+        yield from _check_bounds(limit, sum_pod_resources(obj["spec"] | {"overhead": None}), "Pod")
 
 
 def _check_bounds(limit: Object, resources: Object, kind: str, requests_only: bool = False) -> Iterator[str]:
@@ -112,6 +113,10 @@ def _check_bounds(limit: Object, resources: Object, kind: str, requests_only: bo
             yield f"maximum {name} usage per {kind} is {maximum}.  No {label} is specified"
         elif _is_less(maximum, amounts[name]):
             yield f"maximum {name} usage per {kind} is {maximum}, but {label} is {amounts[name]}"
+        elif name in requests and _is_less(maximum, requests[name]):
+            yield f"maximum {name} usage per {kind} is {maximum}, but request is {requests[name]}"
+    if requests_only:
+        return
     for name, ratio in sorted((limit.get("maxLimitRequestRatio") or {}).items()):
         yield from _check_ratio(name, ratio, requests, limits, kind)
 
@@ -132,7 +137,7 @@ def _check_ratio(name: str, ratio: str, requests: Object, limits: Object, kind: 
             if not request
             else f"{head}, but no limit is specified or limit is 0"
         )
-    elif limit.as_float() / request.as_float() > Quantity.parse(ratio).as_float():
+    elif limit.milli() * 1000 > request.milli() * Quantity.parse(ratio).milli():
         yield f"{head}, but provided ratio is {limit.as_float() / request.as_float():f}"
 
 

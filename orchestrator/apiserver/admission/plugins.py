@@ -17,9 +17,10 @@ from orchestrator.apiserver.admission.namespace_lifecycle import check_namespace
 from orchestrator.apiserver.admission.node_taints import add_not_ready_taint
 from orchestrator.apiserver.admission.pod_security import plugin as pod_security
 from orchestrator.apiserver.admission.pod_security.plugin import PodSecurity
-from orchestrator.apiserver.admission.priority import set_priority
+from orchestrator.apiserver.admission.priority import check_single_default, set_priority
 from orchestrator.apiserver.admission.protection import FINALIZERS, add_protection_finalizer
 from orchestrator.apiserver.admission.runtime_class import check_overhead, set_runtime_class
+from orchestrator.apiserver.admission.secret_references import check_secret_references
 from orchestrator.apiserver.admission.service_account import set_service_account
 from orchestrator.apiserver.admission.storage_class import set_storage_class
 from orchestrator.apiserver.admission.tolerations import add_default_tolerations
@@ -101,7 +102,9 @@ def build_builtin_plugins(
             _make_write_filter("PersistentVolumeClaim"),
             False,
         ),
-        ("LimitRanger", partial(check_limits, mirror), _make_write_filter("Pod", "PersistentVolumeClaim"), False),
+        ("LimitRanger", partial(check_limits, mirror), _make_write_filter("Pod"), False),
+        ("ServiceAccount", partial(check_secret_references, mirror), _make_write_filter("Pod"), False),
+        ("Priority", partial(check_single_default, mirror), _make_write_filter("PriorityClass"), False),
         ("PodSecurity", security.check, pod_security.handles_request, False),
         ("RuntimeClass", partial(check_overhead, mirror), _make_write_filter("Pod"), False),
     )
@@ -123,7 +126,13 @@ def build_builtin_plugins(
         )
         for name, run, handles, mutates in rows
     ]
-    internal.append(Plugin("LimitRanger", partial(check_limits, mirror), _is_pod_resize, repeatable=True))
+    internal += [
+        Plugin("LimitRanger", partial(check_limits, mirror), _is_pod_resize, repeatable=True),
+        Plugin(
+            "LimitRanger", partial(check_limits, mirror), _make_write_filter("PersistentVolumeClaim"), repeatable=True
+        ),
+        Plugin("ServiceAccount", partial(check_secret_references, mirror), _adds_ephemeral_containers, repeatable=True),
+    ]
     return tuple(plugin for plugin in (*internal, *external) if plugin.name in config.admission)
 
 
@@ -150,6 +159,10 @@ def _make_write_filter(*kinds: str) -> RequestFilter:
 
 def _is_pod_resize(operation: Operation, resource: Resource, subresource: str) -> bool:
     return subresource == "resize" and operation is Operation.UPDATE and resource.kind == "Pod" and not resource.group
+
+
+def _adds_ephemeral_containers(operation: Operation, resource: Resource, subresource: str) -> bool:
+    return subresource == "ephemeralcontainers" and operation is Operation.UPDATE
 
 
 def _needs_namespace(operation: Operation, resource: Resource, subresource: str) -> bool:

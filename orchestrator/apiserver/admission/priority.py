@@ -30,6 +30,17 @@ def set_priority(mirror: ObjectMirror, write: Write) -> None:
     spec["preemptionPolicy"] = policy
 
 
+def check_single_default(mirror: ObjectMirror, write: Write) -> None:
+    """Check that a PriorityClass does not become a second global default. Raises Forbidden."""
+    assert write.new is not None
+    default_class = _find_default_class(mirror) if write.new.get("globalDefault") else None
+    if default_class is None:
+        return
+    name = default_class["metadata"]["name"]
+    if write.old is None or name != write.name:
+        raise write.forbidden(f"PriorityClass {name} is already marked as default. Only one default can exist")
+
+
 def _restore_priority_fields(spec: Object, old: Object) -> None:
     """Restore the fields that this plugin set on creation, if an update omits them."""
     for field in ("priority", "preemptionPolicy"):

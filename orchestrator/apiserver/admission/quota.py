@@ -66,11 +66,10 @@ class QuotaAdmission:
 
 
 def _is_charged(write: Write) -> bool:
-    """Whether the write creates or changes an object itself, or the resources of a pod."""
+    """Whether the write creates or changes an object itself, the resources of a pod, or the status of a claim."""
     call, change = write.call, write.change
-    return bool(
-        call.namespace and call.subresource in ("", "resize") and write.new and change and change.parts is not None
-    )
+    affects_usage = call.subresource in ("", "resize") or call.resource.plural == "persistentvolumeclaims"
+    return bool(call.namespace and affects_usage and write.new and change and change.parts is not None)
 
 
 def _plan_charges(
@@ -87,7 +86,7 @@ def _plan_charges(
         charged = [(position, _compute_usage_delta(write, quota)) for position, quota in enumerate(quotas)]
         error = None
         for position, added in charged:
-            if added:
+            if added and write.call.subresource != "status":  # A status reports storage that is allocated already.
                 error = error or _check_quota_exceeded(write, quotas[position], used[position], added)
         if error is not None:
             refused.append((write, error))
@@ -170,6 +169,11 @@ def _check_quota_exceeded(write: Write, quota: Object, used: Usage, added: Usage
         remedy = "Set these resources in the template, or a default for them in a LimitRange."
         decision = _explain_quota(quota, remedy)
         return write.forbidden(f"failed quota: {quota['metadata']['name']}: must specify {text}", decision)
+    status = quota.get("status") or {}
+    uncounted = (added.keys() & hard.keys() & (status.get("hard") or {}).keys()) - (status.get("used") or {}).keys()
+    if uncounted:
+        names = ",".join(sorted(uncounted))
+        return write.forbidden(f"status unknown for quota: {quota['metadata']['name']}, resources: {names}")
     exceeded = sorted(
         item
         for item, value in added.items()

@@ -7,6 +7,7 @@ import hashlib
 from orchestrator.api.reason import Reason
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.meta import MIRROR
+from orchestrator.apiserver.admission.secret_references import check_mirror_pod
 from orchestrator.apiserver.keys import object_key
 from orchestrator.apiserver.mirror import ObjectMirror
 from orchestrator.apiserver.writes.write import Write
@@ -22,8 +23,7 @@ def set_service_account(mirror: ObjectMirror, write: Write) -> None:
     obj = write.new
     assert obj is not None
     if MIRROR in (obj["metadata"].get("annotations") or {}):
-        if obj["spec"].get("serviceAccountName"):
-            raise write.forbidden("a mirror pod may not reference service accounts")
+        check_mirror_pod(write, obj["spec"])
         return
     namespace = write.call.namespace
     spec = obj["spec"]

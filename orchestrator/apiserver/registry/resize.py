@@ -117,7 +117,13 @@ async def check_resize_fits_node(storage: StoreClient, write: Write) -> None:
     value = (await storage.get([object_key("", "nodes", "", name)])).values[0]
     if value is None:
         raise write.forbidden(f'node "{name}" not found')
-    allocatable = (to_encoded_object(value).decode_status().get("allocatable")) or {}
+    node = to_encoded_object(value).decode()
+    system = (node["metadata"].get("labels") or {}).get("kubernetes.io/os", "linux")
+    if system != "linux":
+        error = write.forbidden(f'pod resize is only supported on linux nodes, node "{name}" is "{system}"')
+        error.status["details"]["causes"] = [{"reason": "UnsupportedPlatform"}]
+        raise error
+    allocatable = (node.get("status") or {}).get("allocatable") or {}
     requests = sum_pod_resources(new["spec"])["requests"]
     lacking = [
         _format_shortage(item, requests[item], allocatable.get(item, "0"))

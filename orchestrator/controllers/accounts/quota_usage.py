@@ -55,7 +55,8 @@ def compute_usage(spec: Object, objects: Mapping[str, Iterable[View]], now: floa
 def _compute_object_usage(resource: str, view: View, now: float) -> Usage:
     if resource == "pods" and _is_deletion_overdue(view, now):
         return {"count/pods": Quantity.from_units(1)}
-    obj = {"metadata": {"annotations": view.annotations}, "spec": view.spec, "status": view.status}
+    metadata = {"annotations": view.annotations, "generation": view.generation}
+    obj = {"metadata": metadata, "spec": view.spec, "status": view.status}
     return compute_quota_usage(resource, obj)
 
 

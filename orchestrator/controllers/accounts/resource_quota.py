@@ -10,6 +10,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping
 from typing import Any, ClassVar
 
+from orchestrator.api.pod_totals import include_actual_resources
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.quantity import Quantity
 from orchestrator.client.cache import Index
@@ -164,16 +165,12 @@ def _may_free_quota(old: View, new: View) -> bool:
     if kind == PODS.kind:
         if get_pod_info(new).finished != get_pod_info(old).finished or new.generation != old.generation:
             return True
-        return new.generation > 1 and _list_actual_resources(new) != _list_actual_resources(old)
+        return new.generation > 1 and _read_occupied_spec(new) != _read_occupied_spec(old)
     if kind == PERSISTENTVOLUMECLAIMS.kind:
         return new.spec != old.spec or new.status != old.status
     return kind == SERVICES.kind and new.spec != old.spec
 
 
-def _list_actual_resources(pod: View) -> list[Object | None]:
-    """The resources that the pod's containers have now. They change when a resize is complete."""
-    return [
-        entry.get("resources")
-        for key in ("containerStatuses", "initContainerStatuses")
-        for entry in pod.status.get(key) or ()
-    ]
+def _read_occupied_spec(pod: View) -> Object:
+    """The spec with the resources that the pod occupies. They change when a resize is complete or refused."""
+    return include_actual_resources(pod.spec, pod.status, pod.generation)
