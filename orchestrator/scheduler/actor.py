@@ -41,7 +41,7 @@ from orchestrator.client.recorder import NORMAL, WARNING, EventRecord, EventReco
 from orchestrator.client.view import Owner, View
 from orchestrator.scheduler.binding_recovery import resolve_binding_results
 from orchestrator.scheduler.node_info import is_node_unchanged, node_info_from_view
-from orchestrator.scheduler.pod_info import is_pod_unchanged, read_pod_info
+from orchestrator.scheduler.pod_info import POD_PREEMPTED, is_pod_unchanged, read_pod_info
 from orchestrator.scheduler.writes import (
     build_binding_request,
     build_condition,
@@ -60,7 +60,6 @@ if TYPE_CHECKING:
 
 MAX_BATCHES = 4
 """The most batches of bindings in flight. At this limit, pods stay in the queue."""
-POD_PREEMPTED = "PreemptionByScheduler"
 NO_RESPONSE = 0
 """Status code of a request that got no response."""
 
@@ -416,6 +415,8 @@ class Scheduler(Actor):
         for pod in unschedulable.displaced:
             writes.append(build_status_patch(pod.namespace, pod.name, pod.uid, {"nominatedNodeName": None}))
         for victim in unschedulable.victims:
+            if victim.terminating:
+                continue
             text = f"{reference.namespace}/{reference.name}: preempting to accommodate a higher priority pod"
             victim_view = self._caches[PODS.label].get(victim.namespace, victim.name)
             generation = victim_view.generation if victim_view is not None else 0

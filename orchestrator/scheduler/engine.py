@@ -189,7 +189,7 @@ class SchedulingEngine:
             self._queue.remove(info.key, known[1])
         self.snapshot.nominated.pop(info.uid, None)
         if before is not None and _is_same_placement(before, info, shape):
-            before.started = info.started
+            before.started, before.preempted = info.started, info.preempted
             # Refer to the strings and bytes of the cache, so that no second copy stays in memory.
             before.namespace, before.name, before.rest = info.namespace, info.name, info.rest
             starts_terminating = before.terminating != info.terminating
@@ -207,6 +207,7 @@ class SchedulingEngine:
                 shape,
                 started=info.started,
                 terminating=info.terminating,
+                preempted=info.preempted,
                 rest=info.rest,
             )
         )

@@ -6,12 +6,16 @@ from functools import lru_cache
 
 import msgspec
 
-from orchestrator.apimachinery.encoded import Object
+from orchestrator.api.pod_totals import include_actual_resources
+from orchestrator.apimachinery import conditions
+from orchestrator.apimachinery.encoded import Object, encode_part
 from orchestrator.apimachinery.timestamps import parse_time
 from orchestrator.client.view import Owner, PartDecoder, View
 from orchestrator.scheduler.constraints.terms import Labels
 
 TERMINAL_PHASES = ("Succeeded", "Failed")
+POD_PREEMPTED = "PreemptionByScheduler"
+"""The reason of the condition ``DisruptionTarget`` of a victim."""
 MAX_CACHED_STATUSES = 512
 """The most decoded pod statuses that are cached, about 1 KB each. Unbound pods of a template have equal statuses."""
 MAX_CACHED_SPECS = 2048
@@ -66,9 +70,13 @@ class PodInfo(msgspec.Struct, frozen=True, gc=False):
     terminating: bool
     created: float
     started: float
+    """When the pod started on its node. For a pod that has not started yet, when it got its node."""
     rest: bytes
+    """The encoded spec. During a resize it has the resources that the pod occupies."""
     parts: PartDecoder
     claims: tuple[ClaimStatus, ...] | None = None
+    preempted: bool = False
+    """Whether the pod is terminating because the scheduler has chosen it as a victim."""
 
     @property
     def spec(self) -> Object:
@@ -94,11 +102,40 @@ def read_pod_info(view: View) -> PodInfo:
         finished=status.phase in TERMINAL_PHASES,
         terminating=view.deleting,
         created=_parse_timestamp(meta.creationTimestamp),
-        started=_parse_timestamp(status.startTime),
-        rest=view.encoded.rest,
+        started=_parse_timestamp(status.startTime) or (_read_binding_time(view) if spec.nodeName else 0.0),
+        rest=_encode_occupied_spec(view),
         parts=view.parts,
         claims=status.resourceClaimStatuses,
+        preempted=view.deleting and POD_PREEMPTED.encode() in view.encoded.status and _is_victim(view),
     )
+
+
+def _is_victim(view: View) -> bool:
+    condition = conditions.find(view.status.get("conditions") or (), "DisruptionTarget") or {}
+    return (condition.get("status"), condition.get("reason")) == ("True", POD_PREEMPTED)
+
+
+def _read_binding_time(view: View) -> float:
+    """When the pod got its node. This stands for its start time, whose arrival the scheduler does not wait for."""
+    return _decode_binding_time(view.encoded.status) or _parse_timestamp(view.meta.creationTimestamp)
+
+
+@lru_cache(MAX_CACHED_STATUSES)
+def _decode_binding_time(status: bytes) -> float:
+    pod_conditions = (msgspec.msgpack.decode(status) if status else {}).get("conditions") or ()
+    return _parse_timestamp((conditions.find(pod_conditions, "PodScheduled") or {}).get("lastTransitionTime"))
+
+
+def _may_be_resized(view: View) -> bool:
+    """Whether the spec of the pod has changed since its creation. A deletion also increases the generation."""
+    return view.generation > 1 + view.deleting
+
+
+def _encode_occupied_spec(view: View) -> bytes:
+    if not _may_be_resized(view):
+        return view.encoded.rest
+    spec = include_actual_resources(view.spec, view.status, view.generation)
+    return view.encoded.rest if spec == view.spec else encode_part({"spec": spec})
 
 
 def _read_status(view: View) -> _PodStatusFields:
@@ -118,6 +155,8 @@ def is_pod_unchanged(old: View, new: View) -> bool:
         return False
     if old.encoded.status == new.encoded.status:
         return True
+    if _may_be_resized(new) and _encode_occupied_spec(old) != _encode_occupied_spec(new):
+        return False
     before, after = _read_status(old), _read_status(new)
     if before.resourceClaimStatuses != after.resourceClaimStatuses:
         return False

@@ -137,7 +137,7 @@ def _has_terminating_victims(snapshot: Snapshot, pod: QueuedPod, resolvable: Mas
     if column is None or not resolvable[column]:
         return False
     return any(
-        other.terminating and other.shape.priority < pod.shape.priority for other in snapshot.on_node[column].values()
+        other.preempted and other.shape.priority < pod.shape.priority for other in snapshot.on_node[column].values()
     )
 
 

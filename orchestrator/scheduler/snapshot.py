@@ -44,6 +44,8 @@ class Placed:
     started: float = 0.0
     """Start time in Unix seconds. It orders victims of equal priority."""
     terminating: bool = False
+    preempted: bool = False
+    """Whether the pod is terminating as the victim of a preemption."""
     rest: bytes = b""
     """The encoded part of the Pod from which its shape was read, shared with the cache; empty while the pod is
     assumed."""

@@ -89,6 +89,9 @@ class TranscriptRunner:
 
     def do_terminate(self, name: str, arguments: Object) -> None:
         self._pods[name]["metadata"]["deletionTimestamp"] = rfc3339(self._now)
+        if arguments.get("preempted", True):
+            condition = {"type": "DisruptionTarget", "status": "True", "reason": "PreemptionByScheduler"}
+            self._pods[name].setdefault("status", {})["conditions"] = [condition]
         self._sync_pod(name)
 
     def do_delete(self, name: str, arguments: Object) -> None:
