@@ -14,13 +14,16 @@ from cryptography.x509.oid import NameOID
 
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.errors import StatusError
+from orchestrator.apimachinery.timestamps import rfc3339
 from orchestrator.client.client import Client
 from orchestrator.client.kinds import CERTIFICATESIGNINGREQUESTS, Kind
 from orchestrator.client.protocol import Identity
 from orchestrator.client.requests import update
+from orchestrator.controllers.accounts.certificate_signing import compute_deletion_time
 from orchestrator.pki.certificates import CertKeyPair, make_ca, new_key
 from orchestrator.pki.signing import requested_kubelet_user, sign_request_spec
 from tests.controllers.control_plane import ControlPlaneHarness, start_control_plane
+from tests.controllers.views import view
 
 CLIENT = "kubernetes.io/kube-apiserver-client"
 KUBELET = "kubernetes.io/kube-apiserver-client-kubelet"
@@ -227,3 +230,9 @@ async def test_a_request_of_a_user_is_not_approved() -> None:
         await harness.client.create(CERTIFICATESIGNINGREQUESTS, signing_request())
         await harness.settle()
         assert await get_request_status(harness) == {}
+
+
+def test_an_approved_request_waits_a_day_for_its_signer() -> None:
+    approved = {"type": "Approved", "status": "True", "lastUpdateTime": rfc3339(80_000.0)}
+    request = view({"metadata": {"name": "r", "creationTimestamp": rfc3339(0.0)}, "status": {"conditions": [approved]}})
+    assert compute_deletion_time(request) == 80_000.0 + 86_400.0

@@ -4,8 +4,13 @@ from __future__ import annotations
 
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apiserver.bootstrap.roles import build_user_facing_roles
-from orchestrator.controllers.accounts.role_aggregation import CLUSTERROLES, RoleAggregationController
+from orchestrator.controllers.accounts.role_aggregation import (
+    CLUSTERROLES,
+    RoleAggregationController,
+    collect_aggregated_rules,
+)
 from tests.controllers.harness import ControllerHarness
+from tests.controllers.views import view
 
 AGGREGATE = {"clusterRoleSelectors": [{"matchLabels": {"to": "admin"}}]}
 
@@ -57,3 +62,10 @@ async def test_the_roles_view_and_edit_may_read_usage():
             rules = (await harness.client.get(CLUSTERROLES, name))["rules"]
             [rule] = [rule for rule in rules if rule["apiGroups"] == ["metrics.k8s.io"]]
             assert ("pods" in rule["resources"], set(rule["verbs"])) == (True, {"get", "list", "watch"})
+
+
+def test_rules_are_ordered_by_selector_and_then_by_role() -> None:
+    selectors = [{"matchLabels": {"to": name}} for name in ("first", "second")]
+    aggregate = view({**role("admin", "secrets"), "aggregationRule": {"clusterRoleSelectors": selectors}})
+    roles = [view(role("a", "pods", {"to": "second"})), view(role("b", "services", {"to": "first"}))]
+    assert [rule["resources"] for rule in collect_aggregated_rules(aggregate, roles)] == [["services"], ["pods"]]

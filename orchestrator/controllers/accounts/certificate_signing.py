@@ -24,7 +24,8 @@ from orchestrator.controllers.framework.outcome import DONE, Outcome, list_faile
 DECIDED_SECONDS = 3600.0
 """A request is deleted this long after it was signed, denied or failed, as upstream."""
 PENDING_SECONDS = 86400.0
-"""A request that nobody decides is deleted at this age."""
+"""A request is deleted after it has waited this long for a decision, or this long for its signer."""
+DECISIONS = ("Approved", "Denied", "Failed")
 
 PERMISSION_SECONDS = 60.0
 """Interval between checks of a requestor's permission for automatic approval, which may be granted later."""
@@ -44,11 +45,12 @@ Raises ValueError."""
 
 def compute_deletion_time(request: View, correct_timestamp: Callable[[float], float] = float) -> float:
     """Pure: when the request is to be deleted (Unix seconds)."""
-    decided = [condition for condition in request.status.get("conditions") or () if condition.get("status") == "True"]
+    decided = [condition for condition in request.status.get("conditions") or () if condition["type"] in DECISIONS]
     final = [condition for condition in decided if condition["type"] != "Approved" or request.status.get("certificate")]
     if final:
         return correct_timestamp(min(parse_time(condition["lastUpdateTime"]) for condition in final)) + DECIDED_SECONDS
-    return correct_timestamp(parse_time(request.metadata["creationTimestamp"])) + PENDING_SECONDS
+    waiting_since = decided[0]["lastUpdateTime"] if decided else request.metadata["creationTimestamp"]
+    return correct_timestamp(parse_time(waiting_since)) + PENDING_SECONDS
 
 
 def needs_signing(request: View) -> bool:
@@ -68,9 +70,7 @@ for a kubelet."""
 
 def is_undecided(request: View) -> bool:
     """Pure: whether nobody has approved or denied the request yet."""
-    return not any(
-        condition["type"] in ("Approved", "Denied", "Failed") for condition in request.status.get("conditions") or ()
-    )
+    return not any(condition["type"] in DECISIONS for condition in request.status.get("conditions") or ())
 
 
 def build_approved_condition(message: str) -> Object:

@@ -32,13 +32,15 @@ def index_aggregated_roles(role: View) -> Iterable[str]:
 
 
 def collect_aggregated_rules(role: View, roles: Iterable[View]) -> list[Object]:
-    """Pure: the rules of the selected roles, ordered by role name, without duplicates."""
+    """Pure: the rules of the selected roles, ordered by selector and then by role name, without duplicates."""
     rules: list[Object] = []
-    for other in sorted(roles, key=lambda view: view.name):
-        if other.name != role.name and any(
-            selector.matches(other.labels) for selector in role.memoize(parse_aggregation_selectors)
+    others = sorted((other for other in roles if other.name != role.name), key=lambda view: view.name)
+    for selector in role.memoize(parse_aggregation_selectors):
+        for rule in (
+            rule for other in others if selector.matches(other.labels) for rule in other.rest.get("rules") or ()
         ):
-            rules += [rule for rule in other.rest.get("rules") or () if rule not in rules]
+            if rule not in rules:
+                rules.append(rule)
     return rules
 
 
