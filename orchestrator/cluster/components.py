@@ -25,7 +25,7 @@ from orchestrator.client.kinds import Kind
 from orchestrator.client.nodes.isolation import IsolatePod
 from orchestrator.client.nodes.joining import KUBELET_AUTHORITY_ANNOTATION
 from orchestrator.client.nodes.volumes import ManageVolumeDirectory, VolumeDirectory
-from orchestrator.client.protocol import Identity, Target
+from orchestrator.client.protocol import Identity, Target, Verb
 from orchestrator.client.recorder import EventRecorder
 from orchestrator.client.view import View
 from orchestrator.cluster.config import ClusterConfig
@@ -216,6 +216,7 @@ class ComponentFactory:
             "ask_node": self._ask_node_about_volume,
             "measure": self.usage_reader,
             "read_metrics": partial(self._read_from_aggregated_api, entry.identity),
+            "send_aggregated": partial(self._send_to_aggregated_api, entry.identity),
             "sign": self._sign_request if self._pki and self._pki.authority else None,
             "kubelet_of": requested_kubelet_user,
             "second_pool": get_machine_ipv6_pool(self._config),
@@ -250,6 +251,15 @@ class ComponentFactory:
         return await read_aggregated_document(
             self._find_api_server(), identity, self.server_config.front_proxy, self._system.clock, target, query
         )
+
+    async def _send_to_aggregated_api(
+        self, identity: Identity, verb: Verb, target: Target, query: Mapping[str, str], body: Object | None
+    ) -> Object:
+        """Send a request to an aggregated API server as the user ``identity``. Raises ``StatusError``."""
+        from orchestrator.apiserver.aggregation.reading import send_aggregated_request
+
+        api, proxy = self._find_api_server(), self.server_config.front_proxy
+        return await send_aggregated_request(api, identity, proxy, self._system.clock, verb, target, query, body)
 
     def _create_http_server_factory(self) -> ActorFactory | None:
         if self._config.listen is None:

@@ -37,7 +37,9 @@ class ControllerEntry(msgspec.Struct, frozen=True):
 
 
 CONTROLLERS: list[ControllerEntry] = [
-    ControllerEntry("namespace", "accounts.namespace:NamespaceController", "namespace-controller"),
+    ControllerEntry(
+        "namespace", "accounts.namespace:NamespaceController", "namespace-controller", ("send_aggregated",)
+    ),
     ControllerEntry("serviceaccount", "accounts.serviceaccount:ServiceAccountController", "service-account-controller"),
     ControllerEntry(
         "root-ca", "accounts.root_ca:RootCaPublisher", "root-ca-cert-publisher", ("certificate", "key_feed")
@@ -117,7 +119,9 @@ CONTROLLERS: list[ControllerEntry] = [
         ("pool", "on_loopback", "first_port"),
     ),
     ControllerEntry("endpoints", "services.endpoints:EndpointsController", "endpoint-controller"),
-    ControllerEntry("garbage-collector", "api.garbage_collector:GarbageCollector", "generic-garbage-collector"),
+    ControllerEntry(
+        "garbage-collector", "api.garbage_collector:GarbageCollector", "generic-garbage-collector", ("send_aggregated",)
+    ),
     ControllerEntry("node-ipam", "nodes.pod_ranges:NodeIpamController", "node-controller", ("second_pool",)),
     ControllerEntry("node-lifecycle", "nodes.lifecycle:NodeLifecycleController", "node-controller"),
     ControllerEntry("taint-eviction", "nodes.taint_eviction:TaintEvictionController", "node-controller"),

@@ -38,9 +38,9 @@ class ControllerHarness(FakeApiHarness):
             harness.actors = []
             yield harness
 
-    async def start_controller(self, controller: type[Controller], *args: Any) -> Ref[Any]:
+    async def start_controller(self, controller: type[Controller], *args: Any, **options: Any) -> Ref[Any]:
         def create_controller() -> Controller:
-            self.actors.append(controller(self.client, self.informers, self.recorder, *args))
+            self.actors.append(controller(self.client, self.informers, self.recorder, *args, **options))
             return self.actors[-1]
 
         return await self.system.spawn(child(create_controller), name=controller.__name__)

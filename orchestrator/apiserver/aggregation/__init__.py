@@ -15,5 +15,5 @@ the front proxy. ``ApiServer`` keeps the list of these APIs: it asks each server
 | ``checks`` | one request to a server for its resources |
 | ``servers`` | all aggregated APIs of an ``ApiServer`` |
 | ``forwarding`` | forwards a request of ``HttpServer`` |
-| ``reading`` | reads documents of aggregated APIs for components of the cluster |
+| ``reading`` | sends requests to aggregated APIs for components of the cluster |
 """

@@ -77,26 +77,35 @@ async def fetch_as_user(
     proxy: FrontProxy | None,
     *,
     query: Mapping[str, str] | None = None,
+    method: str = "GET",
+    body: bytes | None = None,
 ) -> tuple[int, bytes]:
-    """The code and body of the response to a GET. Raises ``CallFailed``, aiohttp's errors and ``OSError``."""
+    """The code and body of the response. Raises ``CallFailed``, aiohttp's errors and ``OSError``.
+
+    The ``body`` of the request is JSON; for the method PATCH it is a merge patch.
+    """
     import aiohttp
     from yarl import URL
 
     headers = set_identity_headers(CIMultiDict({"Accept": "application/json"}), identity)
+    if body is not None:
+        headers["Content-Type"] = "application/merge-patch+json" if method == "PATCH" else "application/json"
     url = URL(format_server_url(address) + path, encoded=True).with_query(query)
     tls = tls_context(server.authorities, server.insecure, proxy)
-    options: dict[str, Any] = {"headers": headers, "ssl": tls, "server_hostname": server.host}
+    options: dict[str, Any] = {"headers": headers, "ssl": tls, "server_hostname": server.host, "data": body}
     async with aiohttp.ClientSession(timeout=aiohttp.ClientTimeout(total=RESPONSE_SECONDS)) as session:
         try:
-            return await _get_and_read(session, url, options)
+            return await _send_and_read(session, method, url, options)
         except aiohttp.ClientConnectorCertificateError as error:
             if not await trust_self_issued(tls, server.authorities, address, server.host, error.certificate_error):
                 raise
-            return await _get_and_read(session, url, options)
+            return await _send_and_read(session, method, url, options)
 
 
-async def _get_and_read(session: aiohttp.ClientSession, url: URL, options: Mapping[str, Any]) -> tuple[int, bytes]:
-    async with session.get(url, allow_redirects=False, **options) as response:
+async def _send_and_read(
+    session: aiohttp.ClientSession, method: str, url: URL, options: Mapping[str, Any]
+) -> tuple[int, bytes]:
+    async with session.request(method, url, allow_redirects=False, **options) as response:
         body = bytearray()
         async for chunk in response.content.iter_any():
             body += chunk

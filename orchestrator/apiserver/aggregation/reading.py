@@ -1,4 +1,4 @@
-"""Reads documents of aggregated APIs for components of the cluster, as the HTTPS server does for clients."""
+"""Sends requests to aggregated APIs for components of the cluster, as the HTTPS server does for clients."""
 
 from __future__ import annotations
 
@@ -16,9 +16,10 @@ from orchestrator.apiserver.admission.webhooks.denials import CallFailed
 from orchestrator.apiserver.aggregation.connections import fetch_as_user
 from orchestrator.apiserver.aggregation.front_proxy import FrontProxy
 from orchestrator.apiserver.frontend_messages import FindServer, FoundServer, ServerRequest
-from orchestrator.client.protocol import Identity, Target
+from orchestrator.client.protocol import Identity, Target, Verb
 
 READ_SECONDS = 10.0
+METHODS = {Verb.GET: "GET", Verb.LIST: "GET", Verb.PATCH: "PATCH", Verb.DELETE: "DELETE"}
 
 
 async def read_aggregated_document(
@@ -30,9 +31,24 @@ async def read_aggregated_document(
     query: Mapping[str, str],
 ) -> Object:
     """The document at ``target``. ``api`` authorizes ``identity`` and knows the servers. Raises ``StatusError``."""
+    verb = Verb.GET if target.name else Verb.LIST
+    return await send_aggregated_request(api, identity, proxy, clock, verb, target, query, None)
+
+
+async def send_aggregated_request(
+    api: Ref[ServerRequest],
+    identity: Identity,
+    proxy: FrontProxy | None,
+    clock: Clock,
+    verb: Verb,
+    target: Target,
+    query: Mapping[str, str],
+    payload: Object | None,
+) -> Object:
+    """The document with which the server of ``target`` responds to one of the ``METHODS``. Raises ``StatusError``."""
     import aiohttp
 
-    location: FoundServer = await api.ask(FindServer(identity, "get" if target.name else "list", target), READ_SECONDS)
+    location: FoundServer = await api.ask(FindServer(identity, verb.value, target), READ_SECONDS)
     if location.status is not None:
         raise errors.from_status(location.status)
     assert location.server is not None
@@ -42,7 +58,14 @@ async def read_aggregated_document(
     try:
         with outside():
             status, body = await fetch_as_user(
-                location.server, (location.host, location.port), path, identity, proxy, query=query
+                location.server,
+                (location.host, location.port),
+                path,
+                identity,
+                proxy,
+                query=query,
+                method=METHODS[verb],
+                body=None if payload is None else orjson.dumps(payload),
             )
         document = orjson.loads(body)
     except CallFailed as failure:

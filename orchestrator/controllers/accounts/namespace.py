@@ -6,9 +6,8 @@ stays while an aggregated API is unavailable, because that API may have objects 
 
 from __future__ import annotations
 
-from collections import Counter
 from collections.abc import Iterable, Mapping, Sequence
-from typing import ClassVar
+from typing import Any, ClassVar
 
 import msgspec
 
@@ -21,6 +20,11 @@ from orchestrator.client.kinds import APISERVICES, CUSTOMRESOURCEDEFINITIONS, EV
 from orchestrator.client.requests import update, update_status
 from orchestrator.client.served_kinds import list_built_in_kinds, list_custom_kinds
 from orchestrator.client.view import View, decode_metadata
+from orchestrator.controllers.api.aggregated_client import (
+    AggregatedClient,
+    SendAggregatedRequest,
+    select_aggregated_services,
+)
 from orchestrator.controllers.framework.controller import Controller
 from orchestrator.controllers.framework.keys import WatchedKind, own_keys
 from orchestrator.controllers.framework.outcome import DONE, Outcome, list_failed_writes, requeue_after, retry
@@ -30,6 +34,8 @@ MIN_RECHECK_SECONDS = 0.25
 MAX_RECHECK_SECONDS = 5.0
 """The longest delay between two deletion passes. The delay grows while finalizers or pods hold the namespace."""
 FINALIZER = "kubernetes"
+REQUIRED_VERBS = frozenset(("list", "delete"))
+"""The verbs that an aggregated kind must support for its objects to be deleted."""
 
 
 class RemainingContent(msgspec.Struct, frozen=True):
@@ -45,6 +51,13 @@ class RemainingContent(msgspec.Struct, frozen=True):
     @property
     def empty(self) -> bool:
         return not self.resources and not self.failures and not self.unavailable_apis
+
+    def add_objects(self, kind: Kind, finalizers_by_object: Sequence[Iterable[str]]) -> None:
+        if finalizers_by_object:
+            self.resources[kind.label] = len(finalizers_by_object)
+        for finalizers in finalizers_by_object:
+            for name in finalizers:
+                self.finalizers[name] = self.finalizers.get(name, 0) + 1
 
 
 def build_terminating_status(namespace: View, remaining: RemainingContent, now: float) -> Object:
@@ -127,10 +140,27 @@ def _build_finalizers_condition(finalizers: dict[str, int]) -> ConditionFields:
     )
 
 
+async def _delete_aggregated_objects(client: AggregatedClient, kind: Kind, namespace: str) -> list[Object]:
+    """Delete the objects one by one, because ``deletecollection`` is optional. Returns the metadata of what remains."""
+    items = await client.list_metadata(kind, namespace)
+    for metadata in items:
+        try:
+            if not metadata.get("deletionTimestamp"):
+                await client.delete(kind.target(namespace, metadata["name"]), "Background", {})
+        except StatusError as error:
+            if error.code != 404:
+                raise
+    return await client.list_metadata(kind, namespace) if items else []
+
+
 class NamespaceController(Controller, kind=NAMESPACES):
     """Empties namespaces that are being deleted."""
 
     workers: ClassVar[int] = 10
+
+    def __init__(self, *args: Any, send_aggregated: SendAggregatedRequest | None = None, **options: Any) -> None:
+        super().__init__(*args, **options)
+        self._aggregated = AggregatedClient(send_aggregated) if send_aggregated is not None else None
 
     def watches(self) -> list[WatchedKind]:
         return [WatchedKind(NAMESPACES, own_keys)]
@@ -180,7 +210,28 @@ class NamespaceController(Controller, kind=NAMESPACES):
             for kind in kinds:
                 if kind.namespaced and kind != PODS:
                     await self._delete_all_of_kind(kind, name, remaining)
+            if self._aggregated is not None:
+                await self._delete_aggregated_content(self._aggregated, name, remaining)
         return remaining
+
+    async def _delete_aggregated_content(
+        self, client: AggregatedClient, namespace: str, remaining: RemainingContent
+    ) -> None:
+        kinds: dict[str, Kind] = {}
+        for service in select_aggregated_services(self.cache(APISERVICES).list()):
+            group_version = f"{service.spec['group']}/{service.spec['version']}"
+            try:
+                kinds = {kind.label: kind for kind in await client.discover_kinds(service, REQUIRED_VERBS)} | kinds
+            except StatusError:
+                if group_version not in remaining.unavailable_apis:
+                    remaining.unavailable_apis.append(group_version)
+        for kind in kinds.values():
+            try:
+                items = await _delete_aggregated_objects(client, kind, namespace) if kind.namespaced else []
+                remaining.add_objects(kind, [metadata.get("finalizers") or () for metadata in items])
+            except StatusError as error:
+                if error.code not in (404, 405):
+                    remaining.failures.append(f"{kind.label}: {error}")
 
     async def _delete_all_of_kind(self, kind: Kind, namespace: str, remaining: RemainingContent) -> None:
         try:
@@ -193,13 +244,7 @@ class NamespaceController(Controller, kind=NAMESPACES):
             if error.code not in (404, 405):
                 remaining.failures.append(f"{kind.label}: {error}")
             return
-        if listing.items:
-            remaining.resources[kind.label] = len(listing.items)
-            finalizer_counts = Counter(
-                name for item in listing.items for name in decode_metadata(item.metadata).finalizers
-            )
-            for name, count in finalizer_counts.items():
-                remaining.finalizers[name] = remaining.finalizers.get(name, 0) + count
+        remaining.add_objects(kind, [decode_metadata(item.metadata).finalizers for item in listing.items])
 
     async def _remove_finalizer(self, key: str, namespace: View) -> Outcome:
         other_finalizers = [name for name in namespace.spec.get("finalizers") or () if name != FINALIZER]

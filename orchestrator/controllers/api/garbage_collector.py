@@ -11,23 +11,33 @@ from collections import OrderedDict
 from collections.abc import Collection, Iterable, Mapping
 from typing import Any, ClassVar
 
-import msgspec
-
 from orchestrator.apimachinery.errors import StatusError
-from orchestrator.client.cache import mark_metadata_index
+from orchestrator.client.cache import Cache
 from orchestrator.client.definitions import get_definition_summary
-from orchestrator.client.kinds import CUSTOMRESOURCEDEFINITIONS, Kind
+from orchestrator.client.kinds import APISERVICES, CUSTOMRESOURCEDEFINITIONS, Kind
 from orchestrator.client.protocol import MAX_BATCH_REQUESTS, Request, ResponseDetail
 from orchestrator.client.requests import delete, patch
 from orchestrator.client.served_kinds import list_built_in_kinds
 from orchestrator.client.subscription import Keys
 from orchestrator.client.view import Owner, View
+from orchestrator.controllers.api.aggregated_caches import POLL_AFTER_WRITE_SECONDS, POLL_SECONDS, AggregatedCaches
+from orchestrator.controllers.api.aggregated_client import AggregatedClient, SendAggregatedRequest
+from orchestrator.controllers.api.collection_rules import (
+    FOREGROUND,
+    ORPHAN,
+    ClassifiedOwners,
+    build_remove_finalizer_patch,
+    build_remove_owners_patch,
+    build_unblock_patch,
+    choose_propagation_policy,
+    index_by_owner_uids,
+    is_deleting_dependents,
+    is_orphaning_dependents,
+)
 from orchestrator.controllers.framework.controller import Controller
 from orchestrator.controllers.framework.keys import WatchedKind
 from orchestrator.controllers.framework.outcome import DONE, Outcome, requeue_after, retry
 
-FOREGROUND = "foregroundDeletion"
-ORPHAN = "orphan"
 BY_OWNER_UID = "owners"
 MAX_ABSENT = 4096
 """The most uids of absent owners that are cached, so that the dependents of one owner cause a single lookup."""
@@ -35,59 +45,8 @@ UNKNOWN_KIND_SECONDS = 60.0
 """The interval at which an owner of an unknown kind is looked up again, because its definition may come later."""
 DEFINITIONS_KEY = "definitions"
 """A special queue key whose reconcile starts watches for the kinds of new CustomResourceDefinitions."""
-
-
-class ClassifiedOwners(msgspec.Struct, frozen=True):
-    """The owner references of an object, in the terms of kube-controller-manager's garbage collector.
-
-    ``solid``: the owner exists. ``dangling``: it is absent. ``waiting``: it is being deleted in the foreground, after
-    this object.
-    """
-
-    solid: list[Owner]
-    dangling: list[Owner]
-    waiting: list[Owner]
-
-
-@mark_metadata_index
-def index_by_owner_uids(view: View) -> Iterable[str]:
-    """Index: all owners of an object, not only its controller."""
-    return [reference.uid for reference in view.meta.ownerReferences]
-
-
-def is_deleting_dependents(view: View) -> bool:
-    return view.deleting and FOREGROUND in view.meta.finalizers
-
-
-def is_orphaning_dependents(view: View) -> bool:
-    return view.deleting and ORPHAN in view.meta.finalizers
-
-
-def choose_propagation_policy(view: View) -> str:
-    """The propagation policy for deleting an object without owners, as its finalizers request it."""
-    if ORPHAN in view.meta.finalizers:
-        return "Orphan"
-    return "Foreground" if FOREGROUND in view.meta.finalizers else "Background"
-
-
-def build_remove_owners_patch(view: View, uids: Iterable[str]) -> dict[str, Any]:
-    """The merge patch that removes the references to these owners."""
-    removed_uids = set(uids)
-    remaining = [
-        reference for reference in view.metadata.get("ownerReferences", []) if reference["uid"] not in removed_uids
-    ]
-    return {"metadata": {"uid": view.uid, "resourceVersion": str(view.revision), "ownerReferences": remaining or None}}
-
-
-def build_unblock_patch(view: View) -> dict[str, Any]:
-    """The merge patch that clears ``blockOwnerDeletion``; it breaks a cycle of objects that wait for each other."""
-    references = [{**reference, "blockOwnerDeletion": False} for reference in view.metadata.get("ownerReferences", [])]
-    return {"metadata": {"uid": view.uid, "resourceVersion": str(view.revision), "ownerReferences": references}}
-
-
-def build_remove_finalizer_patch(view: View, finalizer: str) -> dict[str, Any]:
-    remaining = [name for name in view.meta.finalizers if name != finalizer]
-    return {"metadata": {"uid": view.uid, "resourceVersion": str(view.revision), "finalizers": remaining or None}}
+AGGREGATED_KEY = "aggregated"
+"""A special queue key whose reconcile polls the objects of aggregated APIs."""
 
 
 class GarbageCollector(Controller, kind=CUSTOMRESOURCEDEFINITIONS):
@@ -96,8 +55,13 @@ class GarbageCollector(Controller, kind=CUSTOMRESOURCEDEFINITIONS):
     workers: ClassVar[int] = MAX_BATCH_REQUESTS
     """Enough concurrent deletes to fill a batch, so that kubelets learn of their deleted pods together."""
 
-    def __init__(self, *args: Any, **options: Any) -> None:
+    def __init__(self, *args: Any, send_aggregated: SendAggregatedRequest | None = None, **options: Any) -> None:
         super().__init__(*args, **options)
+        self._aggregated = send_aggregated and AggregatedCaches(
+            AggregatedClient(send_aggregated), {BY_OWNER_UID: index_by_owner_uids}
+        )
+        self._polled_caches: dict[str, Cache] = {}
+        """The caches of aggregated kinds, by label. They have no informer and are not in ``caches``."""
         self._kinds: dict[str, Kind] = {}
         self._kinds_by_name: dict[tuple[str, str], Kind] = {}
         self._absent_owners: OrderedDict[str, None] = OrderedDict()
@@ -109,11 +73,14 @@ class GarbageCollector(Controller, kind=CUSTOMRESOURCEDEFINITIONS):
         for kind in list_built_in_kinds():
             self._add_kind(kind)
         kind_watches = [self._build_watch(kind) for kind in self._kinds.values() if kind != CUSTOMRESOURCEDEFINITIONS]
-        return [self._build_definitions_watch(), *kind_watches]
+        return [self._build_definitions_watch(), *kind_watches, WatchedKind(APISERVICES, _keys_for_api_service)]
 
     def _add_kind(self, kind: Kind) -> None:
         self._kinds[kind.label] = kind
         self._kinds_by_name[(kind.group, kind.kind)] = kind
+
+    def _find_cache(self, label: str) -> Cache | None:
+        return self._polled_caches.get(label, self.caches.get(label))
 
     def _build_watch(self, kind: Kind) -> WatchedKind:
         return WatchedKind(kind, self._build_keys_function(kind), {BY_OWNER_UID: index_by_owner_uids})
@@ -181,17 +148,18 @@ class GarbageCollector(Controller, kind=CUSTOMRESOURCEDEFINITIONS):
             self._owner_indexes = {
                 label: cache.index(BY_OWNER_UID)
                 for label in self._kinds
-                if (cache := self.caches.get(label)) is not None and cache.has_index(BY_OWNER_UID)
+                if (cache := self._find_cache(label)) is not None and cache.has_index(BY_OWNER_UID)
             }
         labels = [label for label, uids in self._owner_indexes.items() if uid in uids]
-        return [(label, view) for label in labels for view in self.caches[label].by_index(BY_OWNER_UID, uid)]
+        caches = ((label, self._polled_caches.get(label) or self.caches[label]) for label in labels)
+        return [(label, view) for label, cache in caches for view in cache.by_index(BY_OWNER_UID, uid)]
 
     def _find_owner_kind(self, reference: Owner) -> Kind | None:
         return self._kinds_by_name.get((reference.apiVersion.rpartition("/")[0], reference.kind))
 
     def _find_cached_owner(self, view: View, reference: Owner) -> tuple[Kind, View] | None:
         kind = self._find_owner_kind(reference)
-        cache = self.caches.get(kind.label) if kind is not None else None
+        cache = self._find_cache(kind.label) if kind is not None else None
         if kind is None or cache is None:
             return None
         owner = cache.get(view.namespace if kind.namespaced else "", reference.name)
@@ -200,11 +168,13 @@ class GarbageCollector(Controller, kind=CUSTOMRESOURCEDEFINITIONS):
     async def reconcile(self, key: str) -> Outcome:
         if key == DEFINITIONS_KEY:
             return await self._watch_custom_kinds()
+        if key == AGGREGATED_KEY:
+            return await self._poll_aggregated_kinds()
         label, _, object_key = key.partition(" ")
-        kind, cache = self._kinds[label], self.caches[label]
-        view = cache.get_key(object_key)
-        if view is None:
+        cache = self._find_cache(label)
+        if cache is None or (view := cache.get_key(object_key)) is None:
             return DONE
+        kind = self._kinds[label]
         if is_orphaning_dependents(view):
             return await self._orphan_dependents(key, kind, view)
         if is_deleting_dependents(view):
@@ -234,6 +204,26 @@ class GarbageCollector(Controller, kind=CUSTOMRESOURCEDEFINITIONS):
                 )
                 self._indexed_caches = 0
         return DONE
+
+    async def _poll_aggregated_kinds(self) -> Outcome:
+        """Refresh the caches of aggregated kinds, and enqueue the objects that their changes concern."""
+        api_services = [view for view in self.cache(APISERVICES).list() if view.spec.get("service")]
+        if self._aggregated is None or not (api_services or self._polled_caches):
+            return DONE
+        changes = await self._aggregated.poll(api_services)
+        for label in self._polled_caches.keys() - self.caches.keys():
+            kind = self._kinds.pop(label)
+            self._kinds_by_name.pop((kind.group, kind.kind), None)
+        self._polled_caches = {
+            label: cache for label, cache in self._aggregated.caches.items() if label not in self.caches
+        }
+        for cache in self._polled_caches.values():
+            self._add_kind(cache.kind)
+        self._indexed_caches = 0
+        for kind, old, new in changes:
+            for key in self._build_keys_function(kind)(old, new):
+                self.queue.add(key)
+        return requeue_after(POLL_SECONDS)
 
     def _find_namespaced_owner(self, view: View) -> Owner | None:
         """The first namespaced owner of a cluster-scoped object. An object with such an owner is never collected."""
@@ -269,7 +259,7 @@ class GarbageCollector(Controller, kind=CUSTOMRESOURCEDEFINITIONS):
     def _is_in_other_namespace(self, reference: Owner) -> bool:
         """Whether the owner is in another namespace than the object that names it."""
         kind = self._find_owner_kind(reference)
-        cache = self.caches.get(kind.label) if kind is not None else None
+        cache = self._find_cache(kind.label) if kind is not None else None
         return cache is not None and any(candidate.uid == reference.uid for candidate in cache.list())
 
     async def _owner_exists(self, view: View, reference: Owner) -> bool:
@@ -278,7 +268,9 @@ class GarbageCollector(Controller, kind=CUSTOMRESOURCEDEFINITIONS):
         if kind is None:
             return True
         try:
-            live = await self.client.get(kind, reference.name, view.namespace if kind.namespaced else "")
+            is_polled = kind.label in self._polled_caches
+            client = self._aggregated.client if self._aggregated is not None and is_polled else self.client
+            live = await client.get(kind, reference.name, view.namespace if kind.namespaced else "")
         except StatusError as error:
             if error.code != 404:
                 raise
@@ -316,6 +308,7 @@ class GarbageCollector(Controller, kind=CUSTOMRESOURCEDEFINITIONS):
         return await self._patch_object(key, kind, view, build_remove_finalizer_patch(view, FOREGROUND))
 
     async def _orphan_dependents(self, key: str, kind: Kind, view: View) -> Outcome:
+        await self._poll_aggregated_kinds()  # A dependent that is missed here would be deleted after its owner.
         dependents = self._list_dependents(view.uid)
         by_label: dict[str, list[Request]] = {}
         for label, dependent in dependents:
@@ -323,7 +316,10 @@ class GarbageCollector(Controller, kind=CUSTOMRESOURCEDEFINITIONS):
             request = patch(
                 self._kinds[label], dependent.name, dependent.namespace, change, want=ResponseDetail.REVISION
             )
-            by_label.setdefault(label, []).append(request)
+            if label not in self._polled_caches:
+                by_label.setdefault(label, []).append(request)
+            elif (outcome := await self._write_or_retry(key, self._kinds[label], dependent, request)).retry:
+                return outcome
         for label, requests in by_label.items():
             responses = await self.write(key, self._kinds[label], requests)
             if any(response.code >= 400 and response.code != 404 for response in responses):
@@ -332,15 +328,22 @@ class GarbageCollector(Controller, kind=CUSTOMRESOURCEDEFINITIONS):
 
     async def _patch_object(self, key: str, kind: Kind, view: View, change: dict[str, Any]) -> Outcome:
         request = patch(kind, view.name, view.namespace, change, want=ResponseDetail.REVISION)
-        return await self._write_or_retry(key, kind, request)
+        return await self._write_or_retry(key, kind, view, request)
 
     async def _delete_object(self, key: str, kind: Kind, view: View, policy: str) -> Outcome:
         request = delete(kind, view.name, view.namespace, uid=view.uid, revision=view.revision, propagation=policy)
-        return await self._write_or_retry(key, kind, request)
+        return await self._write_or_retry(key, kind, view, request)
 
-    async def _write_or_retry(self, key: str, kind: Kind, request: Request) -> Outcome:
-        (response,) = await self.client.batch([request])
-        self.expect(key, kind, response.revision if response.code < 400 else 0)
-        if response.code >= 400 and response.code != 404:
-            return retry(f"{request.verb} answered {response.code}")
-        return DONE
+    async def _write_or_retry(self, key: str, kind: Kind, view: View, request: Request) -> Outcome:
+        if self._aggregated is not None and kind.label in self._polled_caches:
+            code = await self._aggregated.write(request, view)
+            self.queue.add_after(AGGREGATED_KEY, POLL_AFTER_WRITE_SECONDS)
+        else:
+            (response,) = await self.client.batch([request])
+            code = response.code
+            self.expect(key, kind, response.revision if code < 400 else 0)
+        return retry(f"{request.verb} answered {code}") if code >= 400 and code != 404 else DONE
+
+
+def _keys_for_api_service(old: View | None, new: View | None) -> Iterable[str]:
+    return (AGGREGATED_KEY,) if any(view is not None and view.spec.get("service") for view in (old, new)) else ()

@@ -18,9 +18,9 @@ from yarl import URL
 
 from orchestrator.apimachinery.errors import StatusError
 from orchestrator.apiserver.aggregation.front_proxy import CLIENT_NAME, FrontProxy
-from orchestrator.apiserver.aggregation.reading import read_aggregated_document
+from orchestrator.apiserver.aggregation.reading import read_aggregated_document, send_aggregated_request
 from orchestrator.apiserver.config import ServerConfig
-from orchestrator.client.protocol import Identity, Target
+from orchestrator.client.protocol import Identity, Target, Verb
 from orchestrator.pki.certificates import build_server_tls_context, make_ca, make_client_cert, make_serving_cert
 from tests.apiserver.harness import ApiServerHarness
 
@@ -51,6 +51,8 @@ async def handle_extension_request(request: web.BaseRequest) -> web.StreamRespon
     certificate = request.transport.get_extra_info("peercert")
     if request.path == ROOT:
         return web.json_response(RESOURCES)
+    if request.method in ("PATCH", "DELETE"):
+        return web.json_response({"request": [request.method, request.content_type, await request.json()]})
     if request.path == "/openapi/v2":
         return web.json_response(DESCRIPTION)
     remote = [[name, value] for name, value in request.headers.items() if name.startswith("X-Remote-")]
@@ -170,6 +172,17 @@ async def test_components_read_from_the_server_with_their_own_identity(tmp_path:
             await read_aggregated_document(
                 harness.api.api, identity, harness.proxy, clock, Target("gone.example.com", "v1", "flunders"), {}
             )
+
+
+async def test_components_patch_and_delete_objects_of_the_server(tmp_path: Path) -> None:
+    async with start_aggregation(tmp_path) as harness:
+        await harness.available()
+        connection = (harness.api.api, Identity("collector"), harness.proxy, harness.api.system.clock)
+        target = Target(GROUP, "v1alpha1", "flunders", "default", "a")
+        patched = await send_aggregated_request(*connection, Verb.PATCH, target, {}, {"metadata": {}})
+        assert patched["request"] == ["PATCH", "application/merge-patch+json", {"metadata": {}}]
+        deleted = await send_aggregated_request(*connection, Verb.DELETE, target, {}, {"kind": "DeleteOptions"})
+        assert deleted["request"] == ["DELETE", "application/json", {"kind": "DeleteOptions"}]
 
 
 async def test_the_caller_needs_permission(tmp_path: Path) -> None:

@@ -1,0 +1,60 @@
+"""A client for the objects of aggregated APIs, which other servers store and the API server's mailbox cannot reach."""
+
+from __future__ import annotations
+
+from collections.abc import Awaitable, Callable, Iterable, Mapping, Set
+
+from orchestrator.apimachinery.encoded import Object
+from orchestrator.client.kinds import Kind
+from orchestrator.client.protocol import Target, Verb
+from orchestrator.client.view import View
+
+PAGE_SIZE = 500
+
+SendAggregatedRequest = Callable[[Verb, Target, Mapping[str, str], Object | None], Awaitable[Object]]
+"""Takes a verb, a target, a query and a body, and returns the document of the response. Raises ``StatusError``."""
+
+
+def select_aggregated_services(api_services: Iterable[View]) -> list[View]:
+    """The APIServices that have a server of their own, the preferred version of each group first."""
+    aggregated = (view for view in api_services if view.spec.get("service"))
+    return sorted(aggregated, key=lambda view: (-view.spec.get("versionPriority", 0), view.name))
+
+
+class AggregatedClient:
+    """All methods raise ``StatusError``, with the code 503 if the server is unavailable."""
+
+    def __init__(self, send: SendAggregatedRequest) -> None:
+        self._send = send
+
+    async def discover_kinds(self, api_service: View, verbs: Set[str]) -> list[Kind]:
+        """The kinds of an APIService that support all ``verbs``."""
+        group, version = api_service.spec["group"], api_service.spec["version"]
+        document = await self._send(Verb.GET, Target(group, version, ""), {}, None)
+        return [
+            Kind(group, version, resource["name"], resource.get("kind", ""), bool(resource.get("namespaced")))
+            for resource in document.get("resources") or ()
+            if "/" not in resource["name"] and verbs <= set(resource.get("verbs") or ())
+        ]
+
+    async def list_metadata(self, kind: Kind, namespace: str = "") -> list[Object]:
+        """The metadata of all objects of a kind, in one namespace or in all."""
+        items: list[Object] = []
+        query = {"limit": str(PAGE_SIZE)}
+        while True:
+            page = await self._send(Verb.LIST, kind.target(namespace), query, None)
+            items += [item["metadata"] for item in page.get("items") or ()]
+            if not (token := (page.get("metadata") or {}).get("continue")):
+                return items
+            query = {**query, "continue": token}
+
+    async def get(self, kind: Kind, name: str, namespace: str = "") -> Object:
+        return await self._send(Verb.GET, kind.target(namespace, name), {}, None)
+
+    async def patch(self, target: Target, merge_patch: Object) -> None:
+        await self._send(Verb.PATCH, target, {}, merge_patch)
+
+    async def delete(self, target: Target, propagation: str, preconditions: Mapping[str, str]) -> None:
+        options: Object = {"apiVersion": "v1", "kind": "DeleteOptions", "propagationPolicy": propagation}
+        options["preconditions"] = {name: value for name, value in preconditions.items() if value}
+        await self._send(Verb.DELETE, target, {}, options)
