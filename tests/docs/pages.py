@@ -12,9 +12,9 @@ BLOCK = re.compile(
 )
 EXPECTED_OUTPUT = {
     "installation.md": [r"^node-1 +Ready"],
-    "run-containers.md": [r"^web-\S+ +1/1 +Running", r"(?i)(insufficient|too little) cpu", r"rolled back"],
+    "run-containers.md": [r"^web-\S+ +1/1 +Running", r"^Hello from web-", r"asks for 1k cpu", r"rolled back"],
     "test-an-operator.md": [r"1 passed", r"^node-3 +Ready"],
-    "simulate-a-large-cluster.md": [r"^web +1000/1000", r"default/web: 1000 ready; left zone-a-"],
+    "simulate-a-large-cluster.md": [r"^web +1000/1000", r"^1000$"],
     "build-with-actors.md": [r"^balance: 100$", r"^balance after the crash: 5$"],
 }
 """What each page tells the reader to expect, as patterns for the output of its commands."""
@@ -53,4 +53,4 @@ def run_script(script, folder, environment, **process_options):
 
 def check_output(page, output):
     assert [pattern for pattern in EXPECTED_OUTPUT[page] if not re.search(pattern, output, re.MULTILINE)] == [], output
-    assert "DeprecationWarning" not in output
+    assert not re.search(r"\bDeprecationWarning", output), output
