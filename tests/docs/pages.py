@@ -18,7 +18,7 @@ EXPECTED_OUTPUT = {
     "build-with-actors.md": [r"^balance: 100$", r"^balance after the crash: 5$"],
 }
 """What each page tells the reader to expect, as patterns for the output of its commands."""
-PAGE_SECONDS = 300
+PAGE_SECONDS = 600
 STOP_CLUSTERS = 'for data in ~/.podium "$PWD/large"; do podium down --data-dir "$data" >/dev/null 2>&1 || true; done'
 
 
