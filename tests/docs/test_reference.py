@@ -29,7 +29,7 @@ def test_each_released_setting_is_listed():
 def test_the_cluster_is_documented_with_its_inherited_methods():
     section = api.render_page(api.CLUSTER_PACKAGES).partition("### Cluster\n")[2].partition("\n### ")[0]
     assert [
-        text for text in ("load_balancer_addresses", "`async apply(", "`async advance(") if text not in section
+        text for text in ("runtime: str = 'simulated'", "`async apply(", "`async advance(") if text not in section
     ] == []
 
 

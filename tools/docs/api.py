@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import importlib
 import inspect
-import re
 from collections.abc import Iterator
 from types import ModuleType
 from typing import Any
@@ -23,6 +22,7 @@ ACTOR_CALLBACKS = ("start", "receive", "stop", "on_child_exit")
 INTERNAL_MEMBERS = {
     "Backoff": {"seconds"},
     "ChildSpec": {"kind", "check_arguments"},
+    "Cluster": {"client_for", "copier", "end_node", "inject", "make_door", "make_http_server", "written"},
     "DeterministicLoop": {
         *("advance", "call_soon_threadsafe", "choose", "close", "create_connection", "create_server", "getaddrinfo"),
         *("run_in_executor", "subprocess_exec", "subprocess_shell"),
@@ -75,15 +75,29 @@ def own_doc(value: Any) -> str:
     return inspect.cleandoc(text) if text else ""
 
 
+class SourceText(str):
+    """An annotation that is printed as it stands in the source, without quotes."""
+
+    __repr__ = str.__str__
+
+
 def format_signature(name: str, value: Any) -> str:
     try:
-        parameters = str(inspect.signature(value))
+        signature = inspect.signature(value)
     except (TypeError, ValueError):
         return name
-    text = re.sub(
-        r"['\"]|\bself, |\(self\)", lambda match: "()" if match.group() == "(self)" else "", name + parameters
-    )
+    parameters = [
+        parameter.replace(annotation=_unquote_annotation(parameter.annotation))
+        for parameter in signature.parameters.values()
+        if parameter.name not in ("self", "cls")
+    ]
+    returned = signature.empty if inspect.isclass(value) else _unquote_annotation(signature.return_annotation)
+    text = f"{name}{signature.replace(parameters=parameters, return_annotation=returned)}"
     return f"async {text}" if inspect.iscoroutinefunction(value) else text
+
+
+def _unquote_annotation(annotation: Any) -> Any:
+    return SourceText(annotation.replace("builtins.", "")) if isinstance(annotation, str) else annotation
 
 
 def _is_property(cls: type, name: str) -> bool:
@@ -105,7 +119,7 @@ def _render_entry(name: str, value: Any) -> list[str]:
         lines = [f"### {name}", "", f"`class {heading}`", "", own_doc(value), ""]
         for member, function in public_members(value):
             heading = member if _is_property(value, member) else format_signature(member, function)
-            lines += [f"- `{heading}`: {_indent_continuation(own_doc(function))}"]
+            lines += [f"- `{heading}`: {_indent_continuation(own_doc(function))}".removesuffix(": "), ""]
         return [*lines, ""]
     if inspect.isfunction(value):
         return [f"### {name}", "", f"`{format_signature(name, value)}`", "", own_doc(value), ""]
