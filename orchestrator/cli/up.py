@@ -31,7 +31,7 @@ from orchestrator.cluster.config import (
 from orchestrator.cluster.errors import ConfigError, StartError
 from orchestrator.cluster.host.privileges import may_change_network
 from orchestrator.daemon import datadir, named_clusters
-from orchestrator.daemon.api_port import choose_default_port
+from orchestrator.daemon.api_port import choose_default_port, find_reusable_port, read_last_port
 from orchestrator.daemon.datadir import DataDirKind
 from orchestrator.daemon.progress import format_duration
 from orchestrator.store.archive.retention import ArchiveRetention
@@ -126,6 +126,8 @@ def start_daemon(options: argparse.Namespace, config: ClusterConfig) -> int:
     if running is not None and running.stopping:
         down_command = format_podium_command("down", config.data_dir)
         raise CommandError(f"podium up: Podium is stopping in {config.data_dir}; `{down_command}` waits until it has")
+    if running is None:
+        warn_of_port_change(config)
     save_options = partial(last_start.save_start_options, config.data_dir, last_start.extract_start_options(options))
     if running is None and not options.detach:
         from orchestrator.daemon.process import run_daemon as run_daemon
@@ -153,6 +155,14 @@ def start_daemon(options: argparse.Namespace, config: ClusterConfig) -> int:
         f"{format_podium_command('status', config.data_dir)} · {format_podium_command('down', config.data_dir)}"
     )
     return 0
+
+
+def warn_of_port_change(config: ClusterConfig) -> None:
+    assert config.data_dir is not None
+    assert config.listen is not None
+    (host, port), last_port = config.listen, read_last_port(config.data_dir)
+    if not port and last_port and not find_reusable_port(config.data_dir, host):
+        print(f"podium up: port {last_port} is in use, so the cluster and its kubeconfigs get another", file=sys.stderr)
 
 
 def finish_foreground_start(data_dir: Path, save_options: Callable[[], None]) -> None:

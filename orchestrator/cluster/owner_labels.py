@@ -5,6 +5,8 @@ from __future__ import annotations
 import hashlib
 from pathlib import Path
 
+CLUSTERS_DIRECTORY = "clusters"
+"""The subdirectory of the default data directory that has the data directories of the named clusters."""
 CONTAINERS_DIRECTORY = "containers"
 """The directory of a node that runs containers on Docker."""
 CRI_DIRECTORY = "cri"

@@ -48,10 +48,10 @@ def choose_port(data_dir: Path, host: str) -> int:
 def find_reusable_port(data_dir: Path, host: str) -> int:
     """The last port of ``data_dir`` if it is free; otherwise 0."""
     port = read_last_port(data_dir)
-    with suppress(PermissionError):
+    with suppress(OSError):
         return port if port and is_port_free(host, port) else 0
     return 0
 
 
 def _list_other_ports(data_dir: Path) -> set[int]:
-    return set(map(read_last_port, named_clusters.list_other_daemon_dirs(data_dir)))
+    return set(map(read_last_port, named_clusters.list_other_data_dirs(data_dir)))

@@ -9,9 +9,9 @@ from __future__ import annotations
 import re
 from pathlib import Path
 
+from orchestrator.cluster.owner_labels import CLUSTERS_DIRECTORY
 from orchestrator.daemon import datadir
 
-CLUSTERS_DIRECTORY = "clusters"
 DEFAULT_NAME = "default"
 DEFAULT_CONTEXT = "podium"
 MAX_NAME_LENGTH = 32
@@ -54,7 +54,7 @@ def holds_cluster(data_dir: Path) -> bool:
     return has_data or datadir.read_process_id(data_dir) is not None
 
 
-def list_other_daemon_dirs(data_dir: Path) -> list[Path]:
-    """The data directory of every daemon of this user's clusters, except ``data_dir``. Stopped daemons count too."""
+def list_other_data_dirs(data_dir: Path) -> list[Path]:
+    """The data directories of this user's clusters and of their members, except ``data_dir``."""
     contents = map(datadir.inspect_data_dir, list_clusters().values())
-    return [folder for cluster in contents for folder in cluster.daemon_dirs if folder != data_dir]
+    return [folder for cluster in contents for folder in {cluster.path, *cluster.daemon_dirs} if folder != data_dir]

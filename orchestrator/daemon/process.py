@@ -46,9 +46,10 @@ from orchestrator.daemon.log_file import DaemonLogFile
 from orchestrator.daemon.logger import BestEffortLogger
 from orchestrator.daemon.member import resolve_member_config, spawn_member_actors, start_cluster
 from orchestrator.daemon.memory.policy import DEDICATED
-from orchestrator.daemon.named_clusters import list_other_daemon_dirs
+from orchestrator.daemon.named_clusters import list_other_data_dirs
 from orchestrator.daemon.progress import ProgressPrinter
 from orchestrator.daemon.restarts import RunControl
+from orchestrator.daemon.runtime_choice import KEPT_PROCESS_NOTE
 from orchestrator.daemon.systemd import ServiceNotifier
 from orchestrator.version import __version__
 
@@ -79,8 +80,10 @@ def run_daemon(
         config = _prepare_dir_and_port(config)
         assert config.data_dir is not None
         with register_process(config.data_dir):
+            is_automatic = config.runtime == "auto"
             config = prepare_start(config, notifier, detached=ready_fd is not None)
-            _run_until_stopped(config, ready_fd, start_time, on_started, notifier)
+            note = KEPT_PROCESS_NOTE if is_automatic and config.runtime == "process" else ""
+            _run_until_stopped(config, ready_fd, start_time, on_started, notifier, note)
     except (StartError, OSError) as error:
         assert config.data_dir is not None
         report_start_failure("podium up", error, config.data_dir, ready_fd)
@@ -94,6 +97,7 @@ def _run_until_stopped(
     start_time: float,
     on_started: Callable[[], None],
     notifier: ServiceNotifier,
+    runtime_note: str,
 ) -> None:
     """Run the cluster, and run it again after it has become a member or its machine has changed its address."""
     from orchestrator.cluster.keys import create_keys_in_subprocess
@@ -101,16 +105,17 @@ def _run_until_stopped(
     control, resolved = RunControl(), _resolve_config(config)
     wait_for_keys = create_keys_in_subprocess(resolved, _server_url(config), time.time())
     with asyncio.Runner(loop_factory=create_event_loop) as runner:
-        runner.run(serve_cluster(resolved, ready_fd, start_time, wait_for_keys, on_started, notifier, control))
+        serve = partial(serve_cluster, runtime_note=runtime_note)
+        runner.run(serve(resolved, ready_fd, start_time, wait_for_keys, on_started, notifier, control))
         while not control.stop_signal:
             resolved = _resolve_config(config)
-            runner.run(serve_cluster(resolved, ready_fd, time.monotonic(), lambda: None, on_started, notifier, control))
+            runner.run(serve(resolved, ready_fd, time.monotonic(), lambda: None, on_started, notifier, control))
 
 
 def _resolve_config(config: ClusterConfig) -> ClusterConfig:
     """Return ``config`` with the member and the Service range of its data directory. Raises ``StartError``."""
     assert config.data_dir is not None
-    neighbours = partial(list_other_daemon_dirs, config.data_dir)
+    neighbours = partial(list_other_data_dirs, config.data_dir)
     return assign_service_range(resolve_member_config(config), is_available=RangeArbiter(neighbours).reserve)
 
 
@@ -164,6 +169,8 @@ async def serve_cluster(
     on_started: Callable[[], None],
     notifier: ServiceNotifier,
     control: RunControl,
+    *,
+    runtime_note: str = "",
 ) -> None:
     """Run the cluster until ``control`` ends the run. Raises StartError.
 
@@ -203,9 +210,8 @@ async def serve_cluster(
         await cluster.system.spawn(build_component_spec(MemoryHousekeeper, "housekeeper"))
         await _start_backup_scheduler(cluster, directory)
         await spawn_member_actors(cluster, control)
-        record = _build_record(
-            config, url, cluster.node_factory.runtime, cluster.node_factory.note, time.monotonic() - start_time
-        )
+        note = "; ".join(filter(None, (runtime_note, cluster.node_factory.note)))
+        record = _build_record(config, url, cluster.node_factory.runtime, note, time.monotonic() - start_time)
         record = replace(
             record, degradations=[entry._asdict() for entry in cluster.components.list_degradations(is_starting=True)]
         )

@@ -26,6 +26,7 @@ SIMULATED = "simulated"
 NODE_DIRECTORIES = {"docker": CONTAINERS_DIRECTORY, "cri": CRI_DIRECTORY, "process": "pods"}
 """The directory that each runtime creates for a node. It identifies the runtime of a release that recorded none."""
 ENGINE_NAMES = {"docker": "Docker", "cri": "containerd or CRI-O"}
+KEPT_PROCESS_NOTE = "as at the last start; for real containers, run `podium up NAME --runtime docker`"
 FOREGROUND_WAIT_SECONDS = 300.0
 DETACHED_WAIT_SECONDS = 40.0
 """Less than the time for which ``podium up --detach`` waits for the daemon."""

@@ -62,14 +62,14 @@ class Machine:
 
 
 @pytest.fixture(params=["docker-root", "docker-user", "process-root", "process-user"])
-def machine(request, kubectl):
+def machine(request, newest_kubectl):
     runtime, _, account = request.param.partition("-")
     if os.geteuid() != 0:
         skip_unavailable("the test needs root")
     if runtime == "docker":
         require_docker()
     with ordinary_user(docker=runtime == "docker") as user:
-        machine = Machine(user, kubectl, is_root=account == "root")
+        machine = Machine(user, newest_kubectl, is_root=account == "root")
         machine.runtime, machine.has_dns = runtime, request.param != "process-user"
         try:
             yield machine

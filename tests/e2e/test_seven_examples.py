@@ -1,4 +1,4 @@
-"""The examples of the seven things, applied as they are shipped (on Docker with an image of its own)."""
+"""The examples of the seven things, applied as they are shipped."""
 
 from __future__ import annotations
 
@@ -8,7 +8,6 @@ from typing import Any
 import pytest
 import yaml
 
-from tests.e2e import workloads
 from tests.e2e.space import NamespaceClient
 
 pytestmark = pytest.mark.e2e
@@ -17,7 +16,7 @@ EXAMPLES = Path(__file__).parents[2] / "examples"
 
 
 def apply_example(space: NamespaceClient, name: str) -> None:
-    text = (EXAMPLES / f"{name}.yaml").read_text().replace("podium/sh", workloads.SHELL[space.runtime])
+    text = (EXAMPLES / f"{name}.yaml").read_text()
     space.apply(*[document for document in yaml.safe_load_all(text) if document])
 
 

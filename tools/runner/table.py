@@ -65,7 +65,7 @@ STEPS = [
             "full",
             "e2e/test_members.py e2e/test_member_changes.py e2e/test_etcd_store.py e2e/test_placement.py",
         ),
-        Part("clusters", "full", "e2e/test_named_clusters.py"),
+        Part("clusters", "full", "e2e/test_named_clusters.py kubelet/runtime/test_built_in_images.py"),
         Part("years", "full", "e2e/test_years.py"),
         Part("etcd", "full", "store/test_etcd_operation.py"),
         Part("faults", "full", "e2e/test_kill.py e2e/test_docker_faults.py e2e/test_full_disk.py"),

@@ -27,6 +27,7 @@ from orchestrator.cli.hints import format_podium_command
 from orchestrator.cli.reset import CLUSTER_FILES
 from orchestrator.cli.store.gateway import is_store_running
 from orchestrator.cluster.cleanup import remove_orphaned_pods
+from orchestrator.cluster.owner_labels import CLUSTERS_DIRECTORY
 from orchestrator.daemon.api_port import PORT_FILE
 from orchestrator.daemon.datadir import (
     ADMIN_KUBECONFIG,
@@ -40,7 +41,6 @@ from orchestrator.daemon.datadir import (
     read_record,
 )
 from orchestrator.daemon.log_file import LOG_FILES
-from orchestrator.daemon.named_clusters import CLUSTERS_DIRECTORY
 from orchestrator.kubelet.runtime.errors import RuntimeFailure
 from orchestrator.kubelet.volumes.local import CLAIMS_DIRECTORY
 from orchestrator.store.backup import restore_snapshot

@@ -15,6 +15,7 @@ from orchestrator.cli.remote.connection import ApiConnection
 from orchestrator.cli.remote.session import CommandSession
 from orchestrator.client.errors import KubeconfigError
 from orchestrator.client.kubeconfig.files import merge_kubeconfigs
+from orchestrator.daemon.named_clusters import list_clusters
 
 TIMEOUT_SECONDS = 3.0
 """How long an unreachable cluster may block the user's shell."""
@@ -91,6 +92,7 @@ def _adapt_to_argcomplete(completer: Completer) -> Callable[..., list[str]]:
 
 
 COMPLETERS = {
+    "cluster": _adapt_to_argcomplete(lambda prefix, options: list(list_clusters())),
     "context": _adapt_to_argcomplete(complete_contexts),
     "namespace": _adapt_to_argcomplete(complete_namespaces),
     "container": _adapt_to_argcomplete(complete_containers),

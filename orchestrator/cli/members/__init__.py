@@ -15,6 +15,7 @@ from collections.abc import Collection
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
 from dataclasses import replace
+from functools import partial
 from pathlib import Path
 
 from orchestrator.cli.background import MemberNotReady, start_detached_daemon, wait_for_starting_daemon
@@ -24,9 +25,11 @@ from orchestrator.cluster.config import ClusterConfig
 from orchestrator.cluster.host.ports import find_free_ports
 from orchestrator.cluster.members.state_file import read_member_state
 from orchestrator.cluster.membership import MAX_MEMBERS
+from orchestrator.cluster.network.service_range import RangeArbiter, assign_service_range
 from orchestrator.daemon import datadir
 from orchestrator.daemon.api_port import find_reusable_port
 from orchestrator.daemon.datadir import FOUNDERS_FILE, JOIN_FILE, list_member_directories
+from orchestrator.daemon.named_clusters import list_other_data_dirs
 
 
 def build_member_configs(config: ClusterConfig, count: int) -> list[ClusterConfig]:
@@ -37,6 +40,10 @@ def build_member_configs(config: ClusterConfig, count: int) -> list[ClusterConfi
         raise CommandError(f"podium up: expected 2 to {MAX_MEMBERS} members (3 or 5 are best), found {count}", code=2)
     members = _load_or_create_founders(config.data_dir, count)
     host, port = config.listen
+    if config.name and config.kernel:  # All members serve one range, which must not be that of another cluster.
+        arbiter = RangeArbiter(partial(list_other_data_dirs, config.data_dir))
+        config = assign_service_range(config, is_available=arbiter.reserve)
+    assert config.data_dir is not None
     used_ports = {int(address.rpartition(":")[2]) for address in members.values()}
     ports = iter(find_free_ports(count, host, used_ports))
     founder_configs = [

@@ -8,6 +8,7 @@ import platform
 from pathlib import Path
 
 from orchestrator.cluster.config import ClusterConfig
+from orchestrator.cluster.owner_labels import CLUSTERS_DIRECTORY
 from orchestrator.kubelet.container_config.strictness import StrictnessPolicy
 from orchestrator.kubelet.runtime.process.isolation.kernel_support import KernelSupport, detect_kernel_support
 from orchestrator.kubelet.runtime.process.isolation.policy import IsolationPolicy
@@ -22,6 +23,8 @@ def build_isolation_policy(config: ClusterConfig) -> IsolationPolicy:
     data_dir = config.data_dir
     if data_dir is not None and config.member and data_dir.name == f"member-{config.member}":
         data_dir = data_dir.parent  # The members of one machine have their directories there.
+    if data_dir is not None and config.name and data_dir.parts[-2:] == (CLUSTERS_DIRECTORY, config.name):
+        data_dir = data_dir.parent.parent  # The user's other clusters have their keys there.
     hidden = [data_dir, config.encryption_keys, find_memory_folder()]
     if config.backup is not None:
         destination = config.backup.destination

@@ -1,0 +1,132 @@
+"""Names of clusters, their ports, ``podium list`` and ``podium doctor``."""
+
+import json
+import os
+import socket
+from dataclasses import replace
+
+import pytest
+
+from orchestrator.cli import up
+from orchestrator.cli.doctor.cluster import check_status
+from orchestrator.cli.hints import format_podium_command
+from orchestrator.cli.main import main
+from orchestrator.cli.status_view import render_status
+from orchestrator.cluster.config import ClusterConfig
+from orchestrator.cluster.host.ports import find_free_port
+from orchestrator.cluster.network.service_range import DEFAULT_RANGE, RangeArbiter, assign_service_range
+from orchestrator.cluster.nodes.pod_isolation import build_isolation_policy
+from orchestrator.daemon import api_port, datadir
+from orchestrator.daemon.named_clusters import get_data_dir, list_other_data_dirs
+from tests.cli.test_kubeconfig import read, start, user_file  # noqa: F401
+
+DEGRADATION = {"problem": "pods reach neither Services nor DNS", "remedy": "run the daemon as root"}
+
+
+def create_cluster(name):
+    data_dir = start(get_data_dir(name))
+    (data_dir / "store").mkdir(exist_ok=True)
+    (data_dir / datadir.LOG_FILE).write_text("log")
+    return data_dir
+
+
+def build_record(**changes):
+    ticks = datadir.process_start_ticks(os.getpid())
+    return replace(datadir.DaemonRecord(os.getpid(), ticks, "https://x", 1, "docker", "", "", 0.1), **changes)
+
+
+def test_up_adds_the_context_of_a_named_cluster_and_selects_it_only_once(user_file, monkeypatch, capsys):  # noqa: F811
+    monkeypatch.setattr(up, "start_detached_daemon", lambda config: create_cluster(config.name) and build_record())
+    for name in ("dev", "test", "dev"):
+        assert main(["up", name, "--detach"]) == 0
+    last_line = capsys.readouterr().out.splitlines()[-1]
+    assert last_line == "next: kubectl --context podium-dev get pods · podium status dev · podium down dev"
+    assert [context["name"] for context in read(user_file)["contexts"]] == ["work", "podium-dev", "podium-test"]
+    assert read(user_file)["current-context"] == "podium-test"
+
+
+def test_list_shows_each_cluster_until_its_reset(capsys):
+    create_cluster("default")
+    datadir.write_record(create_cluster("dev"), build_record(degradations=[DEGRADATION]))
+    assert main(["list", "-o", "json"]) == 0
+    clusters = json.loads(capsys.readouterr().out)
+    assert [(entry["name"], entry["status"]) for entry in clusters] == [("default", "stopped"), ("dev", "degraded")]
+    assert main(["reset", "--yes"]) == 0
+    assert main(["list", "-o", "name"]) == 0
+    assert capsys.readouterr().out.splitlines()[1:] == ["dev"]
+
+
+@pytest.mark.parametrize(
+    ("command", "message"),
+    [
+        ("up ../x", "lower-case letters"),
+        ("up member-1", "other than member-N"),
+        ("down dve", "no cluster named dve; the clusters are dev"),
+        ("get pods --cluster dve", "no cluster named dve"),
+        ("backup list --cluster dve", "no cluster named dve"),
+        ("reset dev --data-dir x", "both select a cluster"),
+    ],
+)
+def test_a_wrong_selection_is_refused(capsys, command, message):
+    create_cluster("dev")
+    with pytest.raises(SystemExit, match="2"):
+        main(command.split())
+    assert message in capsys.readouterr().err
+
+
+@pytest.mark.parametrize("command", ["kubeconfig", "kubeconfig --merge", "certificate check", "logs --daemon"])
+def test_suggested_commands_reach_the_named_cluster(capsys, command):
+    (create_cluster("dev") / "daemon.log").write_text("started\n")
+    assert main(format_podium_command(command, get_data_dir("dev")).split()[1:]) == 0
+
+
+def test_a_cluster_keeps_its_port_while_the_port_is_free():
+    data_dir, port = create_cluster("dev"), find_free_port()
+    api_port.save_port(data_dir, port)
+    assert api_port.choose_port(data_dir, "127.0.0.1") == port
+    with socket.create_server(("127.0.0.1", port)):
+        assert api_port.choose_port(data_dir, "127.0.0.1") != port
+
+
+def test_the_usual_port_of_a_stopped_cluster_goes_to_no_other_cluster(tmp_path):
+    assert api_port.choose_default_port(get_data_dir("dev"), "127.0.0.1") == 0
+    api_port.save_port(create_cluster("default"), 6443)
+    assert api_port.choose_default_port(tmp_path / "other", "127.0.0.1") == 0
+
+
+def test_a_named_cluster_takes_neither_the_default_range_nor_that_of_a_stopped_cluster():
+    def choose_range():
+        config = ClusterConfig(get_data_dir("dev"), runtime="docker", kernel=True, name="dev")
+        arbiter = RangeArbiter(lambda: list_other_data_dirs(config.data_dir))
+        return assign_service_range(config, lambda address: False, is_available=arbiter.reserve).service_cidr
+
+    first_range = choose_range()
+    (get_data_dir("dev") / "service-range").rename(create_cluster("stopped") / "service-range")
+    assert len({DEFAULT_RANGE, first_range, choose_range()}) == 3
+
+
+def test_process_pods_do_not_see_the_keys_of_other_clusters():
+    policy = build_isolation_policy(ClusterConfig(get_data_dir("dev"), name="dev"))
+    assert get_data_dir("default") in policy.hidden
+
+
+def test_up_status_and_doctor_show_a_degradation(tmp_path):
+    status = {"version": "1", "uptimeSeconds": 1, "revision": 1, "nodes": {"ready": 1, "total": 1}}
+    status |= {"tree": {"name": "podium"}, "degradations": [DEGRADATION]}
+    line = "degraded: pods reach neither Services nor DNS. Next: run the daemon as root."
+    assert build_record(degradations=[DEGRADATION]).startup_message(1).splitlines()[1:] == [line]
+    assert f"◐ {line}" in render_status(status, 120)
+    assert ("error", "cluster", *DEGRADATION.values()) in list(check_status(status, tmp_path))
+
+
+def test_doctor_gives_a_remedy_for_each_finding(tmp_path, monkeypatch, capsys):
+    monkeypatch.setenv("DOCKER_HOST", f"unix://{tmp_path}/missing")
+    data_dir = create_cluster("dev")
+    (data_dir / "runtime").write_text("docker")
+    datadir.write_record(data_dir, build_record(start_ticks=1))
+    assert main(["doctor", "dev", "-o", "json"]) == 1
+    findings = json.loads(capsys.readouterr().out)
+    assert all(finding["remedy"] for finding in findings if finding["severity"] != "ok")
+    remedies = {finding["subject"]: finding["remedy"] for finding in findings if finding["severity"] == "error"}
+    assert remedies["Docker"] == "start Docker"
+    assert remedies["daemon"] == "read `podium logs --daemon --cluster dev`, then run `podium up dev`"
