@@ -98,6 +98,7 @@ nav:
       - reference/actor-semantics.md
       - reference/pod-fields.md
       - reference/conformance.md
+      - reference/controller-differences.md
       - reference/store-formats.md
       - reference/glossary.md
   - Troubleshooting: troubleshooting.md

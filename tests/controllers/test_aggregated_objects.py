@@ -6,11 +6,14 @@ from collections.abc import AsyncIterator, Mapping
 from contextlib import asynccontextmanager
 from typing import Any
 
+import pytest
+
 from orchestrator.apimachinery import errors
 from orchestrator.apimachinery.encoded import Object
-from orchestrator.client.kinds import APISERVICES, CONFIGMAPS, NAMESPACES
+from orchestrator.client.kinds import APISERVICES, CONFIGMAPS, NAMESPACES, Kind
 from orchestrator.client.protocol import Target, Verb
 from orchestrator.controllers.accounts.namespace import NamespaceController
+from orchestrator.controllers.api.aggregated_client import AggregatedClient
 from orchestrator.controllers.api.garbage_collector import GarbageCollector
 from tests.controllers.harness import ControllerHarness
 
@@ -133,3 +136,12 @@ async def test_dependents_outlive_an_outage_of_the_server_of_their_owner_but_not
         }
         await harness.settle(POLL)
         assert (server.objects, await harness.objects(CONFIGMAPS)) == ({}, [])
+
+
+async def test_an_invalid_response_counts_as_an_unavailable_server() -> None:
+    async def send_invalid_list(*request: Any) -> Object:
+        return {"items": ["text"]}
+
+    with pytest.raises(errors.StatusError, match=f"{GROUP}/v1 sent an invalid response") as raised:
+        await AggregatedClient(send_invalid_list).list_metadata(Kind(GROUP, "v1", "flunders", "Flunder"))
+    assert raised.value.code == 503

@@ -71,3 +71,15 @@ async def test_a_server_without_a_key_leaves_the_secret_empty() -> None:
         await harness.client.create(SECRETS, token_secret())
         await harness.settle()
         assert "data" not in await harness.client.get(SECRETS, "robot", "default")
+
+
+async def test_a_token_secret_keeps_a_custom_namespace_and_leaves_the_list_of_its_account() -> None:
+    async with start_control_plane("token-secrets") as harness:
+        await make_account(harness)
+        await harness.client.patch(SERVICEACCOUNTS, "robot", "default", {"secrets": [{"name": "robot"}, {"name": "x"}]})
+        await harness.client.create(SECRETS, token_secret() | {"stringData": {"namespace": "custom"}})
+        await harness.settle()
+        assert b64decode((await harness.client.get(SECRETS, "robot", "default"))["data"]["namespace"]) == b"custom"
+        await harness.client.delete(SECRETS, "robot", "default")
+        await harness.settle()
+        assert (await harness.client.get(SERVICEACCOUNTS, "robot", "default"))["secrets"] == [{"name": "x"}]

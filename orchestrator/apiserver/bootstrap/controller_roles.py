@@ -205,7 +205,7 @@ CONTROLLERS: dict[str, tuple[RuleRow, ...]] = {
     ),
     "serviceaccount-token-controller": (
         ("delete get list patch watch", "", "secrets"),
-        (READ, "", "serviceaccounts"),
+        (READ + " patch", "", "serviceaccounts"),
         ("create", "", "serviceaccounts/token"),
         EVENTS,
     ),

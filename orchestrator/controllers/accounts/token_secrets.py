@@ -9,6 +9,7 @@ from __future__ import annotations
 import base64
 import json
 from collections.abc import Iterable
+from typing import Any
 
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.errors import StatusError
@@ -47,7 +48,7 @@ def index_by_account(secret: View) -> Iterable[str]:
 def find_missing_data(secret: View, namespace: str, certificate: str) -> dict[str, str]:
     """Pure: the data that the Secret lacks besides its token, in base64."""
     data = secret.rest.get("data") or {}
-    required = {"ca.crt": _encode_base64(certificate), "namespace": _encode_base64(namespace)}
+    required = {"ca.crt": _encode_base64(certificate), "namespace": data.get("namespace") or _encode_base64(namespace)}
     return {name: value for name, value in required.items() if value and data.get(name) != value}
 
 
@@ -69,6 +70,11 @@ def _encode_base64(text: str) -> str:
 class TokenSecretController(KeyPublisher, kind=SECRETS):
     """Fills token Secrets. ``certificate`` is the cluster's CA certificate (PEM)."""
 
+    def __init__(self, *args: Any, **options: Any) -> None:
+        super().__init__(*args, **options)
+        self._deleted_secrets: dict[str, str] = {}
+        """By key of a deleted token Secret, the name of the ServiceAccount that may still list it."""
+
     def watches(self) -> list[WatchedKind]:
         return [
             WatchedKind(SECRETS, self._keys_for_secret, {BY_ACCOUNT: index_by_account}),
@@ -76,7 +82,10 @@ class TokenSecretController(KeyPublisher, kind=SECRETS):
         ]
 
     def _keys_for_secret(self, old: View | None, new: View | None) -> Iterable[str]:
-        return (new.key,) if new is not None and is_token_secret(new) else ()
+        if old is not None and new is None and is_token_secret(old):
+            self._deleted_secrets[old.key] = old.annotations.get(ACCOUNT_NAME_ANNOTATION, "")
+        view = new or old
+        return (view.key,) if view is not None and is_token_secret(view) else ()
 
     def _keys_for_account(self, old: View | None, new: View | None) -> Iterable[str]:
         """The Secrets of an account that is created or deleted."""
@@ -87,7 +96,10 @@ class TokenSecretController(KeyPublisher, kind=SECRETS):
 
     async def reconcile(self, key: str) -> Outcome:
         secret = self.cache(SECRETS).get_key(key)
-        if secret is None or secret.deleting or not is_token_secret(secret):
+        if secret is None:
+            return await self._remove_reference(key)
+        self._deleted_secrets.pop(key, None)
+        if secret.deleting or not is_token_secret(secret):
             return DONE
         name = secret.annotations.get(ACCOUNT_NAME_ANNOTATION, "")
         uid = await self._fetch_account_uid(secret.namespace, name)
@@ -110,6 +122,21 @@ class TokenSecretController(KeyPublisher, kind=SECRETS):
         return await self._write_or_retry(
             key, patch(SECRETS, secret.name, secret.namespace, change, want=ResponseDetail.REVISION)
         )
+
+    async def _remove_reference(self, key: str) -> Outcome:
+        """Remove a deleted token Secret from the ``secrets`` of its ServiceAccount."""
+        namespace, _, name = key.partition("/")
+        account = self.cache(SERVICEACCOUNTS).get(namespace, self._deleted_secrets.get(key, ""))
+        references = (account.rest.get("secrets") or []) if account is not None else []
+        remaining = [reference for reference in references if reference.get("name") != name]
+        if account is not None and remaining != references:
+            change = {"metadata": {"resourceVersion": str(account.revision)}, "secrets": remaining or None}
+            request = patch(SERVICEACCOUNTS, account.name, namespace, change, want=ResponseDetail.REVISION)
+            failures = list_failed_writes(await self.write(key, SERVICEACCOUNTS, [request]))
+            if failures and failures[0][1] != "NotFound":
+                return retry(failures[0][2])
+        self._deleted_secrets.pop(key, None)
+        return DONE
 
     async def _fetch_account_uid(self, namespace: str, name: str) -> str | None:
         """The uid of the ServiceAccount; None if it does not exist.

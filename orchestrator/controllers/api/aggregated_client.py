@@ -3,7 +3,11 @@
 from __future__ import annotations
 
 from collections.abc import Awaitable, Callable, Iterable, Mapping, Set
+from typing import TypeVar
 
+import msgspec
+
+from orchestrator.apimachinery import errors
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.client.kinds import Kind
 from orchestrator.client.protocol import Target, Verb
@@ -13,6 +17,38 @@ PAGE_SIZE = 500
 
 SendAggregatedRequest = Callable[[Verb, Target, Mapping[str, str], Object | None], Awaitable[Object]]
 """Takes a verb, a target, a query and a body, and returns the document of the response. Raises ``StatusError``."""
+
+
+class _Resource(msgspec.Struct):
+    name: str
+    kind: str = ""
+    namespaced: bool = False
+    verbs: set[str] | None = None
+
+
+class _ResourceList(msgspec.Struct):
+    resources: list[_Resource] | None = None
+
+
+class _Item(msgspec.Struct):
+    metadata: Object
+
+
+class _Page(msgspec.Struct):
+    metadata: Object = {}
+    items: list[_Item] | None = None
+
+
+Document = TypeVar("Document", _ResourceList, _Page)
+
+
+def _parse_document(document: Object, schema: type[Document], target: Target) -> Document:
+    try:
+        return msgspec.convert(document, schema)
+    except msgspec.ValidationError as error:
+        raise errors.service_unavailable(
+            f"{target.group}/{target.version} sent an invalid response: {error}"
+        ) from error
 
 
 def select_aggregated_services(api_services: Iterable[View]) -> list[View]:
@@ -29,22 +65,22 @@ class AggregatedClient:
 
     async def discover_kinds(self, api_service: View, verbs: Set[str]) -> list[Kind]:
         """The kinds of an APIService that support all ``verbs``."""
-        group, version = api_service.spec["group"], api_service.spec["version"]
-        document = await self._send(Verb.GET, Target(group, version, ""), {}, None)
+        target = Target(api_service.spec["group"], api_service.spec["version"], "")
+        document = _parse_document(await self._send(Verb.GET, target, {}, None), _ResourceList, target)
         return [
-            Kind(group, version, resource["name"], resource.get("kind", ""), bool(resource.get("namespaced")))
-            for resource in document.get("resources") or ()
-            if "/" not in resource["name"] and verbs <= set(resource.get("verbs") or ())
+            Kind(target.group, target.version, resource.name, resource.kind, resource.namespaced)
+            for resource in document.resources or ()
+            if "/" not in resource.name and verbs <= (resource.verbs or set())
         ]
 
     async def list_metadata(self, kind: Kind, namespace: str = "") -> list[Object]:
         """The metadata of all objects of a kind, in one namespace or in all."""
         items: list[Object] = []
-        query = {"limit": str(PAGE_SIZE)}
+        target, query = kind.target(namespace), {"limit": str(PAGE_SIZE)}
         while True:
-            page = await self._send(Verb.LIST, kind.target(namespace), query, None)
-            items += [item["metadata"] for item in page.get("items") or ()]
-            if not (token := (page.get("metadata") or {}).get("continue")):
+            page = _parse_document(await self._send(Verb.LIST, target, query, None), _Page, target)
+            items += [item.metadata for item in page.items or ()]
+            if not (token := page.metadata.get("continue")):
                 return items
             query = {**query, "continue": token}
 

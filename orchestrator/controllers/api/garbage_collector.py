@@ -57,9 +57,9 @@ class GarbageCollector(Controller, kind=CUSTOMRESOURCEDEFINITIONS):
 
     def __init__(self, *args: Any, send_aggregated: SendAggregatedRequest | None = None, **options: Any) -> None:
         super().__init__(*args, **options)
-        self._aggregated = send_aggregated and AggregatedCaches(
-            AggregatedClient(send_aggregated), {BY_OWNER_UID: index_by_owner_uids}
-        )
+        self._aggregated: AggregatedCaches | None = None
+        if send_aggregated is not None:
+            self._aggregated = AggregatedCaches(AggregatedClient(send_aggregated), {BY_OWNER_UID: index_by_owner_uids})
         self._polled_caches: dict[str, Cache] = {}
         """The caches of aggregated kinds, by label. They have no informer and are not in ``caches``."""
         self._kinds: dict[str, Kind] = {}
@@ -211,9 +211,10 @@ class GarbageCollector(Controller, kind=CUSTOMRESOURCEDEFINITIONS):
         if self._aggregated is None or not (api_services or self._polled_caches):
             return DONE
         changes = await self._aggregated.poll(api_services)
-        for label in self._polled_caches.keys() - self.caches.keys():
+        for label in self._polled_caches.keys() - self._aggregated.caches.keys() - self.caches.keys():
             kind = self._kinds.pop(label)
             self._kinds_by_name.pop((kind.group, kind.kind), None)
+            self.queue.add(DEFINITIONS_KEY)  # A CustomResourceDefinition may have taken over the kind.
         self._polled_caches = {
             label: cache for label, cache in self._aggregated.caches.items() if label not in self.caches
         }
