@@ -6,12 +6,12 @@ Every HTTP client of an API server uses this module, including that of the comma
 from __future__ import annotations
 
 import ssl
-import tempfile
 from base64 import b64encode
 from pathlib import Path
 from typing import Any
 
 from orchestrator.client.kubeconfig import ClusterAccess
+from orchestrator.pki.loading import load_certificate_and_key
 
 
 class NamedServerContext(ssl.SSLContext):
@@ -60,14 +60,5 @@ def create_tls_context(access: ClusterAccess) -> ssl.SSLContext | None:
         context.check_hostname = False
         context.verify_mode = ssl.CERT_NONE
     if access.certificate:
-        load_client_certificate(context, access.certificate, access.key)
+        load_certificate_and_key(context, access.certificate + b"\n" + access.key)
     return context
-
-
-def load_client_certificate(context: ssl.SSLContext, certificate: bytes, key: bytes) -> None:
-    """Load a PEM certificate and its key. OpenSSL reads them only from a file, here a private temporary file."""
-    with tempfile.TemporaryDirectory() as folder:  # Windows cannot open a temporary file that is still open.
-        pem_file = Path(folder, "client.pem")
-        pem_file.touch(mode=0o600)
-        pem_file.write_bytes(certificate + b"\n" + key)
-        context.load_cert_chain(pem_file)

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import fcntl
 import os
 from collections.abc import Sequence
 from itertools import pairwise
@@ -43,6 +42,8 @@ class DaemonLogFile:
         return os.open(self._paths[0], os.O_WRONLY | os.O_APPEND | os.O_CREAT, 0o600)
 
     def _rotate_files(self, descriptor: int) -> None:
+        import fcntl
+
         fcntl.flock(descriptor, fcntl.LOCK_EX)
         try:
             if is_open_at(descriptor, self._paths[0]):  # Otherwise another process has just rotated the files.

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-import asyncio
+import inspect
 from collections.abc import Callable, Coroutine
 from typing import Any
 
@@ -16,6 +16,6 @@ class CrossLoopProxy:
 
     def __getattr__(self, name: str) -> Any:
         attribute = getattr(self._target, name)
-        if not asyncio.iscoroutinefunction(attribute):
+        if not inspect.iscoroutinefunction(attribute):
             return attribute
         return lambda *args, **options: self._run(attribute(*args, **options))

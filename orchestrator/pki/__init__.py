@@ -7,6 +7,7 @@
 | ``keyring`` | the authorities and token keys that all members share, and their rotation |
 | ``key_directory`` | the directory ``pki/``: checks, repairs and renews its files |
 | ``tls`` | TLS contexts, and certificates that exist only in memory |
+| ``loading`` | loads a certificate and its key from memory into a TLS context |
 | ``signing_keys`` | tells controllers about rotations |
 | ``signing`` | reads and signs certificate signing requests |
 | ``member_identity`` | recognises the certificates of store members |

@@ -77,8 +77,8 @@ def write_private_file(path: Path, data: bytes, *, mode: int = 0o600) -> None:
     draft = path.with_name(path.name + ".part")
     draft.unlink(missing_ok=True)
     try:
-        with open(os.open(draft, os.O_WRONLY | os.O_CREAT | os.O_EXCL | os.O_CLOEXEC, mode), "wb") as file:
-            if os.geteuid() == 0 and path.exists():
+        with open(os.open(draft, os.O_WRONLY | os.O_CREAT | os.O_EXCL, mode), "wb") as file:
+            if path.exists() and hasattr(os, "geteuid") and os.geteuid() == 0:
                 owner = path.stat()
                 with suppress(OSError):  # The owner may be unknown in this user namespace.
                     os.fchown(file.fileno(), owner.st_uid, owner.st_gid)
@@ -92,7 +92,9 @@ def write_private_file(path: Path, data: bytes, *, mode: int = 0o600) -> None:
 
 
 def sync_directory(path: Path) -> None:
-    descriptor = os.open(path, os.O_RDONLY | os.O_CLOEXEC)
+    if not hasattr(os, "O_DIRECTORY"):
+        return  # Windows cannot open a directory.
+    descriptor = os.open(path, os.O_RDONLY | os.O_DIRECTORY)
     try:
         os.fsync(descriptor)
     finally:

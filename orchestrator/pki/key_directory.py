@@ -8,7 +8,6 @@ next check only has to compare a hash while no file has changed and no renewal i
 from __future__ import annotations
 
 import datetime
-import fcntl
 import hashlib
 import os
 from collections.abc import Callable, Iterator, Sequence
@@ -61,6 +60,11 @@ class KeyDirectory:
         if not self.path.is_dir():
             self.path.mkdir(parents=True, exist_ok=True, mode=0o700)
             certificates.sync_directory(self.path.parent)
+        try:
+            import fcntl
+        except ImportError:  # Windows runs only embedded clusters, which do not share their keys.
+            yield
+            return
         descriptor = os.open(self.path, os.O_RDONLY | os.O_CLOEXEC)
         try:
             fcntl.flock(descriptor, fcntl.LOCK_EX)

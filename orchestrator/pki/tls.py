@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import ssl
-import tempfile
 import time
 from collections.abc import Callable
 
@@ -12,6 +11,7 @@ from orchestrator.pki.certificates import CertKeyPair, create_server_context
 from orchestrator.pki.inspection import RENEWAL_SECONDS, CertificateSpec, read_validity
 from orchestrator.pki.key_directory import issue_certificate
 from orchestrator.pki.keyring import KeyEntry
+from orchestrator.pki.loading import load_certificate_and_key
 
 
 class TransientCertificate:
@@ -44,10 +44,7 @@ def build_renewing_context(certificate: TransientCertificate, get_authorities: C
         inputs = pair, authorities = certificate.get_pair(), get_authorities()
         if inputs not in contexts:
             context = create_server_context(authorities)
-            with tempfile.NamedTemporaryFile() as file:  # OpenSSL reads keys only from files.
-                file.write(pair.certificate + pair.key)
-                file.flush()
-                context.load_cert_chain(file.name)
+            load_certificate_and_key(context, pair.certificate + pair.key)
             contexts.clear()
             contexts[inputs] = context
         return contexts[inputs]

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import inspect
 from collections.abc import Coroutine
 from concurrent.futures import Future
 from pathlib import Path
@@ -37,7 +38,7 @@ class NamespacedCluster:
 
     def __getattr__(self, name: str) -> Any:
         verb = getattr(self._blocking.cluster, name)
-        if not asyncio.iscoroutinefunction(verb):
+        if not inspect.iscoroutinefunction(verb):
             return verb
 
         def call_in_namespace(*args: Any, **options: Any) -> Any:

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import ssl
-import tempfile
 from collections.abc import Mapping
 from functools import lru_cache
 from typing import TYPE_CHECKING, Any
@@ -16,6 +15,7 @@ from orchestrator.apiserver.admission.webhooks.denials import CallFailed
 from orchestrator.apiserver.aggregation.definition import AggregatedServer
 from orchestrator.apiserver.aggregation.front_proxy import EXTRA, GROUP, UID, USER, FrontProxy
 from orchestrator.client.protocol import Identity
+from orchestrator.pki.loading import load_certificate_and_key
 from orchestrator.pki.self_issued import trust_self_issued
 
 if TYPE_CHECKING:
@@ -56,10 +56,7 @@ def _build_tls_context(authorities: bytes, insecure: bool, credentials: bytes) -
         context.check_hostname = False
         context.verify_mode = ssl.CERT_NONE
     if credentials:
-        with tempfile.NamedTemporaryFile(prefix="podium-") as file:  # ``ssl`` reads keys only from files
-            file.write(credentials)
-            file.flush()
-            context.load_cert_chain(file.name)
+        load_certificate_and_key(context, credentials)
     return context
 
 

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import fcntl
 import ipaddress
 import socket
 import struct
@@ -77,6 +76,10 @@ def is_loopback_host(host: str) -> bool:
 
 
 def _list_ipv4_addresses() -> list[str]:
+    try:
+        import fcntl
+    except ImportError:  # Windows
+        return []
     addresses = []
     with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as probe:
         for _, interface in socket.if_nameindex():

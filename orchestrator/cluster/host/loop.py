@@ -10,6 +10,6 @@ def create_event_loop() -> asyncio.AbstractEventLoop:
     try:
         import uvloop
     except ImportError:
-        return asyncio.new_event_loop()
+        return asyncio.SelectorEventLoop()  # The default loop of Windows lacks ``add_reader``.
     loop: asyncio.AbstractEventLoop = uvloop.new_event_loop()
     return loop

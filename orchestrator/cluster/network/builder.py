@@ -128,7 +128,7 @@ class ClusterNetwork:
 
     @property
     def _is_root(self) -> bool:
-        return os.geteuid() == 0
+        return hasattr(os, "geteuid") and os.geteuid() == 0
 
     def adopt_ranges(self, pod_cidr: str, node_ranges: Sequence[str]) -> None:
         """Use the address ranges that the cluster has allocated to this member. Call it before ``prepare``."""

@@ -7,7 +7,6 @@ locked.
 
 from __future__ import annotations
 
-import fcntl
 import os
 from contextlib import suppress
 from pathlib import Path
@@ -33,6 +32,8 @@ class DaemonMarker:
 
     def acquire(self) -> None:
         """Write the marker file and lock it if possible. Raises ``OSError`` if the file cannot be written."""
+        import fcntl
+
         self._path.parent.mkdir(exist_ok=True)
         self._file = self._path.open("a+")
         with suppress(BlockingIOError):  # a worker process, or an earlier daemon that is about to exit, holds the lock
@@ -50,6 +51,8 @@ class DaemonMarker:
 
 def find_abandoned_markers(folder: Path = MARKER_DIRECTORY) -> dict[Path, Path]:
     """Maps the marker file of each killed daemon whose data directory is gone to the path of that directory."""
+    import fcntl
+
     data_dirs = {}
     for path in sorted(folder.glob("*")):
         with suppress(OSError), path.open() as file:

@@ -19,10 +19,9 @@ from orchestrator.http.http2.connection import Headers, Http2Connection, Http2St
 from orchestrator.http.http2.errors import NotHttp2, StreamClosed
 
 KEEPALIVE_OPTIONS = {
-    socket.TCP_KEEPIDLE: 10,
-    socket.TCP_KEEPINTVL: 5,
-    socket.TCP_KEEPCNT: 3,
-    socket.TCP_USER_TIMEOUT: 20_000,
+    getattr(socket, name): value
+    for name, value in {"TCP_KEEPIDLE": 10, "TCP_KEEPINTVL": 5, "TCP_KEEPCNT": 3, "TCP_USER_TIMEOUT": 20_000}.items()
+    if hasattr(socket, name)  # macOS and Windows have only some of them.
 }
 """TCP keepalive options, which detect a dead peer. HTTP/2 PINGs are not used: gRPC servers refuse frequent ones."""
 

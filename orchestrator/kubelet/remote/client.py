@@ -7,10 +7,8 @@ administrators, can write that object. The kubelet authenticates the API server 
 from __future__ import annotations
 
 import ssl
-import tempfile
 from collections.abc import Callable
 from functools import lru_cache
-from typing import Any
 
 import aiohttp
 import msgspec
@@ -19,6 +17,7 @@ from actors import Refused
 from actors.remoting.reloading import ReloadingContext
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.client.nodes.joining import KUBELET_AUTHORITY_ANNOTATION
+from orchestrator.pki.loading import load_certificate_and_key
 
 CONNECT_SECONDS = 5.0
 REQUEST_SECONDS = 60.0
@@ -104,10 +103,6 @@ class KubeletClient:
 
 @lru_cache(MAX_CONTEXTS)
 def _make_tls_context(authority: str, certificate: bytes, key: bytes) -> ssl.SSLContext:
-    context: Any = ssl.create_default_context(cadata=authority)
-    with tempfile.NamedTemporaryFile() as pair:  # OpenSSL reads keys only from a file
-        pair.write(certificate + b"\n" + key)
-        pair.flush()
-        context.load_cert_chain(pair.name)
-    typed_context: ssl.SSLContext = context
-    return typed_context
+    context = ssl.create_default_context(cadata=authority)
+    load_certificate_and_key(context, certificate + b"\n" + key)
+    return context

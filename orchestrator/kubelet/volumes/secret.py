@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import os
-import pwd
 import shutil
 import socket
 import struct
@@ -47,6 +46,8 @@ def remove_secret_volume(folder: Path) -> None:
 
 def _does_memory_survive_logout() -> bool:
     """systemd-logind deletes a regular user's files in memory at the last logout, unless the user lingers."""
+    import pwd
+
     if os.geteuid() < FIRST_REGULAR_USER or not LOGIND_STATE.exists():
         return True
     try:

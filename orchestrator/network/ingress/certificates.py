@@ -5,11 +5,11 @@ from __future__ import annotations
 import base64
 import binascii
 import ssl
-import tempfile
 from collections.abc import Callable, Mapping
 
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.http.server import ALPN_PROTOCOLS
+from orchestrator.pki.loading import load_certificate_and_key
 
 
 def make_server_context(certificate: bytes, key: bytes) -> ssl.SSLContext:
@@ -17,11 +17,7 @@ def make_server_context(certificate: bytes, key: bytes) -> ssl.SSLContext:
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
     context.minimum_version = ssl.TLSVersion.TLSv1_2
     context.set_alpn_protocols(ALPN_PROTOCOLS)
-    # The ssl module loads keys only from files. Only its owner can read this file.
-    with tempfile.NamedTemporaryFile() as file:
-        file.write(certificate + b"\n" + key)
-        file.flush()
-        context.load_cert_chain(file.name)
+    load_certificate_and_key(context, certificate + b"\n" + key)
     return context
 
 

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import fcntl
 import os
 from contextlib import suppress
 
@@ -16,6 +15,8 @@ class FileLock:
 
     def acquire(self, log_path: str) -> None:
         """Acquires the lock. Raises ``LogLocked`` for ``log_path`` if another process has it."""
+        import fcntl
+
         file = os.open(self._path, os.O_RDWR | os.O_CREAT | os.O_CLOEXEC, 0o600)
         try:
             fcntl.flock(file, fcntl.LOCK_EX | fcntl.LOCK_NB)

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import mmap
 import os
 import platform
 import shutil
@@ -10,8 +11,7 @@ from pathlib import Path
 from orchestrator.client.nodes.usage import FilesystemStats, MachineUsage
 from orchestrator.kubelet.runtime.runtime import MachineInfo
 
-TICK_NANOSECONDS = 1_000_000_000 // os.sysconf("SC_CLK_TCK")
-PAGE_BYTES = os.sysconf("SC_PAGE_SIZE")
+PAGE_BYTES = mmap.PAGESIZE
 PROC = Path("/proc")
 
 
@@ -40,7 +40,7 @@ def session_usage(leaders: set[int]) -> dict[int, tuple[int, int]]:
             continue
         leader = int(fields[3])
         cpu, memory = usage.get(leader, (0, 0))
-        cpu += sum(map(int, fields[11:15])) * TICK_NANOSECONDS or _subtick_cpu_time(int(name))
+        cpu += sum(map(int, fields[11:15])) * _read_tick_nanoseconds() or _subtick_cpu_time(int(name))
         usage[leader] = (cpu, memory + int(fields[21]) * PAGE_BYTES)
     return usage
 
@@ -66,7 +66,7 @@ def machine_usage(folder: Path) -> MachineUsage | None:
     user, nice, system, _, _, *interrupts = map(int, stat["cpu"].split()[:8])
     total, free, cache = (int(memory.get(key, "0").split()[0]) for key in ("MemTotal", "MemFree", "Inactive(file)"))
     return MachineUsage(
-        cpu_nanoseconds=(user + nice + system + sum(interrupts)) * TICK_NANOSECONDS,
+        cpu_nanoseconds=(user + nice + system + sum(interrupts)) * _read_tick_nanoseconds(),
         memory_bytes=max(total - free - cache, 0) * 1024,
         cores=os.cpu_count() or 1,
         memory_capacity_bytes=total * 1024,
@@ -123,3 +123,7 @@ def read_machine_info(folder: Path, runtime_version: str) -> MachineInfo:
         machine_id=_read_text_or_empty("/etc/machine-id"),
         boot_id=_read_text_or_empty("/proc/sys/kernel/random/boot_id"),
     )
+
+
+def _read_tick_nanoseconds() -> int:
+    return 1_000_000_000 // os.sysconf("SC_CLK_TCK")

@@ -1,0 +1,51 @@
+"""Makes the standard library look as on another system, as far as its modules and names go.
+
+``python without_linux.py SYSTEM ARGUMENT...`` removes the names, and then runs ``python -m ARGUMENT...``.
+"""
+
+import asyncio  # noqa: F401  These modules choose their implementation by ``sys.platform``, which stays "linux".
+import importlib
+import runpy
+import shutil  # noqa: F401
+import socket
+import sys
+import tempfile  # noqa: F401
+import uuid  # noqa: F401
+from functools import partial
+
+import numpy  # noqa: F401
+
+MISSING_ON_MACOS = {
+    "os": "O_PATH fdatasync pidfd_open sched_getaffinity sched_setaffinity getxattr memfd_create pipe2 "
+    "posix_fallocate posix_fadvise eventfd",
+    "select": "epoll",
+    "socket": "TCP_KEEPIDLE TCP_USER_TIMEOUT TCP_QUICKACK TCP_CORK AF_NETLINK AF_PACKET SO_PEERCRED SO_MARK",
+    "time": "CLOCK_BOOTTIME",
+    "mmap": "MADV_HUGEPAGE MAP_POPULATE",
+    "signal": "pidfd_send_signal",
+}
+MISSING_ON_WINDOWS = {
+    "os": "fork sysconf getuid geteuid getgid getegid getloadavg uname killpg setsid setpgid fchown chown statvfs "
+    "register_at_fork pread pwrite O_CLOEXEC O_NOFOLLOW O_DIRECTORY O_NONBLOCK WNOHANG",
+    "select": "poll",
+    "signal": "SIGHUP SIGKILL SIGCHLD SIGUSR1 SIGUSR2 SIGALRM SIGPIPE SIGWINCH SIGQUIT SIGSTOP SIGCONT",
+    "socket": "AF_UNIX SO_REUSEPORT",
+    "time": "clock_gettime CLOCK_MONOTONIC",
+}
+MISSING_NAMES = {"macos": [MISSING_ON_MACOS], "windows": [MISSING_ON_MACOS, MISSING_ON_WINDOWS]}
+MISSING_MODULES = {"macos": "pyroute2", "windows": "pyroute2 uvloop fcntl resource pwd grp termios tty pty syslog"}
+
+
+def remove_names(system):
+    socket.socketpair = partial(socket.socketpair, socket.AF_UNIX)  # Windows has its own implementation.
+    for names_by_module in MISSING_NAMES[system]:
+        for module_name, names in names_by_module.items():
+            for name in names.split():
+                vars(importlib.import_module(module_name)).pop(name, None)
+    sys.modules.update(dict.fromkeys(MISSING_MODULES[system].split()))
+
+
+if __name__ == "__main__":
+    remove_names(sys.argv[1])
+    sys.argv = sys.argv[2:]
+    runpy.run_module(sys.argv[0], run_name="__main__", alter_sys=True)
