@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING, Protocol
 
 from orchestrator.apiserver.admission.pod_security.policy import NO_SETTINGS, PodSecuritySettings
 from orchestrator.apiserver.aggregation.front_proxy import FrontProxy
+from orchestrator.version import KUBERNETES_VERSION
 
 if TYPE_CHECKING:
     from orchestrator.apiserver.audit.settings import AuditSettings
@@ -14,7 +15,7 @@ if TYPE_CHECKING:
     from orchestrator.apiserver.authorization.configuration import Authorizers
     from orchestrator.apiserver.webhook_service import WebhookService
 
-GIT_VERSION = "v1.37.2+podium"
+GIT_VERSION = KUBERNETES_VERSION
 """The Kubernetes release whose API is served; clients compare major and minor with their own."""
 
 ADMISSION_ORDER = (

@@ -18,9 +18,10 @@ from orchestrator.kubelet.settings import (
     MEMORY_AVAILABLE,
     NodeSettings,
 )
+from orchestrator.version import KUBERNETES_VERSION
 
 KUBELET_PORT = 10250
-KUBELET_VERSION = "v1.37.0+podium"
+KUBELET_VERSION = KUBERNETES_VERSION
 LEASE_NAMESPACE = "kube-node-lease"
 LEASE_SECONDS = 40
 """Validity of the lease: four heartbeat intervals."""
