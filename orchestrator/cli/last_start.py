@@ -11,7 +11,7 @@ from typing import Any
 from orchestrator.pki.certificates import write_private_file
 
 FILE = "options.json"
-OPTIONS = ("nodes", "runtime", "listen", "tls_san", "store", "place", "config")
+OPTIONS = ("nodes", "runtime", "listen", "tls_san", "store", "place", "config", "manifests")
 
 StartOptions = dict[str, Any]
 """The values of ``OPTIONS`` that were on a command line."""
@@ -19,6 +19,8 @@ StartOptions = dict[str, Any]
 
 def extract_start_options(options: argparse.Namespace) -> StartOptions:
     values = {name: value for name in OPTIONS if (value := getattr(options, name)) is not None}
+    if options.manifests:
+        values["manifests"] = [str(Path(path).expanduser().absolute()) for path in options.manifests]
     return values | {"config": str(options.config.absolute())} if options.config else values
 
 

@@ -25,6 +25,7 @@ from orchestrator.cluster.config import (
     document,
     load,
     parse_listen,
+    parse_setting,
     parse_tls_names,
     placement,
 )
@@ -73,10 +74,23 @@ def arguments(parser: argparse.ArgumentParser) -> None:
     parser.add_argument(
         "--join", type=Path, metavar="DIR", help="be the member whose directory podium store member add has made"
     )
+    parser.add_argument(
+        "--manifests",
+        action="append",
+        type=parse_manifests_argument,
+        metavar="PATH",
+        help="apply this file or folder at the start and when it changes, as the data directory's folder manifests is",
+    )
     parser.add_argument("--config", type=Path, help="a YAML file of settings; the options above win over it")
     parser.add_argument(
         "--demo", type=Path, metavar="FILE", help="apply this manifest and show it become ready (with --detach)"
     )
+
+
+def parse_manifests_argument(text: str) -> str:
+    if not Path(text).expanduser().exists():
+        raise argparse.ArgumentTypeError(f"there is no file or folder {text}")
+    return text
 
 
 def run(options: argparse.Namespace) -> int:
@@ -290,6 +304,8 @@ def build_cluster_config(options: argparse.Namespace) -> ClusterConfig:
         overrides["listen"] = parse_listen(options.listen)
     if options.tls_san:
         overrides["tls_names"] = (*config.tls_names, *parse_tls_names(options.tls_san))
+    if options.manifests:
+        overrides["manifests"] = (*config.manifests, *parse_setting("manifests", options.manifests, Path()))
     if options.place:
         overrides["place"] = {**config.place, **placement(options.place)}
     config = replace(config, **{name: value for name, value in overrides.items() if value is not None})

@@ -111,10 +111,16 @@ class ComponentFactory:
         )
         self._factories: dict[str, ActorFactory | None] = {}
         self._recorders: dict[str, EventRecorder] = {}
+        self.manifest_degradations: list[Degradation] = []
+        """The manifests that the daemon cannot apply."""
 
     def list_degradations(self, *, is_starting: bool = False) -> list[Degradation]:
         """The features of this machine's network and nodes that do not work."""
-        return [*self.network.list_degradations(is_starting=is_starting), *self.nodes.list_degradations()]
+        return [
+            *self.network.list_degradations(is_starting=is_starting),
+            *self.nodes.list_degradations(),
+            *self.manifest_degradations,
+        ]
 
     def get_factory(self, part: str) -> ActorFactory | None:
         """The factory of a component, by its name in ``--place``; a kubelet's is ``kubelet/NODE``.

@@ -135,6 +135,10 @@ class ClusterConfig:
     """The loopback and link-local networks that the backends of Ingresses and Gateways may be in."""
     name: str = field(default="", kw_only=True)
     """The name of the cluster, which ``podium up NAME`` sets. A named cluster gets addresses of its own."""
+    manifests: tuple[Path, ...] = field(default=(), kw_only=True)
+    """Files and folders of manifests that the daemon applies, besides those in ``data_dir/manifests``."""
+    local_registry: str = field(default="", kw_only=True)
+    """The ``HOST:PORT`` of a registry for development images, which the daemon announces to Tilt and Skaffold."""
 
     def __post_init__(self) -> None:
         if self.place:
@@ -153,6 +157,8 @@ class ClusterConfig:
             raise ConfigError("members", f"expected them to name member {self.member}, found {sorted(self.members)}")
         if self.node_prefix and not re.fullmatch(r"[a-z0-9][-a-z0-9]{0,50}", self.node_prefix):
             raise ConfigError("nodePrefix", f"expected lower-case letters, digits and '-', found {self.node_prefix!r}")
+        if self.local_registry and not re.fullmatch(r"([\w.-]+|\[[\da-fA-F:]+\])(:\d{1,5})?", self.local_registry):
+            raise ConfigError("localRegistry", f"expected a host such as localhost:5001, found {self.local_registry!r}")
         if self.history and self.data_dir is None:
             raise ConfigError("history", "expected a data directory to record it in")
         services = _parse_networks("serviceCIDR", self.service_cidr, "10.96.0.0/12", any_order=not self.nodes)
@@ -233,6 +239,7 @@ FIELDS_BY_YAML_NAME = {
     "containerRuntimeEndpoint": "container_runtime_endpoint",
     "tlsSAN": "tls_names",
     "nodePrefix": "node_prefix",
+    "localRegistry": "local_registry",
 }
 """Settings whose name in the YAML file differs from the field's."""
 
@@ -297,6 +304,9 @@ def parse_setting(name: str, value: Any, folder: Path) -> Any:
         return resolve_key_file(expect_type(name, value, str), folder)
     if name == "backup":
         return parse_backup_policy(expect_type(name, value, dict), folder)
+    if name == "manifests":
+        paths = value if isinstance(value, list) else [value]
+        return tuple((folder / Path(expect_type(name, path, str)).expanduser()).absolute() for path in paths)
     if name == "place":
         return placement(value)
     if name == "images":
@@ -423,6 +433,8 @@ def document(config: ClusterConfig) -> dict[str, Any]:
         "etcd": format_etcd_settings(config.etcd),
         "nodePrefix": config.node_prefix,
         "name": config.name,
+        "manifests": [str(path) for path in config.manifests],
+        "localRegistry": config.local_registry,
         "tlsSAN": list(config.tls_names),
         "ingressAllowedNetworks": [str(network) for network in config.ingress_allowed_networks],
         "apiserver": config.apiserver,
@@ -483,5 +495,7 @@ def expect_bool(name: str, value: Any) -> bool:
 
 def expect_type(name: str, value: Any, kind: type) -> Any:
     if not isinstance(value, kind) or isinstance(value, bool):
-        raise ConfigError(name, f"expected {kind.__name__}, found {value!r}")
+        expected = {str: "text", int: "a whole number", dict: "a mapping", list: "a list"}.get(kind, kind.__name__)
+        remedy = "; put it in quotes" if kind is str and isinstance(value, int | float) else ""
+        raise ConfigError(name, f"expected {expected}, found {'nothing' if value is None else repr(value)}{remedy}")
     return value

@@ -6,6 +6,7 @@ which commands find a running daemon), ``lifecycle`` (steps of the start) with `
 kubeconfig and its copies) with ``kubeconfig_entries`` and ``kubeconfig_editing``, ``progress``, ``backup_scheduler``,
 ``member`` (the steps of a member), ``restarts`` (a new run while the pods keep running),
 ``worker`` (sets up a worker process), ``joining/`` (a
-node of a cluster on another machine), ``memory/`` (the memory policy). Next: ``orchestrator.cluster``, which defines
+node of a cluster on another machine), ``memory/`` (the memory policy),
+``manifests/`` (applies manifest files). Next: ``orchestrator.cluster``, which defines
 the settings and creates the components.
 """

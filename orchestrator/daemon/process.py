@@ -12,7 +12,6 @@ import errno
 import faulthandler
 import json
 import os
-import resource
 import signal
 import sys
 import time
@@ -142,6 +141,8 @@ def _raise_file_limit() -> None:
 
     The usual limit of 1,024 is meant for programs that use ``select``.
     """
+    import resource
+
     hard_limit = resource.getrlimit(resource.RLIMIT_NOFILE)[1]
     with suppress(OSError, ValueError):
         resource.setrlimit(resource.RLIMIT_NOFILE, (hard_limit, hard_limit))
@@ -203,6 +204,7 @@ async def serve_cluster(
     try:
         from orchestrator.cluster.specs import build_component_spec
         from orchestrator.controllers.framework.standalone import iter_installed_controllers
+        from orchestrator.daemon.manifests.startup import apply_startup_objects
         from orchestrator.daemon.memory.housekeeper import MemoryHousekeeper
 
         for name, controller in iter_installed_controllers():
@@ -210,6 +212,7 @@ async def serve_cluster(
         await cluster.system.spawn(build_component_spec(MemoryHousekeeper, "housekeeper"))
         await _start_backup_scheduler(cluster, directory)
         await spawn_member_actors(cluster, control)
+        await apply_startup_objects(cluster)
         note = "; ".join(filter(None, (runtime_note, cluster.node_factory.note)))
         record = _build_record(config, url, cluster.node_factory.runtime, note, time.monotonic() - start_time)
         record = replace(

@@ -115,5 +115,5 @@ def test_a_wrong_setting_is_refused(tmp_path: Path, text: str, message: str) -> 
 
 def test_settings_are_a_mapping() -> None:
     wrong: Any = {"apiserver": ["a"]}
-    with pytest.raises(ConfigError, match="expected dict"):
+    with pytest.raises(ConfigError, match="expected a mapping"):
         settings(wrong)

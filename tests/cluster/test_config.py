@@ -49,7 +49,7 @@ def test_rules_for_simulated_containers_have_the_fields_of_the_python_api(tmp_pa
     ("text", "message"),
     [
         ("colour: red", "colour: no such setting"),
-        ("nodes: many", "nodes: expected int, found 'many'"),
+        ("nodes: many", "nodes: expected a whole number, found 'many'"),
         ("nodes: -1", "nodes: expected 0 to"),
         ("runtime: magic", "runtime: expected one of auto"),
         ("a: [", "is not YAML"),
@@ -60,7 +60,7 @@ def test_rules_for_simulated_containers_have_the_fields_of_the_python_api(tmp_pa
         ("{history: {size: 1Mi}}", "history.size: expected at least 64Mi, found 1Mi"),
         ("{history: {size: lots}}", "history: expected an age such as 24h"),
         ("{history: {days: 3}}", "history.days: no such setting"),
-        ("{history: yes}", "history: expected dict, found True"),
+        ("{history: yes}", "history: expected a mapping, found True"),
         ("serviceCIDR: nowhere", "expected an IPv4 network"),
         ("serviceCIDR: 'fd00::/112,10.96.0.0/12'", "for dual stack an IPv6 one after a comma"),
         ("podCIDR: '10.244.0.0/16,fd00::/64'", "podCIDR: expected one range, because serviceCIDR has no second one"),

@@ -21,7 +21,7 @@ from orchestrator.cluster.members.state_file import FIXED_SETTINGS, read_member_
 from orchestrator.daemon.datadir import RESTORED_SETTINGS, DataDirContents
 
 CONFIG_FILE = f"{RESTORED_SETTINGS}/config.yaml"
-LOCAL_SETTINGS = ("dataDir", "store", "etcd", "member", "members", "joins", "nodePrefix", "name")
+LOCAL_SETTINGS = ("dataDir", "store", "etcd", "member", "members", "joins", "nodePrefix", "name", "manifests")
 """The settings that tie a daemon to the original's state. A restored cluster has its own log and one member."""
 
 Document = dict[str, Any]
@@ -69,7 +69,7 @@ class ClusterSettings:
                 print_warning(f"{path}, which the setting {name} names, does not exist")
         if "backup" in document:
             document["backup"] = self._rewrite_backup_setting(files)
-        options = {name: value for name, value in self.options.items() if name not in ("config", "store")}
+        options = {name: value for name, value in self.options.items() if name not in ("config", "store", "manifests")}
         if document:
             options["config"] = CONFIG_FILE
             files[CONFIG_FILE] = yaml.safe_dump(document).encode(), 0o600

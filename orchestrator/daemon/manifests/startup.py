@@ -1,0 +1,58 @@
+"""The step of a daemon's start that creates the objects of its settings."""
+
+from __future__ import annotations
+
+import asyncio
+from contextlib import suppress
+from dataclasses import replace
+from functools import partial
+
+from actors import AskTimeout, Down
+from actors.log import Log
+from orchestrator.apimachinery.status_error import StatusError
+from orchestrator.client.errors import TransportError
+from orchestrator.cluster.degradation import Degradation
+from orchestrator.cluster.identities import ADMIN_IDENTITY
+from orchestrator.cluster.runtime import ClusterRuntime
+from orchestrator.cluster.specs import build_component_spec
+from orchestrator.daemon import datadir
+from orchestrator.daemon.manifests.applier import ApplyManifests, ManifestApplier
+from orchestrator.daemon.manifests.files import list_default_folders, read_manifest_file, scan_files
+from orchestrator.daemon.manifests.local_registry import publish_local_registry
+
+FIRST_APPLY_SECONDS = 20.0
+"""How long the start waits for the manifests. Those that take longer are applied while the cluster runs."""
+MAX_PROBLEMS = 5
+"""The most problems that are shown as degradations. The Events have all of them."""
+REMEDY = "correct the file, which is applied when it changes"
+
+log = Log(name="orchestrator.daemon")
+
+
+async def apply_startup_objects(cluster: ClusterRuntime) -> None:
+    """Publish the local registry, and start applying the manifests."""
+    config, client = cluster.config, cluster.client_for(ADMIN_IDENTITY)
+    assert config.data_dir is not None
+    if config.local_registry or not config.joins:  # A member that joined later need not repeat the setting.
+        try:
+            await publish_local_registry(client, config.local_registry)
+        except (StatusError, TransportError) as error:
+            log.warning("the ConfigMap of the local registry is not updated", reason=str(error))
+    scan = partial(scan_files, list_default_folders(config.data_dir), config.manifests)
+    read = partial(asyncio.to_thread, read_manifest_file)  # Parsing a large file would stall the event loop.
+    recorder, publish = cluster.components.get_recorder("controllers"), partial(_publish_problems, cluster)
+    factory = partial(ManifestApplier, scan, read, client, recorder, publish)
+    applier = await cluster.system.spawn(build_component_spec(factory, "manifests"))
+    with suppress(AskTimeout, Down):  # The cluster is usable without its manifests, and the actor keeps trying.
+        await applier.ask(ApplyManifests(), timeout=FIRST_APPLY_SECONDS)
+
+
+def _publish_problems(cluster: ClusterRuntime, problems: list[str]) -> None:
+    """Show the problems in the cluster's status and, once the daemon has one, in its record."""
+    components, data_dir = cluster.components, cluster.config.data_dir
+    assert data_dir is not None
+    components.manifest_degradations = [Degradation(problem, REMEDY) for problem in problems[:MAX_PROBLEMS]]
+    if (record := datadir.read_record(data_dir)) is not None:
+        degradations = [entry._asdict() for entry in components.list_degradations(is_starting=True)]
+        with suppress(OSError):
+            datadir.write_record(data_dir, replace(record, degradations=degradations))
