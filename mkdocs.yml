@@ -37,7 +37,11 @@ nav:
       - Develop locally:
           - guides/clusters.md
           - guides/switch.md
+          - guides/command-line.md
           - guides/images.md
+          - guides/startup-manifests.md
+          - guides/tilt.md
+          - guides/skaffold.md
           - guides/expose-services.md
           - guides/storage.md
           - guides/rootless.md

@@ -1,6 +1,7 @@
-"""``podium test``: runs a command with a cluster of its own, which is in memory and ends with it.
+"""``podium test``: runs a command with a cluster of its own, which ends with the command.
 
-The command starts at once, and its first request waits until the cluster is up. On a busy machine the command waits.
+A simulated cluster is in memory. The command starts at once, and its first request waits until the cluster is up. On a
+busy machine the command waits. A cluster with real containers is a daemon in a temporary data directory.
 """
 
 from __future__ import annotations
@@ -11,7 +12,8 @@ import signal
 import subprocess
 import sys
 import tempfile
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Iterator, Mapping
+from contextlib import contextmanager
 from pathlib import Path
 from typing import TYPE_CHECKING
 
@@ -22,19 +24,24 @@ if TYPE_CHECKING:
     from orchestrator.kubelet.runtime.behaviour import Rule
     from orchestrator.testing.companion import BackgroundCluster
 
-FORWARDED_SIGNALS = (signal.SIGTERM, signal.SIGHUP)
+FORWARDED_SIGNALS = tuple(getattr(signal, name) for name in ("SIGTERM", "SIGHUP") if hasattr(signal, name))
 NOT_FOUND = 127
 NOT_EXECUTABLE = 126
 """The exit codes of a shell for a command that cannot be started."""
 MAX_NODES = 5000
+LOG_LINES = 20
+RUNTIMES = ("simulated", "docker", "cri", "process")
 BUSY_LOAD_PER_CORE = 4.0
 """At this load average per core or above, the command starts only after its cluster. Go clients give up a TLS handshake
 after ten seconds, and on a busy machine a cluster can take longer to start."""
 
 
 def arguments(parser: argparse.ArgumentParser) -> None:
-    parser.usage = "podium test [--nodes N] [--virtual] [--system-pods] [--behaviours FILE] -- COMMAND [ARGUMENT ...]"
-    parser.add_argument("--nodes", type=int, default=1, metavar="N", help="number of simulated nodes (default 1)")
+    parser.usage = "podium test [options] -- COMMAND [ARGUMENT ...]"
+    parser.add_argument(
+        "--runtime", choices=RUNTIMES, default="simulated", help="what runs containers (default simulated)"
+    )
+    parser.add_argument("--nodes", type=int, default=1, metavar="N", help="number of nodes (default 1)")
     parser.add_argument(
         "--virtual",
         action="store_true",
@@ -54,11 +61,15 @@ def run(options: argparse.Namespace) -> int:
         raise CommandError("podium test: expected a command, as in: podium test -- go test ./...", code=2)
     if not 0 <= options.nodes <= MAX_NODES:
         raise CommandError(f"podium test: expected 0 to {MAX_NODES} nodes, found {options.nodes}", code=2)
+    if options.runtime != "simulated" and (options.virtual or options.system_pods or options.behaviours):
+        raise CommandError("podium test: --virtual, --system-pods and --behaviours need the simulated runtime", code=2)
     options.rules = read_rules(options.behaviours) if options.behaviours else []
     # Until the command runs, a signal exits through Python, so that the temporary directory is removed.
     for number in FORWARDED_SIGNALS:
         signal.signal(number, lambda received, frame: sys.exit(128 + received))
-    with tempfile.TemporaryDirectory(prefix="podium-test-") as name:
+    if options.runtime != "simulated":
+        return _run_with_daemon(options)
+    with tempfile.TemporaryDirectory(prefix="podium-test-", ignore_cleanup_errors=True) as name:
         code = _run_with_cluster(Path(name), options)
     sys.stdout.flush()
     sys.stderr.flush()
@@ -89,18 +100,14 @@ def read_rules(path: Path) -> list[Rule]:
 
 def _run_with_cluster(folder: Path, options: argparse.Namespace) -> int:
     from orchestrator.cluster.early_listener import open_early_listener
-    from orchestrator.testing.envtest.assets import write_assets
-    from orchestrator.testing.envtest.fork_server import run_fork_server
 
     listener = open_early_listener(folder)
     kubeconfig = folder / "kubeconfig"
     kubeconfig.touch(mode=0o600)
     kubeconfig.write_text(listener.kubeconfig)
-    assets = folder / "envtest"
-    variables = write_assets(assets)
-    environment = build_environment(kubeconfig, variables, os.environ)
-    with run_fork_server(assets):
-        if os.getloadavg()[0] < BUSY_LOAD_PER_CORE * (os.cpu_count() or 1):
+    with _serve_envtest(folder / "envtest") as variables:
+        environment = build_environment(kubeconfig, variables, os.environ)
+        if not hasattr(os, "getloadavg") or os.getloadavg()[0] < BUSY_LOAD_PER_CORE * (os.cpu_count() or 1):
             command = _start_command(options.after, environment)
             return _wait_and_report(command, _start_companion_cluster(listener, options, command.terminate), options)
         companion = _start_companion_cluster(listener, options, lambda: None)
@@ -108,6 +115,54 @@ def _run_with_cluster(folder: Path, options: argparse.Namespace) -> int:
         if companion.failure:
             return _report_cluster_failure(companion, 1)
         return _wait_and_report(_start_command(options.after, environment), companion, options)
+
+
+@contextmanager
+def _serve_envtest(assets: Path) -> Iterator[dict[str, str]]:
+    """Replace the programs of envtest, and yield the variables that name them. Windows cannot, as it has no fork."""
+    if not hasattr(os, "fork"):
+        yield {}
+        return
+    from orchestrator.testing.envtest.assets import write_assets
+    from orchestrator.testing.envtest.fork_server import run_fork_server
+
+    variables = write_assets(assets)
+    with run_fork_server(assets):
+        yield variables
+
+
+def _run_with_daemon(options: argparse.Namespace) -> int:
+    """Run the command with a daemon. ``PODIUM_DATA_DIR`` makes ``podium`` commands within it use that daemon."""
+    from orchestrator.testing.disposable import create_disposable_data_dir
+
+    if sys.platform != "linux":
+        raise CommandError(f"podium test: the {options.runtime} runtime needs Linux", code=2)
+    with create_disposable_data_dir() as data_dir:
+        _start_daemon(data_dir, options)
+        environment = build_environment(data_dir / "kubeconfig", {"PODIUM_DATA_DIR": str(data_dir)}, os.environ)
+        code = _wait_for_exit_code(_start_command(options.after, environment))
+        if code:
+            print(f"podium test: {options.after[0]} ended with {code}; its cluster then:", file=sys.stderr, flush=True)
+            podium = [sys.executable, "-P", "-m", "orchestrator.cli.main"]
+            for words in (["get", "pods", "-A"], ["events", "-A", "--types=Warning"]):
+                subprocess.call([*podium, *words], env=environment, stdout=sys.stderr)
+    return code
+
+
+def _start_daemon(data_dir: Path, options: argparse.Namespace) -> None:
+    from orchestrator.cli.background import start_detached_daemon
+    from orchestrator.cluster.config import ClusterConfig
+
+    config = ClusterConfig(data_dir, ("127.0.0.1", 0), nodes=options.nodes, runtime=options.runtime)
+    try:
+        record = start_detached_daemon(config)
+    except CommandError as error:
+        message, log = str(error).removeprefix("podium up: "), data_dir / "daemon.log"
+        if str(log) in message:  # The log is about to be deleted.
+            lines = log.read_text(errors="replace").splitlines()[-LOG_LINES:]
+            message = "\n".join(["the daemon did not come up; its log ends with:", *(lines or ["nothing"])])
+        raise CommandError(f"podium test: {message}") from error
+    print(record.startup_message(record.startup_seconds), file=sys.stderr)
 
 
 def _start_companion_cluster(

@@ -107,17 +107,21 @@ def parse_documents(text: str, *, is_json_file: bool = False) -> list[Any]:
     JSON has its own parser, because YAML refuses some characters and escapes that JSON allows.
     """
     json_error = ""
-    if text.lstrip().startswith("{"):
+    if is_json_file or text.lstrip().startswith("{"):
         try:
             return list(_iter_json_values(text))
         except json.JSONDecodeError as error:
+            if text.startswith(("//", "/*"), error.pos):
+                raise FileSyntaxError(f"line {error.lineno} has a comment, which JSON does not allow") from None
             json_error = f"line {error.lineno} is not valid JSON at column {error.colno}: {error.msg.lower()}"
         except (BodyParseError, RecursionError):
             pass  # The YAML parser describes what is wrong.
     try:
         return list(yamltext.parse_documents(text, empty=True))
     except BodyParseError as error:
-        raise FileSyntaxError(json_error if is_json_file and json_error else _describe_error(text, error)) from None
+        raise FileSyntaxError(
+            json_error if is_json_file and json_error and "```" not in text else _describe_error(text, error)
+        ) from None
 
 
 def _iter_json_values(text: str) -> Iterator[Any]:

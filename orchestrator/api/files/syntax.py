@@ -22,6 +22,7 @@ _LINE_BREAK = re.compile("\r\n|[\r\n\x85\u2028\u2029]")
 _SUSPICIOUS_LINES = {
     r" *(- *)?\t\s*[^\s#]": "is indented with a tab; use spaces",
     r" *[\xa0\u2000-\u200b\u202f\u3000]": "is indented with a non-breaking or wide space; use ordinary spaces",
+    r"[^\"'#]*:[\xa0\u2000-\u200b\u202f\u3000]": "has a non-breaking or wide space after the colon; retype it",
     r"(<{7}|={7}|>{7})( |$)": "has the marker of a merge conflict; resolve the conflict",
     r"```": "has a Markdown code fence; delete the line",
     r"\s*\{\{|[^\"'#]*: +\{\{": "has a template expression; render the template first, or put the value in quotes",

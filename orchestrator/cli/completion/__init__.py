@@ -13,6 +13,7 @@ from collections.abc import Callable, Mapping
 import argcomplete
 from argcomplete.completers import DirectoriesCompleter, FilesCompleter
 
+from orchestrator.cli.clusters.arguments import add_cluster_name_argument
 from orchestrator.cli.commands import Command
 from orchestrator.cli.completion import names
 
@@ -39,6 +40,7 @@ def complete_command_line(
     parser.add_argument("--version", action="store_true", help="print the version")
     for flags in (("-n", "--namespace"), ("--context",), ("--kubeconfig",)):
         parser.add_argument(*flags, dest=f"leading_{flags[-1].removeprefix('--')}")
+    add_cluster_name_argument(parser)
     subparsers = parser.add_subparsers(dest="command")
     for name, command in commands.items():
         command_parser = subparsers.add_parser(name, help=command.help, allow_abbrev=False)
@@ -55,6 +57,10 @@ def _attach_completers(parser: argparse.ArgumentParser) -> None:
                 _attach_completers(subparser)
         elif not action.choices and (completer := _choose_completer(action)):
             action.completer = completer  # type: ignore[attr-defined]
+        if action.dest == "cluster":
+            argcomplete.safe_actions.add(
+                type(action)
+            )  # argcomplete otherwise skips the action that selects the cluster.
 
 
 def _choose_completer(action: argparse.Action) -> object:

@@ -1,4 +1,4 @@
-"""Completes the names of contexts, resource types, objects and containers. A failure gives no completions."""
+"""Completes the names of clusters, contexts, resource types, objects and containers. A failure gives no completions."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ from orchestrator.cli.remote.connection import ApiConnection
 from orchestrator.cli.remote.session import CommandSession
 from orchestrator.client.errors import KubeconfigError
 from orchestrator.client.kubeconfig.files import merge_kubeconfigs
-from orchestrator.daemon.named_clusters import list_clusters
+from orchestrator.daemon import named_clusters
 
 TIMEOUT_SECONDS = 3.0
 """How long an unreachable cluster may block the user's shell."""
@@ -31,6 +31,10 @@ Completer = Callable[[str, argparse.Namespace], list[str]]
 def complete_contexts(prefix: str, options: argparse.Namespace) -> list[str]:
     files = access.list_kubeconfig_candidates(_get_option(options, "kubeconfig"), os.environ, Path.home())
     return [entry["name"] for entry in merge_kubeconfigs([file for file in files if file.exists()])["contexts"]]
+
+
+def complete_clusters(prefix: str, options: argparse.Namespace) -> list[str]:
+    return list(named_clusters.list_clusters())
 
 
 def complete_namespaces(prefix: str, options: argparse.Namespace) -> list[str]:
@@ -92,7 +96,7 @@ def _adapt_to_argcomplete(completer: Completer) -> Callable[..., list[str]]:
 
 
 COMPLETERS = {
-    "cluster": _adapt_to_argcomplete(lambda prefix, options: list(list_clusters())),
+    "cluster": _adapt_to_argcomplete(complete_clusters),
     "context": _adapt_to_argcomplete(complete_contexts),
     "namespace": _adapt_to_argcomplete(complete_namespaces),
     "container": _adapt_to_argcomplete(complete_containers),

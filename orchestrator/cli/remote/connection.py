@@ -121,6 +121,8 @@ class ApiConnection:
         connection = self._connect_with_failover(None)
         response = self._send_request(connection, "GET", self.prefix + path + format_query(query), None, headers)
         self.access.note_response(response.status)
+        if connection.sock is not None:
+            connection.sock.close()  # The socket stays open until the response is closed too.
         if response.status >= 400:
             raise ApiError(decode_response_body(response.read(), response.status))
         self._record_warnings(response)

@@ -61,8 +61,17 @@ class Discovery:
             self.list_resources(fresh=True), api_version, kind
         )
         if resource is None:
-            raise CommandError(f"the server has no kind {kind!r} in {api_version!r}; is its definition installed?")
+            raise CommandError(f"the server has no kind {kind!r} in {api_version!r}; {self._suggest_kind(kind)}")
         return resource
+
+    def _suggest_kind(self, kind: str) -> str:
+        """Advice for a kind that is misspelled, has another apiVersion, or is not installed."""
+        from difflib import get_close_matches
+
+        resources = {entry.kind.lower(): entry for entry in reversed(self.list_resources()) if entry.preferred}
+        for name in get_close_matches(kind.strip().lower(), resources, n=1, cutoff=0.85):
+            return f"did you mean {resources[name].kind} in {resources[name].api_version}?"
+        return "is its definition installed?"
 
     def list_category(self, name: str) -> list[DiscoveredResource]:
         return [entry for entry in self.list_resources() if name in entry.categories and entry.preferred]

@@ -14,7 +14,7 @@ from orchestrator.cli.remote.session import FIELD_MANAGER
 
 Object = dict[str, Any]
 LAST_APPLIED = "kubectl.kubernetes.io/last-applied-configuration"
-_COMMAND_LINE_MANAGER = re.compile(r"kubectl.*|podium|podium-embedder|before-first-apply")
+_COMMAND_LINE_MANAGER = re.compile(r"kubectl.*|podium(-embedder|-manifests)?|before-first-apply")
 _MANAGER_IN_CONFLICT = re.compile(r'conflict with "([^"]*)"')
 _KUBECTL_APPLIERS = (("kubectl-client-side-apply", "Update"), ("kubectl", "Apply"))
 """The manager and operation that ``kubectl apply`` records, without and with ``--server-side``."""

@@ -6,6 +6,8 @@ bytes through, such as ``logs``, write to the ``buffer`` of these streams.
 
 from __future__ import annotations
 
+import codecs
+import io
 import sys
 from collections.abc import Iterable, Iterator
 from contextlib import contextmanager
@@ -49,6 +51,8 @@ def wrap_standard_streams() -> None:
     for name in ("stdout", "stderr"):
         stream = getattr(sys, name)
         if stream is not None and not isinstance(stream, EscapingStream):
+            if isinstance(stream, io.TextIOWrapper) and codecs.lookup(stream.encoding).name != "utf-8":
+                stream.reconfigure(encoding="utf-8", errors=stream.errors)  # Like kubectl, whatever the locale is.
             setattr(sys, name, EscapingStream(stream))
 
 

@@ -20,6 +20,7 @@ CONFIG_MAP = {"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "a"}
         ("  a: b\n  c:d\n  e: f\n", "line 7 has no space after the colon"),
         ('  a: "b\n  c: d\n', "line 6 opens a quote that is never closed"),
         ("  a: [b\n  c: d\n", "line 6 opens a '['"),
+        ("  a:\xa0b\n  c: d\n", "line 6 has a non-breaking or wide space after the colon"),
         ("  a: @b\n", "line 6 has a value that begins with a reserved character"),
         ("  a: *.example.com\n", "line 6 has a value that begins with '*'"),
         ("  a: *b\n", "line 6 refers to an anchor that is not defined"),

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import io
 import json
 import sys
 from pathlib import Path
@@ -43,3 +44,12 @@ def test_json_and_yaml_keep_their_meaning(capsys: pytest.CaptureFixture[str]) ->
 
 def test_a_cell_cannot_forge_a_row() -> None:
     assert format_table([["NAME", "AGE"], ["a\nweb", "1s"]]) == ["NAME     AGE", "a\\nweb   1s"]
+
+
+def test_output_is_utf_8_in_an_ascii_locale(monkeypatch: pytest.MonkeyPatch) -> None:
+    output = io.BytesIO()
+    monkeypatch.setattr(sys, "stdout", io.TextIOWrapper(output, encoding="ascii"))
+    with restore_standard_streams():
+        wrap_standard_streams()
+        print("grün", flush=True)
+    assert output.getvalue() == "grün\n".encode()

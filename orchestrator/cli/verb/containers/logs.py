@@ -44,11 +44,20 @@ def arguments(parser: argparse.ArgumentParser) -> None:
     parser.add_argument("--limit-bytes", type=int, default=0)
     parser.add_argument("--prefix", action="store_true", help="start each line with its pod and container")
     parser.add_argument("--daemon", action="store_true", help="print the log of the daemon on this machine instead")
-    parser.add_argument("--data-dir", type=Path, help="with --daemon: its data directory (default ~/.podium)")
+    parser.add_argument(
+        "--export", type=Path, metavar="FILE", help="write a .tar.gz with all objects, Events and logs, but no Secrets"
+    )
+    parser.add_argument(
+        "--data-dir", type=Path, help="with --daemon or --export: the data directory (default ~/.podium)"
+    )
     sessions.add_cluster_arguments(parser)
 
 
 def run(options: argparse.Namespace) -> int:
+    if options.export:
+        from orchestrator.cli.verb.containers.export import export_logs
+
+        return export_logs(options)
     if options.daemon:
         from orchestrator.cli.verb.containers.daemon_log import print_daemon_log
 

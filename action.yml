@@ -1,0 +1,61 @@
+name: Podium test
+description: Run a command against a throwaway Kubernetes cluster, and upload the cluster's logs if the command fails.
+
+inputs:
+  run:
+    description: The Bash script to run. KUBECONFIG points to the cluster, and podium is on the PATH.
+    required: true
+  runtime:
+    description: What runs the pods (docker, process or simulated).
+    default: docker
+  nodes:
+    description: The number of nodes.
+    default: "1"
+  working-directory:
+    description: The directory in which the script runs.
+    default: .
+  logs-artifact:
+    description: The name of the artifact with the logs of a failed run. Give each job of a matrix its own name.
+    default: podium-logs
+
+runs:
+  using: composite
+  steps:
+    - id: python
+      uses: actions/setup-python@v5
+      with:
+        python-version: "3.13"
+        update-environment: false
+    - name: Install Podium
+      shell: bash
+      env:
+        PYTHON: ${{ steps.python.outputs.python-path }}
+      run: |
+        home="$RUNNER_TEMP/podium"
+        if [ ! -e "$home/bin/podium" ]; then
+          "$PYTHON" -m venv "$home/venv"
+          "$home/venv/bin/pip" install --quiet --constraint "$GITHUB_ACTION_PATH/requirements.lock" "$GITHUB_ACTION_PATH"
+          mkdir -p "$home/bin"
+          ln -s "$home/venv/bin/podium" "$home/bin/podium"
+          echo "$home/bin" >> "$GITHUB_PATH"
+        fi
+    - id: test
+      name: Run the script
+      shell: bash
+      working-directory: ${{ inputs.working-directory }}
+      env:
+        PODIUM_SCRIPT: ${{ inputs.run }}
+        PODIUM_RUNTIME: ${{ inputs.runtime }}
+        PODIUM_NODES: ${{ inputs.nodes }}
+      run: |
+        podium test --runtime "$PODIUM_RUNTIME" --nodes "$PODIUM_NODES" -- bash -s <<'SCRIPT'
+        bash -eo pipefail -c "$PODIUM_SCRIPT" < /dev/null && exit
+        code=$?
+        podium logs --export "$RUNNER_TEMP/podium-logs.tar.gz"
+        exit "$code"
+        SCRIPT
+    - if: ${{ failure() && steps.test.outcome == 'failure' }}
+      uses: actions/upload-artifact@v4
+      with:
+        name: ${{ inputs.logs-artifact }}
+        path: ${{ runner.temp }}/podium-logs.tar.gz

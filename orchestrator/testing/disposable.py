@@ -1,0 +1,44 @@
+"""A data directory whose cluster is stopped and deleted when this process ends, however it ends.
+
+A cluster with real containers outlives the process that has started it. A small watcher process therefore waits until
+its standard input closes, which also happens after SIGKILL, and then runs ``podium down`` and ``podium reset``.
+"""
+
+from __future__ import annotations
+
+import shutil
+import subprocess
+import sys
+import tempfile
+from collections.abc import Iterator
+from contextlib import contextmanager, suppress
+from pathlib import Path
+
+PYTHON = (sys.executable, "-P", "-m")
+
+
+@contextmanager
+def create_disposable_data_dir() -> Iterator[Path]:
+    """Yield a new data directory. The end of the context waits until its cluster is gone."""
+    data_dir = Path(tempfile.mkdtemp(prefix="podium-test-")).resolve()
+    # In a session of its own, the watcher does not get the signals that a terminal or CI sends to the process group.
+    command = [*PYTHON, __name__, str(data_dir)]
+    watcher = subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.DEVNULL, start_new_session=True)
+    try:
+        yield data_dir
+    finally:
+        with suppress(KeyboardInterrupt):  # The watcher finishes by itself.
+            watcher.communicate()
+
+
+def delete_cluster(data_dir: Path) -> None:
+    """Stop the cluster and delete its containers and files. After a failure, the directory is kept for a new try."""
+    podium, selection = [*PYTHON, "orchestrator.cli.main"], f"--data-dir={data_dir}"
+    subprocess.call([*podium, "down", "--grace-period=0", selection])
+    if subprocess.call([*podium, "reset", "--yes", selection]) == 0:
+        shutil.rmtree(data_dir, ignore_errors=True)
+
+
+if __name__ == "__main__":
+    sys.stdin.buffer.read()
+    delete_cluster(Path(sys.argv[1]))
