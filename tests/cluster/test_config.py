@@ -137,7 +137,7 @@ def test_another_process_gets_every_setting() -> None:
         "place": {"door": "edge"}, "apiserver": {"anonymous-auth": False}, "kubeletPorts": False, "tlsSAN": ["a"],
         "faults": True, "kubelet": {"nodes": {"a": {"staticPodPath": "pods"}}},
         "joins": True, "nodePrefix": "n", "history": {"age": "1h"}, "ingressAllowedNetworks": ["127.0.0.1/32"],
-        "name": "dev",
+        "name": "dev", "manifests": "deploy", "localRegistry": "localhost:5001",
         "backup": {"schedule": "@daily"}, "etcd": {"compact": False},
     }  # fmt: skip
     config = ClusterConfig(**settings(all_settings))

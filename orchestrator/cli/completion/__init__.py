@@ -11,7 +11,7 @@ import os
 from collections.abc import Callable, Mapping
 
 import argcomplete
-from argcomplete.completers import DirectoriesCompleter, FilesCompleter
+from argcomplete.completers import ChoicesCompleter, DirectoriesCompleter, FilesCompleter
 
 from orchestrator.cli.clusters.arguments import add_cluster_name_argument
 from orchestrator.cli.commands import Command
@@ -47,7 +47,7 @@ def complete_command_line(
         if name in words:
             add_arguments(command, command_parser)
     _attach_completers(parser)
-    argcomplete.autocomplete(parser, always_complete_options=False, default_completer=None)
+    argcomplete.autocomplete(parser, always_complete_options=False, default_completer=ChoicesCompleter([]))
 
 
 def _attach_completers(parser: argparse.ArgumentParser) -> None:
