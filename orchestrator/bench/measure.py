@@ -90,6 +90,7 @@ async def measure_cell(
         runtime="simulated",
         place=place or {},
         store=store,
+        kubelet={"normalEvents": False},
     )
     assert config.listen is not None
     pki = load_or_create_pki(config, f"https://127.0.0.1:{config.listen[1]}", time.time())

@@ -17,7 +17,12 @@ SHARED_LINE_CHILDREN = 6
 NAME_WIDTH = 15
 MAX_UNREADY_LISTED = 3
 COLUMNS = ("MAILBOX", "MSG/S", "HANDLED", "RESTARTS")
+QUEUE_COLUMNS = ("WAITING", "OLDEST", "CPU")
+MAX_QUEUES_LISTED = 5
+"""The table of queues has every component with a backlog, and is filled up to this length by CPU time."""
 COLUMN_WIDTH = 10
+BACKLOG_SECONDS = 1.0
+"""A component whose oldest key has waited this long is named as being behind."""
 
 
 def render_status(status: Object, width: int) -> list[str]:
@@ -26,11 +31,13 @@ def render_status(status: Object, width: int) -> list[str]:
     lines = [
         format_summary(status),
         *format_components(status),
+        *format_backlogs(status["tree"]),
         *format_member_problems(status),
         *format_degradations(status, width),
         *format_certificates(status.get("certificates")),
         *unready,
         "",
+        *format_queues(status["tree"]),
         *format_actor_tree(status["tree"], width),
     ]
     return [line if len(line) <= width else line[: width - 1] + "…" for line in lines]
@@ -48,6 +55,34 @@ def format_summary(status: Object) -> str:
         format_count(status.get("pods", 0), "pod"),
     ]
     return " · ".join(parts)
+
+
+def format_backlogs(tree: Object) -> Iterator[str]:
+    """A line for each controller or scheduler that is behind."""
+    for actor in walk_actors(tree):
+        if (queue := actor.get("queue")) and queue["oldestSeconds"] >= BACKLOG_SECONDS:
+            waiting, age = format_thousands(queue["depth"]), format_seconds(queue["oldestSeconds"])
+            yield f"{DEGRADED} {actor['name']} is behind: {waiting} waiting, the oldest for {age}"
+
+
+def format_queues(tree: Object) -> Iterator[str]:
+    """The table of the busiest controllers and the scheduler, followed by an empty line."""
+    queues = [(actor["name"], actor["queue"]) for actor in walk_actors(tree) if "queue" in actor]
+    if not queues:
+        return
+    queues.sort(key=lambda entry: (-entry[1]["depth"], -entry[1]["cpuSeconds"]))
+    del queues[max(MAX_QUEUES_LISTED, sum(queue["depth"] > 0 for _, queue in queues)) :]
+    name_width = max(len("BUSIEST QUEUES"), *(len(name) for name, _ in queues))
+    yield "BUSIEST QUEUES".ljust(name_width) + "".join(column.rjust(COLUMN_WIDTH) for column in QUEUE_COLUMNS)
+    for name, queue in queues:
+        oldest = format_seconds(queue["oldestSeconds"]) if queue["depth"] else "-"
+        cells = (format_thousands(queue["depth"]), oldest, format_seconds(queue["cpuSeconds"]))
+        yield name.ljust(name_width) + "".join(cell.rjust(COLUMN_WIDTH) for cell in cells)
+    yield ""
+
+
+def format_seconds(seconds: float) -> str:
+    return f"{seconds:.2f} s" if seconds < 60 else format_duration(seconds)
 
 
 def format_member_problems(status: Object) -> Iterator[str]:
@@ -139,7 +174,7 @@ def compute_health(node: Object) -> BranchHealth:
     alive = sum(is_alive(actor) for actor in actors)
     worst = max(walk_actors(node), key=lambda actor: actor.get("restarts", 0), default=None)
     restarts = sum(actor.get("restarts", 0) for actor in walk_actors(node))
-    waiting = sum(actor.get("mailbox", 0) for actor in walk_actors(node))
+    waiting = sum(actor.get("mailbox", 0) + actor.get("queue", {}).get("depth", 0) for actor in walk_actors(node))
     return BranchHealth(alive, len(actors), restarts, waiting, worst if worst and worst.get("restarts") else None)
 
 

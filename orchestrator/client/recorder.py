@@ -1,20 +1,23 @@
 """Kubernetes Events: a component reports what it did to an object. Repetitions increase the count of one Event.
 
-Events may be lost by design: a full mailbox drops the oldest, the rate for each object is limited, and a failed write
+An Event's name ends in its time, as hexadecimal nanoseconds, so the Events of an object are listed in their order.
+Events may be lost by design: a full queue drops the oldest, the rate for each object is limited, and a refused write
 is not repeated. Messages never contain the contents of a Secret: callers name objects, not values.
 """
 
 from __future__ import annotations
 
-from collections import OrderedDict
+from collections import OrderedDict, deque
 from collections.abc import Sequence
 from sys import intern
 from typing import assert_never
+from uuid import UUID
 
 import msgspec
 
-from actors import Actor, Ref, Tell, Trace
+from actors import Actor, Clock, Ref, Tell, Trace
 from orchestrator.apimachinery.encoded import Object
+from orchestrator.apimachinery.names import check_dns_subdomain
 from orchestrator.apimachinery.timestamps import rfc3339
 from orchestrator.client import requests
 from orchestrator.client.client import Client
@@ -30,8 +33,13 @@ REFILL_PER_SECOND = 1.0 / 300.0
 """Rate limit for one source and object: a burst, then one Event in five minutes (client-go's spam filter)."""
 FLUSH_SECONDS = 0.25
 """Delay before records are written, so that many share a batch."""
-MAX_PENDING_RECORDS = 1024
-"""The most Event records that may wait for the next batch. Beyond that the oldest is dropped."""
+MAX_PENDING_RECORDS = 131_072
+"""The most Event records that may wait. Beyond that the oldest is dropped. The kubelets share this limit."""
+MAX_BATCH_RECORDS = 512
+"""The most Event records that are written in one batch."""
+NANOSECONDS = 1_000_000_000
+RETRIED_CODES = (404, 409)
+"""The status codes after which a record is written once more: its Event has expired, or its name was taken."""
 MAX_RECORDS_PER_MESSAGE = 512
 """The most Event records in one ``EventRecords`` message. The scheduler reports bound pods in such groups."""
 MAX_MESSAGE_CHARACTERS = 1024
@@ -58,6 +66,8 @@ class EventRecord(Tell, gc=False, wire_name="orchestrator.client.recorder.Record
     reason: str
     message: str
     action: str = ""
+    time: int = 0
+    """When it happened, in Unix nanoseconds. If zero, the writer uses the time at which it receives the record."""
 
 
 class EventRecords(Tell, wire_name="orchestrator.client.recorder.Records"):
@@ -75,20 +85,42 @@ def build_involved_object(kind: Kind, view: View, field_path: str = "") -> Invol
 
 
 def build_event_record(
-    about: InvolvedObject, event_type: str, reason: str, message: str, *, action: str = ""
+    about: InvolvedObject, event_type: str, reason: str, message: str, *, action: str = "", time: int = 0
 ) -> EventRecord:
-    return EventRecord(about, event_type, reason, message[:MAX_MESSAGE_CHARACTERS], action)
+    return EventRecord(about, event_type, reason, message[:MAX_MESSAGE_CHARACTERS], action, time)
+
+
+class EventClock:
+    """Issues increasing timestamps, also while virtual time stands still. The components of a process share one."""
+
+    __slots__ = ("_clock", "_last")
+
+    def __init__(self, clock: Clock) -> None:
+        self._clock = clock
+        self._last = 0
+
+    def take_timestamp(self) -> int:
+        """The time in Unix nanoseconds. The timestamps follow a wall clock that is set back by more than a second."""
+        now = int(self._clock.time() * NANOSECONDS)
+        self._last = self._last + 1 if 0 <= self._last - now < NANOSECONDS else now
+        return self._last
 
 
 class EventRecorder:
     """The interface for components. ``event`` and ``events`` never wait and never fail."""
 
-    def __init__(self, writer: Ref[EventRecord | EventRecords] | None) -> None:
+    def __init__(self, writer: Ref[EventRecord | EventRecords] | None, clock: EventClock | None = None) -> None:
         self._writer = writer
+        self._clock = clock
+
+    def take_timestamp(self) -> int:
+        """The ``time`` for a record that is reported later."""
+        return 0 if self._clock is None else self._clock.take_timestamp()
 
     def event(self, about: InvolvedObject, type: str, reason: str, message: str, *, action: str = "") -> None:
         if self._writer is not None:
-            self._writer.tell_nowait(build_event_record(about, type, reason, message, action=action))
+            record = build_event_record(about, type, reason, message, action=action, time=self.take_timestamp())
+            self._writer.tell_nowait(record)
 
     def events(self, records: Sequence[EventRecord]) -> None:
         """Report many Events with few messages."""
@@ -100,7 +132,6 @@ class EventRecorder:
 class _WrittenEvent(msgspec.Struct):
     name: str
     namespace: str
-    first: str
     count: int
 
 
@@ -113,9 +144,11 @@ class EventWriter(Actor):
         self._host = host
         self._written_events: OrderedDict[tuple[str, ...], _WrittenEvent] = OrderedDict()
         self._buckets: OrderedDict[str, tuple[float, float]] = OrderedDict()
-        self._pending: list[tuple[tuple[str, ...], EventRecord]] = []
+        self._pending: deque[EventRecord] = deque(maxlen=MAX_PENDING_RECORDS)
         self._flush_scheduled = False
-        self._dropped = 0
+
+    async def start(self) -> None:
+        self._event_clock = EventClock(self.context.clock)
 
     async def receive(self, message: EventRecord | EventRecords | FlushEvents) -> None:
         match message:
@@ -125,23 +158,21 @@ class EventWriter(Actor):
                 for record in message.records:
                     self._enqueue_record(record)
             case FlushEvents():
-                await self._flush_records()
+                self.context.task(self._flush_records(), "flush")
             case _:
                 assert_never(message)
 
     def _enqueue_record(self, record: EventRecord) -> None:
         about = record.about
         if not self._take_rate_token(intern(about.uid) or f"{about.kind}/{about.namespace}/{about.name}"):
-            self._dropped += 1
             return
-        key = (about.kind, about.namespace, about.name, about.uid, about.field_path, record.type, record.reason)
-        self._pending.append(((*map(intern, key), record.message), record))
-        if len(self._pending) > MAX_PENDING_RECORDS:
-            del self._pending[0]
-            self._dropped += 1
+        self._pending.append(record if record.time else self._stamp_record(record))
         if not self._flush_scheduled:
             self._flush_scheduled = True
             self.context.send_after(FLUSH_SECONDS, FlushEvents())
+
+    def _stamp_record(self, record: EventRecord) -> EventRecord:
+        return msgspec.structs.replace(record, time=self._event_clock.take_timestamp())
 
     def _take_rate_token(self, uid: str) -> bool:
         now = self.context.clock.monotonic()
@@ -154,45 +185,63 @@ class EventWriter(Actor):
         return allowed
 
     async def _flush_records(self) -> None:
-        self._flush_scheduled = False
-        waiting, self._pending = self._pending, []
-        now = rfc3339(self.context.clock.time())
-        counts: dict[tuple[str, ...], tuple[EventRecord, int]] = {}
-        for key, record in waiting:
-            counts[key] = (record, counts[key][1] + 1 if key in counts else 1)
-        batch = [
-            _attach_event_cause(self._build_write_request(key, record, count, now), record)
-            for key, (record, count) in counts.items()
-        ]
+        """Write the waiting records. A full batch of newer records follows at once, and a smaller batch waits."""
         self.context.cause = Trace(f"events-{self._component}", self.context.path)
+        while True:
+            records = [self._pending.popleft() for _ in range(min(len(self._pending), MAX_BATCH_RECORDS))]
+            if retried := await self._write_records(records):
+                await self._write_records([self._stamp_record(record) for record in retried])
+            if len(records) < MAX_BATCH_RECORDS or not self._pending:
+                break
+        self._flush_scheduled = bool(self._pending)
+        if self._pending:
+            self.context.send_after(FLUSH_SECONDS, FlushEvents())
+
+    async def _write_records(self, records: list[EventRecord]) -> list[EventRecord]:
+        """Write one batch. Returns the records that need a new Event."""
+        repetitions: dict[tuple[str, ...], list[EventRecord]] = {}
+        for record in records:
+            repetitions.setdefault(_build_repetition_key(record), []).append(record)
+        batch = [
+            _attach_event_cause(self._build_write_request(key, equal_records), equal_records[-1])
+            for key, equal_records in repetitions.items()
+        ]
         try:
             responses = await self._client.batch(batch)
         except TransportError:
-            self._dropped += len(waiting)
-            return
-        for key, response in zip(counts, responses, strict=True):
+            return []
+        retried = []
+        for (key, equal_records), response in zip(repetitions.items(), responses, strict=True):
             if response.code >= 400:
-                self._dropped += 1
                 self._written_events.pop(key, None)
+                retried += equal_records if response.code in RETRIED_CODES else []
+        return retried
 
-    def _build_write_request(self, key: tuple[str, ...], record: EventRecord, count: int, now: str) -> Request:
+    def _build_write_request(self, key: tuple[str, ...], equal_records: list[EventRecord]) -> Request:
+        first, last_time = equal_records[0], rfc3339(equal_records[-1].time // NANOSECONDS)
         written = self._written_events.get(key)
-        if written is None:
-            return self._build_create_request(key, record, count, now)
-        self._written_events.move_to_end(key)
-        written.count += count
-        change: Object = {"count": written.count, "lastTimestamp": now, "message": record.message}
-        return requests.patch(EVENTS, written.name, written.namespace, change, want=ResponseDetail.REVISION)
-
-    def _build_create_request(self, key: tuple[str, ...], record: EventRecord, count: int, now: str) -> Request:
-        about = record.about
-        namespace = about.namespace or "default"
-        name = f"{about.name}.{self.context.random.getrandbits(64):016x}"
-        self._written_events[key] = _WrittenEvent(name, intern(namespace), now, count)
+        if written is not None:
+            self._written_events.move_to_end(key)
+            written.count += len(equal_records)
+            change: Object = {"count": written.count, "lastTimestamp": last_time, "message": first.message}
+            return requests.patch(EVENTS, written.name, written.namespace, change, want=ResponseDetail.REVISION)
+        namespace, name = first.about.namespace or "default", self._generate_name(first)
+        self._written_events[key] = _WrittenEvent(name, intern(namespace), len(equal_records))
         if len(self._written_events) > MAX_CACHE_ENTRIES:
             self._written_events.popitem(last=False)
-        event = build_event_object(record, name, self._component, self._host, count, now)
+        event = build_event_object(first, name, self._component, self._host, len(equal_records), last_time)
         return requests.create(EVENTS, event, namespace, options=Options(), want=ResponseDetail.REVISION)
+
+    def _generate_name(self, record: EventRecord) -> str:
+        """The object's name and the time, or a UUID if that is not a valid name, as in client-go."""
+        name = f"{record.about.name}.{record.time:x}"
+        return str(UUID(int=self.context.random.getrandbits(128), version=4)) if check_dns_subdomain(name) else name
+
+
+def _build_repetition_key(record: EventRecord) -> tuple[str, ...]:
+    about = record.about
+    key = (about.kind, about.namespace, about.name, about.uid, about.field_path, record.type, record.reason)
+    return (*map(intern, key), record.message)
 
 
 def _attach_event_cause(request: Request, record: EventRecord) -> Request:
@@ -221,7 +270,7 @@ def build_event_object(record: EventRecord, name: str, component: str, host: str
         "message": record.message,
         "type": record.type,
         "source": {"component": component, "host": host} if host else {"component": component},
-        "firstTimestamp": now,
+        "firstTimestamp": rfc3339(record.time // NANOSECONDS) if record.time else now,
         "lastTimestamp": now,
         "count": count,
         "reportingComponent": component,

@@ -11,6 +11,8 @@ from typing import Any, Protocol
 
 import msgspec
 
+from orchestrator.client.metrics.components import Histogram
+
 MAX_KEYS = 1_000_000
 """The maximum number of waiting keys. If the queue refuses a key, its owner must check all objects again."""
 MAX_CAUSES = 8
@@ -21,6 +23,8 @@ BACKOFF_MAX_SECONDS = 1000.0
 
 It doubles from ``BACKOFF_FIRST_SECONDS`` (client-go's ItemExponentialFailureRateLimiter).
 """
+
+_DURATIONS = Histogram.exponential(1e-8, 10, 10)
 
 
 class TimerClock(Protocol):
@@ -44,6 +48,9 @@ class QueueStatistics(msgspec.Struct, frozen=True):
     failing: int
     added: int
     refused: int
+    retried: int = 0
+    oldest_seconds: float = 0.0
+    """How long the oldest waiting key has waited."""
 
 
 class WorkQueue:
@@ -56,13 +63,19 @@ class WorkQueue:
         self._ready: deque[str] = deque()
         self._dirty: dict[str, list[int]] = {}
         """Keys that need work, with their causes. A key that is also being worked on becomes ready after ``done``."""
-        self._working: set[str] = set()
+        self._added_at: dict[str, float] = {}
+        """When each key of ``_dirty`` was added, oldest first."""
+        self._working: dict[str, float] = {}
+        """The keys that are being worked on, with the start of the work."""
         self._delayed: dict[str, tuple[float, Any]] = {}
         self._delayed_causes: dict[str, dict[int, None]] = {}
         """Causes of delayed work. The next ``pop`` of the key returns them, even if it comes before the delay ends."""
         self._failures: dict[str, int] = {}
         self._added = 0
         self._refused = 0
+        self._retried = 0
+        self.wait_durations = _DURATIONS.copy()
+        self.work_durations = _DURATIONS.copy()
 
     def add(self, key: str, causes: Iterable[int] = ()) -> bool:
         """Request work on ``key``. False if the queue is full."""
@@ -72,6 +85,7 @@ class WorkQueue:
                 self._refused += 1
                 return False
             self._dirty[key] = key_causes = []
+            self._added_at[key] = self._clock.monotonic()
             self._added += 1
             if key not in self._working:
                 self._ready.append(key)
@@ -109,6 +123,7 @@ class WorkQueue:
         """Request work on ``key`` after its back-off, which doubles with each failure. Returns the delay."""
         failures = self._failures.get(key, 0)
         self._failures[key] = failures + 1
+        self._retried += 1
         seconds = min(BACKOFF_FIRST_SECONDS * 2.0 ** min(failures, 40), BACKOFF_MAX_SECONDS)
         self.add_after(key, seconds, causes)
         return seconds
@@ -124,13 +139,15 @@ class WorkQueue:
         if not self._ready:
             return None
         key = self._ready.popleft()
-        self._working.add(key)
+        self._working[key] = now = self._clock.monotonic()
+        self.wait_durations.observe(now - self._added_at.pop(key))
         causes = dict.fromkeys([*self._delayed_causes.pop(key, ()), *self._dirty.pop(key)])
         return WorkItem(key, tuple(causes)[:MAX_CAUSES])
 
     def done(self, key: str) -> None:
         """Report the end of the work on ``key``. If it was added meanwhile, it is ready again."""
-        self._working.discard(key)
+        if (started_at := self._working.pop(key, None)) is not None:
+            self.work_durations.observe(self._clock.monotonic() - started_at)
         if key in self._dirty:
             self._ready.append(key)
             self._wake()
@@ -144,7 +161,13 @@ class WorkQueue:
     def __len__(self) -> int:
         return len(self._ready)
 
+    def list_running_seconds(self) -> list[float]:
+        """How long the work on each key that is being worked on has lasted."""
+        now = self._clock.monotonic()
+        return [now - started_at for started_at in self._working.values()]
+
     def statistics(self) -> QueueStatistics:
+        now = self._clock.monotonic()
         return QueueStatistics(
             waiting=len(self._dirty),
             delayed=len(self._delayed),
@@ -152,6 +175,8 @@ class WorkQueue:
             failing=len(self._failures),
             added=self._added,
             refused=self._refused,
+            retried=self._retried,
+            oldest_seconds=now - next(iter(self._added_at.values()), now),
         )
 
     def _on_delay_elapsed(self, key: str) -> None:

@@ -22,11 +22,12 @@ from orchestrator.apiserver.http.server import HttpServer
 from orchestrator.client.client import Client
 from orchestrator.client.informers import Informers, SpawnInformer
 from orchestrator.client.kinds import Kind
+from orchestrator.client.metrics.components import ComponentMetrics
 from orchestrator.client.nodes.isolation import IsolatePod
 from orchestrator.client.nodes.joining import KUBELET_AUTHORITY_ANNOTATION
 from orchestrator.client.nodes.volumes import ManageVolumeDirectory, VolumeDirectory
 from orchestrator.client.protocol import Identity, Target, Verb
-from orchestrator.client.recorder import EventRecorder
+from orchestrator.client.recorder import EventClock, EventRecorder
 from orchestrator.client.view import View
 from orchestrator.cluster.config import ClusterConfig
 from orchestrator.cluster.degradation import Degradation
@@ -40,7 +41,7 @@ from orchestrator.cluster.network.dual_stack import get_machine_ipv6_pool
 from orchestrator.cluster.nodes.factory import NodeFactory
 from orchestrator.cluster.placement import CONTROLLERS_BY_PART, KUBELET_PREFIX
 from orchestrator.cluster.specs import build_component_spec
-from orchestrator.cluster.status_report import ReportNow
+from orchestrator.cluster.status_report import ReportMetrics, ReportNow
 from orchestrator.kubelet.node.objects import KUBELET_PORT
 from orchestrator.kubelet.pods.pod import Pod
 from orchestrator.pki.inspection import CertificateSpec
@@ -113,6 +114,7 @@ class ComponentFactory:
         self._recorders: dict[str, EventRecorder] = {}
         self.manifest_degradations: list[Degradation] = []
         """The manifests that the daemon cannot apply."""
+        self._event_clock = EventClock(system.clock)
 
     def list_degradations(self, *, is_starting: bool = False) -> list[Degradation]:
         """The features of this machine's network and nodes that do not work."""
@@ -278,6 +280,7 @@ class ComponentFactory:
             port=port,
             tls=self._pki.tls if self._pki else None,
             report=self._request_status_report,
+            metrics=self._request_component_metrics,
             extra_routes=[
                 *list_ui_routes(self.explain_placement),
                 build_admission_route(self._system.ref(ADMISSION_ACTOR, self._home)),
@@ -313,10 +316,14 @@ class ComponentFactory:
         report: Object = await reporter.ask(ReportNow(), REPORT_SECONDS)
         return report
 
+    async def _request_component_metrics(self) -> list[ComponentMetrics]:
+        reporter: Ref[ReportMetrics] = self._system.ref("report", self._home)
+        return await reporter.ask(ReportMetrics(), REPORT_SECONDS)
+
     def get_recorder(self, name: str) -> EventRecorder:
         """The recorder that writes through the event writer ``name``, shared by all its users."""
         if name not in self._recorders:
-            self._recorders[name] = EventRecorder(self._system.ref(f"events/{name}", self._home))
+            self._recorders[name] = EventRecorder(self._system.ref(f"events/{name}", self._home), self._event_clock)
         return self._recorders[name]
 
     def _find_api_server(self) -> Ref[ServerRequest]:

@@ -99,6 +99,7 @@ def read_node_settings(section: Section, node: str = "") -> NodeSettings:
         shutdown=_read_shutdown_stages(values, path),
         eviction_soft=_read_soft_eviction(values, path),
         strict_confinement=values.get("strictConfinement", False),
+        normal_events=values.get("normalEvents", True),
     )
 
 
@@ -285,6 +286,7 @@ SETTING_PARSERS: dict[str, Callable[[Any], Any]] = {
     "allowedUnsafeSysctls": _parse_sysctls,
     "staticPodPath": _parse_string,
     "strictConfinement": _parse_boolean,
+    "normalEvents": _parse_boolean,
     "imageGCHighThresholdPercent": _parse_percent,
     "imageGCLowThresholdPercent": _parse_percent,
     "imageMinimumGCAge": _parse_duration,

@@ -80,7 +80,7 @@ SERVER_MAILBOX = Mailbox(capacity=16_384)
 """The mailbox of the API server, the store and similar actors, large enough for the traffic of all components."""
 SERVER_LATER = 4096
 """The maximum number of requests that one server actor handles at the same time."""
-EVENTS_MAILBOX = Mailbox(capacity=8192, overflow=drop_oldest)
+EVENTS_MAILBOX = Mailbox(capacity=65_536, overflow=drop_oldest)
 """The mailbox of an event writer. When it is full, the oldest Events are dropped."""
 EVENT_SOURCES = {
     "scheduler": "default-scheduler",
@@ -550,8 +550,9 @@ class ClusterRuntime:
 
     def _build_reporter_spec(self) -> ChildSpec:
         renewer = self.system.ref(renewal.ACTOR_NAME) if self._build_renewer_specs() else None
+        workers = [self._format_worker_node_name(name) for name in list_worker_processes(self.config.place.values())]
         report = StatusReportBuilder(
-            self.system, self.store, self.client, self.system.clock, renewer, self.components.list_degradations
+            self.system, self.store, self.client, self.system.clock, renewer, self.components.list_degradations, workers
         )
         return build_component_spec(lambda: StatusReporter(report), "report")
 

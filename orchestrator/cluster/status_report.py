@@ -5,15 +5,17 @@ Rates are averages since the previous report; in the first one, since the start.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Sequence
+import asyncio
+from collections.abc import Callable, Mapping, Sequence
 from typing import Any
 
 import msgspec
 
-from actors import Actor, Ask, Clock, Node, Ref, System
+from actors import Actor, ActorError, Ask, Clock, Node, Ref, System
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.client.client import Client
 from orchestrator.client.kinds import NODES, PODS
+from orchestrator.client.metrics.components import ComponentMetrics, Workload, collect_local_metrics
 from orchestrator.client.protocol import Options
 from orchestrator.client.requests import list_
 from orchestrator.cluster.degradation import Degradation
@@ -23,6 +25,9 @@ from orchestrator.store.protocol import MemberList, MembershipRequest, StoreRequ
 from orchestrator.version import __version__
 
 API_SERVER_PATH = "server/apiserver"
+WORKER_REPORTER = "report"
+WORKER_SECONDS = 3.0
+"""How long a report waits for the metrics of a worker process, which are otherwise left out."""
 MAX_UNREADY = 10
 """The maximum number of unready nodes, or nodes under pressure, that the report lists."""
 
@@ -31,14 +36,26 @@ class ReportNow(Ask[Any], wire_name="orchestrator.composition.report.ReportNow")
     """Asks for the status report. The reply is a JSON object."""
 
 
+class ReportMetrics(Ask[list[ComponentMetrics]], wire_name="orchestrator.cluster.ReportMetrics"):
+    """Asks for the metrics of the controllers and the scheduler."""
+
+
+class WorkerReporter(Actor):
+    """Reports the metrics of the components in a worker process."""
+
+    async def receive(self, message: ReportMetrics) -> list[ComponentMetrics]:
+        return collect_local_metrics(self.context.system)
+
+
 class StatusReporter(Actor):
-    """Answers ``ReportNow`` with the status report. The sender is the HTTPS server, which may run in another
-    process."""
+    """Answers the HTTPS server, which may run in another process, with the status report or the metrics."""
 
     def __init__(self, report: StatusReportBuilder) -> None:
         self._report = report
 
-    async def receive(self, message: ReportNow) -> Any:
+    async def receive(self, message: ReportNow | ReportMetrics) -> Any:
+        if isinstance(message, ReportMetrics):
+            return self.context.later(self._report.collect_metrics(), "metrics")
         return self.context.later(self._report(), "report")
 
 
@@ -54,8 +71,10 @@ class StatusReportBuilder:
         clock: Clock,
         renewer: Ref[ReportKeys] | None = None,
         list_degradations: Callable[[], Sequence[Degradation]] = tuple,
+        workers: Sequence[str] = (),
     ) -> None:
         self._list_degradations = list_degradations
+        self._workers = workers
         self._renewer = renewer
         self._system = system
         self._store = store
@@ -69,7 +88,8 @@ class StatusReportBuilder:
         seconds = max(now - self._last_report_at, 1e-3)
         tree = self._system.tree()
         handled = {node.path: node.statistics.handled for node in _flatten_tree(tree)}
-        tree_document = self._describe_actor_tree(tree, seconds)
+        workloads = {component.path: component.workload for component in await self.collect_metrics()}
+        tree_document = self._describe_actor_tree(tree, seconds, workloads)
         requests = (handled.get(API_SERVER_PATH, 0) - self._handled.get(API_SERVER_PATH, 0)) / seconds
         self._last_report_at, self._handled = now, handled
         store = await self._store.ask(StoreStatus())
@@ -93,6 +113,20 @@ class StatusReportBuilder:
             "tree": tree_document,
         }
 
+    async def collect_metrics(self) -> list[ComponentMetrics]:
+        """The metrics of the components in this process and in its worker processes."""
+        metrics = collect_local_metrics(self._system)
+        for worker_metrics in await asyncio.gather(*map(self._fetch_worker_metrics, self._workers)):
+            metrics += worker_metrics
+        return metrics
+
+    async def _fetch_worker_metrics(self, worker: str) -> list[ComponentMetrics]:
+        reporter: Ref[ReportMetrics] = self._system.ref(WORKER_REPORTER, worker)
+        try:
+            return await reporter.ask(ReportMetrics(), WORKER_SECONDS)
+        except ActorError:
+            return []
+
     async def _count_pods(self) -> int:
         pods = await self._client.request(list_(PODS, "", Options(limit=1)))
         return len(pods.items or ()) + (pods.remaining or 0)
@@ -106,8 +140,8 @@ class StatusReportBuilder:
             for entry in await self._store.ask(MemberList())
         ]
 
-    def _describe_actor_tree(self, node: Node, seconds: float) -> Object:
-        stats = node.statistics
+    def _describe_actor_tree(self, node: Node, seconds: float, workloads: Mapping[str, Workload]) -> Object:
+        stats, workload = node.statistics, workloads.get(node.path)
         return {
             "name": node.path.rpartition("/")[2] or self._system.name,
             "kind": node.kind,
@@ -116,7 +150,8 @@ class StatusReportBuilder:
             "handled": stats.handled,
             "perSecond": round((stats.handled - self._handled.get(node.path, 0)) / seconds, 1),
             "restarts": stats.restarts,
-            "children": [self._describe_actor_tree(child, seconds) for child in node.children],
+            **({} if workload is None else {"queue": msgspec.to_builtins(workload)}),
+            "children": [self._describe_actor_tree(child, seconds, workloads) for child in node.children],
         }
 
 

@@ -19,6 +19,7 @@ from orchestrator.cluster.keys import load_or_create_pki
 from orchestrator.cluster.mailboxes import MailboxTransportFactory
 from orchestrator.cluster.renewal import KeyRenewer
 from orchestrator.cluster.specs import RESTARTS, build_component_spec
+from orchestrator.cluster.status_report import WORKER_REPORTER, WorkerReporter
 from orchestrator.daemon.memory.housekeeper import MemoryHousekeeper
 from orchestrator.daemon.process import configure_logging, tune_process
 
@@ -54,6 +55,7 @@ async def set_up(system: System, home: str, document: dict[str, Any], daemon_inf
         pki=pki,
     )
     await system.spawn(build_component_spec(MemoryHousekeeper, "housekeeper"))
+    await system.spawn(build_component_spec(WorkerReporter, WORKER_REPORTER))
     components.kubelet_ports = daemon_info["ports"]
     components.network.adopt_settings(
         daemon_info["reachable"],

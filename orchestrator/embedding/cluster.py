@@ -75,7 +75,8 @@ class Cluster(ClusterVerbs):
     ``service_cidr`` has the addresses of Services; with two ranges, such as ``10.96.0.0/12,fd00:10:96::/112``, the
     cluster has both IP families. ``load_balancer_addresses``, such as ``192.0.2.10-192.0.2.20``, are given to Services
     of type LoadBalancer; without them these have their cluster addresses. ``behaviours`` are the rules of ``behave``
-    that apply from the start.
+    that apply from the start. With ``normal_events=False``, kubelets record only warnings, which saves three writes for
+    each pod of a large simulation.
     """
 
     def __init__(
@@ -99,6 +100,7 @@ class Cluster(ClusterVerbs):
         service_cidr: str = "10.96.0.0/12",
         load_balancer_addresses: str = "",
         behaviours: Sequence[Rule] = (),
+        normal_events: bool = True,
     ) -> None:
         seat = seat or Membership()
         reserved_listener = serve if isinstance(serve, EarlyListener) else None
@@ -116,6 +118,7 @@ class Cluster(ClusterVerbs):
             history=ArchiveRetention() if history else None,
             service_cidr=service_cidr,
             load_balancer_addresses=load_balancer_addresses,
+            kubelet={} if normal_events else {"normalEvents": False},
         )
         loop = running_loop()
         self._injected_clock = _choose_clock(clock, loop, config, begin)

@@ -179,7 +179,7 @@ class Kubelet(Reflector):
         clock = self._get_wall_clock()
         self._get_jump_monitor().add_listener(self._handle_clock_jump)
         host = self._host_info()
-        reporter = PodEventReporter(self._recorder, normal=self._config.normal_events)
+        reporter = PodEventReporter(self._recorder, normal=self._config.settings.normal_events)
         spawn, request_sync = context.task, self._request_pod_sync
         writer = StatusWriter(
             self._client, host, clock, spawn=spawn, forget=self._forget_pod, store_static=self._store_static_status

@@ -77,6 +77,9 @@ class NodeSettings(msgspec.Struct, frozen=True):
     eviction_soft: SoftEviction = SoftEviction()
     strict_confinement: bool = False
     """Whether the process runtime confines all pods as it does those of ``restricted`` namespaces."""
+    normal_events: bool = True
+    """Whether to record Events such as Pulled, Created and Started, in addition to warnings, and to write the last
+    status of every simulated pod that is deleted."""
 
 
 DEFAULT_SETTINGS = NodeSettings()

@@ -6,10 +6,11 @@ still without a node there. The engine is created, and numpy imported, when the 
 
 from __future__ import annotations
 
+import time
 from collections.abc import Iterable
 from typing import TYPE_CHECKING, Any, assert_never
 
-from actors import Actor, Tell
+from actors import Actor, Exit, Tell
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.selectors import from_label_selector
 from orchestrator.apimachinery.timestamps import rfc3339
@@ -36,10 +37,12 @@ from orchestrator.client.kinds import (
     Kind,
 )
 from orchestrator.client.messages import Enqueue
+from orchestrator.client.metrics.components import Sample, Workload, register_component, unregister_component
 from orchestrator.client.protocol import Request, Response
-from orchestrator.client.recorder import NORMAL, WARNING, EventRecord, EventRecorder, InvolvedObject, build_event_record
+from orchestrator.client.recorder import NORMAL, WARNING, EventRecord, EventRecorder, InvolvedObject
 from orchestrator.client.view import Owner, View
 from orchestrator.scheduler.binding_recovery import resolve_binding_results
+from orchestrator.scheduler.metrics import SchedulerMetrics
 from orchestrator.scheduler.node_info import is_node_unchanged, node_info_from_view
 from orchestrator.scheduler.pod_info import POD_PREEMPTED, is_pod_unchanged, read_pod_info
 from orchestrator.scheduler.writes import (
@@ -94,6 +97,8 @@ class BindingResults(Tell, wire_name="orchestrator.scheduler.actor.Bound"):
     """The results of a batch: key, uid, node and HTTP status code of each pod."""
 
     pods: list[tuple[str, str, str, int]]
+    event_time: int = 0
+    """The time of the Events ``Scheduled``, in Unix nanoseconds."""
 
 
 class VolumesFailed(Tell, wire_name="orchestrator.scheduler.actor.VolumesFailed"):
@@ -133,8 +138,24 @@ class Scheduler(Actor):
         self._watching_capacities = False
         """True once the watch of CSIStorageCapacities has been requested."""
         self._timer: Any = None
+        self._metrics = SchedulerMetrics()
+
+    def measure_workload(self) -> Workload:
+        """Pods that fit on no node are not a backlog, so they are not counted."""
+        if self._engine is None:
+            return Workload(0, 0.0, self._metrics.cpu_seconds)
+        depth, oldest_created = self._engine.measure_backlog()
+        oldest_seconds = max(0.0, self.context.clock.time() - oldest_created) if depth else 0.0
+        return Workload(depth, oldest_seconds, self._metrics.cpu_seconds)
+
+    def collect_samples(self) -> Iterable[Sample]:
+        return self._metrics.collect_samples(self._engine.statistics() if self._engine else None)
+
+    async def stop(self, exit: Exit) -> None:
+        unregister_component(self)
 
     async def start(self) -> None:
+        register_component(self)
         for owner, kind in WORKLOAD_KINDS.items():
             self._workloads[owner] = await self._informers.cache(kind)
         for kind in WATCHED_KINDS:
@@ -154,7 +175,9 @@ class Scheduler(Actor):
                 self._request_cycle()
             case RunCycle():
                 self._cycle_queued = False
+                cpu_before = time.thread_time()
                 self._run_cycle()
+                self._metrics.cpu_seconds += time.thread_time() - cpu_before
             case BindingResults():
                 self._batches_in_flight -= 1
                 self._on_binding_results(message)
@@ -184,11 +207,12 @@ class Scheduler(Actor):
         if self._batches_in_flight >= MAX_BATCHES:
             return
         outcome = self._engine.schedule(now)
+        self._metrics.observe_decisions(outcome, self.context.clock.monotonic() - now)
         if self._devices is not None:
             self._devices.start_writes(outcome)
         if outcome:
             self._batches_in_flight += 1
-            self.context.task(self._write_outcome(outcome), f"batch-{self._batches_in_flight}")
+            self.context.task(self._write_outcome(outcome, now), f"batch-{self._batches_in_flight}")
         self._schedule_next_cycle(self._engine, now)
 
     def _has_pending_pod(self) -> bool:
@@ -311,10 +335,12 @@ class Scheduler(Actor):
 
     # writes
 
-    async def _write_outcome(self, outcome: CycleOutcome) -> None:
+    async def _write_outcome(self, outcome: CycleOutcome, started_at: float) -> None:
         """Sends all requests in one batch, bindings first. Pods keep their room until the results of their bindings are
         known."""
         now = rfc3339(self.context.clock.time())
+        # A kubelet may see a binding before the scheduler does, so the Events get their time beforehand.
+        event_time = self._recorder.take_timestamp()
         unschedulable_requests = [
             self._report_unschedulable(unschedulable, now) for unschedulable in outcome.unschedulable
         ]
@@ -341,11 +367,12 @@ class Scheduler(Actor):
                 )
         if NO_RESPONSE in codes:
             codes = await resolve_binding_results(self._client, self.context.clock, outcome.assignments, bindings)
+        self._metrics.observe_bindings(outcome, codes, started_at, self.context.clock.monotonic())
         results = [
             (assignment.key, assignment.uid, assignment.node, code)
             for assignment, code in zip(outcome.assignments, codes, strict=True)
         ]
-        await self.context.ref.tell(BindingResults(results))
+        await self.context.ref.tell(BindingResults(results, event_time))
 
     def _on_binding_results(self, message: BindingResults) -> None:
         """Records an event for each bound pod and requeues the others, reading them again from the cache."""
@@ -356,7 +383,7 @@ class Scheduler(Actor):
             reference = self._pod_reference(key, uid)
             if 200 <= code < 300:
                 text = f"Successfully assigned {key} to {node}"
-                events.append(build_event_record(reference, NORMAL, "Scheduled", text, action="Binding"))
+                events.append(EventRecord(reference, NORMAL, "Scheduled", text, "Binding", message.event_time))
                 continue
             if self._engine is not None:
                 self._engine.on_binding_failed(Assignment(key, uid, node), self.context.clock.monotonic())

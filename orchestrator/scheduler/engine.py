@@ -19,7 +19,7 @@ from orchestrator.scheduler.decision import Diagnosis
 from orchestrator.scheduler.framework import Profile
 from orchestrator.scheduler.hints import ChangeKind, ClusterEvent
 from orchestrator.scheduler.node_info import NodeInfo
-from orchestrator.scheduler.outcome import Assignment, ClaimWork, CycleOutcome, UnschedulablePod, VolumeWork
+from orchestrator.scheduler.outcome import Assignment, Attempt, ClaimWork, CycleOutcome, UnschedulablePod, VolumeWork
 from orchestrator.scheduler.plugins.volume_binding import plan_volumes
 from orchestrator.scheduler.pod_info import PodInfo
 from orchestrator.scheduler.preemption import DisruptionBudget, PreemptionResult, find_preemption
@@ -48,6 +48,7 @@ class EngineStatistics:
     assumed: int
     shapes: int
     queue: QueueStatistics
+    gated: int = 0
 
 
 class SchedulingEngine:
@@ -258,6 +259,9 @@ class SchedulingEngine:
                 self._volume_bindings.revert_binding(assignment.uid)
                 self.on_binding_failed(assignment, now)
         pods = self._queue.pop(limit, now)
+        for pod in pods:
+            if pod.first_attempt is None:
+                pod.first_attempt = now
         for _, same_shape in groupby(pods, key=lambda pod: id(pod.shape)):
             self._schedule_same_shape(list(same_shape), outcome, now)
         return outcome
@@ -275,7 +279,9 @@ class SchedulingEngine:
             self._remove_nominated_pods(reserved)
             if claims is not None and (error := claims.find_search_error(run.diagnosis)):
                 for pod in pods:
-                    outcome.unschedulable.append(UnschedulablePod(pod.key, pod.uid, error, reason="SchedulerError"))
+                    outcome.unschedulable.append(
+                        UnschedulablePod(pod.key, pod.uid, error, reason="SchedulerError", profile=shape.scheduler)
+                    )
                     self._queue.add_unschedulable(pod, run.diagnosis.plugins, now)
                 return
             if not columns:
@@ -324,7 +330,9 @@ class SchedulingEngine:
         self._known_pods[pod.key] = (pod.uid, pod.shape, True)
         node_info = self.snapshot.facts[self.snapshot.columns[node]]
         assert node_info is not None
-        assignment = Assignment(pod.key, pod.uid, node, node_info.topology)
+        assert pod.first_attempt is not None
+        attempt = Attempt(pod.shape.scheduler, pod.attempts + 1, pod.first_attempt)
+        assignment = Assignment(pod.key, pod.uid, node, node_info.topology, attempt)
         waits = False
         if self._claims is not None and (claims := self._claim_bindings_for(pod.shape)) is not None:
             seconds = self._profiles[pod.shape.scheduler].device_seconds or 0.0
@@ -369,7 +377,15 @@ class SchedulingEngine:
             )
             text = f"{message} {suffix}" if suffix else message
             outcome.unschedulable.append(
-                UnschedulablePod(pod.key, pod.uid, text, preemption.victims, preemption.nominated, displaced)
+                UnschedulablePod(
+                    pod.key,
+                    pod.uid,
+                    text,
+                    preemption.victims,
+                    preemption.nominated,
+                    displaced,
+                    profile=pod.shape.scheduler,
+                )
             )
             self._queue.add_unschedulable(pod, diagnosis.plugins, now)
 
@@ -454,7 +470,12 @@ class SchedulingEngine:
             assumed=len(self._assumed),
             shapes=len(self._shapes),
             queue=self._queue.statistics(),
+            gated=sum(bool(shape.gates) for _, shape, _ in self._known_pods.values()),
         )
+
+    def measure_backlog(self) -> tuple[int, float]:
+        """The number of pods that are ready for an attempt, and the creation time of the oldest of these pods."""
+        return self._queue.measure_backlog()
 
 
 def _next_run_length(pods: Sequence[QueuedPod]) -> int:

@@ -4,13 +4,22 @@ victims."""
 from __future__ import annotations
 
 from dataclasses import dataclass, field
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, NamedTuple
 
 from orchestrator.scheduler.snapshot import Placed
 from orchestrator.scheduler.volumes.state import VolumePlan
 
 if TYPE_CHECKING:
     from orchestrator.scheduler.devices.state import ClaimPlan
+
+
+class Attempt(NamedTuple):
+    """What the metrics report about the attempt that found a node for a pod."""
+
+    profile: str = ""
+    number: int = 1
+    first_at: float = 0.0
+    """The time of the pod's first attempt."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -22,6 +31,7 @@ class Assignment:
     node: str
     topology: tuple[tuple[str, str], ...] = ()
     """The node's zone and region labels, which the pod gets with its binding (KEP-4742)."""
+    attempt: Attempt = field(default=Attempt(), compare=False, repr=False)
 
 
 @dataclass(frozen=True, slots=True)
@@ -75,6 +85,7 @@ class UnschedulablePod:
     displaced: tuple[Placed, ...] = ()
     """Pending pods that lose their nominated node."""
     reason: str = "Unschedulable"
+    profile: str = field(default="", compare=False, repr=False)
 
 
 @dataclass(slots=True)

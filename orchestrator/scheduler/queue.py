@@ -35,6 +35,7 @@ class QueuedPod:
     """The time of the last failed attempt."""
     order: tuple[float, ...] = field(default=())
     nominated: str = ""
+    first_attempt: float | None = None
 
 
 @dataclass(frozen=True, slots=True)
@@ -127,6 +128,9 @@ class SchedulingQueue:
     @property
     def ready(self) -> bool:
         return bool(self._active or self._early)
+
+    def measure_backlog(self) -> tuple[int, float]:
+        return len(self._active), min((pod.created for pod in self._active.values()), default=0.0)
 
     def statistics(self) -> QueueStatistics:
         waiting = sum(len(group) for group in self._unschedulable_groups())

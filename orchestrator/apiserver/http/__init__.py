@@ -12,7 +12,7 @@ It has no code for specific kinds and makes no decisions about requests. ``orche
 | ``limits/`` | authorization before a body is read; the memory that one user may hold |
 | ``encoding/`` | request bodies, content negotiation and responses |
 | ``watch_stream``, ``watching``, ``websocket_streams`` | watches; watches and logs over WebSocket |
-| ``nonresource``, ``server_documents``, ``metrics``, ``cluster_info`` | the non-resource paths |
+| ``nonresource``, ``server_documents``, ``metrics``, ``request_metrics``, ``cluster_info`` | the non-resource paths |
 | ``aggregated``, ``history`` | requests for aggregated APIs; reads at an earlier time |
 | ``streams``, ``session_requests`` | end long-running requests when the server stops or their web session ends |
 

@@ -1,24 +1,16 @@
-"""Prometheus metrics: HTTP requests under Kubernetes' metric names, and actor statistics summed by kind."""
+"""The families of ``/metrics``: components, actors summed by kind, priority levels and certificates."""
 
 from __future__ import annotations
 
-from bisect import bisect_left
 from collections.abc import Iterable, Iterator, Mapping
 
 from actors import Node
 from orchestrator.apiserver.config import ServerKeys
-from orchestrator.apiserver.exposition import HistogramFamily, MetricFamily, Row
+from orchestrator.apiserver.exposition import HistogramFamily, MetricFamily
+from orchestrator.client.metrics.components import ComponentMetrics, Histogram, Metric, Sample
 
-BUCKET_SECONDS = (0.005, 0.025, 0.05, 0.1, 0.2, 0.4, 0.6, 0.8, 1.0, 1.5, 2.0, 3.0, 5.0, 10.0, 30.0, 60.0)
-MAX_SERIES = 2000
-"""Maximum number of label sets. Requests with further ones count as ``other``."""
-
-Key = tuple[str, str, str, str, str, int]
-"""Verb, group, version, resource, subresource and status code."""
-OTHER: Key = ("other", "", "", "", "", 0)
-REQUESTS = "apiserver_request_total"
-SECONDS = "apiserver_request_duration_seconds"
-REQUEST_LABELS = ("verb", "group", "version", "resource", "subresource")
+COMPONENT_CPU = Metric("podium_component_cpu_seconds_total", "CPU time of a controller or the scheduler.", ("name",))
+BACKLOG_AGE = Metric("podium_component_backlog_age_seconds", "Age of the oldest waiting key or pod.", ("name",))
 ACTOR_METRICS = (
     ("podium_actors", "Number of actors."),
     ("podium_mailbox_messages", "Number of messages that wait in mailboxes."),
@@ -27,36 +19,29 @@ ACTOR_METRICS = (
 )
 
 
-class RequestMetrics:
-    """Counts requests and their durations. Costs one dict lookup and two additions per request."""
+def group_samples(samples: Iterable[Sample]) -> Iterator[MetricFamily | HistogramFamily]:
+    """One family for each metric. Of several samples with the same labels, the last one is kept."""
+    values_by_metric: dict[Metric, dict[tuple[str, ...], float | Histogram]] = {}
+    for sample in samples:
+        values_by_metric.setdefault(sample.metric, {})[sample.label_values] = sample.value
+    for metric, values in values_by_metric.items():
+        histograms = {labels: value for labels, value in values.items() if isinstance(value, Histogram)}
+        if histograms:
+            upper_bounds = next(iter(histograms.values())).upper_bounds
+            series = [(labels, value.counts, round(value.total, 9)) for labels, value in histograms.items()]
+            yield HistogramFamily(metric.name, metric.description, metric.labels, upper_bounds, series)
+        else:
+            rows = [(labels, value) for labels, value in values.items() if not isinstance(value, Histogram)]
+            yield MetricFamily(metric.name, metric.description, metric.labels, rows)
 
-    def __init__(self) -> None:
-        self._series: dict[Key, list[float]] = {}
 
-    def observe(self, key: Key, seconds: float) -> None:
-        counts = self._series.get(key)
-        if counts is None:
-            key = key if len(self._series) < MAX_SERIES else OTHER
-            counts = self._series.setdefault(key, [0.0] * (len(BUCKET_SECONDS) + 2))
-        counts[bisect_left(BUCKET_SECONDS, seconds)] += 1
-        counts[-1] += seconds
-
-    def collect_metrics(self) -> tuple[MetricFamily, HistogramFamily]:
-        """A snapshot of the request counts by status code, and of the durations summed over all status codes."""
-        request_counts: list[Row] = []
-        durations: dict[tuple[str, ...], list[float]] = {}
-        for (verb, group, version, resource, subresource, code), counts in self._series.items():
-            labels = verb.upper(), group, version, resource, subresource
-            request_counts.append(((*labels, str(code)), sum(counts[:-1])))
-            totals = durations.get(labels) or [0.0] * len(counts)
-            durations[labels] = [total + count for total, count in zip(totals, counts, strict=True)]
-        histograms = [(labels, totals[:-1], round(totals[-1], 6)) for labels, totals in durations.items()]
-        return (
-            MetricFamily(REQUESTS, "Number of API requests.", (*REQUEST_LABELS, "code"), request_counts),
-            HistogramFamily(
-                SECONDS, "Duration of API requests in seconds.", REQUEST_LABELS, BUCKET_SECONDS, histograms
-            ),
-        )
+def list_component_samples(components: Iterable[ComponentMetrics]) -> Iterator[Sample]:
+    """The samples of the controllers and the scheduler, with their CPU time and the age of their backlog."""
+    for component in components:
+        name = (component.path.rpartition("/")[2],)
+        yield from component.samples
+        yield Sample(COMPONENT_CPU, name, component.workload.cpu_seconds)
+        yield Sample(BACKLOG_AGE, name, component.workload.oldest_seconds)
 
 
 def collect_actor_metrics(tree: Node) -> Iterator[MetricFamily]:

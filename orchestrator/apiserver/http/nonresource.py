@@ -18,13 +18,15 @@ from orchestrator.apiserver.http.deadline import REQUEST_SECONDS
 from orchestrator.apiserver.http.encoding.negotiation import JSON, MediaType
 from orchestrator.apiserver.http.encoding.responses import ResponseFormat, build_document_response
 from orchestrator.apiserver.http.metrics import (
-    RequestMetrics,
     collect_actor_metrics,
     collect_certificate_metrics,
     collect_flow_control_metrics,
+    group_samples,
+    list_component_samples,
 )
 from orchestrator.apiserver.http.middleware import DEFAULT_VIEW
 from orchestrator.apiserver.http.query import parse_boolean
+from orchestrator.apiserver.http.request_metrics import RequestMetrics
 from orchestrator.apiserver.http.routing import Exchange, ServerState
 from orchestrator.apiserver.http.server_documents import (
     METRICS_TEXT,
@@ -35,6 +37,7 @@ from orchestrator.apiserver.http.server_documents import (
     health_metrics,
     respond_with_document,
 )
+from orchestrator.client.metrics.components import ComponentMetrics, collect_local_metrics
 
 if TYPE_CHECKING:
     from orchestrator.apiserver.aggregation.openapi import OpenApiAggregator
@@ -55,12 +58,17 @@ async def serve_health_metrics(exchange: Exchange) -> web.Response:
     return _respond_with_document(exchange.request, health_metrics(ready=await _check_readiness(exchange.server)))
 
 
-async def serve_metrics(requests: RequestMetrics, exchange: Exchange) -> web.Response:
-    """Serve the metrics of the process, the requests, the priority levels and the actors."""
+async def serve_metrics(
+    requests: RequestMetrics,
+    fetch_components: Callable[[], Awaitable[list[ComponentMetrics]]] | None,
+    exchange: Exchange,
+) -> web.Response:
+    """Serve the metrics of the process, the requests, the components, the priority levels and the actors."""
     context = exchange.server.actor.context
+    components = collect_local_metrics(context.system) if fetch_components is None else await fetch_components()
     levels = (await exchange.server.api.ask(FetchServerInfo("flows"), REQUEST_SECONDS)).body or {}
     families = [
-        *requests.collect_metrics(),
+        *group_samples([*requests.collect_samples(), *list_component_samples(components)]),
         *collect_flow_control_metrics(levels),
         *collect_certificate_metrics(exchange.server.config.keys),
         *collect_actor_metrics(context.system.tree()),

@@ -49,7 +49,6 @@ from orchestrator.apiserver.http.limits.slow_readers import (
     WRITE_BYTES,
     SlowReaderMonitor,
 )
-from orchestrator.apiserver.http.metrics import RequestMetrics
 from orchestrator.apiserver.http.middleware import (
     add_default_headers,
     audit_request,
@@ -71,6 +70,7 @@ from orchestrator.apiserver.http.nonresource import (
 )
 from orchestrator.apiserver.http.paths import ResourcePath
 from orchestrator.apiserver.http.query import default_manager, parse_query_options
+from orchestrator.apiserver.http.request_metrics import RequestMetrics
 from orchestrator.apiserver.http.routing import (
     ANY_METHOD,
     CORE_RESOURCES,
@@ -90,6 +90,7 @@ from orchestrator.apiserver.http.watching import WatchEventEncoder, WatchSink
 from orchestrator.apiserver.offloading import Offloader
 from orchestrator.apiserver.reads.item_slices import ItemCollector
 from orchestrator.apiserver.streaming.routes import STREAMING_ROUTES
+from orchestrator.client.metrics.components import ComponentMetrics
 from orchestrator.client.nodes.joining import CLUSTER_INFO_PATH
 from orchestrator.client.protocol import ApiRequest, ItemSlice, Options, PatchType, Request, Response, Verb
 from orchestrator.http.limits.listener import bind_sockets
@@ -122,7 +123,8 @@ class HttpServer(Actor):
 
     ``listener`` is a socket to accept connections from, in place of ``host`` and ``port``; it stays open when the actor
     stops. ``report`` returns the document for ``podium status``. ``extra_routes`` are served in addition to the
-    API's routes, for example the routes of the web page.
+    API's routes, for example the routes of the web page. ``metrics`` returns the metrics of the controllers and the
+    scheduler; by default, those of this process are served.
     """
 
     def __init__(
@@ -136,7 +138,9 @@ class HttpServer(Actor):
         listener: socket.socket | None = None,
         report: Callable[[], Awaitable[Object]] | None = None,
         extra_routes: Sequence[Route] = (),
+        metrics: Callable[[], Awaitable[list[ComponentMetrics]]] | None = None,
     ) -> None:
+        self._component_metrics = metrics
         self._extra_routes = extra_routes
         self._listener = listener
         self._report = report
@@ -192,6 +196,7 @@ class HttpServer(Actor):
         serve_earlier_state = partial(
             serve_historical_read, self.serve_resource, partial(authorize_path, serve_document)
         )
+        serve_all_metrics = partial(serve_metrics, self._request_metrics, self._component_metrics)
         report_handlers = [] if self._report is None else [partial(serve_status_report, self._report)]
         return [
             *self._extra_routes,
@@ -204,7 +209,7 @@ class HttpServer(Actor):
             Route(ANY_METHOD, "/healthz/{check...}", serve_health, authorized, ignores_leading_slashes=True),
             Route(ANY_METHOD, "/livez/{check...}", serve_health, authorized, ignores_leading_slashes=True),
             Route(ANY_METHOD, "/readyz/{check...}", serve_health, authorized, ignores_leading_slashes=True),
-            Route(ANY_METHOD, "/metrics", partial(serve_metrics, self._request_metrics), authorized),
+            Route(ANY_METHOD, "/metrics", serve_all_metrics, authorized),
             Route(ANY_METHOD, "/metrics/slis", serve_health_metrics, authorized),
             Route(ANY_METHOD, "/openid/v1/jwks", serve_key_set, authorized, ignores_trailing_slashes=True),
             Route(ANY_METHOD, OPENID_PATH, serve_openid_configuration, authorized, ignores_trailing_slashes=True),
@@ -215,6 +220,7 @@ class HttpServer(Actor):
         """The middleware of the started actor, outermost first."""
         return [
             *([] if self._config.audit is None else [Middleware(audit_request)]),
+            Middleware(self._request_metrics.measure_request),
             Middleware(add_default_headers),
             Middleware(convert_errors),
             Middleware(partial(authenticate_caller, self._authenticator), Access.AUTHENTICATED),
@@ -275,7 +281,6 @@ class HttpServer(Actor):
             if moment is not None:  # The history is not searched for a caller who may not read the resource.
                 await self._bodies.authorize(who, api_request)
         except WriteRefused as refusal:
-            self._observe_request(verb, path, refusal.response, 0.0)
             return await self._encode_response(refusal.response, view, resource)
         if verb in (Verb.LIST, Verb.WATCH):
             exchange.turn = await self._slow_readers.take_turn(who.user, BUILD_TURN_SECONDS)
@@ -296,17 +301,11 @@ class HttpServer(Actor):
             sink = self.get_sink_factory(resource)
             result = await stream_watch(exchange, message, encoder, self._slow_readers, self._items, audit_id, sink)
             return await self._encode_response(result, view, resource) if isinstance(result, Response) else result
-        began, seconds = self.context.clock.monotonic(), parse_timeout(request.query.get("timeout", ""))
+        seconds = parse_timeout(request.query.get("timeout", ""))
         response = await self._items.fetch_response(lambda call: self.call_api_server(request, call, seconds), message)
-        self._observe_request(verb, path, response, self.context.clock.monotonic() - began)
         if deprecated := get_deprecation_warning(resource):
             response = msgspec.structs.replace(response, warnings=(deprecated, *response.warnings))
         return await self._encode_response(response, view, resource, None if past is None else past.at, entry)
-
-    def _observe_request(self, verb: Verb, path: ResourcePath, response: Response, seconds: float) -> None:
-        target = path.target
-        key = (verb.value, target.group, target.version, target.resource, target.subresource, response.code)
-        self._request_metrics.observe(key, seconds)
 
     async def call_api_server(self, request: web.BaseRequest, call: ApiRequest, seconds: float) -> Response:
         """Let the API server perform ``call``, the decoded ``request``."""

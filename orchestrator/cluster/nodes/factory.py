@@ -54,8 +54,6 @@ DOCKER_BRIDGE = "docker0"
 """The interface of Docker's default network."""
 PULLED_IMAGES_FILE = "pulled_images.json"
 """The file that lists pulled images. It is beside the nodes' directories; no node can have this name."""
-MANY_NODES = 10
-"""Above this many nodes, kubelets report less (``NodeConfig.normal_events``): nobody reads it for thousands of pods."""
 
 if TYPE_CHECKING:
     from orchestrator.client.nodes.usage import FilesystemStats
@@ -87,7 +85,6 @@ class NodeFactory:
         self._clock = clock
         self._shared_config = NodeConfig(
             "",
-            normal_events=config.nodes <= MANY_NODES,
             cluster_dns=dns,
             cluster_domain=config.cluster_domain,
             heartbeat_slots=count_heartbeat_slots(config.nodes),
@@ -307,7 +304,6 @@ class NodeFactory:
                 config,
                 adopted=True,
                 heartbeat_slots=count_heartbeat_slots(simulated_count),
-                normal_events=simulated_count < MANY_NODES,
             )
         builders = {
             "simulated": self._build_simulated_factory,

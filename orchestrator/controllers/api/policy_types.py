@@ -30,7 +30,9 @@ class PolicyTypeCheckController(Controller, kind=VALIDATINGADMISSIONPOLICIES):
             return DONE
         warnings = collect_expression_warnings({"spec": policy.spec}, self._build_catalog())
         checked = {"expressionWarnings": warnings or None}
-        await self._patch_status(key, policy, {"observedGeneration": generation, "typeChecking": checked})
+        await self._patch_status(
+            key, policy, policy.status, {"observedGeneration": generation, "typeChecking": checked}
+        )
         return DONE
 
     def _build_catalog(self) -> ResourceCatalog:

@@ -5,6 +5,7 @@
 | ``controller`` | ``Controller``, the class to subclass; performs the actions of a ``plan`` |
 | ``actions`` | the actions that a ``plan`` may return |
 | ``reconciler`` | the actor under it: queue of keys, workers, retries, writes |
+| ``time_slice`` | measures the workers, and pauses them so that other components can run |
 | ``outcome`` | what a reconcile returns: done, requeue, retry |
 | ``freshness`` | delays a key until the caches contain its own writes |
 | ``keys`` | which keys a change triggers |

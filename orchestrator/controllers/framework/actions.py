@@ -28,7 +28,7 @@ class Delete:
 
 @dataclass(frozen=True)
 class SetStatus:
-    """Write these fields of the status; other fields keep their values."""
+    """Write these fields of the status; other fields keep their values. Nothing is sent if nothing would change."""
 
     status: Object
 

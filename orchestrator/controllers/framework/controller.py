@@ -10,6 +10,8 @@ from typing import Any, ClassVar
 import msgspec
 
 from orchestrator.apimachinery import conditions
+from orchestrator.apimachinery.encoded import Object
+from orchestrator.apimachinery.patch import merge_patch
 from orchestrator.client.cache import Cache
 from orchestrator.client.kinds import Kind, find_kind, parse_kind
 from orchestrator.client.requests import delete, patch
@@ -84,7 +86,7 @@ class Controller(Reconciler):
         return retry(failures[0][2]) if failures and failures[0][1] != "NotFound" else DONE
 
     async def _perform_actions(self, key: str, view: View, planned: tuple[Any, ...], now: float) -> Outcome:
-        outcome = DONE
+        outcome, status = DONE, view.status
         for action in planned:
             match action:
                 case actions.Apply(obj, owned):
@@ -93,15 +95,12 @@ class Controller(Reconciler):
                     kind = self._resolve_kind(target.rest)
                     request = delete(kind, target.name, target.namespace, uid=target.uid)
                     self.expect(key, kind, (await self.client.request(request)).revision)
-                case actions.SetStatus(status):
-                    await self._patch_status(key, view, status)
+                case actions.SetStatus(fields):
+                    status = await self._patch_status(key, view, status, fields)
                 case actions.SetCondition(condition_type, holds, reason, text):
-                    old_conditions = view.status.get("conditions") or ()
-                    new_conditions = conditions.put(
-                        old_conditions, conditions.make(condition_type, holds, reason, text, now)
-                    )
-                    if new_conditions != list(old_conditions):
-                        await self._patch_status(key, view, {"conditions": new_conditions})
+                    condition = conditions.make(condition_type, holds, reason, text, now)
+                    fields = {"conditions": conditions.put(status.get("conditions") or (), condition)}
+                    status = await self._patch_status(key, view, status, fields)
                 case actions.Emit(reason, text, warning):
                     self.event(self._resolve_kind(view.rest), view, reason, text, warning=warning)
                 case actions.RequeueAt(requeue_time):
@@ -110,10 +109,15 @@ class Controller(Reconciler):
                     outcome = requeue_after(delay.total_seconds())
         return outcome
 
-    async def _patch_status(self, key: str, view: View, status: Mapping[str, Any]) -> None:
-        change = {"status": status}
-        written = await self.client.patch(self.kind, view.name, view.namespace, change, subresource="status")
+    async def _patch_status(self, key: str, view: View, status: Object, fields: Object) -> Object:
+        """Merge ``fields`` into the current ``status``, unless nothing would change. Returns the new status."""
+        if _encode_sorted(merge_patch.apply(status, fields)) == _encode_sorted(status):
+            return status
+        written = await self.client.patch(
+            self.kind, view.name, view.namespace, {"status": fields}, subresource="status"
+        )
         self.expect(key, self.kind, int(written["metadata"]["resourceVersion"]))
+        return written.get("status") or {}
 
     async def _apply_object(self, key: str, view: View, obj: Any, owned: bool) -> None:
         metadata = {"namespace": view.namespace, **obj.get("metadata", {})}
@@ -135,6 +139,11 @@ class Controller(Reconciler):
         if watched is not None:
             return msgspec.structs.replace(watched, kind=name)
         return Kind(group, version, name.lower() + "s", name)
+
+
+def _encode_sorted(value: Object) -> bytes:
+    """The value as JSON, in which a tuple equals a list and ``True`` differs from ``1``."""
+    return msgspec.json.encode(value, enc_hook=dict, order="sorted")
 
 
 def _find_watched_kind(caches: Sequence[Cache], name: str) -> Kind | None:

@@ -6,7 +6,8 @@ failed key is retried with back-off, and ``freshness`` holds a key back until th
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+import asyncio
+from collections.abc import Iterable, Mapping, Sequence
 from operator import attrgetter
 from typing import Any, ClassVar
 
@@ -21,6 +22,8 @@ from orchestrator.client.errors import TransportError
 from orchestrator.client.informers import Informers
 from orchestrator.client.kinds import Kind
 from orchestrator.client.messages import Enqueue
+from orchestrator.client.metrics.components import Sample, Workload, register_component, unregister_component
+from orchestrator.client.metrics.queues import collect_queue_samples
 from orchestrator.client.protocol import Request, Response
 from orchestrator.client.recorder import NORMAL, WARNING, EventRecorder, build_involved_object
 from orchestrator.client.subscription import no_keys
@@ -29,6 +32,7 @@ from orchestrator.client.workqueue import QueueStatistics, WorkItem, WorkQueue
 from orchestrator.controllers.framework.freshness import STALE_SECONDS, FreshnessTracker
 from orchestrator.controllers.framework.keys import WatchedKind
 from orchestrator.controllers.framework.outcome import Outcome, retry
+from orchestrator.controllers.framework.time_slice import TimeSlice
 
 MAX_PACED_KEYS = 4096
 """When ``_last_run`` has more keys than this, entries older than ``pace_seconds`` are removed."""
@@ -128,10 +132,21 @@ class Reconciler(Actor):
             self._reconciled, self._failed, self._crashed, self._last_error, self.queue.statistics()
         )
 
+    def measure_workload(self) -> Workload:
+        """The backlog and the CPU time of this controller, as ``podium status`` shows them."""
+        queue = self.queue.statistics()
+        return Workload(queue.waiting, queue.oldest_seconds, self._time_slice.cpu_seconds)
+
+    def collect_samples(self) -> Iterable[Sample]:
+        """The samples of this controller for ``/metrics``."""
+        return collect_queue_samples(self.queue, self.context.path.rpartition("/")[2])
+
     # -- the actor ------------------------------------------------------------------------------------------------
 
     async def start(self) -> None:
         self.queue = WorkQueue(self.context.clock, self._start_worker)
+        self._time_slice = TimeSlice(self.context.clock)
+        register_component(self)
         self.context.system.clock_jumps.add_listener(self._handle_clock_jump)
         if self.informers.is_subscribed(self.context.ref):
             self._catching_up = True
@@ -155,6 +170,7 @@ class Reconciler(Actor):
 
     async def stop(self, exit: Any) -> None:
         self.context.system.clock_jumps.remove_listener(self._handle_clock_jump)
+        unregister_component(self)
         self.queue.close()
 
     def _handle_clock_jump(self, seconds: float) -> None:
@@ -179,10 +195,15 @@ class Reconciler(Actor):
             self.context.task(self._run_worker(), "worker")
 
     async def _run_worker(self) -> None:
-        """Process keys until none is ready."""
+        """Process keys until none is ready, and let the rest of the process run between two keys."""
         try:
-            while (item := self.queue.pop()) is not None:
-                await self._reconcile_or_defer(item)
+            while len(self.queue):
+                if pause := self._time_slice.compute_pause():
+                    await self.context.clock.sleep(pause)
+                elif (item := self.queue.pop()) is not None:
+                    was_suspended = await self._time_slice.run_measured(self._reconcile_or_defer(item))
+                    if not was_suspended and len(self.queue):
+                        await asyncio.sleep(0)
         finally:
             self._running_workers -= 1
 

@@ -55,9 +55,6 @@ class NodeConfig(msgspec.Struct, frozen=True):
     """The pod address range, or one range of each IP family, separated by a comma."""
     kubelet_port: int = KUBELET_PORT
     register: bool = True
-    normal_events: bool = True
-    """Whether to record Events such as Pulled, Created and Started, in addition to warnings, and to write the last
-    status of every simulated pod that is deleted."""
     cluster_dns: tuple[str, ...] = ()
     cluster_domain: str = "cluster.local"
     first: bool = True

@@ -18,7 +18,7 @@ class PodEventReporter:
 
     @property
     def is_detailed(self) -> bool:
-        """False on the nodes of a large cluster, which report only what is needed."""
+        """False if the setting ``normalEvents`` is off. The node then reports only what is needed."""
         return self._normal
 
     def normal(self, pod_state: PodState, reason: str, message: str, container: str = "") -> None:

@@ -1,33 +1,135 @@
+"""``/metrics`` has the series of Kubernetes, for the requests, the controllers and the scheduler."""
+
 from __future__ import annotations
 
+import json
+import re
+from contextlib import asynccontextmanager
+from pathlib import Path
+
+import aiohttp
+import pytest
+import yaml
+from prometheus_client.parser import text_string_to_metric_families
+
+from orchestrator import Cluster
 from orchestrator.apiserver.exposition import encode_metrics
-from orchestrator.apiserver.http import metrics
-from orchestrator.apiserver.http.metrics import RequestMetrics
+from orchestrator.apiserver.http.metrics import group_samples
+from orchestrator.apiserver.http.request_metrics import MAX_SERIES, RequestLabels, RequestMetrics
+from orchestrator.client.credentials import create_tls_context
+from orchestrator.client.kubeconfig import parse_kubeconfig
+from tests.apiserver.http.test_server import open_http_session
 
-GET = ("get", "apps", "v1", "deployments", "scale")
-LABELS = 'resource="deployments",subresource="scale",verb="GET",version="v1"'
+pytestmark = pytest.mark.real_loop
+
+DASHBOARD = Path(__file__).parents[3] / "examples/grafana/podium.json"
+CONFIG_MAPS = "/api/v1/namespaces/default/configmaps"
+CONFIG_MAP = {"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "a"}}
 
 
-def render_lines(requests: RequestMetrics) -> list[str]:
-    return encode_metrics(requests.collect_metrics()).decode().splitlines()
+def parse_samples(text):
+    return [sample for family in text_string_to_metric_families(text) for sample in family.samples]
 
 
-def test_requests_are_counted_by_code_and_timed_without_it() -> None:
+def sum_samples(samples, metric, /, **labels):
+    return sum(sample.value for sample in samples if sample.name == metric and labels.items() <= sample.labels.items())
+
+
+async def scrape(session):
+    async with session.get("/metrics") as response:
+        return parse_samples(await response.text())
+
+
+def test_requests_are_counted_by_code_and_timed_without_it():
     requests = RequestMetrics()
     for code, seconds in ((200, 0.01), (404, 0.3)):
-        requests.observe((*GET, code), seconds)
-    lines = render_lines(requests)
-    assert f'apiserver_request_total{{code="404",group="apps",{LABELS}}} 1.0' in lines
-    assert f'apiserver_request_duration_seconds_bucket{{group="apps",le="0.025",{LABELS}}} 1.0' in lines
-    assert f'apiserver_request_duration_seconds_bucket{{group="apps",le="+Inf",{LABELS}}} 2.0' in lines
-    assert f'apiserver_request_duration_seconds_sum{{group="apps",{LABELS}}} 0.31' in lines
-    assert f'apiserver_request_duration_seconds_count{{group="apps",{LABELS}}} 2.0' in lines
+        requests.observe(RequestLabels("GET", "apps", "v1", "deployments"), code, seconds)
+    samples = parse_samples(encode_metrics(group_samples(requests.collect_samples())).decode())
+    assert sum_samples(samples, "apiserver_request_total", code="404", group="apps") == 1
+    for name in ("apiserver_request_duration_seconds", "apiserver_request_sli_duration_seconds"):
+        assert sum_samples(samples, f"{name}_bucket", le="0.025") == 1
+        assert sum_samples(samples, f"{name}_bucket", le="+Inf") == 2
+        assert sum_samples(samples, f"{name}_sum") == 0.31
 
 
-def test_series_without_end_become_one() -> None:
+def test_series_beyond_the_limit_are_merged():
     requests = RequestMetrics()
-    for number in range(metrics.MAX_SERIES + 5):
-        requests.observe(("get", "", "v1", f"r{number}", "", 200), 1.0)
-    totals = [line for line in render_lines(requests) if line.startswith("apiserver_request_total")]
-    assert len(totals) == metrics.MAX_SERIES + 1
-    assert totals[-1].endswith(" 5.0")
+    for number in range(MAX_SERIES + 5):
+        requests.observe(RequestLabels("GET", "", "v1", f"r{number}"), 200, 1.0)
+    totals = [sample for sample in requests.collect_samples() if sample.metric.name == "apiserver_request_total"]
+    assert (len(totals), totals[-1].value) == (MAX_SERIES + 1, 5)
+
+
+@pytest.mark.parametrize(
+    ("method", "path", "content_type", "labels"),
+    [
+        ("POST", CONFIG_MAPS, "json", {"verb": "POST", "scope": "resource", "code": "201", "dry_run": ""}),
+        ("POST", f"{CONFIG_MAPS}?dryRun=All", "json", {"verb": "POST", "dry_run": "All"}),
+        ("PUT", f"{CONFIG_MAPS}/a", "json", {"verb": "PUT", "code": "404"}),
+        ("PATCH", f"{CONFIG_MAPS}/a", "merge-patch+json", {"verb": "PATCH"}),
+        ("PATCH", f"{CONFIG_MAPS}/a?fieldManager=m", "apply-patch+yaml", {"verb": "APPLY", "code": "201"}),
+        ("GET", CONFIG_MAPS, "", {"verb": "LIST", "scope": "namespace"}),
+        ("GET", "/api/v1/configmaps?watch=false", "", {"verb": "LIST", "scope": "cluster"}),
+        ("GET", f"{CONFIG_MAPS}?labelSelector=%21%21", "", {"verb": "LIST", "code": "400"}),
+        ("DELETE", CONFIG_MAPS, "", {"verb": "DELETE", "scope": "namespace"}),
+        ("GET", "/healthz", "", {"verb": "GET", "subresource": "/healthz", "component": ""}),
+        ("GET", "/api/v1/invented/a", "", {"verb": "GET", "resource": "", "code": "404"}),
+    ],
+)
+async def test_a_request_has_the_labels_of_kubernetes(method, path, content_type, labels):
+    body = {"data": json.dumps(CONFIG_MAP), "headers": {"Content-Type": f"application/{content_type}"}}
+    async with open_http_session() as session:
+        async with session.request(method, path, **(body if content_type else {})) as response:
+            await response.read()
+        assert sum_samples(await scrape(session), "apiserver_request_total", **labels) == 1
+
+
+async def test_an_open_watch_is_long_running_and_not_in_flight():
+    async with open_http_session() as session, session.get(f"{CONFIG_MAPS}?watch=1"):
+        samples = await scrape(session)
+    assert sum_samples(samples, "apiserver_longrunning_requests", verb="WATCH", resource="configmaps") == 1
+    assert sum_samples(samples, "apiserver_current_inflight_requests") == 1  # the request for the metrics
+
+
+@asynccontextmanager
+async def open_busy_cluster():
+    """A session with a cluster that has three running pods, a gated pod and a pod that fits on no node."""
+
+    def build_pod(name, cpu="1m", **spec):
+        container = {"name": "a", "image": "a", "resources": {"requests": {"cpu": cpu}}}
+        spec["containers"] = [container]
+        return {"apiVersion": "v1", "kind": "Pod", "metadata": {"name": name}, "spec": spec}
+
+    async with Cluster(nodes=1, serve=True) as cluster:
+        await cluster.apply([build_pod("gated", schedulingGates=[{"name": "wait"}]), build_pod("huge", cpu="9000")])
+        await cluster.apply(str(DASHBOARD.parents[1] / "web.yaml"))
+        await cluster.wait("deployment/web", lambda deployment: deployment["status"].get("readyReplicas") == 3)
+        access = parse_kubeconfig(yaml.safe_load(cluster.kubeconfig()), "kubeconfig")
+        connector = aiohttp.TCPConnector(ssl=create_tls_context(access))
+        async with aiohttp.ClientSession(access.server, connector=connector) as session:
+            yield session
+
+
+async def test_the_components_report_their_work_and_the_dashboard_uses_only_served_series():
+    async with open_busy_cluster() as session:
+        async with session.get(CONFIG_MAPS) as response:
+            await response.read()
+        samples = await scrape(session)
+    assert (
+        sum_samples(samples, "scheduler_schedule_attempts_total", result="scheduled", profile="default-scheduler") == 3
+    )
+    assert sum_samples(samples, "scheduler_schedule_attempts_total", result="unschedulable") >= 1
+    assert sum_samples(samples, "scheduler_pod_scheduling_sli_duration_seconds_count", attempts="1") == 3
+    assert sum_samples(samples, "scheduler_pending_pods", queue="gated") == 1
+    assert sum_samples(samples, "scheduler_pending_pods") == 2
+    assert sum_samples(samples, "workqueue_work_duration_seconds_count", name="replicaset") >= 1
+    assert sum_samples(samples, "workqueue_adds_total", name="endpoint_slice") >= 1
+    assert sum_samples(samples, "podium_component_cpu_seconds_total", name="deployment") > 0
+
+    panels = json.loads(DASHBOARD.read_text())["panels"]
+    queries = [target["expr"] for panel in panels for target in panel.get("targets", ())]
+    assert len(queries) == 15
+    for query in queries:
+        name, grouping = re.search(r"(\w+)\{", query)[1], re.search(r"by \((.*?)\)", query)[1]
+        served_labels = {label for sample in samples if sample.name == name for label in ("instance", *sample.labels)}
+        assert set(grouping.split(", ")) <= served_labels, query

@@ -139,7 +139,8 @@ async def test_requests_and_actors_are_counted_in_the_metrics() -> None:
         await fetch(session, "/api/v1/namespaces/default")
         async with session.get("/metrics") as response:
             lines = (await response.text()).splitlines()
-        labels = 'code="200",group="",resource="namespaces",subresource="",verb="GET",version="v1"'
+        labels = 'code="200",component="apiserver",dry_run="",group="",resource="namespaces",scope="resource"'
+        labels += ',subresource="",verb="GET",version="v1"'
         assert f"apiserver_request_total{{{labels}}} 1.0" in lines
         assert 'podium_actors{kind="ApiServer"} 1.0' in lines
 

@@ -1,0 +1,100 @@
+"""The metrics of controllers and the scheduler, which ``/metrics`` and ``podium status`` report.
+
+A component registers itself with its actor system and computes its samples only when they are requested. No message is
+sent to the component, so a busy component is reported as quickly as an idle component.
+"""
+
+from __future__ import annotations
+
+from bisect import bisect_left
+from collections.abc import Iterable
+from typing import Protocol
+from weakref import WeakKeyDictionary, WeakValueDictionary
+
+import msgspec
+
+from actors import Context, System
+
+
+class Histogram(msgspec.Struct, gc=False):
+    """The number of observations in each bucket, and their sum. The last bucket has no upper bound."""
+
+    upper_bounds: tuple[float, ...]
+    counts: list[int]
+    total: float = 0.0
+
+    @classmethod
+    def exponential(cls, first_bound: float, factor: float, bounds: int) -> Histogram:
+        upper_bounds = tuple(float(f"{first_bound * factor**power:.12g}") for power in range(bounds))
+        return cls(upper_bounds, [0] * (bounds + 1))
+
+    def observe(self, value: float, times: int = 1) -> None:
+        self.counts[bisect_left(self.upper_bounds, value)] += times
+        self.total += value * times
+
+    def add(self, other: Histogram) -> None:
+        """Add the observations of a histogram with the same buckets."""
+        self.counts = [count + other_count for count, other_count in zip(self.counts, other.counts, strict=True)]
+        self.total += other.total
+
+    def copy(self) -> Histogram:
+        return Histogram(self.upper_bounds, self.counts.copy(), self.total)
+
+
+class Metric(msgspec.Struct, frozen=True):
+    """The definition of a metric. A name that ends with ``_total`` denotes a counter."""
+
+    name: str
+    description: str
+    labels: tuple[str, ...] = ()
+
+
+class Sample(msgspec.Struct, frozen=True):
+    metric: Metric
+    label_values: tuple[str, ...]
+    value: float | Histogram
+
+
+class Workload(msgspec.Struct, frozen=True, rename="camel"):
+    """The backlog and the cost of a component."""
+
+    depth: int
+    """The number of keys or pods that wait for the component."""
+    oldest_seconds: float
+    cpu_seconds: float
+
+
+class ComponentMetrics(msgspec.Struct, frozen=True):
+    path: str
+    """The path of the component's actor."""
+    workload: Workload
+    samples: list[Sample]
+
+
+class MeasuredComponent(Protocol):
+    @property
+    def context(self) -> Context: ...
+
+    def measure_workload(self) -> Workload: ...
+
+    def collect_samples(self) -> Iterable[Sample]: ...
+
+
+_COMPONENTS: WeakKeyDictionary[System, WeakValueDictionary[str, MeasuredComponent]] = WeakKeyDictionary()
+
+
+def register_component(component: MeasuredComponent) -> None:
+    context = component.context
+    _COMPONENTS.setdefault(context.system, WeakValueDictionary())[context.path] = component
+
+
+def unregister_component(component: MeasuredComponent) -> None:
+    _COMPONENTS.get(component.context.system, WeakValueDictionary()).pop(component.context.path, None)
+
+
+def collect_local_metrics(system: System) -> list[ComponentMetrics]:
+    """The metrics of the components that run in ``system``."""
+    return [
+        ComponentMetrics(path, component.measure_workload(), list(component.collect_samples()))
+        for path, component in list(_COMPONENTS.get(system, {}).items())
+    ]
