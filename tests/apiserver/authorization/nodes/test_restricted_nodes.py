@@ -196,12 +196,13 @@ async def test_a_node_creates_mirror_pods_that_need_nothing(api: ApiServerHarnes
     await check_create("with spec.nodeName set to itself", nodeName="n2")
     await check_create("with an owner reference set to itself", owners=[])
     await check_create("UID mismatch", owners=[owner | {"uid": "0"}])
-    await check_create(
-        "can not create pods that reference secrets", volumes=[{"name": "s", "secret": {"secretName": "a"}}]
-    )
+    await check_create("a mirror pod may not reference secrets", volumes=[{"name": "s", "secret": {"secretName": "a"}}])
     token = {"serviceAccountToken": {"path": "token"}}
     projected = [{"name": "s", "projected": {"sources": [token]}}]
-    await check_create("reference serviceaccounts (via projected volumes)", volumes=projected)
+    await check_create("a mirror pod may not use ServiceAccountToken volume projections", volumes=projected)
+    await check_create(
+        "can not create pods that reference configmaps", volumes=[{"name": "s", "configMap": {"name": "a"}}]
+    )
     await check_create("created")
     assert "only create mirror pods" in body_of(await node.create("pods", pod("own", nodeName="n1")))["message"]
 
