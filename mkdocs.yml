@@ -36,6 +36,7 @@ nav:
   - Guides:
       - Develop locally:
           - guides/clusters.md
+          - guides/several-clusters.md
           - guides/switch.md
           - guides/command-line.md
           - guides/images.md
