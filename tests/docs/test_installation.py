@@ -38,6 +38,7 @@ class User:
             "PATH": f"{home}/.local/bin:{home}/bin:{downloads}/installers/bin:/usr/bin:/bin",
             "REPOSITORY": f"file://{home}/repository.git",
             "UV_PYTHON": python,
+            "PIP_COMPILE": "false",  # Compiling every module would take most of the time of the test.
         }
         self.run(f"mkdir bin; ln -s {python} bin/python3; cp -r {downloads}/dist {downloads}/repository.git .")
 
