@@ -92,4 +92,4 @@ def _validate_change(change: Change) -> None:
 
 def _check_limit(subject: str, count: int, limit: int) -> None:
     if count > limit:
-        raise Refused("invalid", f"{count} {subject}, at most {limit} may be: cut them into several")
+        raise Refused("invalid", f"{count} {subject} exceed the limit of {limit}; send several smaller requests")
