@@ -6,6 +6,7 @@ Called by ``apiserver``. In reading order:
 - ``definition``: the versions of a definition as resources
 - ``compiled``: the type and the rules of a version, made when it is used first
 - ``value_validation``, ``formats``: validation by the OpenAPI schema
+- ``validity``: a compiled test that lets valid objects skip that validation
 - ``scaling``: validation of the replicas that the scale subresource reads
 - ``normalizing``: pruning, nulls and defaults
 - ``expressions``, ``rules``, ``rule_paths``, ``rule_fields``: validation rules in CEL, whose language is in ``api.cel``

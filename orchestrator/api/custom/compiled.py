@@ -18,6 +18,7 @@ from orchestrator.api.custom.normalizing import Normalize, build_normalizer, has
 from orchestrator.api.custom.printing import build_printer_columns
 from orchestrator.api.custom.rule_fields import has_rules
 from orchestrator.api.custom.scaling import validate_scale_fields
+from orchestrator.api.custom.validity import compile_validity_test
 from orchestrator.api.custom.value_validation import ABSENT, has_unique_lists, validate_unique_lists, validate_value
 from orchestrator.api.openapi.custom_types import build_type_from_openapi
 from orchestrator.api.schema import Type
@@ -136,6 +137,7 @@ def _build_custom_rules(definition: Object, version: Object, schema: Object, sel
     expressions = CelValidator(schema)
 
     unique, has_cel_rules = has_unique_lists(schema), has_rules(schema)
+    is_certainly_valid = compile_validity_test(schema)
 
     def validate_object(obj: Object) -> list[FieldError]:
         return collect_errors(obj, None)
@@ -144,10 +146,12 @@ def _build_custom_rules(definition: Object, version: Object, schema: Object, sel
         return collect_errors(new, old)
 
     def collect_errors(new: Object, old: Object | None) -> list[FieldError]:
-        errors = list(islice(validate_value(new, schema, ROOT, ABSENT if old is None else old), MAX_CAUSES))
+        errors: list[FieldError] = []
+        if needs_validation := not is_certainly_valid(new):
+            errors += islice(validate_value(new, schema, ROOT, ABSENT if old is None else old), MAX_CAUSES)
         if scale:
             errors += validate_scale_fields(scale, new, old)
-        if unique and (old is None or not any(validate_unique_lists(old, schema, ROOT))):
+        if needs_validation and unique and (old is None or not any(validate_unique_lists(old, schema, ROOT))):
             errors += validate_unique_lists(new, schema, ROOT)
         if not has_cel_rules:
             return errors

@@ -234,7 +234,7 @@ class _ApplyOperation:
         entries[own_entry.identity] = own_entry
         new = self.layout.merge(self.live, self.applied)
         if before is not None and before.fields:
-            new = self._prune_abandoned_fields(new, before.fields, entries)
+            new = self._prune_abandoned_fields(new, before.fields, own_entry.fields, entries)
         changed, removed = _diff_fields(self.live, new, self.type, self.reset)
         self._take_ownership(own_entry, entries, changed, removed, force)
         _set_entry_fields(entries, own_entry.identity, own_entry, difference(own_entry.fields, _STRIPPED))
@@ -248,13 +248,16 @@ class _ApplyOperation:
             result["metadata"]["managedFields"] = listed
         return result
 
-    def _prune_abandoned_fields(self, merged: Object, before: FieldSet, entries: _Entries) -> Object:
+    def _prune_abandoned_fields(self, merged: Object, before: FieldSet, applied: FieldSet, entries: _Entries) -> Object:
         """Returns ``merged`` without the fields of the manager's previous apply that no manager owns any more."""
         named = self.layout.add_declared_parents
+        present = self.layout.owned_fields(merged, None)
+        if _keeps_every_field(before, applied, present):
+            return merged
         claimed: FieldSet = {}
         for entry in entries.values():
             claimed = union(claimed, entry.fields)
-        everything = named(self.layout.owned_fields(merged, None))
+        everything = named(present)
         rest = self.layout.remove(merged, named(before))
         retained = {} if rest is ABSENT else named(self.layout.owned_fields(rest, None))
         abandoned = difference(everything, union(retained, named(claimed)))
@@ -309,6 +312,24 @@ class _ApplyOperation:
             return None
         changed, removed = self.layout.compare(last, self.live)
         return difference(difference(owned, changed or MEMBER), removed or MEMBER)
+
+
+def _keeps_every_field(before: FieldSet, applied: FieldSet, present: FieldSet) -> bool:
+    """Whether an apply certainly abandons none of the fields that its manager applied ``before``.
+
+    ``present`` has the fields of the merged object. A field that the manager applies as an empty value may be pruned if
+    it has children there.
+    """
+    for key, node in before.items():
+        applied_node, present_node = applied.get(key), present.get(key)
+        if applied_node is None or present_node is None:
+            return False
+        if not node:
+            if applied_node or present_node:
+                return False
+        elif not _keeps_every_field(node, applied_node, present_node):
+            return False
+    return True
 
 
 def _strip_managed_fields(obj: Object) -> Object:

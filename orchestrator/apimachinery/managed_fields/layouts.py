@@ -122,11 +122,14 @@ class MapLayout(Layout):
         if value and not isinstance(value, dict):
             return _handle_type_mismatch(value, path, "map")
         for name, item in (value or {}).items():
-            child = self.get_child(name)
+            child = self._children.get(name) or self.get_child(name)
             if child is None:
                 if path is None:
                     continue
                 raise LayoutError(f"{path}.{name}: field not declared in schema")
+            if child.layout is LEAF:
+                result[child.key] = MEMBER
+                continue
             fields = MEMBER
             if isinstance(item, list) or item:
                 fields = child.layout.owned_fields(item, None if path is None else f"{path}.{name}")
@@ -184,6 +187,9 @@ class MapLayout(Layout):
             return applied
         result = dict(live)
         for name, item in applied.items():
+            if item.__class__ is str:
+                result[name] = item
+                continue
             child = self.get_child(name)
             if (
                 item is None
@@ -320,7 +326,10 @@ class ListLayout(Layout):
                     raise LayoutError(f"{path}: duplicate entries for key {_format_key(key)}")
                 result[key] = MEMBER
                 continue
-            fields = self.items.owned_fields(item, None if path is None else path + _format_key(key))
+            try:
+                fields = self.items.owned_fields(item, None if path is None else "")
+            except LayoutError as error:  # Formatting a key is slow, so only an error gets the whole path.
+                raise LayoutError(f"{path}{_format_key(key)}{error}") from None
             result[key] = {".": MEMBER, **fields} if fields else MEMBER
         return result
 

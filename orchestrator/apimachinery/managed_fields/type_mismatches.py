@@ -5,8 +5,6 @@ Server-side apply reports the shape of a configuration before its conflicts, and
 
 from __future__ import annotations
 
-from collections.abc import Iterator
-from itertools import islice
 from typing import Any, Final
 
 from orchestrator.apimachinery.managed_fields.field_sets import format_path
@@ -27,21 +25,26 @@ _MAPS: Final = frozenset(("object", "map"))
 _GO: Final = {str: "string", bool: "bool", int: "int64", float: "float64", list: "[]interface {}"}
 
 
+_Mismatches = list[tuple[str, str]]
+"""Messages, each with its path below the checked value. A valid value therefore costs no formatting of paths."""
+
+
 def describe_type_mismatches(value: Any, shape: Shape) -> str:
     """The error message for an applied configuration; "" if it matches its type."""
-    messages = [f"{path}: {text}" for path, text in islice(_find_mismatches(value, shape, ""), MAX_MISMATCHES)]
+    messages = [f"{path}: {text}" for path, text in _find_mismatches(value, shape)[:MAX_MISMATCHES]]
     return messages[0] if len(messages) == 1 else "\n  ".join(("errors:", *messages)) if messages else ""
 
 
-def _find_mismatches(value: Any, shape: Shape, path: str) -> Iterator[tuple[str, str]]:
-    if value is None:
-        return
-    if shape.kind in _MAPS:
-        yield from _find_map_mismatches(value, shape, path)
-    elif shape.kind == "list":
-        yield from _find_list_mismatches(value, shape, path)
-    elif text := _describe_scalar_mismatch(value, _get_scalar_kind(shape)):
-        yield path, text
+def _find_mismatches(value: Any, shape: Shape) -> _Mismatches:
+    kind = shape.kind
+    if value is None or (kind == "string" and value.__class__ is str):
+        return []
+    if kind in _MAPS:
+        return _find_map_mismatches(value, shape)
+    if kind == "list":
+        return _find_list_mismatches(value, shape)
+    text = _describe_scalar_mismatch(value, _get_scalar_kind(shape))
+    return [("", text)] if text else []
 
 
 def _get_scalar_kind(shape: Shape) -> str:
@@ -50,40 +53,47 @@ def _get_scalar_kind(shape: Shape) -> str:
     return "time" if formatted else shape.kind
 
 
-def _find_map_mismatches(value: Any, shape: Shape, path: str) -> Iterator[tuple[str, str]]:
+def _find_map_mismatches(value: Any, shape: Shape) -> _Mismatches:
     if not isinstance(value, dict):
-        if not (shape.structural and shape.preserve_unknown):  # such a schema may have no type
-            yield path, f"expected map, got &{{{_format_value(value)}}}"
-        return
+        may_have_any_type = shape.structural and shape.preserve_unknown
+        return [] if may_have_any_type else [("", f"expected map, got &{{{_format_value(value)}}}")]
+    mismatches: _Mismatches = []
     for name, item in value.items():
         field = shape.fields.get(name)
         inner = field.type if field is not None else shape.items
-        if inner is not None:
-            yield from _find_mismatches(item, inner, f"{path}.{name}")
-        elif not allows_unknown_fields(shape):
-            yield f"{path}.{name}", "field not declared in schema"
+        if inner is None:
+            if not allows_unknown_fields(shape):
+                mismatches.append((f".{name}", "field not declared in schema"))
+        elif inner_mismatches := _find_mismatches(item, inner):
+            mismatches += [(f".{name}{path}", text) for path, text in inner_mismatches]
+        if len(mismatches) >= MAX_MISMATCHES:
+            break
+    return mismatches
 
 
-def _find_list_mismatches(value: Any, shape: Shape, path: str) -> Iterator[tuple[str, str]]:
+def _find_list_mismatches(value: Any, shape: Shape) -> _Mismatches:
     if not isinstance(value, list):
-        yield path, f"expected list, got &{{{_format_value(value)}}}"
-        return
+        return [("", f"expected list, got &{{{_format_value(value)}}}")]
     assert shape.items is not None
-    compiled = get_layout(shape, not shape.structural)
+    layout = get_layout(shape, not shape.structural)
+    mismatches: _Mismatches = []
     seen: set[str] = set()
     for position, item in enumerate(value):
-        place = f"[{position}]"
-        if isinstance(compiled, ListLayout):
+        key = ""
+        if isinstance(layout, ListLayout):
             try:
-                key = compiled.element_key(item)
+                key = layout.element_key(item)
             except LayoutError as error:
-                yield path, f"element {position}: {error}"
-                return
-            place = format_path((key,))
+                return [*mismatches, ("", f"element {position}: {error}")]
             if key in seen:
-                yield path, f"duplicate entries for key {place}"
+                mismatches.append(("", f"duplicate entries for key {format_path((key,))}"))
             seen.add(key)
-        yield from _find_mismatches(item, shape.items, path + place)
+        if item_mismatches := _find_mismatches(item, shape.items):
+            place = format_path((key,)) if key else f"[{position}]"
+            mismatches += [(place + path, text) for path, text in item_mismatches]
+        if len(mismatches) >= MAX_MISMATCHES:
+            break
+    return mismatches
 
 
 def _describe_scalar_mismatch(value: Any, kind: str) -> str:

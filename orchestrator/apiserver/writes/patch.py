@@ -11,8 +11,7 @@ from orchestrator.api.custom.catalog import ResourceCatalog
 from orchestrator.api.custom.definition import CUSTOM_PATCH_TYPES, CustomResource
 from orchestrator.api.schema import Resource, Type
 from orchestrator.apimachinery import errors
-from orchestrator.apimachinery.copying import deep_copy
-from orchestrator.apimachinery.encoded import Object
+from orchestrator.apimachinery.encoded import Object, decode_part, encode_part
 from orchestrator.apimachinery.field import Path, invalid
 from orchestrator.apimachinery.managed_fields.type_mismatches import describe_type_mismatches
 from orchestrator.apimachinery.patch import json_patch, merge_patch, strategic_patch
@@ -42,6 +41,8 @@ NOT_AN_OBJECT_MESSAGE = (
 UNPROCESSABLE_MESSAGE = "the server rejected our request due to an error in our request"
 STATUS_PATCH_KEYS = frozenset(("apiVersion", "kind", "metadata", "status"))
 """The keys of a merge patch that changes nothing but metadata and status."""
+_NULL = b"\xc0"
+"""MessagePack's null. An encoded object without this byte has no null."""
 
 
 def build_patched_object(call: Call, old: Object | None, kinds: ResourceCatalog) -> Object:
@@ -84,7 +85,7 @@ def _try_status_only_patch(call: Call, old: Object, document: Any, kinds: Resour
     )
     if result.errors or result.unknown or "metadata" not in result.obj:
         return None
-    parts: Object = {key: _copy_part(part) for key, part in result.obj.items()}
+    parts = _copy_sharing_managed_fields(result.obj)
     set_name_from_path(call, parts["metadata"])
     return parts
 
@@ -146,7 +147,7 @@ def validate_patched_object(
         )
     report_unknown_fields(call, field_errors, "")
     valid_parts = {**result.obj, **untouched}
-    obj: Object = {key: _copy_part(valid_parts[key]) for key in patched if key in valid_parts}
+    obj = _copy_sharing_managed_fields({key: valid_parts[key] for key in patched if key in valid_parts})
     obj["apiVersion"], obj["kind"] = resource.api_version, resource.kind
     obj.setdefault("metadata", {})
     rules_of(resource).default(obj)
@@ -161,11 +162,17 @@ def _find_untouched_parts(resource: Resource, patched: Object, old: Object | Non
     return {key: value for key, value in patched.items() if key != "metadata" and value is old.get(key)}
 
 
-def _copy_part(part: Any) -> Any:
-    """A deep copy that shares only the managed fields, which are always replaced as a whole."""
-    if not isinstance(part, dict) or "managedFields" not in part:
-        return deep_copy(part)
-    return {key: value if key == "managedFields" else deep_copy(value) for key, value in part.items()}
+def _copy_sharing_managed_fields(obj: Object) -> Object:
+    """A deep copy that shares only the managed fields, which are always replaced as a whole.
+
+    Encoding and decoding an object is several times faster than copying it in Python.
+    """
+    metadata = obj.get("metadata")
+    if not isinstance(metadata, dict) or "managedFields" not in metadata:
+        return decode_part(encode_part(obj))
+    copy = decode_part(encode_part({**obj, "metadata": {**metadata, "managedFields": None}}))
+    copy["metadata"]["managedFields"] = metadata["managedFields"]
+    return copy
 
 
 def build_invalid_patch_error(document: str, reason: str) -> errors.StatusError:
@@ -229,7 +236,8 @@ def _server_side_apply(call: Call, old: Object | None, kinds: ResourceCatalog) -
     _report_duplicates(call)
     set_name_from_path(call, merged["metadata"])
     rules_of(call.resource).default(merged)
-    _restore_nulls(merged, merged_with_owners, get_schema_type(kinds, call.resource))
+    if isinstance(call.resource, CustomResource) and _NULL in encode_part(merged_with_owners):
+        _restore_nulls(merged, merged_with_owners, call.resource.type)
     if old is None:
         for key in SYSTEM_METADATA:
             merged["metadata"].pop(key, None)
@@ -311,8 +319,7 @@ def _convert_merged_object(call: Call, applied: Object, merged: Object, kinds: R
         reason = _format_converter_error(result.conversion_error or result.errors[0])
         text = f"to proper version: unable to convert unstructured object to {kind}: {reason}"
         raise errors.bad_request(f"failed to convert new object ({object_name}; {kind}) {text}")
-    obj: Object = deep_copy(result.obj)
-    return obj
+    return _copy_sharing_managed_fields(result.obj)
 
 
 def _format_converter_error(message: str) -> str:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from typing import Any, NamedTuple
 
 import msgspec
@@ -23,6 +24,10 @@ MICROSECONDS_PER_BYTE = {JSON: 0.5, PROTOBUF: 1.0}
 YAML_MICROSECONDS_PER_BYTE = 3.0
 
 _encode = msgspec.msgpack.Encoder().encode
+_FLOAT_MARKER = b"\xcb"
+"""The first byte of a float in MessagePack."""
+_search_yaml_control = re.compile(rb"\xc2[\x80-\x9f]|\xe2\x80[\xa8\xa9]|\xef\xbb\xbf|\xef\xbf[\xbe\xbf]").search
+"""Finds the non-ASCII characters that YAML forbids or reads as line breaks."""
 PATCH_TYPES = {f"application/{kind}": kind for kind in PatchType}
 
 
@@ -105,8 +110,10 @@ def malformed_patch_error(kind: PatchType, reason: str) -> errors.StatusError:
 
 def _parse_body(body: bytes, kind: str) -> ParsedBody:
     """Raises the parser's error for a malformed body, and ``StatusError`` for a body beyond the limits."""
-    charge_work(len(body) * MICROSECONDS_PER_BYTE.get(kind, YAML_MICROSECONDS_PER_BYTE))
     try:
+        if kind == YAML and (parsed_as_json := _parse_yaml_as_json(body)) is not None:
+            return parsed_as_json
+        charge_work(len(body) * MICROSECONDS_PER_BYTE.get(kind, YAML_MICROSECONDS_PER_BYTE))
         if kind == JSON:
             return jsontext.parse_strict(body)
         parsed = ParsedBody(protobuf.decode(body), []) if kind == PROTOBUF else _parse_yaml(body)
@@ -122,6 +129,30 @@ def encode_msgpack(value: Any) -> bytes:
         return _encode(value)
     except (OverflowError, ValueError) as error:
         raise errors.bad_request(f"the body of the request holds a number out of range: {error}") from error
+
+
+def _parse_yaml_as_json(body: bytes) -> ParsedBody | None:
+    """Parse a YAML body with the much faster JSON parser, because most clients send JSON to a server-side apply.
+
+    Returns None if the body is no JSON object, or if the YAML parser might read it differently.
+    """
+    if not body.startswith(b"{") or b"\\ud" in body or b"\\uD" in body or b"\x7f" in body:
+        return None  # YAML has no surrogate pairs, and forbids the character DEL.
+    if not body.isascii() and _search_yaml_control(body):
+        return None
+    charge_work(len(body) * MICROSECONDS_PER_BYTE[JSON])
+    try:
+        parsed = jsontext.parse_strict(body)
+    except BodyParseError:
+        return None
+    may_have_float = _FLOAT_MARKER in _encode(parsed.value)
+    return None if parsed.duplicates or (may_have_float and _has_float(parsed.value)) else parsed
+
+
+def _has_float(value: Any) -> bool:
+    if isinstance(value, (dict, list)):
+        return any(map(_has_float, value.values() if isinstance(value, dict) else value))
+    return isinstance(value, float)
 
 
 def _parse_yaml(body: bytes) -> ParsedBody:
