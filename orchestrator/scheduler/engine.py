@@ -108,8 +108,13 @@ class SchedulingEngine:
         self._requeue_on_event(ClusterEvent(ChangeKind.CLAIM, claim=key), now)
 
     def update_volume(self, name: str, info: VolumeInfo | None, now: float) -> None:
+        """Records a volume. A volume that is or was reserved for a claim concerns only the pods of that claim."""
+        before = self.snapshot.volumes.volumes.get(name)
         self.snapshot.volumes.set_volume(name, info)
-        self._requeue_on_event(ClusterEvent(ChangeKind.VOLUME), now)
+        if before is not None and before.claim and (info is None or info.claim != before.claim):
+            self._requeue_on_event(ClusterEvent(ChangeKind.VOLUME, claim=before.claim), now)
+        if info is not None:
+            self._requeue_on_event(ClusterEvent(ChangeKind.VOLUME, claim=info.claim), now)
 
     def update_storage_class(self, name: str, info: StorageClassInfo | None, now: float) -> None:
         classes = self.snapshot.volumes.classes

@@ -44,7 +44,8 @@ class ChangeKind(Enum):
 class ClusterEvent:
     """A change in the cluster that may make a pod schedulable.
 
-    ``pod`` is the shape of the pod that was placed or removed, ``claim`` the key of the claim that changed.
+    ``pod`` is the shape of the pod that was placed or removed, ``claim`` the key of the claim that changed or for
+    which the changed volume is reserved.
     """
 
     change: ChangeKind
@@ -83,6 +84,16 @@ def waits_for_change(change: ChangeKind, refused_by: Set[str]) -> bool:
     if not refused_by:
         return change is ChangeKind.NODE
     return any(plugin not in _CHANGES_BY_PLUGIN or change in _CHANGES_BY_PLUGIN[plugin] for plugin in refused_by)
+
+
+def concerns_only_claim_users(event: ClusterEvent, refused_by: Set[str]) -> bool:
+    """Whether the event can help only pods that use its claim, among those that these filter plugins refused."""
+    is_about_claim = bool(event.claim) and event.change in (ChangeKind.CLAIM, ChangeKind.VOLUME)
+    return is_about_claim and all(plugin in _HINTS for plugin in refused_by)
+
+
+def list_claim_keys(shape: Shape) -> list[str]:
+    return [f"{shape.namespace}/{mount.name}" for mount in shape.claims]
 
 
 def event_may_help(event: ClusterEvent, shape: Shape, refused_by: Set[str], namespaces: NamespaceLabels) -> bool:
@@ -178,11 +189,11 @@ def _any_term_selects(terms: Iterable[PodTerm], pod: Shape, namespaces: Namespac
 def _volume_binding_hint(event: ClusterEvent, shape: Shape, namespaces: NamespaceLabels) -> bool:
     """Whether the event may help a pod that waits for volumes.
 
-    A claim event helps only for the pod's own claims, and a node event only for a new node or changed labels.
+    A claim or a reserved volume helps only the pods of that claim. A node helps only if it is new or has new labels.
     """
     match event.change:
-        case ChangeKind.CLAIM:
-            return any(event.claim == f"{shape.namespace}/{mount.name}" for mount in shape.claims)
+        case ChangeKind.CLAIM | ChangeKind.VOLUME if event.claim:
+            return event.claim in list_claim_keys(shape)
         case ChangeKind.NODE:
             node, before = event.node, event.before
             return node is not None and (before is None or node.labels != before.labels)

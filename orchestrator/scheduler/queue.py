@@ -11,7 +11,13 @@ from collections.abc import Iterable
 from dataclasses import dataclass, field
 
 from orchestrator.scheduler.constraints.terms import NamespaceLabels
-from orchestrator.scheduler.hints import ClusterEvent, event_may_help, waits_for_change
+from orchestrator.scheduler.hints import (
+    ClusterEvent,
+    concerns_only_claim_users,
+    event_may_help,
+    list_claim_keys,
+    waits_for_change,
+)
 from orchestrator.scheduler.shape import Shape
 
 BACKOFF_FIRST_SECONDS = 1.0
@@ -61,6 +67,8 @@ class SchedulingQueue:
         self._unschedulable: dict[frozenset[str], dict[str, dict[str, QueuedPod]]] = {}
         """By the filters that rejected the pods, then by shape key. An event is evaluated once for all pods of a shape,
         and not at all for filters that do not wait for events of its kind."""
+        self._claim_users: dict[tuple[frozenset[str], str], dict[str, None]] = {}
+        """The shape keys in ``_unschedulable`` by the rejecting filters and by each claim that the shape uses."""
 
     def add(self, pod: QueuedPod) -> None:
         """Makes a pod active that is new, or that changed and may fit now."""
@@ -73,12 +81,23 @@ class SchedulingQueue:
         self._active.pop(key, None)
         self._backoff.pop(key, None)
         self._early.pop(key, None)
-        for shapes in self._unschedulable.values():
+        for refused_by, shapes in self._unschedulable.items():
             group = shapes.get(shape.key)
-            if group is not None:
-                group.pop(key, None)
-                if not group:
-                    del shapes[shape.key]
+            if group is not None and key in group:
+                if len(group) == 1:
+                    self._pop_group(refused_by, shape.key)
+                else:
+                    del group[key]
+
+    def _pop_group(self, refused_by: frozenset[str], shape_key: str) -> Iterable[QueuedPod]:
+        """Removes and returns the unschedulable pods of one shape."""
+        group = self._unschedulable[refused_by].pop(shape_key)
+        for claim in set(list_claim_keys(next(iter(group.values())).shape)):
+            users = self._claim_users[refused_by, claim]
+            del users[shape_key]
+            if not users:
+                del self._claim_users[refused_by, claim]
+        return group.values()
 
     def pop(self, limit: int, now: float) -> list[QueuedPod]:
         """Takes up to ``limit`` active pods in order. They are in no queue until the caller puts them back."""
@@ -101,6 +120,8 @@ class SchedulingQueue:
         pod.refused_by = frozenset(refused_by)
         shapes = self._unschedulable.setdefault(pod.refused_by, {})
         shapes.setdefault(pod.shape.key, {})[pod.key] = pod
+        for claim in list_claim_keys(pod.shape):
+            self._claim_users.setdefault((pod.refused_by, claim), {})[pod.shape.key] = None
 
     def add_failed(self, pod: QueuedPod, now: float) -> None:
         """Puts a pod in backoff after another failure, such as a rejected binding."""
@@ -113,11 +134,11 @@ class SchedulingQueue:
         for refused_by, shapes in self._unschedulable.items():
             if not waits_for_change(event.change, refused_by):
                 continue
-            for key, group in list(shapes.items()):
-                if event_may_help(event, next(iter(group.values())).shape, refused_by, namespaces):
-                    for pod in group.values():
+            is_indexed = concerns_only_claim_users(event, refused_by)
+            for key in list(self._claim_users.get((refused_by, event.claim), ()) if is_indexed else shapes):
+                if event_may_help(event, next(iter(shapes[key].values())).shape, refused_by, namespaces):
+                    for pod in self._pop_group(refused_by, key):
                         self._requeue_pod(pod, now)
-                    del shapes[key]
 
     def seconds_until_ready(self, now: float) -> float | None:
         """Seconds until a pod may become active without any event; None if no pod waits."""
@@ -177,9 +198,8 @@ class SchedulingQueue:
                 del self._backoff[key]
                 self._early.pop(key, None)
                 self._move_to_active(entry[1])
-        for shapes in self._unschedulable.values():
+        for refused_by, shapes in self._unschedulable.items():
             for key, group in list(shapes.items()):
                 if next(iter(group.values())).last_attempt + UNSCHEDULABLE_SECONDS <= now:
-                    del shapes[key]
-                    for pod in group.values():
+                    for pod in self._pop_group(refused_by, key):
                         self._move_to_active(pod)

@@ -48,7 +48,8 @@ class VolumeState:
     """The drivers that report how much storage they have left."""
     capacities: dict[str, StorageCapacityInfo] = field(default_factory=dict)
     users: dict[str, dict[str, int]] = field(default_factory=dict)
-    by_class: dict[str, dict[str, None]] = field(default_factory=dict)
+    by_class_and_claim: dict[tuple[str, str], dict[str, None]] = field(default_factory=dict)
+    """The names of the volumes by storage class and by the claim for which they are reserved, which is "" if free."""
     assumed_volumes: dict[str, ClaimInfo] = field(default_factory=dict)
     """Volumes that were assigned to a claim, until the watch confirms it."""
     assumed_nodes: dict[str, str] = field(default_factory=dict)
@@ -68,12 +69,15 @@ class VolumeState:
     def set_volume(self, name: str, volume: VolumeInfo | None) -> None:
         before = self.volumes.pop(name, None)
         if before is not None:
-            self.by_class[before.storage_class].pop(name, None)
+            names = self.by_class_and_claim[before.storage_class, before.claim]
+            del names[name]
+            if not names:
+                del self.by_class_and_claim[before.storage_class, before.claim]
         if volume is None:
             self.assumed_volumes.pop(name, None)
             return
         self.volumes[name] = volume
-        self.by_class.setdefault(volume.storage_class, {})[name] = None
+        self.by_class_and_claim.setdefault((volume.storage_class, volume.claim), {})[name] = None
         if volume.claim:
             self.assumed_volumes.pop(name, None)
 
@@ -139,7 +143,8 @@ class VolumeState:
     def candidates(self, claim: ClaimInfo) -> Sequence[VolumeInfo]:
         """The volumes that the claim could use: the one reserved for it, or else all free ones, smallest first."""
         free: list[VolumeInfo] = []
-        for name in self.by_class.get(claim.storage_class, ()):
+        index, storage_class = self.by_class_and_claim, claim.storage_class
+        for name in (*index.get((storage_class, claim.key), ()), *index.get((storage_class, ""), ())):
             volume = self.volumes[name]
             assumed = self.assumed_volumes.get(name)
             if assumed is not None:
