@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from functools import cached_property
+
 import msgspec
 
 from orchestrator.client.kinds import Kind
@@ -49,7 +51,7 @@ _decode_rest = msgspec.msgpack.Decoder(_DefinitionBody).decode
 _decode_status = msgspec.msgpack.Decoder(_Status).decode
 
 
-class DefinitionSummary(msgspec.Struct, frozen=True):
+class DefinitionSummary(msgspec.Struct, frozen=True, dict=True):
     """A summary of one CustomResourceDefinition. ``accepted`` are the names under which its kinds are served."""
 
     group: str
@@ -62,7 +64,7 @@ class DefinitionSummary(msgspec.Struct, frozen=True):
     holds: frozenset[str]
     """The types of the conditions that are true."""
 
-    @property
+    @cached_property
     def kind(self) -> Kind:
         """The kind in its storage version, or in a served version if the storage version is not served."""
         chosen = max(self.versions, key=lambda version: (version.served, version.storage), default=DefinitionVersion())

@@ -9,7 +9,6 @@ from orchestrator.client.definitions import get_definition_summary
 from orchestrator.client.informers import Informers
 from orchestrator.client.kinds import CUSTOMRESOURCEDEFINITIONS, Kind
 from orchestrator.client.messages import Enqueue
-from orchestrator.client.served_kinds import list_custom_kinds
 from orchestrator.client.view import View
 
 AddonFactory = Callable[[Sequence[Kind]], Iterable[ChildSpec]]
@@ -32,16 +31,23 @@ class AddonStarter(Actor):
         self._informers = informers
         self._spawn = spawn
         self._pending_factories = waiting
+        self._kinds: dict[str, Kind] = {}
+        """The kind of each established CustomResourceDefinition, by the definition's name."""
 
     async def start(self) -> None:
         self._definitions = await self._informers.subscribe(
-            CUSTOMRESOURCEDEFINITIONS, self.context.ref, _keys_if_newly_established
+            CUSTOMRESOURCEDEFINITIONS, self.context.ref, _keys_if_kind_changed
         )
 
     async def receive(self, message: Enqueue) -> None:
         if not message.keys or not self._pending_factories:
             return
-        kinds = list_custom_kinds(self._definitions.list())
+        for key in message.keys:
+            if (kind := _get_established_kind(self._definitions.get_key(key))) is None:
+                self._kinds.pop(key, None)
+            else:
+                self._kinds[key] = kind
+        kinds = list(self._kinds.values())
         for factory in tuple(self._pending_factories):
             specs = list(factory(kinds))
             if specs:
@@ -50,7 +56,11 @@ class AddonStarter(Actor):
                 await (self._spawn or self.context.spawn)(spec)
 
 
-def _keys_if_newly_established(old: View | None, new: View | None) -> Iterable[str]:
-    if new is None or "Established" not in get_definition_summary(new).holds:
-        return ()
-    return () if old is not None and "Established" in get_definition_summary(old).holds else (new.key,)
+def _get_established_kind(definition: View | None) -> Kind | None:
+    summary = None if definition is None else get_definition_summary(definition)
+    return summary.kind if summary is not None and "Established" in summary.holds else None
+
+
+def _keys_if_kind_changed(old: View | None, new: View | None) -> Iterable[str]:
+    view = new or old
+    return () if view is None or _get_established_kind(old) == _get_established_kind(new) else (view.key,)

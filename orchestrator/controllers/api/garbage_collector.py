@@ -43,8 +43,8 @@ MAX_ABSENT = 4096
 """The most uids of absent owners that are cached, so that the dependents of one owner cause a single lookup."""
 UNKNOWN_KIND_SECONDS = 60.0
 """The interval at which an owner of an unknown kind is looked up again, because its definition may come later."""
-DEFINITIONS_KEY = "definitions"
-"""A special queue key whose reconcile starts watches for the kinds of new CustomResourceDefinitions."""
+DEFINITION_LABEL = "Definition"
+"""In place of a kind's label in a queue key: start to watch the kind of the named CustomResourceDefinition."""
 AGGREGATED_KEY = "aggregated"
 """A special queue key whose reconcile polls the objects of aggregated APIs."""
 
@@ -90,7 +90,7 @@ class GarbageCollector(Controller, kind=CUSTOMRESOURCEDEFINITIONS):
         watched = self._build_watch(CUSTOMRESOURCEDEFINITIONS)
 
         def keys_for_definition(old: View | None, new: View | None) -> Iterable[str]:
-            return [*watched.keys(old, new), *((DEFINITIONS_KEY,) if new is not None else ())]
+            return [*watched.keys(old, new), *((f"{DEFINITION_LABEL} {new.key}",) if new is not None else ())]
 
         return WatchedKind(CUSTOMRESOURCEDEFINITIONS, keys_for_definition, watched.indexes)
 
@@ -166,11 +166,11 @@ class GarbageCollector(Controller, kind=CUSTOMRESOURCEDEFINITIONS):
         return (kind, owner) if owner is not None and owner.uid == reference.uid else None
 
     async def reconcile(self, key: str) -> Outcome:
-        if key == DEFINITIONS_KEY:
-            return await self._watch_custom_kinds()
         if key == AGGREGATED_KEY:
             return await self._poll_aggregated_kinds()
         label, _, object_key = key.partition(" ")
+        if label == DEFINITION_LABEL:
+            return await self._watch_custom_kind(object_key)
         cache = self._find_cache(label)
         if cache is None or (view := cache.get_key(object_key)) is None:
             return DONE
@@ -190,19 +190,22 @@ class GarbageCollector(Controller, kind=CUSTOMRESOURCEDEFINITIONS):
             return requeue_after(UNKNOWN_KIND_SECONDS)
         return outcome
 
-    async def _watch_custom_kinds(self) -> Outcome:
-        """Watch new custom kinds. If the watched version of a kind is no longer served, switch to another version."""
-        for definition in map(get_definition_summary, self.cache(CUSTOMRESOURCEDEFINITIONS).list()):
-            kind = definition.kind
-            watched_kind = self._kinds.get(kind.label)
-            if "Established" in definition.holds and (watched_kind is None or not definition.serves(watched_kind)):
-                self._add_kind(kind)
-                watched = self._build_watch(kind)
-                await self.informers.cache(kind, watched.indexes)
-                self.caches[kind.label] = await self.informers.subscribe(
-                    kind, self.context.ref, watched.keys, tag=kind.label
-                )
-                self._indexed_caches = 0
+    async def _watch_custom_kind(self, definition_name: str) -> Outcome:
+        """Watch a new custom kind. If its watched version is no longer served, switch to another version."""
+        view = self.cache(CUSTOMRESOURCEDEFINITIONS).get_key(definition_name)
+        if view is None:
+            return DONE
+        definition = get_definition_summary(view)
+        kind = definition.kind
+        watched_kind = self._kinds.get(kind.label)
+        if "Established" in definition.holds and (watched_kind is None or not definition.serves(watched_kind)):
+            self._add_kind(kind)
+            watched = self._build_watch(kind)
+            await self.informers.cache(kind, watched.indexes)
+            self.caches[kind.label] = await self.informers.subscribe(
+                kind, self.context.ref, watched.keys, tag=kind.label
+            )
+            self._indexed_caches = 0
         return DONE
 
     async def _poll_aggregated_kinds(self) -> Outcome:
@@ -214,7 +217,7 @@ class GarbageCollector(Controller, kind=CUSTOMRESOURCEDEFINITIONS):
         for label in self._polled_caches.keys() - self._aggregated.caches.keys() - self.caches.keys():
             kind = self._kinds.pop(label)
             self._kinds_by_name.pop((kind.group, kind.kind), None)
-            self.queue.add(DEFINITIONS_KEY)  # A CustomResourceDefinition may have taken over the kind.
+            self.queue.add(f"{DEFINITION_LABEL} {label}")  # A CustomResourceDefinition may have taken over the kind.
         self._polled_caches = {
             label: cache for label, cache in self._aggregated.caches.items() if label not in self.caches
         }

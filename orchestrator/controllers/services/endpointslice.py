@@ -132,12 +132,17 @@ def _plan_family(
     for ports, port_slices in by_ports.items():
         if ports not in groups:
             spare.extend(port_slices)
-    for ports, endpoints in groups.items():
-        _plan_port_group(service, family, ports, endpoints, by_ports.get(ports, []), result)
     if not groups:
         _plan_placeholder_slice(service, family, spare, result)
-    else:
-        result.delete.extend(spare)
+        return
+    created_count = len(result.create)
+    for ports, endpoints in groups.items():
+        _plan_port_group(service, family, ports, endpoints, by_ports.get(ports, []), result)
+    while spare and len(result.create) > created_count:  # One update replaces a deletion and a creation, as upstream.
+        new_slice = result.create.pop()
+        reused_slice = _build_updated_slice(spare.pop(), service, new_slice["endpoints"])
+        result.update.append(reused_slice | {"ports": new_slice["ports"]})
+    result.delete.extend(spare)
 
 
 def _plan_placeholder_slice(service: View, family: str, slices: Sequence[View], result: EndpointSlicePlan) -> None:
