@@ -101,7 +101,8 @@ class ServerConfig:
     front_proxy: FrontProxy | None = None
     """The certificates for requests to aggregated API servers."""
     reuse_equal_writes: bool = True
-    """Whether writes that differ only in name, uid or address share one computed result (``writes.template_cache``)."""
+    """Whether writes that differ only in name, uid or address share one computed result (``writes.template_cache``),
+    and whether repeated writes that change nothing skip their stages (``writes.no_op_cache``)."""
 
     audit: AuditSettings | None = None
     """The settings of the audit log; None if nothing is recorded."""

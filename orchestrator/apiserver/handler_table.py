@@ -33,6 +33,10 @@ class HandlerTable:
         self._metrics = metrics
         self._components = components
 
+    def is_stored_get(self, call: Call) -> bool:
+        """Whether the call's handler returns one object as it is stored. Raises MethodNotAllowed."""
+        return self.select_handler(call) is self._by_verb[Verb.GET]
+
     def select_handler(self, call: Call) -> Handler:
         """Returns the handler for a call. Raises MethodNotAllowed if there is none."""
         resource = call.resource

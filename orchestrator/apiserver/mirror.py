@@ -36,6 +36,8 @@ MIRRORED: tuple[tuple[str, str], ...] = (
     ("rbac.authorization.k8s.io", "rolebindings"),
     ("rbac.authorization.k8s.io", "clusterrolebindings"),
 )
+VOLATILE_PREFIXES = frozenset((resource_prefix("", "services"), resource_prefix("", "resourcequotas")))
+"""The mirrored kinds that no repeatable admission plugin reads."""
 
 Listener = Callable[[str, Object | None, Object | None], None]
 """Called after a change with the key, the old object and the new object."""
@@ -46,6 +48,8 @@ class ObjectMirror:
 
     def __init__(self) -> None:
         self.generation = 0
+        self.settings_generation = 0
+        """Like ``generation``, without the frequent changes of ``VOLATILE_PREFIXES``."""
         self._kinds: dict[str, dict[str, tuple[int, Object]]] = {
             resource_prefix(group, plural): {} for group, plural in MIRRORED
         }
@@ -150,8 +154,10 @@ class ObjectMirror:
         return entry[0] if entry else self._deleted.get(key) or self._synced_revisions.get(prefix_of(key), 0)
 
     def _notify_listeners(self, key: str, before: Object | None, after: Object | None) -> None:
+        prefix = prefix_of(key)
         self.generation += 1
-        for listener in self._listeners[prefix_of(key)]:
+        self.settings_generation += prefix not in VOLATILE_PREFIXES
+        for listener in self._listeners[prefix]:
             listener(key, before, after)
 
 

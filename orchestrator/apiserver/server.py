@@ -76,6 +76,7 @@ from orchestrator.apiserver.reads.components import serve_component_statuses
 from orchestrator.apiserver.reads.get import get_object
 from orchestrator.apiserver.reads.history import read_history
 from orchestrator.apiserver.reads.list import list_objects
+from orchestrator.apiserver.reads.local import LocalReader
 from orchestrator.apiserver.reads.past import PastStoreClient, find_past_revision
 from orchestrator.apiserver.reads.resource_metrics import ResourceMetricsHandler
 from orchestrator.apiserver.reads.timeline import read_timeline
@@ -95,6 +96,7 @@ from orchestrator.apiserver.writes.commit import WriteCommitter
 from orchestrator.apiserver.writes.delete_collection import delete_collection
 from orchestrator.apiserver.writes.dispatcher import RequestDispatcher
 from orchestrator.apiserver.writes.last_value_cache import LastValueCache
+from orchestrator.apiserver.writes.no_op_cache import NoOpCache
 from orchestrator.apiserver.writes.queue import WriteQueue
 from orchestrator.apiserver.writes.stages import WritePipeline
 from orchestrator.apiserver.writes.template_cache import WriteTemplateCache
@@ -102,6 +104,7 @@ from orchestrator.apiserver.writes.write import Auditor
 from orchestrator.client.node_requests import NodeRequest
 from orchestrator.client.protocol import ApiRequest, BatchRequest, Response, Verb
 from orchestrator.store.archive.protocol import RecorderRequest
+from orchestrator.store.local_access import KeyReader, LocalAccess
 from orchestrator.store.protocol import Changes, StoreRequest, Unwatch, Watch, WatchCredit, WatchEnded, WatchFrame
 
 if TYPE_CHECKING:
@@ -119,7 +122,8 @@ class ApiServer(Actor):
     ``nodes`` finds the kubelet of a node by name; ``tokens`` signs service account tokens (None: none are issued).
     ``measure`` says what pods and nodes use (None: nothing measures them). ``recorder`` has the history beyond the
     store's own (None: nothing records it). ``plugins`` run after the built-in admission plugins, and ``auditors`` are
-    called with each write and its response.
+    called with each write and its response. ``local_store`` reads the store without a message, and
+    ``local_reads`` lets an HTTP server of this process do the same with this server.
     """
 
     def __init__(
@@ -134,8 +138,11 @@ class ApiServer(Actor):
         recorder: Ref[RecorderRequest] | None = None,
         plugins: Sequence[Plugin] = (),
         auditors: Sequence[Auditor] = (),
+        local_store: LocalAccess[KeyReader] | None = None,
+        local_reads: LocalAccess[LocalReader] | None = None,
     ) -> None:
-        self._storage = StoreClient(store)
+        self._local_reads = local_reads
+        self._storage = StoreClient(store, local_store)
         self._store = store
         self._config = config
         self._tokens = tokens
@@ -202,6 +209,15 @@ class ApiServer(Actor):
         else:
             await self._endpoints.publish_sole_endpoint()
         await self._watch_added_prefixes()
+        self._offer_local_reads()
+
+    def _offer_local_reads(self) -> None:
+        if self._local_reads is not None:
+            handlers, clock = self._requests.handlers, self.context.clock
+            reader = LocalReader(
+                self._kinds, handlers, self._storage, self._authorizer, self._flows, self._audit, clock
+            )
+            self.context.task(self._local_reads.offer(reader), "local reads")
 
     def _install_authorizers(self, authorizers: Authorizers) -> None:
         """Let ``authorizers`` decide about callers over HTTPS."""
@@ -316,8 +332,9 @@ class ApiServer(Actor):
             self._auditors,
         )
         templates = WriteTemplateCache(mirror, context.random, enabled=config.reuse_equal_writes)
+        no_ops = NoOpCache(mirror, enabled=config.reuse_equal_writes)
         queue = WriteQueue(
-            context, stages, templates, last_values, mirror, storage, coalesces_updates=config.joins_updates
+            context, stages, templates, no_ops, last_values, mirror, storage, coalesces_updates=config.joins_updates
         )
         self._flows = FlowControl(mirror, self._watch_added_prefixes, config.seats) if config.seats else None
         self._requests = RequestDispatcher(context, self._kinds, authorizer, stages, queue, self._audit, self._flows)

@@ -10,6 +10,7 @@ from msgspec.structs import replace
 from actors import AskTimeout, Down, MailboxFull, Ref, Refused
 from orchestrator.apimachinery import errors
 from orchestrator.apimachinery.encoded import EncodedObject
+from orchestrator.store.local_access import KeyReader, LocalAccess
 from orchestrator.store.protocol import (
     MAX_BATCH_OPS,
     Batch,
@@ -57,8 +58,9 @@ class StoreClient:
     converts = False
     """Whether what is read was converted by a webhook (``conversion.reading``)."""
 
-    def __init__(self, store: Ref[StoreRequest]) -> None:
+    def __init__(self, store: Ref[StoreRequest], local: LocalAccess[KeyReader] | None = None) -> None:
         self._store = store
+        self._local = local or LocalAccess()
 
     @property
     def store(self) -> Ref[StoreRequest]:
@@ -67,6 +69,11 @@ class StoreClient:
     async def convert_values(self, values: Sequence[Value]) -> Sequence[Value]:
         """Convert values from a watch as a read would convert them. This base class returns them unchanged."""
         return values
+
+    def get_nowait(self, keys: Sequence[str]) -> GetReply | None:
+        """The current values, if the store runs in this process and needs no other member to read them; else None."""
+        reader = self._local.reader
+        return None if reader is None else reader(keys)
 
     async def get(self, keys: Sequence[str], revision: int = 0) -> GetReply:
         return await self._await_reply(self._store.ask(Get(list(keys), revision), STORE_SECONDS))

@@ -19,6 +19,7 @@ from orchestrator.apiserver.config import ServerConfig
 from orchestrator.apiserver.flags import build_server_settings
 from orchestrator.apiserver.frontend_messages import ServerRequest
 from orchestrator.apiserver.http.server import HttpServer
+from orchestrator.apiserver.reads.local import LocalReader
 from orchestrator.client.client import Client
 from orchestrator.client.informers import Informers, SpawnInformer
 from orchestrator.client.kinds import Kind
@@ -48,6 +49,7 @@ from orchestrator.pki.inspection import CertificateSpec
 from orchestrator.pki.keyring import CLUSTER_CA, create_entry
 from orchestrator.pki.signing import requested_kubelet_user, sign_request_spec
 from orchestrator.pki.tls import TransientCertificate
+from orchestrator.store.local_access import KeyReader, LocalAccess
 from orchestrator.ui.routes import list_ui_routes
 
 MEASURE_SECONDS = 15.0
@@ -110,6 +112,8 @@ class ComponentFactory:
             front_proxy=pki.front_proxy if pki else None,
             **build_server_settings(config.apiserver),
         )
+        self.local_store: LocalAccess[KeyReader] = LocalAccess()
+        self.local_reads: LocalAccess[LocalReader] = LocalAccess()
         self._factories: dict[str, ActorFactory | None] = {}
         self._recorders: dict[str, EventRecorder] = {}
         self.manifest_degradations: list[Degradation] = []
@@ -281,6 +285,7 @@ class ComponentFactory:
             tls=self._pki.tls if self._pki else None,
             report=self._request_status_report,
             metrics=self._request_component_metrics,
+            local_reads=self.local_reads,
             extra_routes=[
                 *list_ui_routes(self.explain_placement),
                 build_admission_route(self._system.ref(ADMISSION_ACTOR, self._home)),

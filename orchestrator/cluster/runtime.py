@@ -276,6 +276,8 @@ class ClusterRuntime:
                     measure=self.components.usage_reader,
                     recorder=self.system.ref("server/recorder") if self.config.history else None,
                     plugins=self.plugins,
+                    local_store=self.components.local_store,
+                    local_reads=self.components.local_reads,
                 ),
                 name="apiserver",
                 mailbox=SERVER_MAILBOX,
@@ -310,7 +312,8 @@ class ClusterRuntime:
             membership.build_raft_group(self.system, self.config, self._peering),
         )
         disk = build_disk_policy(self.config.data_dir) if self.config.data_dir else None
-        return Store(self._open_store_log(), self.retention, name, member_group, disk=disk)
+        local = self.components.local_store
+        return Store(self._open_store_log(), self.retention, name, member_group, disk=disk, local=local)
 
     def _build_events_supervisor(self) -> Supervisor:
         """One event writer for each group of components."""

@@ -21,6 +21,9 @@ from orchestrator.embedding.injection.injector import Faults
 class DaemonServer(EmbeddedServer):
     """Skips fault injection while no fault is in force, except for watches, which can be cut at any time."""
 
+    def starts_eagerly(self, request: web.BaseRequest) -> bool:
+        return self._links.is_healthy and HttpServer.starts_eagerly(self, request)
+
     async def intercept_request(self, call_next: Handler, exchange: Exchange) -> web.StreamResponse:
         if self._links.is_healthy and "watch" not in exchange.request.raw_path:
             return await call_next(exchange)

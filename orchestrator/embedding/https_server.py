@@ -145,6 +145,10 @@ class EmbeddedServer(HttpServer):
         if not IS_GUEST_REQUEST.get() and isinstance(self._links.clock, VirtualClock):
             self._links.clock.rest(seconds)
 
+    def starts_eagerly(self, request: web.BaseRequest) -> bool:
+        """Faults and virtual time make requests wait, so each request gets a task."""
+        return False
+
     def list_routes(self) -> list[Route]:
         routes = super().list_routes()
         if self.switches is None:

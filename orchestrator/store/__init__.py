@@ -4,6 +4,7 @@ It owns the keys, their revisions and the watches, and knows no Kubernetes kinds
 ``actors``, ``orchestrator.apimachinery`` and ``orchestrator.http``. The modules and packages in reading order:
 
 - ``protocol``, ``store``: the messages, and the actor that handles them
+- ``local_access``: reads by components of the same process, without a message
 - ``proposals``, ``commands``: from a request to a command in the log
 - ``disk``: which changes a crash may lose, and which a full disk accepts
 - ``replication/``, ``raft/``: the members of a group, and the consensus core by which they agree on the log

@@ -9,6 +9,7 @@ next incarnation reads the log again. A ``DiskPolicy`` exempts heartbeats from d
 from __future__ import annotations
 
 import asyncio
+from collections.abc import Sequence
 from typing import Any, assert_never
 
 import msgspec
@@ -17,6 +18,7 @@ from actors import Actor, Down, Exit, Refused, Tell
 from actors.timer import Alarm
 from orchestrator.store.commands import CompactCommand
 from orchestrator.store.disk import DiskPolicy, adds_data, build_revision_skip
+from orchestrator.store.local_access import KeyReader, LocalAccess
 from orchestrator.store.log.deferring_log import DeferringLog
 from orchestrator.store.log.interface import StoreLog
 from orchestrator.store.mvcc.causes import list_recent_values, trace_causes
@@ -111,7 +113,10 @@ StoreMessage = StoreRequest | MembershipRequest | FromMember | MemberLost | Down
 
 
 class Store(Actor):
-    """The store's actor. It opens ``log`` each time it starts, and closes it each time it stops."""
+    """The store's actor. It opens ``log`` each time it starts, and closes it each time it stops.
+
+    Through ``local``, components of the same process read keys without a message.
+    """
 
     def __init__(
         self,
@@ -121,7 +126,9 @@ class Store(Actor):
         group: RaftGroup | None = None,
         *,
         disk: DiskPolicy | None = None,
+        local: LocalAccess[KeyReader] | None = None,
     ) -> None:
+        self._local = local
         self._group = group
         self._disk = disk
         self._has_room = True
@@ -158,6 +165,8 @@ class Store(Actor):
         if self._replica.torn_tail:
             self.context.log.warning("log tail cut", found=self._replica.torn_tail)
         self.context.task(self._run_commit_loop(), "commit")
+        if self._local is not None:
+            self.context.task(self._local.offer(self._read_keys_nowait), "local reads")
         if self._group is not None:
             self.context.send_every(self._group.tick_seconds, _RaftTick())
         self.context.send_every(PROGRESS_SECONDS, _SendProgress())
@@ -310,6 +319,11 @@ class Store(Actor):
         if self._replica.is_sole_voter or 0 < query.revision <= self._state_machine.revision:
             return self._read_locally(query)
         return self.context.later(self._read_linearizable(query))
+
+    def _read_keys_nowait(self, keys: Sequence[str]) -> GetReply | None:
+        """The current values of the keys. Returns None if only a majority of the members can confirm them."""
+        machine = self._state_machine
+        return GetReply(machine.revision, list(map(machine.live.get, keys))) if self._replica.is_sole_voter else None
 
     def _read_locally(self, query: Get | Range | GetChangesSince) -> GetReply | RangeReply | ChangesSinceReply:
         try:

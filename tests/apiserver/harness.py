@@ -29,6 +29,7 @@ from orchestrator.client.protocol import (
     Target,
     Verb,
 )
+from orchestrator.store.local_access import LocalAccess
 from orchestrator.store.log.memory_log import MemoryLog
 from orchestrator.store.protocol import Compact, Get
 from orchestrator.store.store import Store
@@ -79,6 +80,7 @@ CLUSTER_SCOPED = frozenset(
         "customresourcedefinitions",
         "limits",
         "clusterroles",
+        "clusterrolebindings",
         "certificatesigningrequests",
         "clustertrustbundles",
         "flowschemas",
@@ -110,24 +112,38 @@ class ApiServerHarness(Harness):
     ) -> None:
         super().__init__(system, api, identity)
         self.store = store
+        self.local_reads = None
 
     @classmethod
     @asynccontextmanager
     async def start(
-        cls, config: ServerConfig | None = None, tap: Tap | None = None, clock: Clock | None = None, **options: Any
+        cls,
+        config: ServerConfig | None = None,
+        tap: Tap | None = None,
+        clock: Clock | None = None,
+        *,
+        local: bool = False,
+        **options: Any,
     ) -> AsyncIterator[Self]:
-        """Run an API server with a store in memory. ``options`` are keyword arguments of ``ApiServer``."""
+        """Run an API server with a store in memory. ``options`` are keyword arguments of ``ApiServer``.
+
+        With ``local``, the HTTP server, the API server and the store read each other as in one daemon.
+        """
+        local_store, local_reads = (LocalAccess(), LocalAccess()) if local else (None, None)
+        options |= {"local_store": local_store, "local_reads": local_reads}
         async with System(seed=1, tap=tap, clock=clock) as system:
-            store = await system.spawn(Store, MemoryLog(), name="store")
+            store = await system.spawn(partial(Store, MemoryLog(), local=local_store), name="store")
             api = await system.spawn(partial(ApiServer, store, config or ServerConfig(), **options), name="api")
-            yield cls(system, api, store=store)
+            harness = cls(system, api, store=store)
+            harness.local_reads = local_reads
+            yield harness
             await system.stop_actor(api)
 
     @asynccontextmanager
-    async def serve_http(self, config: ServerConfig, **options: Any) -> AsyncIterator[int]:
+    async def serve_http(self, config: ServerConfig, name: str = "door", **options: Any) -> AsyncIterator[int]:
         """Serve the API over plain HTTP on the loopback address, and yield the port. ``options`` go to the server."""
-        server = HttpServer(self.api, config, **options)
-        actor = await self.system.spawn(lambda: server, name="door")
+        server = HttpServer(self.api, config, **{"local_reads": self.local_reads, **options})
+        actor = await self.system.spawn(lambda: server, name=name)
         yield server.port
         await self.system.stop_actor(actor)
 

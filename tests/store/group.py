@@ -5,6 +5,7 @@ from __future__ import annotations
 from typing import Any
 
 from actors import Ref, System, child
+from orchestrator.store.local_access import KeyReader, LocalAccess
 from orchestrator.store.log.interface import StoreLog
 from orchestrator.store.log.memory_log import MemoryLog
 from orchestrator.store.protocol import StatusReply, StoreStatus
@@ -35,6 +36,7 @@ class StoreGroup:
         self.system = system
         self.cut: set[tuple[int, int]] = set()
         self.numbers = tuple(range(1, size + 1))
+        self.local: dict[int, LocalAccess[KeyReader]] = {}
         self._logs = logs or {number: MemoryLog() for number in self.numbers}
 
     def ref(self, number: int) -> Ref[Any]:
@@ -53,7 +55,10 @@ class StoreGroup:
         )
         group = RaftGroup(settings, PartitionableTransport(self.system, number, self.cut))
         log, name = self._logs[number], group.member_name(number)
-        await self.system.spawn(child(lambda: Store(log, member=name, group=group), name=f"store-{number}"))
+        local = self.local.setdefault(number, LocalAccess())
+        await self.system.spawn(
+            child(lambda: Store(log, member=name, group=group, local=local), name=f"store-{number}")
+        )
 
     async def start_all(self) -> None:
         for number in self.numbers:

@@ -1,7 +1,8 @@
 """The HTTPS front end of the API server: converts HTTP requests to messages and replies to HTTP responses.
 
 It has no code for specific kinds and makes no decisions about requests. ``orchestrator.cluster`` starts its actor
-``HttpServer``, in the process of the ``ApiServer`` or in another; the two communicate only by messages.
+``HttpServer``, in the process of the ``ApiServer`` or in another; the two communicate by messages, except that
+in one process the GET of an object needs none (``reads.local``).
 
 | in the order of a request | |
 |---|---|

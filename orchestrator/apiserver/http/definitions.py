@@ -11,7 +11,9 @@ from orchestrator.apiserver.aggregation.definition import AggregatedApi
 from orchestrator.apiserver.frontend_messages import DEFINE_SECONDS, DefinitionsReply, GetDefinitions, ServerRequest
 from orchestrator.apiserver.http.deadline import REQUEST_SECONDS
 from orchestrator.apiserver.http.streams import OpenStreams
+from orchestrator.apiserver.reads.local import LocalReader
 from orchestrator.client.protocol import Target
+from orchestrator.store.local_access import LocalAccess
 
 FOLLOW_SECONDS = 0.1
 """The minimum time between two requests for changed CustomResourceDefinitions while custom kinds are watched."""
@@ -23,7 +25,8 @@ class CatalogReplica:
     """The HTTP server's copy of the catalog of resources. It is refreshed from the API server for each request that
     needs it, and continuously while custom kinds are watched."""
 
-    def __init__(self, context: Context, api: Ref[ServerRequest]) -> None:
+    def __init__(self, context: Context, api: Ref[ServerRequest], local_reads: LocalAccess[LocalReader]) -> None:
+        self._local_reads = local_reads
         self._context = context
         self._api = api
         self._following = False
@@ -43,7 +46,9 @@ class CatalogReplica:
 
     async def refresh_catalog(self) -> ResourceCatalog:
         """The catalog of served resources, updated from the API server."""
-        self._apply_changes(await self._api.ask(GetDefinitions(self.catalog.generation), REQUEST_SECONDS))
+        reader = self._local_reads.reader
+        if reader is None or reader.kinds.generation != self.catalog.generation:
+            self._apply_changes(await self._api.ask(GetDefinitions(self.catalog.generation), REQUEST_SECONDS))
         return self.catalog
 
     def _apply_changes(self, reply: DefinitionsReply) -> None:

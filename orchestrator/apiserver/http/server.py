@@ -89,13 +89,15 @@ from orchestrator.apiserver.http.watch_stream import stream_watch
 from orchestrator.apiserver.http.watching import WatchEventEncoder, WatchSink
 from orchestrator.apiserver.offloading import Offloader
 from orchestrator.apiserver.reads.item_slices import ItemCollector
+from orchestrator.apiserver.reads.local import LocalReader
 from orchestrator.apiserver.streaming.routes import STREAMING_ROUTES
 from orchestrator.client.metrics.components import ComponentMetrics
 from orchestrator.client.nodes.joining import CLUSTER_INFO_PATH
 from orchestrator.client.protocol import ApiRequest, ItemSlice, Options, PatchType, Request, Response, Verb
+from orchestrator.http.eager_server import EagerWebServer
 from orchestrator.http.limits.listener import bind_sockets
-from orchestrator.http.limits.web_server import LimitedWebServer
 from orchestrator.http.proxying import ignore_disconnects
+from orchestrator.store.local_access import LocalAccess
 
 REPORT_PATH = "/podium/v1/status"
 """Serves the output of ``podium status``, to callers with access to this path. Not part of the Kubernetes API."""
@@ -124,7 +126,8 @@ class HttpServer(Actor):
     ``listener`` is a socket to accept connections from, in place of ``host`` and ``port``; it stays open when the actor
     stops. ``report`` returns the document for ``podium status``. ``extra_routes`` are served in addition to the
     API's routes, for example the routes of the web page. ``metrics`` returns the metrics of the controllers and the
-    scheduler; by default, those of this process are served.
+    scheduler; by default, those of this process are served. ``local_reads`` serves a GET without a message if the API
+    server runs in this process.
     """
 
     def __init__(
@@ -139,8 +142,10 @@ class HttpServer(Actor):
         report: Callable[[], Awaitable[Object]] | None = None,
         extra_routes: Sequence[Route] = (),
         metrics: Callable[[], Awaitable[list[ComponentMetrics]]] | None = None,
+        local_reads: LocalAccess[LocalReader] | None = None,
     ) -> None:
         self._component_metrics = metrics
+        self._local_reads = local_reads or LocalAccess()
         self._extra_routes = extra_routes
         self._listener = listener
         self._report = report
@@ -161,14 +166,14 @@ class HttpServer(Actor):
 
     async def start(self) -> None:
         self._authenticator = CallerAuthenticator(self._api, self.context.clock, self._config.keys)
-        self._definitions = CatalogReplica(self.context, self._api)
+        self._definitions = CatalogReplica(self.context, self._api, self._local_reads)
         self._streams = self._definitions.streams
         self._offloader = Offloader(self.context.clock)
         self._state = ServerState(self, self._api, self._config, self._definitions, self._offloader)
         self._items = ItemCollector(self.context)
         self._bodies = BodyGate(self._api, self.context.random)
         self._slow_readers = SlowReaderMonitor()
-        self._server = LimitedWebServer(ignore_disconnects(self._handle_request))
+        self._server = EagerWebServer(ignore_disconnects(self._handle_request), self.starts_eagerly)
         self._router = Router(self.list_routes(), self.list_middleware())
         self._port = self._server.listen(await self._bind_sockets(), self._tls).port
 
@@ -229,6 +234,15 @@ class HttpServer(Actor):
             Middleware(authorize_path, Access.PATH_AUTHORIZED),
         ]
 
+    def starts_eagerly(self, request: web.BaseRequest) -> bool:
+        """Whether a GET names one object, which the API server can usually return without waiting."""
+        path = self._router.resolve_path(request.path)[1]
+        if path is None or self._local_reads.reader is None:
+            return False
+        target = path.target
+        is_watch = path.watch or "watch" in request.query_string
+        return bool(target.name) and target.subresource in ("", "status") and not is_watch
+
     async def _handle_request(self, request: web.BaseRequest) -> web.StreamResponse:
         handler, path = self._router.resolve_path(request.path)
         exchange = Exchange(self._state, request, request.headers.get("Audit-Id") or self._generate_audit_id(), path)
@@ -287,6 +301,7 @@ class HttpServer(Actor):
         past = None if moment is None else await find_revision(exchange, moment)
         if past is not None:
             api_request = with_past_revision(api_request, past.revision)
+        seconds = 0.0 if verb is Verb.WATCH else parse_timeout(request.query.get("timeout", ""))
         audit_state, entry = CURRENT.get(), None
         # The list cache is bypassed when auditing, because the audit log may record the items.
         if verb is Verb.LIST and audit_state is None and not view.media.as_kind:
@@ -301,7 +316,6 @@ class HttpServer(Actor):
             sink = self.get_sink_factory(resource)
             result = await stream_watch(exchange, message, encoder, self._slow_readers, self._items, audit_id, sink)
             return await self._encode_response(result, view, resource) if isinstance(result, Response) else result
-        seconds = parse_timeout(request.query.get("timeout", ""))
         response = await self._items.fetch_response(lambda call: self.call_api_server(request, call, seconds), message)
         if deprecated := get_deprecation_warning(resource):
             response = msgspec.structs.replace(response, warnings=(deprecated, *response.warnings))
@@ -309,7 +323,8 @@ class HttpServer(Actor):
 
     async def call_api_server(self, request: web.BaseRequest, call: ApiRequest, seconds: float) -> Response:
         """Let the API server perform ``call``, the decoded ``request``."""
-        response: Response = await self._api.ask(call, seconds)
+        reader = self._local_reads.reader
+        response: Response = (reader and reader.serve_nowait(call)) or await self._api.ask(call, seconds)
         return response
 
     async def _encode_response(

@@ -8,7 +8,8 @@ from orchestrator.client.protocol import Response
 
 
 async def get_object(storage: StoreClient, call: Call) -> Response:
-    reply = await storage.get([call.key])
+    keys = [call.key]
+    reply = storage.get_nowait(keys) or await storage.get(keys)
     value = reply.values[0]
     if value is None:
         raise call.not_found()

@@ -21,6 +21,8 @@ from orchestrator.apiserver.registry.signing_requests import check_signing_reque
 from orchestrator.apiserver.writes.write import Write
 
 RBAC = "rbac.authorization.k8s.io"
+AUTHORIZING_GROUPS = frozenset((RBAC, CERTIFICATES, DEVICES))
+"""The API groups whose checks depend on the permissions of the caller."""
 CERTIFICATE_CHECKS: dict[str, Callable[[Authorizer, Write], None]] = {
     "CertificateSigningRequest": check_signing_request,
     "ClusterTrustBundle": check_trust_bundle,

@@ -15,9 +15,10 @@ from orchestrator.apimachinery.work_budget import LOOP_MICROSECONDS
 from orchestrator.apiserver.admission.plugins import Plugin
 from orchestrator.apiserver.conversion.views import find_unprepared_versions
 from orchestrator.apiserver.offloading import call_on_loop
+from orchestrator.apiserver.registry.kinds import AUTHORIZING_GROUPS
 from orchestrator.apiserver.versions import get_conversion
 from orchestrator.apiserver.writes.change import is_ready_for_removal
-from orchestrator.apiserver.writes.write import StageFunction, WaitCondition, Write, WriteAction
+from orchestrator.apiserver.writes.write import Operation, StageFunction, WaitCondition, Write, WriteAction
 from orchestrator.store.protocol import Value
 
 BODY_MICROSECONDS_PER_BYTE = 1.0
@@ -101,6 +102,17 @@ def should_run_again(plugin: Plugin, write: Write) -> bool:
 def has_conversion_webhook(profile: WriteProfile) -> bool:
     """Whether a webhook converts the objects of the kind."""
     return isinstance(profile.resource, CustomResource) and profile.resource.webhook is not None
+
+
+def has_repeatable_updates(profile: WriteProfile) -> bool:
+    """Whether the writes are updates whose stages call no external service and ask no authorizer."""
+    return (
+        profile.action.operation is Operation.UPDATE
+        and profile.action.apply_to_stored is None
+        and profile.resource.group not in AUTHORIZING_GROUPS
+        and not has_conversion_webhook(profile)
+        and all(plugin.repeatable for plugin in profile.plugins)
+    )
 
 
 def needs_old_object_converted(write: Write) -> bool:

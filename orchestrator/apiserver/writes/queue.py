@@ -3,8 +3,9 @@
 - **One write of a key at a time.** The next one starts when the one before it got its response, or left the queue.
   Updates that waited for the same key start together: each is made from the result of the one before, and all are
   committed in one proposal.
-- A write is made from the last known value of its object (``last_value_cache``). That value may be out of date, so it
-  is never a reason to refuse: the write starts again from a fresh read.
+- If reading the store costs a message, a write is made from the last known value of its object (``last_value_cache``).
+  That value may be out of date, so it is never a reason to refuse: the write starts again from a fresh read. A write
+  that changes nothing keeps its result if a fresh read shows the same revision.
 - A write that waits for an external service, such as a webhook, leaves the queue. When it returns, it goes on if its
   object is still at the revision that it saw; else it starts again.
 - A heavy write, whose stages are too long for the event loop, leaves its batch but keeps its key. It continues in a
@@ -29,6 +30,7 @@ from orchestrator.apiserver.mirror import ObjectMirror
 from orchestrator.apiserver.storage import StoreClient
 from orchestrator.apiserver.writes.commit import RETRY_SECONDS
 from orchestrator.apiserver.writes.last_value_cache import LastValueCache
+from orchestrator.apiserver.writes.no_op_cache import NoOpCache
 from orchestrator.apiserver.writes.plan import is_too_large_for_loop
 from orchestrator.apiserver.writes.stages import WritePipeline
 from orchestrator.apiserver.writes.template_cache import WriteTemplateCache
@@ -73,6 +75,8 @@ class BatchOutcome:
     """The writes that are ready for the commit."""
     retries: list[Write] = field(default_factory=list)
     """The writes that start again from a fresh read."""
+    unconfirmed: list[Write] = field(default_factory=list)
+    """The writes that change nothing in the last known value, which a fresh read has to confirm."""
     suspended: list[Write] = field(default_factory=list)
     """The writes that wait for an external service."""
     heavy: list[Write] = field(default_factory=list)
@@ -87,6 +91,7 @@ class WriteQueue:
         context: Context,
         stages: WritePipeline,
         templates: WriteTemplateCache,
+        no_ops: NoOpCache,
         last_values: LastValueCache,
         mirror: ObjectMirror,
         storage: StoreClient,
@@ -98,6 +103,7 @@ class WriteQueue:
         self._coalesces_updates = coalesces_updates
         self._stages = stages
         self._templates = templates
+        self._no_ops = no_ops
         self._last_values = last_values
         self._mirror = mirror
         self._storage = storage
@@ -228,13 +234,14 @@ class WriteQueue:
         except Exception as bug:
             self._log.exception("a round of writes failed", writes=len(batch))
             retries.clear()
+            outcome.unconfirmed.clear()
             suspended_ids = set(map(id, outcome.suspended + outcome.heavy))
             for write in batch:
                 if id(write) not in suspended_ids and write.is_pending:
                     write.reject(errors.internal(str(bug)))
         for write in retries:
             write.restart()
-        retries += outcome.heavy
+        retries += outcome.unconfirmed + outcome.heavy
         retry_ids = set(map(id, retries))
         for write, key in zip(batch, keys, strict=True):
             if id(write) not in retry_ids:
@@ -242,15 +249,16 @@ class WriteQueue:
         return retries
 
     async def _load_current_values(self, batch: Sequence[Write]) -> None:
-        """Give each write its current object: the last known value at the first attempt, else a fresh one."""
+        """Give each write its current object: a fresh one, or at the first attempt the last known value."""
         keys_to_read: dict[str, None] = {}
         needs: dict[PrefetchRequest | None, None] = {}
         uncached_writes: list[Write] = []
+        is_store_local = self._storage.get_nowait(()) is not None
         for write in batch:
             write.attempts += 1
             dry_run = write.call.options.dry_run
             if not write.action.creates or dry_run or (write.attempts > 1 and not write.key.endswith("/")):
-                value = None if write.attempts > 1 or dry_run else self._last_values.get(write.key)
+                value = None if is_store_local or write.attempts > 1 or dry_run else self._last_values.get(write.key)
                 if value is None:
                     keys_to_read[write.key] = None
                     uncached_writes.append(write)
@@ -264,7 +272,8 @@ class WriteQueue:
         if not keys_to_read:
             return
         values_by_key: dict[str, Value] = {}
-        for value in (await self._storage.get(list(keys_to_read))).values:
+        keys = list(keys_to_read)
+        for value in (self._storage.get_nowait(keys) or await self._storage.get(keys)).values:
             if value is not None:
                 values_by_key[value.key] = value
                 self._last_values.put(value)
@@ -285,7 +294,9 @@ class WriteQueue:
             if shared_keys and write.queue_key in last_prepared:
                 write.chain_after(last_prepared[write.queue_key])
             try:
-                if in_thread:
+                if write.is_complete_no_op or self._no_ops.skip_stages(write):
+                    self._sort_write(write, outcome, is_complete=True)
+                elif in_thread:
                     self._sort_write(write, outcome, is_complete=await self._stages.run_heavy_stages(write))
                 else:
                     self._prepare_on_loop(write, outcome)
@@ -331,9 +342,13 @@ class WriteQueue:
             elif self._suspend_for_external_call(write):
                 outcome.suspended.append(write)
         elif write.is_result_reliable:
-            if write.plan.template_spec is not None and not write.is_heavy:
+            if write.change is None:
+                self._no_ops.record_no_op(write)
+            elif write.plan.template_spec is not None and not write.is_heavy:
                 self._templates.record_template(write)
             outcome.prepared.append(write)
+        elif write.predecessor is None:
+            outcome.unconfirmed.append(write)
         else:
             outcome.retries.append(write)
 

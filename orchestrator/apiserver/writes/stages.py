@@ -8,6 +8,7 @@ admission stages, by ``WritePipeline.admit_without_storing``. What each kind of 
 
 from __future__ import annotations
 
+import itertools
 import random
 from collections.abc import Sequence
 from functools import partial
@@ -43,6 +44,7 @@ from orchestrator.apiserver.writes.plan import (
     WriteProfile,
     WriteStage,
     has_conversion_webhook,
+    has_repeatable_updates,
     is_too_large_for_loop,
     list_validated_resources,
     needs_external_plugin,
@@ -85,6 +87,7 @@ class WritePipeline:
         self._auditors = tuple(auditors)
         self._offloader = offloader
         self._plans: dict[tuple[str, str, str, str, Verb, bool], WritePlan] = {}
+        self._plan_serials = itertools.count()
 
     def get_plan(
         self, action: WriteAction, resource: Resource, subresource: str, verb: Verb, *, restricted: bool = False
@@ -140,6 +143,8 @@ class WritePipeline:
             self._auditors,
             mirrored,
             follows,
+            has_repeatable_updates(profile),
+            next(self._plan_serials),
         )
 
     def _list_stages(self, profile: WriteProfile) -> tuple[WriteStage, ...]:

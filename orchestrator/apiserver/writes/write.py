@@ -89,6 +89,10 @@ class WritePlan(msgspec.Struct, frozen=True, eq=False):
     """Whether the server keeps decoded copies of the kind (``ObjectMirror``)."""
     can_chain: bool
     """Whether a write may be made from the result of another one that is committed with it."""
+    caches_no_ops: bool
+    """Whether an update that changes nothing may be remembered (``no_op_cache``)."""
+    serial: int
+    """The number of this plan. A changed definition, webhook or policy leads to plans with new numbers."""
 
 
 class ResponseCollector(Protocol):
@@ -173,6 +177,8 @@ class Write(msgspec.Struct, gc=False, eq=False):
     watchers see it. The write then starts again to remove the pod."""
     cache_key: CacheKey | None = None
     """The write's key and per-object strings for the ``WriteTemplateCache``; None if the cache does not apply."""
+    settings_generation: int | None = None
+    """``ObjectMirror.settings_generation`` before the stages ran; None if the ``NoOpCache`` has nothing to record."""
 
     @property
     def resource(self) -> Resource:
@@ -212,6 +218,11 @@ class Write(msgspec.Struct, gc=False, eq=False):
     def is_pending(self) -> bool:
         assert self.collector is not None
         return self.collector.responses[self.position] is None
+
+    @property
+    def is_complete_no_op(self) -> bool:
+        """Whether the write has passed all stages and changes nothing."""
+        return self.stage == len(self.plan.steps) and self.change is None and self.result is not None
 
     @property
     def is_result_reliable(self) -> bool:

@@ -77,7 +77,7 @@ async def start_secured_server(config=None, server_options=None, **http_options)
     signer = TokenSigner(key_pem(new_key()), config.issuer)
     scheme = "https" if "tls" in http_options else "http"
     async with (
-        start_api_server(config, clock=clock, tokens=signer, **(server_options or {})) as api,
+        start_api_server(config, clock=clock, tokens=signer, local=True, **(server_options or {})) as api,
         api.serve_http(config, extra_routes=[*list_ui_routes(), build_admission_route(None)], **http_options) as port,
         aiohttp.ClientSession(
             f"{scheme}://127.0.0.1:{port}",
