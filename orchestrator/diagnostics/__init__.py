@@ -4,12 +4,15 @@ A diagnosis begins with the object and follows its dependencies. The functions d
 ``ReadObjects`` and receive the objects. Thus the command (``cli.verb.why``) and the API server (``ui.reasons``) run the
 same code, with the permissions of the user.
 
+The components supply the reasons (``api.reason``). A diagnosis evaluates the plan of a controller or the filters of the
+scheduler on the current objects, and asks admission by a dry run. If no reason results, it says so.
+
 In reading order:
 
 - ``search`` (the reads and their drivers), ``diagnosis`` (the entry point and its table of kinds), ``text``
-- pods: ``pod``, ``scheduling``, ``containers``, ``storage``, ``devices``
-- workloads: ``workload``, ``job``, ``autoscaler``, ``budget``
-- other kinds: ``node``, ``service``, ``policy``, ``references``, ``other``
-- deletions: ``deletion`` (why an object still exists), ``deleted`` (who deleted it)
+- pods: ``pod``, ``scheduling``, ``containers``, ``sources``, ``storage``, ``devices``
+- ``workloads/``, and ``admission`` (why an object cannot be created)
+- other kinds: ``node``, ``service``, ``policy``, ``references``, ``other`` (also the answer for an unknown cause)
+- deletions: ``deletion`` (finalizers), ``cascade`` (dependents and contents), ``deleted`` (who deleted an object)
 - ``chain`` and ``fields`` find the writes that led to the state, and ``report`` formats them
 """

@@ -5,14 +5,18 @@ from __future__ import annotations
 import re
 from collections.abc import Iterator
 
+from orchestrator.api.reason import format_names
 from orchestrator.apimachinery.encoded import Object
+from orchestrator.apimachinery.timestamps import parse_time
 from orchestrator.client.kinds import PODS, SECRETS
-from orchestrator.diagnostics.search import RootCause, Search, is_missing, read_log
+from orchestrator.diagnostics.search import RootCause, Search, is_missing, read_log, read_time
+from orchestrator.diagnostics.sources import explain_missing_source, iter_environment_sources, iter_volume_sources
 from orchestrator.diagnostics.text import (
+    event_timestamp,
     find_latest_event,
-    format_names,
     format_namespace_flag,
     object_title,
+    quote_event,
     to_clause,
 )
 
@@ -31,6 +35,8 @@ _ERROR_PATTERN = re.compile(
 _ESCAPES = re.compile(r"\x1b\[[0-9;?]*[A-Za-z]")
 LONGEST_LINE = 200
 HOOK_FAILED = "FailedPostStartHook"
+SETTLING_SECONDS, STABLE_SECONDS = 30.0, 600.0
+"""The least and the most time that a container must run before its last failure no longer counts."""
 SETUP_EVENTS = ("FailedMount", "FailedAttachVolume", "FailedCreatePodSandBox", "FailedMapVolume")
 
 
@@ -67,7 +73,7 @@ def explain_not_running(pod: Object) -> Search[RootCause | None]:
         ):
             return (yield from _explain_crash(pod, container, status, waiting))
         if reason and reason not in STARTING_REASONS:
-            return _explain_config_error(pod, container, waiting)
+            return (yield from _explain_config_error(pod, container, waiting))
         if container.get("restartPolicy") != "Always" and container in (pod["spec"].get("initContainers") or ()):
             running = (status.get("state") or {}).get("running")
             if running is not None:
@@ -75,14 +81,19 @@ def explain_not_running(pod: Object) -> Search[RootCause | None]:
         ended = (status.get("state") or {}).get("terminated") or {}
         if ended.get("exitCode"):
             return (yield from _explain_crash(pod, container, status, {}))
+    has_started = any("waiting" not in (status.get("state") or {"waiting": {}}) for _, status in iter_containers(pod))
+    return None if has_started else (yield from _explain_failed_setup(pod))
+
+
+def _explain_failed_setup(pod: Object) -> Search[RootCause | None]:
+    prefix = f"{object_title(PODS, pod)} cannot start"
+    if missing := (yield from explain_missing_source(iter_volume_sources(pod), pod["metadata"]["namespace"])):
+        return RootCause(f"{prefix}: {missing.clause}", missing.remedy)
     event = yield from find_latest_event(pod, *SETUP_EVENTS)
-    if event is not None and not any((status.get("state") or {}).get("running") for _, status in iter_containers(pod)):
-        message = event.get("message", "")
-        return RootCause(
-            f"{object_title(PODS, pod)} cannot start: {to_clause(message)}",
-            suggest_setup_remedy(event["reason"], message),
-        )
-    return None
+    if event is None:
+        return None
+    sentence = f"{object_title(PODS, pod)} has not started, and its node tries again after: {quote_event(event)}"
+    return RootCause(sentence, suggest_setup_remedy(event["reason"], event.get("message", "")))
 
 
 def suggest_setup_remedy(reason: str, message: str) -> str:
@@ -96,10 +107,23 @@ def suggest_setup_remedy(reason: str, message: str) -> str:
     return "Correct the setting that the message names, or check the container runtime and network of the node."
 
 
-def explain_restarts(pod: Object) -> Search[RootCause | None]:
-    """Why containers of a pod that is ready now ended before."""
+def has_recovered(uptime_seconds: float, failed_run_seconds: float) -> bool:
+    """Whether a run has lasted so much longer than the failed run before it that the failure is over."""
+    return uptime_seconds > min(2 * failed_run_seconds + SETTLING_SECONDS, STABLE_SECONDS)
+
+
+def explain_restarts(pod: Object, min_restarts: int = 1) -> Search[RootCause | None]:
+    """Why a container of a ready pod ended before, unless the container has recovered."""
     for container, status in iter_containers(pod):
-        if status.get("restartCount") and (status.get("lastState") or {}).get("terminated"):
+        ended, running = (status.get("lastState") or {}).get("terminated"), (status.get("state") or {}).get("running")
+        if status.get("restartCount", 0) < min_restarts or not ended or not running:
+            continue
+        now = yield from read_time()
+        started, last_started, last_ended = (
+            parse_time(text) if text else now
+            for text in (running.get("startedAt"), ended.get("startedAt"), ended.get("finishedAt"))
+        )
+        if not has_recovered(now - started, last_ended - last_started):
             reason = yield from _explain_crash(pod, container, status, {})
             return RootCause(f"{object_title(PODS, pod)} is ready now, but {reason.sentence}", reason.next)
     return None
@@ -144,14 +168,18 @@ def _explain_image_failure(pod: Object, container: Object, waiting: Object) -> S
     )
 
 
-def _explain_config_error(pod: Object, container: Object, waiting: Object) -> RootCause:
+def _explain_config_error(pod: Object, container: Object, waiting: Object) -> Search[RootCause]:
+    prefix = f"{object_title(PODS, pod)}: container {container['name']}"
+    if missing := (
+        yield from explain_missing_source(iter_environment_sources(container), pod["metadata"]["namespace"])
+    ):
+        return RootCause(f"{prefix} cannot be created: {missing.clause}", missing.remedy)
     detail = to_clause(waiting.get("message") or waiting["reason"])
-    return RootCause(
-        f"{object_title(PODS, pod)}: container {container['name']} cannot be created: {detail}",
-        f"Create what is missing in namespace {pod['metadata']['namespace']}, or correct env and envFrom."
-        if "not found" in detail or "find key" in detail
-        else "Correct the container's settings.",
-    )
+    if "not found" in detail or "find key" in detail:
+        sentence = f"{prefix} waits for the next attempt of its node; the last attempt failed with: {detail}"
+        return RootCause(sentence, "If that object exists now, wait. Otherwise create it.")
+    field = " (securityContext.runAsNonRoot)" if "root" in detail.lower() else ""
+    return RootCause(f"{prefix} cannot be created: {detail}{field}", "Correct the container's settings.")
 
 
 def _explain_crash(pod: Object, container: Object, status: Object, waiting: Object) -> Search[RootCause]:
@@ -164,6 +192,7 @@ def _explain_crash(pod: Object, container: Object, status: Object, waiting: Obje
         f"{container['name']}{' --previous' if count else ''}"
     )
     times = f", {count} restart{'s' if count != 1 else ''} so far" if count else ""
+    run_start = ended.get("startedAt") or ""
     if ended.get("reason") == OUT_OF_MEMORY:
         limit = ((container.get("resources") or {}).get("limits") or {}).get("memory")
         bound = f"its memory limit of {limit} (resources.limits.memory)" if limit else "the memory of the node"
@@ -171,7 +200,7 @@ def _explain_crash(pod: Object, container: Object, status: Object, waiting: Obje
             f"{name} was killed because it used more than {bound}{times}", "Raise the limit, or use less memory."
         )
     if (container.get("lifecycle") or {}).get("postStart") and (
-        hook := (yield from find_latest_event(pod, HOOK_FAILED))
+        hook := (yield from find_latest_event(pod, HOOK_FAILED, since=run_start, container=container["name"]))
     ):
         return RootCause(
             f"{name} is ended because lifecycle.postStart fails: {to_clause(hook.get('message', ''))}{times}",
@@ -182,13 +211,9 @@ def _explain_crash(pod: Object, container: Object, status: Object, waiting: Obje
             f"{name} cannot be started: {to_clause(waiting.get('message') or waiting.get('reason', ''))}",
             "Correct command and args, or use an image that has the program.",
         )
-    if code in (KILLED, 143, 0) or ended.get("reason") == "Completed":
-        probe = yield from find_latest_event(pod, "Unhealthy")
-        if probe is not None and str(probe.get("message", "")).startswith(("Liveness", "Startup")):
-            return RootCause(
-                f"{name} is restarted because its probe fails: {to_clause(probe['message'])}{times}",
-                "Correct the probe, give it more time (initialDelaySeconds, failureThreshold), or mend the program.",
-            )
+    may_be_killed = code in (KILLED, 143, 0) or ended.get("reason") == "Completed"
+    if may_be_killed and (killed := (yield from _explain_killed_run(pod, container, run_start, code, times))):
+        return killed
     if code == 0:
         policy = pod["spec"].get("restartPolicy", "Always")
         return RootCause(
@@ -206,6 +231,27 @@ def _explain_crash(pod: Object, container: Object, status: Object, waiting: Obje
     return RootCause(f"{name} ended with exit code {code}{details}{times}", remedy)
 
 
+def _explain_killed_run(pod: Object, container: Object, start: str, code: int, times: str) -> Search[RootCause | None]:
+    """Explain a run that a failed probe or hook may have ended. Nodes drop repeated events, so the last may be old."""
+    prefixes = ("Liveness", "Startup", "PostStart")
+    event = yield from find_latest_event(pod, "Unhealthy", HOOK_FAILED, container=container["name"], prefixes=prefixes)
+    if event is None:
+        return None
+    name = f"container {container['name']} of {object_title(PODS, pod)}"
+    field = "lifecycle.postStart" if event["reason"] == HOOK_FAILED else _name_probe(event)
+    remedy = f"Correct {field}, give it more time, or mend the program."
+    if event_timestamp(event) >= start:
+        message = to_clause(event["message"])
+        return RootCause(f"{name} is restarted because its probe fails: {message} ({field}){times}", remedy)
+    sentence = f"{name} ended with exit code {code}{times}, and its {field} has failed: {quote_event(event)}"
+    return RootCause(sentence, remedy)
+
+
+def _name_probe(event: Object) -> str:
+    """The field of the probe whose failure the event reports, such as ``livenessProbe``."""
+    return f"{event['message'].split()[0].lower()}Probe"
+
+
 def explain_not_ready(pod: Object) -> Search[RootCause | None]:
     """Explains a pod whose containers run but which is not ready, and so gets no traffic."""
     name = object_title(PODS, pod)
@@ -213,7 +259,9 @@ def explain_not_ready(pod: Object) -> Search[RootCause | None]:
     if lingering is not None:
         return lingering
     waiting = [
-        container["name"] for container, status in iter_containers(pod) if status and not status.get("ready", True)
+        (container, status)
+        for container, status in iter_containers(pod)
+        if "running" in (status.get("state") or {}) and not status.get("ready", True)
     ]
     gates = {gate["conditionType"] for gate in pod["spec"].get("readinessGates") or ()}
     true_conditions = {
@@ -224,31 +272,29 @@ def explain_not_ready(pod: Object) -> Search[RootCause | None]:
     if gates - true_conditions and not waiting:
         missing = ", ".join(sorted(gates - true_conditions))
         return RootCause(
-            f"{name} is not ready: its readiness gate {missing} is not True", "Its controller sets the condition."
+            f"{name} is not ready: its readiness gate {missing} is not True (spec.readinessGates)",
+            "Its controller sets the condition.",
         )
-    event = yield from find_latest_event(pod, "Unhealthy")
+    return (yield from _explain_pending_probe(pod, *waiting[0])) if waiting else None
+
+
+def _explain_pending_probe(pod: Object, container: Object, status: Object) -> Search[RootCause | None]:
+    """Explain a running container that is not ready, by the probe that it has yet to pass."""
+    name, title = container["name"], object_title(PODS, pod)
+    probe_type = "startup" if container.get("startupProbe") and not status.get("started") else "readiness"
+    field, since = f"{probe_type}Probe", status["state"]["running"].get("startedAt", "")
+    event = yield from find_latest_event(pod, "Unhealthy", since=since, container=name, prefixes=(probe_type.title(),))
     if event is not None:
         return RootCause(
-            f"{name} is not ready: {to_clause(event.get('message', ''))}",
+            f"{title} is not ready: {to_clause(event['message'])} ({field} of container {name})",
             "Check the path and port of the probe, and the log of the container.",
         )
-    return (
-        _explain_pending_probe(
-            pod, next(candidate for candidate, _ in iter_containers(pod) if candidate["name"] == waiting[0])
-        )
-        if waiting
-        else None
-    )
-
-
-def _explain_pending_probe(pod: Object, container: Object) -> RootCause:
-    """Explains a container whose readiness probe has no result yet."""
-    name, probe = container["name"], container.get("readinessProbe") or {}
-    prefix = f"{object_title(PODS, pod)} is not ready: container {name}"
-    delay = probe.get("initialDelaySeconds")
+    if not container.get(field):
+        return None
+    delay = container[field].get("initialDelaySeconds")
     begins = f", which begins {delay} s after its start (initialDelaySeconds)" if delay else ""
     return RootCause(
-        f"{prefix} has not passed its readiness probe yet{begins}",
+        f"{title} is not ready: container {name} has not passed its {field}{begins}",
         f"Wait, or read its log: kubectl logs{format_namespace_flag(pod)} {pod['metadata']['name']} -c {name}",
     )
 

@@ -5,10 +5,11 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from orchestrator.api.groups.devices.allocation import allocation_results
+from orchestrator.api.reason import format_names
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.client.kinds import DEVICECLASSES, PODS, RESOURCECLAIMS, RESOURCECLAIMTEMPLATES, RESOURCESLICES
 from orchestrator.diagnostics.search import RootCause, Search, get_object, is_missing, list_objects
-from orchestrator.diagnostics.text import find_condition, find_latest_event, format_names, object_title, to_clause
+from orchestrator.diagnostics.text import find_condition, find_latest_event, object_title, quote_event, to_clause
 
 NO_DEVICES = "cannot allocate all claims"
 """The scheduler's reason for a node that lacks free devices for a pod."""
@@ -77,7 +78,7 @@ def _explain_uncreated_claim(pod: Object, entry: Object) -> Search[RootCause | N
     if event is None:
         return None
     return RootCause(
-        f"{object_title(PODS, pod)} gets no claim from resourceclaimtemplate/{template}: {to_clause(event['message'])}",
+        f"{object_title(PODS, pod)} gets no claim from resourceclaimtemplate/{template}: {quote_event(event)}",
         "Correct what it names; the claim is then created.",
     )
 

@@ -6,6 +6,7 @@ from collections.abc import Callable
 from functools import partial
 
 from orchestrator.apimachinery.encoded import Object
+from orchestrator.apimachinery.meta import controller_of
 from orchestrator.client.kinds import (
     CERTIFICATESIGNINGREQUESTS,
     CRONJOBS,
@@ -24,20 +25,15 @@ from orchestrator.client.kinds import (
     PERSISTENTVOLUMES,
     PODDISRUPTIONBUDGETS,
     PODS,
-    REPLICASETS,
-    REPLICATIONCONTROLLERS,
     RESOURCECLAIMS,
     RESOURCEQUOTAS,
     SERVICES,
     STATEFULSETS,
     Kind,
 )
-from orchestrator.diagnostics.autoscaler import explain_autoscaler
-from orchestrator.diagnostics.budget import explain_budget, explain_drain
+from orchestrator.diagnostics.cascade import explain_deletion
 from orchestrator.diagnostics.deleted import explain_deleted
-from orchestrator.diagnostics.deletion import explain_pending_deletion
 from orchestrator.diagnostics.devices import explain_resource_claim
-from orchestrator.diagnostics.job import explain_cronjob, explain_job
 from orchestrator.diagnostics.node import explain_static_pods
 from orchestrator.diagnostics.other import explain_certificate_request, explain_conditions, explain_quota
 from orchestrator.diagnostics.pod import explain_pod
@@ -47,7 +43,12 @@ from orchestrator.diagnostics.search import RootCause, Search, get_object, is_mi
 from orchestrator.diagnostics.service import explain_endpoints, explain_ingress, explain_service
 from orchestrator.diagnostics.storage import explain_claim, explain_volume
 from orchestrator.diagnostics.text import event_timestamp, object_title, to_clause
-from orchestrator.diagnostics.workload import explain_replicaset, explain_unready_pods, explain_workload
+from orchestrator.diagnostics.workloads.autoscaler import explain_autoscaler
+from orchestrator.diagnostics.workloads.budget import explain_budget, explain_drain
+from orchestrator.diagnostics.workloads.cronjob import explain_cronjob
+from orchestrator.diagnostics.workloads.job import explain_job
+from orchestrator.diagnostics.workloads.pods import explain_unready_pods
+from orchestrator.diagnostics.workloads.replicas import WORKLOAD_KINDS, explain_workload
 
 REMOVAL_REASONS = frozenset(
     ("Preempted", "TaintManagerEviction", "Evicted", "NodeControllerEviction", "OwnerRefInvalidNamespace")
@@ -66,18 +67,24 @@ def _wrap_as_search(diagnose: Callable[[Object], RootCause | None]) -> Diagnoser
     return run_diagnosis
 
 
-def _make_workload_diagnoser(kind: Kind) -> Diagnoser:
-    return lambda obj: explain_workload(kind, obj)
-
-
 def _explain_node(node: Object) -> Search[RootCause | None]:
     return (yield from explain_drain(node)) or (yield from explain_static_pods(node))
 
 
+def _is_replaced(pod: Object) -> bool:
+    """Whether the pod has failed and has a controller, whose state says whether the failure still matters."""
+    return (pod.get("status") or {}).get("phase") == "Failed" and controller_of(pod["metadata"]) is not None
+
+
 def _explain_namespace(namespace: Object) -> Search[RootCause | None]:
-    """Explains a namespace by its newest pod that has a problem."""
-    pods = yield from list_objects(PODS, namespace["metadata"]["name"])
-    reason = yield from explain_unready_pods(pods)
+    """Explains a namespace by its newest pod that has a problem, or else by a workload that lacks pods."""
+    name = namespace["metadata"]["name"]
+    pods = yield from list_objects(PODS, name)
+    reason = yield from explain_unready_pods([pod for pod in pods if not _is_replaced(pod)])
+    for kind in (DEPLOYMENTS, STATEFULSETS, DAEMONSETS, JOBS):
+        for workload in (yield from list_objects(kind, name)) if reason is None else ():
+            if reason is None and workload["spec"].get("replicas") != 0 and not controller_of(workload["metadata"]):
+                reason = yield from DIAGNOSERS[kind](workload)
     if reason is None:
         return None
     return RootCause(reason.sentence, reason.next, (object_title(NAMESPACES, namespace), *reason.path))
@@ -85,11 +92,7 @@ def _explain_namespace(namespace: Object) -> Search[RootCause | None]:
 
 DIAGNOSERS: dict[Kind, Diagnoser] = {
     PODS: explain_pod,
-    DEPLOYMENTS: _make_workload_diagnoser(DEPLOYMENTS),
-    STATEFULSETS: _make_workload_diagnoser(STATEFULSETS),
-    DAEMONSETS: _make_workload_diagnoser(DAEMONSETS),
-    REPLICATIONCONTROLLERS: _make_workload_diagnoser(REPLICATIONCONTROLLERS),
-    REPLICASETS: explain_replicaset,
+    **{kind: partial(explain_workload, kind) for kind in WORKLOAD_KINDS},
     JOBS: explain_job,
     CRONJOBS: explain_cronjob,
     NODES: _explain_node,
@@ -119,10 +122,8 @@ def explain_object(kind: Kind, name: str, namespace: str = "") -> Search[RootCau
         if not (yield from is_missing(kind, name, namespace)):
             return RootCause(f"you may not read {kind.kind.lower()}/{name}", "kubectl auth can-i --list")
         return (yield from _explain_missing_object(kind, name, namespace))
-    if kind != PODS:
-        deletion_reason = yield from explain_pending_deletion(kind, obj)
-        if deletion_reason is not None:
-            return deletion_reason
+    if obj["metadata"].get("deletionTimestamp"):
+        return (yield from explain_deletion(kind, obj))
     diagnoser = DIAGNOSERS.get(kind)
     return explain_conditions(kind, obj) if diagnoser is None else (yield from diagnoser(obj))
 

@@ -2,13 +2,13 @@
 
 from __future__ import annotations
 
+from orchestrator.api.reason import format_names
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.client.kinds import EVENTS, NODES
 from orchestrator.diagnostics.search import RootCause, Search, list_objects
 from orchestrator.diagnostics.text import (
     event_timestamp,
     find_condition,
-    format_names,
     format_taint,
     is_condition_true,
     object_title,
@@ -54,6 +54,8 @@ def explain_node(node: Object) -> RootCause | None:
             return RootCause(
                 f"{name} runs out of {resource} ({type}), so it evicts pods and takes no new ones", f"Free {resource}."
             )
+    if is_condition_true(node, "NetworkUnavailable"):
+        return RootCause(f"{name} takes no new pods: it has no network (NetworkUnavailable)", "Repair its network.")
     if node["spec"].get("unschedulable"):
         return RootCause(
             f"{name} takes no new pods: it is cordoned (spec.unschedulable)",

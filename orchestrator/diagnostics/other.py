@@ -22,6 +22,8 @@ HEALTHY_CONDITIONS = (
     "Ready",
 )
 """Types of conditions that are True on an object that works, the causes before their effects."""
+FAILURE_CONDITION_SUFFIXES = ("Failed", "Failure", "Error", "Degraded", "Stalled", "Denied", "Invalid")
+"""Endings of the types of conditions that are True on an object that does not work."""
 
 
 def explain_quota(quota: Object) -> RootCause | None:
@@ -35,7 +37,7 @@ def explain_quota(quota: Object) -> RootCause | None:
     if not full:
         return None
     return RootCause(
-        f"{object_title(RESOURCEQUOTAS, quota)} is used up: {', '.join(full)}",
+        f"{object_title(RESOURCEQUOTAS, quota)} is used up: {', '.join(full)} (spec.hard)",
         f"Raise spec.hard, or delete what is not needed in {quota['metadata']['namespace']}.",
     )
 
@@ -76,7 +78,24 @@ def explain_conditions(kind: Kind, obj: Object) -> RootCause | None:
                 "Correct what it names, or read the log of its controller: "
                 f"kubectl describe{format_namespace_flag(obj)} {name}",
             )
+    for entry in _iter_conditions(obj):
+        is_true = entry.get("status") == "True"
+        if entry["type"].endswith(FAILURE_CONDITION_SUFFIXES if is_true else HEALTHY_CONDITIONS):
+            return explain_unknown(kind, obj, f"is {'' if is_true else 'not '}{entry['type']}")
     return None
+
+
+def explain_unknown(kind: Kind, obj: Object, symptom: str) -> RootCause:
+    """Say that the cause of ``symptom`` is not known, and show the object's conditions."""
+    name, conditions = object_title(kind, obj), "; ".join(map(_format_condition, _iter_conditions(obj)))
+    evidence = f"its conditions are {conditions}" if conditions else "it has no conditions"
+    remedy = f"Ask again in a moment, or read its events: kubectl describe{format_namespace_flag(obj)} {name}"
+    return RootCause(f"{name} {symptom}, and the cause is not known; {evidence}", remedy, is_known=False)
+
+
+def _format_condition(condition: Object) -> str:
+    details = to_clause(": ".join(str(condition[part]) for part in ("reason", "message") if condition.get(part)))
+    return f"{condition['type']}={condition.get('status')}" + (f" ({details})" if details else "")
 
 
 def _iter_conditions(obj: Object) -> Iterator[Object]:

@@ -7,6 +7,7 @@ from orchestrator.client.kinds import NODES, PODS
 from orchestrator.diagnostics.containers import explain_not_ready, explain_not_running, explain_restarts
 from orchestrator.diagnostics.deletion import explain_pending_deletion
 from orchestrator.diagnostics.node import explain_node
+from orchestrator.diagnostics.other import explain_unknown
 from orchestrator.diagnostics.scheduling import explain_unscheduled
 from orchestrator.diagnostics.search import RootCause, Search, get_object, is_missing
 from orchestrator.diagnostics.text import (
@@ -15,6 +16,7 @@ from orchestrator.diagnostics.text import (
     format_namespace_flag,
     is_condition_true,
     object_title,
+    quote_event,
     to_clause,
 )
 
@@ -31,6 +33,7 @@ FAILURE_REMEDIES = {
     "Evicted": "Request as much as the pod uses (resources.requests), or free room on the node.",
 }
 """What to do after a failure of a whole pod, by ``status.reason``."""
+JOB_FINALIZER = "batch.kubernetes.io/job-tracking"
 REJECTION_REASONS = ("NodeAffinity", "NodePorts", "TaintToleration")
 """Reasons for which a kubelet refuses a pod, besides a lack of resources."""
 
@@ -50,10 +53,13 @@ def explain_pod(pod: Object) -> Search[RootCause | None]:
     status = pod.get("status") or {}
     if pod["metadata"].get("deletionTimestamp"):
         deletion_reason = yield from explain_pending_deletion(PODS, pod)
+        if pod["metadata"].get("finalizers") == [JOB_FINALIZER] and status.get("phase") in ("Pending", "Running"):
+            deletion_reason = None  # The Job counts the pod as soon as its containers have ended.
         return deletion_reason or (yield from _explain_termination(name, pod))
     if status.get("phase") == "Failed" and status.get("reason"):
+        field = " (spec.activeDeadlineSeconds)" if status["reason"] == "DeadlineExceeded" else ""
         return RootCause(
-            f"{name} failed with {status['reason']}: {to_clause(status.get('message', ''))}",
+            f"{name} failed with {status['reason']}: {to_clause(status.get('message', ''))}{field}",
             _suggest_failure_remedy(status["reason"], pod),
         )
     unscheduled = yield from explain_unscheduled(pod)
@@ -64,7 +70,8 @@ def explain_pod(pod: Object) -> Search[RootCause | None]:
     if is_condition_true(pod, "Ready"):
         return _explain_pending_resize(name, pod) or (yield from explain_restarts(pod))
     node_reason = yield from _explain_lost_node(name, pod)
-    return node_reason or (yield from explain_not_running(pod)) or (yield from explain_not_ready(pod))
+    cause = node_reason or (yield from explain_not_running(pod)) or (yield from explain_not_ready(pod))
+    return cause or explain_unknown(PODS, pod, "is not ready")
 
 
 def _suggest_failure_remedy(reason: str, pod: Object) -> str:
@@ -111,7 +118,7 @@ def _explain_termination(name: str, pod: Object) -> Search[RootCause]:
     hook = yield from find_latest_event(pod, "FailedPreStopHook")
     if hook is not None:
         return RootCause(
-            f"{name} is being deleted; its preStop hook failed: {to_clause(hook.get('message', ''))}",
+            f"{name} is being deleted; its preStop hook failed: {quote_event(hook)}",
             "Correct lifecycle.preStop; the pod ends without it.",
         )
     grace = pod["metadata"].get("deletionGracePeriodSeconds", 30)

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
+from orchestrator.api.reason import format_names
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.selectors import from_label_selector
 from orchestrator.client.kinds import NETWORKPOLICIES, PODS
@@ -11,10 +12,9 @@ from orchestrator.diagnostics.search import RootCause, Search, list_objects
 from orchestrator.diagnostics.text import (
     find_latest_event,
     format_labels,
-    format_names,
     get_labels,
     object_title,
-    to_clause,
+    quote_event,
 )
 
 
@@ -29,9 +29,7 @@ def explain_network_policy(policy: Object) -> Search[RootCause | None]:
         )
     event = yield from find_latest_event(policy, "NotEnforced")
     if event is not None:
-        return RootCause(
-            f"{name} has no effect: {to_clause(event.get('message', ''))}", "Run the nodes as root, with nft."
-        )
+        return RootCause(f"{name} has no effect: {quote_event(event)}", "Run the nodes as root, with nft.")
     return None
 
 

@@ -7,10 +7,13 @@ from typing import Any, TypeVar
 
 import msgspec
 
-from orchestrator.apimachinery.encoded import Object
+from orchestrator.apimachinery.encoded import EncodedObject, Object, encode
 from orchestrator.client.kinds import Kind
+from orchestrator.client.view import PartDecoder, View
 
 Result = TypeVar("Result")
+MAX_EVALUATED = 10_000
+"""The most objects of one kind on which a plan or the scheduler is evaluated, which takes about a second of CPU."""
 
 
 class ReadObjects(msgspec.Struct, frozen=True):
@@ -21,6 +24,26 @@ class ReadObjects(msgspec.Struct, frozen=True):
     name: str = ""
     labels: str = ""
     fields: str = ""
+
+
+class ReadAll(msgspec.Struct, frozen=True):
+    """A complete list of ``EncodedObject``; None if it may not be read or has over ``MAX_EVALUATED`` objects."""
+
+    kind: Kind
+    namespace: str = ""
+    labels: str = ""
+
+
+class ReadTime(msgspec.Struct, frozen=True):
+    """The current time in Unix seconds."""
+
+
+class DryRun(msgspec.Struct, frozen=True):
+    """A create that stores nothing. The response is the ``Status`` of the refusal, or None if it is accepted."""
+
+    kind: Kind
+    namespace: str
+    manifest: Object
 
 
 class CheckMissing(msgspec.Struct, frozen=True):
@@ -76,7 +99,7 @@ class ReadLog(msgspec.Struct, frozen=True):
     """Whether to read the log of the container's previous run instead of the current one."""
 
 
-ReadQuery = ReadObjects | CheckMissing | ReadVersions | ReadChange | ReadLog
+ReadQuery = ReadObjects | ReadAll | ReadTime | DryRun | CheckMissing | ReadVersions | ReadChange | ReadLog
 Search = Generator[ReadQuery, Any, Result]
 
 
@@ -87,6 +110,8 @@ class RootCause(msgspec.Struct, frozen=True):
     next: str = ""
     path: tuple[str, ...] = ()
     """The objects that led here, the one that was asked about first."""
+    is_known: bool = True
+    """False if the sentence describes only the symptom, because the cause is not known."""
 
     @property
     def line(self) -> str:
@@ -108,6 +133,22 @@ def is_missing(kind: Kind, name: str, namespace: str = "") -> Search[bool]:
 def list_objects(kind: Kind, namespace: str = "", *, labels: str = "", fields: str = "") -> Search[list[Object]]:
     objects: list[Object] = yield ReadObjects(kind, namespace, "", labels, fields)
     return objects
+
+
+def list_views(kind: Kind, namespace: str = "", *, labels: str = "") -> Search[list[View] | None]:
+    """All matching objects in the form that plans take; None if they cannot all be read."""
+    items: list[EncodedObject] | None = yield ReadAll(kind, namespace, labels)
+    parts = PartDecoder()
+    return None if items is None else [View(item, parts) for item in items]
+
+
+def to_view(obj: Object) -> View:
+    return View(encode(obj), PartDecoder())
+
+
+def read_time() -> Search[float]:
+    now: float = yield ReadTime()
+    return now
 
 
 def list_versions(kind: Kind, name: str, namespace: str = "") -> Search[list[Object]]:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
+from orchestrator.api.reason import format_names
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.client.kinds import (
     DAEMONSETS,
@@ -16,18 +17,19 @@ from orchestrator.client.kinds import (
     SERVICES,
     STATEFULSETS,
 )
+from orchestrator.diagnostics.other import explain_unknown
 from orchestrator.diagnostics.policy import explain_isolated_service
 from orchestrator.diagnostics.search import RootCause, Search, get_object, is_missing, list_objects
 from orchestrator.diagnostics.text import (
     find_latest_event,
     format_labels,
-    format_names,
     format_namespace_flag,
     get_labels,
     is_condition_true,
     object_title,
 )
-from orchestrator.diagnostics.workload import explain_unready_pods, explain_workload
+from orchestrator.diagnostics.workloads.pods import explain_unready_pods
+from orchestrator.diagnostics.workloads.replicas import explain_workload
 
 
 def explain_service(service: Object) -> Search[RootCause | None]:
@@ -54,9 +56,7 @@ def explain_service(service: Object) -> Search[RootCause | None]:
         )
     reason = yield from explain_unready_pods(pods)
     if reason is None:
-        return RootCause(
-            f"{name} has no endpoints: none of its {len(pods)} pods is ready yet", "Wait until one has started."
-        )
+        return explain_unknown(SERVICES, service, f"has no ready pod among the {len(pods)} that spec.selector matches")
     return RootCause(f"{name} has no endpoints, because {reason.sentence}", reason.next, (name, *reason.path))
 
 
@@ -67,7 +67,7 @@ def _explain_missing_address(name: str, service: Object) -> Search[RootCause | N
     if ((service.get("status") or {}).get("loadBalancer") or {}).get("ingress"):
         return None
     prefix = f"{name} has no external address"
-    if (yield from find_latest_event(service, "NoAddress")) is not None:
+    if not spec.get("loadBalancerClass") and (yield from find_latest_event(service, "NoAddress")) is not None:
         if spec.get("loadBalancerIP"):
             cause = f"{spec['loadBalancerIP']} (spec.loadBalancerIP) is not a free one of the setting"
             return RootCause(
@@ -132,7 +132,7 @@ def _explain_unmatched_selector(
     elif elsewhere:
         namespaces = format_names(pod["metadata"]["namespace"] for pod in elsewhere)
         return RootCause(
-            f"{name} has no endpoints: pods with {format_labels(selector)} run "
+            f"{name} has no endpoints: pods with {format_labels(selector)} (spec.selector) run "
             f"in another namespace only ({namespaces})",
             "Create the Service in the namespace of its pods.",
         )
@@ -213,7 +213,8 @@ def explain_ingress(ingress: Object) -> Search[RootCause | None]:
             if not (yield from is_missing(SERVICES, service_ref["name"], namespace)):
                 continue
             return RootCause(
-                f"{name} leads to service/{service_ref['name']}, which does not exist in {namespace}",
+                f"{name} leads to service/{service_ref['name']}, "
+                f"which does not exist in {namespace} (backend.service.name)",
                 "Create the Service, or correct the backend.",
             )
         ports = {value for port in service["spec"].get("ports") or () for value in (port["port"], port.get("name"))}
@@ -221,7 +222,8 @@ def explain_ingress(ingress: Object) -> Search[RootCause | None]:
         requested_port = port.get("number", port.get("name"))
         if requested_port not in ports:
             return RootCause(
-                f"{name} leads to port {requested_port} of service/{service_ref['name']}, which has "
+                f"{name} leads to port {requested_port} (backend.service.port) of service/{service_ref['name']}, "
+                "which has "
                 f"{format_names(str(service_port['port']) for service_port in service['spec'].get('ports') or ())}",
                 "Correct the port of the backend.",
             )

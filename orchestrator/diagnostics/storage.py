@@ -2,13 +2,14 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
-
+from orchestrator.api.reason import MAX_LISTED, format_names
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.quantity import Quantity
 from orchestrator.client.kinds import PERSISTENTVOLUMECLAIMS, PERSISTENTVOLUMES, PODS, STORAGECLASSES
-from orchestrator.diagnostics.search import RootCause, Search, get_object, is_missing, list_objects
-from orchestrator.diagnostics.text import find_latest_event, format_names, object_title, to_clause
+from orchestrator.controllers.volumes.matching import explain_unusable_volume, get_storage_class_name
+from orchestrator.diagnostics.other import explain_unknown
+from orchestrator.diagnostics.search import RootCause, Search, get_object, is_missing, list_objects, list_views, to_view
+from orchestrator.diagnostics.text import find_latest_event, format_namespace_flag, object_title, quote_event, to_clause
 
 NO_PROVISIONER = "kubernetes.io/no-provisioner"
 SELECTED_NODE_ANNOTATION = "volume.kubernetes.io/selected-node"
@@ -44,88 +45,85 @@ def explain_claim(claim: Object, *, used: bool = False) -> Search[RootCause | No
         return RootCause(
             f"{name} has lost its volume {spec.get('volumeName')}: it was deleted", "Restore it from a backup."
         )
-    failed = yield from find_latest_event(claim, "ProvisioningFailed", "FailedBinding")
-    class_name = spec.get("storageClassName")
-    if class_name is None:
+    if spec.get("volumeName"):
+        return (yield from _explain_named_volume(name, claim))
+    class_name = get_storage_class_name(to_view(claim))
+    storage_class = (yield from get_object(STORAGECLASSES, class_name)) if class_name else None
+    provisioner = (storage_class or {}).get("provisioner", NO_PROVISIONER)
+    is_delayed = (storage_class or {}).get("volumeBindingMode") == "WaitForFirstConsumer"
+    if provisioner == NO_PROVISIONER and (mismatch := (yield from _explain_volume_mismatch(name, claim))):
+        return mismatch
+    if is_delayed and SELECTED_NODE_ANNOTATION not in (claim["metadata"].get("annotations") or {}):
+        return None if used else (yield from _explain_delayed_binding(name, claim, class_name))
+    if storage_class is None or provisioner == NO_PROVISIONER:
+        return (yield from _explain_missing_class(name, claim, class_name))
+    since = storage_class["metadata"].get("creationTimestamp", "")
+    failed = yield from find_latest_event(claim, "ProvisioningFailed", since=since)
+    return RootCause(
+        f"{name} waits for the provisioner {provisioner} of storageclass/{class_name}"
+        + (f": {quote_event(failed)}" if failed else ""),
+        f"Check that the provisioner {provisioner} runs, and read its log.",
+    )
+
+
+def _explain_named_volume(name: str, claim: Object) -> Search[RootCause]:
+    volume_name = claim["spec"]["volumeName"]
+    prefix, volume = (
+        f"{name} wants spec.volumeName {volume_name}",
+        (yield from get_object(PERSISTENTVOLUMES, volume_name)),
+    )
+    if volume is None and (yield from is_missing(PERSISTENTVOLUMES, volume_name)):
+        return RootCause(f"{prefix}, which does not exist", "Create the volume.")
+    if volume is not None and (reason := explain_unusable_volume(to_view(volume), to_view(claim))):
+        return RootCause(f"{prefix}, but {reason.clause}", "Change the volume, or name another volume in a new claim.")
+    return explain_unknown(PERSISTENTVOLUMECLAIMS, claim, "is not bound")
+
+
+def _explain_delayed_binding(name: str, claim: Object, class_name: str) -> Search[RootCause]:
+    setting, users = f"(volumeBindingMode of storageclass/{class_name})", (yield from list_claim_users(claim))
+    if not users:
+        return RootCause(f"{name} gets its volume when a pod uses it {setting}", "Create the pod that uses it.")
+    pod = object_title(PODS, users[0])
+    if users[0]["spec"].get("nodeName"):
+        sentence = f"{name} is bound by the scheduler {setting}, which {pod} bypasses (spec.nodeName)"
+        return RootCause(sentence, "Use a nodeSelector instead of spec.nodeName.")
+    command = f"podium why{format_namespace_flag(claim)} {pod}"
+    return RootCause(f"{name} gets its volume when {pod} is scheduled {setting}", command)
+
+
+def _explain_missing_class(name: str, claim: Object, class_name: str) -> Search[RootCause]:
+    """Explain a claim for which no volume is provisioned."""
+    spec = claim["spec"]
+    if not class_name and spec.get("storageClassName") is None:
         return RootCause(
             f"{name} names no storageClassName, and no StorageClass is the default",
             f"Set spec.storageClassName, or annotate a StorageClass with {DEFAULT_CLASS_ANNOTATION}=true.",
         )
-    if spec.get("volumeName"):
-        volume = yield from get_object(PERSISTENTVOLUMES, spec["volumeName"])
-        if volume is None and (yield from is_missing(PERSISTENTVOLUMES, spec["volumeName"])):
-            return RootCause(
-                f"{name} wants spec.volumeName {spec['volumeName']}, which does not exist", "Create the volume."
-            )
-        holder = ((volume or {}).get("spec") or {}).get("claimRef") or {}
-        if holder.get("uid") not in (None, claim["metadata"].get("uid")):
-            return RootCause(
-                f"{name} wants spec.volumeName {spec['volumeName']}, which belongs to "
-                f"persistentvolumeclaim/{holder.get('name')} in {holder.get('namespace')} (spec.claimRef)",
-                "Use that claim, or name another volume in a new claim.",
-            )
-    if not class_name:
+    if class_name and (yield from is_missing(STORAGECLASSES, class_name)):
+        known = format_names(entry["metadata"]["name"] for entry in (yield from list_objects(STORAGECLASSES)))
         return RootCause(
-            f"{name} waits for a PersistentVolume without a class that has {_format_size_and_modes(spec)}",
-            "Create such a volume.",
+            f"{name} wants storageClassName {class_name}, which does not exist; there is {known}",
+            "Correct spec.storageClassName in a new claim, or create the StorageClass.",
         )
-    storage_class = yield from get_object(STORAGECLASSES, class_name)
-    provisioner = (storage_class or {}).get("provisioner", "")
-    if storage_class is None or provisioner == NO_PROVISIONER:
-        mismatch = _explain_volume_mismatch(name, spec, (yield from list_objects(PERSISTENTVOLUMES)))
-        if mismatch is not None:
-            return mismatch
-    if storage_class is None and (yield from is_missing(STORAGECLASSES, class_name)):
-        classes = yield from list_objects(STORAGECLASSES)
-        known = format_names(candidate["metadata"]["name"] for candidate in classes)
-        volumes = yield from list_objects(PERSISTENTVOLUMES)
-        if not any(candidate["spec"].get("storageClassName") == class_name for candidate in volumes):
-            return RootCause(
-                f"{name} wants storageClassName {class_name}, which does not exist; there is {known}",
-                "Correct spec.storageClassName in a new claim, or create the StorageClass.",
-            )
-    if failed is not None:
-        return RootCause(
-            f"{name} gets no volume: {to_clause(failed.get('message', ''))}",
-            f"Correct the claim or storageclass/{class_name}, or read the log of {provisioner or 'its provisioner'}.",
-        )
-    if storage_class is not None and storage_class.get("volumeBindingMode") == "WaitForFirstConsumer":
-        if used and SELECTED_NODE_ANNOTATION not in (claim["metadata"].get("annotations") or {}):
-            return None  # the scheduler binds the claim when it finds a node for the pod
-        if not used:
-            return RootCause(
-                f"{name} gets its volume when a pod uses it (volumeBindingMode of storageclass/{class_name})",
-                "Create the pod that uses it.",
-            )
-    if provisioner == NO_PROVISIONER:
-        return RootCause(
-            f"{name} waits for a PersistentVolume of class {class_name} that has {_format_size_and_modes(spec)}",
-            "Create such a volume.",
-        )
-    provisioner = provisioner or f"of storageclass/{class_name}"
+    class_text = f"of class {class_name}" if class_name else "without a class"
     return RootCause(
-        f"{name} waits for the provisioner {provisioner}", f"Check that the provisioner {provisioner} runs."
+        f"{name} waits for a PersistentVolume {class_text} that has {_format_size_and_modes(spec)} "
+        "(spec.storageClassName)",
+        "Create such a volume.",
     )
 
 
-def _explain_volume_mismatch(name: str, spec: Object, volumes: Sequence[Object]) -> RootCause | None:
-    """Why the volumes of the claim's class do not fit; None if there is none of that class."""
-    class_volumes = [volume for volume in volumes if volume["spec"].get("storageClassName") == spec["storageClassName"]]
-    if not class_volumes:
+def _explain_volume_mismatch(name: str, claim: Object) -> Search[RootCause | None]:
+    """Why the binder takes no volume of the claim's class; None if the class has no volume, or one that fits."""
+    view, volumes = to_view(claim), (yield from list_views(PERSISTENTVOLUMES))
+    candidates = [volume for volume in volumes or () if get_storage_class_name(volume) == get_storage_class_name(view)]
+    candidates.sort(key=lambda volume: volume.status.get("phase") == "Bound")
+    reasons = [reason for volume in candidates if (reason := explain_unusable_volume(volume, view))]
+    if not candidates or len(reasons) < len(candidates):
         return None
-    offers = format_names(
-        f"{object_title(PERSISTENTVOLUMES, volume)} "
-        + (
-            f"has {_format_size_and_modes(volume['spec'], 'capacity')}"
-            if (volume.get("status") or {}).get("phase") in (None, "Available", "Pending")
-            else f"is {volume['status']['phase']}"
-        )
-        for volume in class_volumes
-    )
     return RootCause(
-        f"{name} asks for {_format_size_and_modes(spec)}, "
-        f"and no volume of class {spec['storageClassName']} fits: {offers}",
-        "Create a volume that fits, or ask for less in a new claim.",
+        f"{name} fits no volume of its class: {'; '.join(reason.clause for reason in reasons[:MAX_LISTED])}",
+        "Create a volume that fits, or change the request in a new claim.",
     )
 
 
@@ -136,9 +134,9 @@ def _explain_pending_expansion(name: str, claim: Object) -> Search[RootCause | N
     if capacity is None or requested <= Quantity.parse(capacity):
         return None
     event = yield from find_latest_event(claim, "VolumeResizeFailed", "ExternalExpanding", "FileSystemResizeRequired")
-    detail = f": {to_clause(event.get('message', ''))}" if event is not None else ""
+    detail = f": {quote_event(event)}" if event is not None else ""
     return RootCause(
-        f"{name} asks for {requested} and still has {capacity}{detail}",
+        f"{name} asks for {requested} (spec.resources.requests.storage) and still has {capacity}{detail}",
         "Its driver must support expansion; some grow the file system only when a pod mounts it again.",
     )
 
@@ -166,7 +164,6 @@ def explain_volume(volume: Object) -> RootCause | None:
     return None
 
 
-def _format_size_and_modes(spec: Object, field: str = "") -> str:
-    amounts = spec.get(field) if field else (spec.get("resources") or {}).get("requests")
-    size = (amounts or {}).get("storage", "")
+def _format_size_and_modes(spec: Object) -> str:
+    size = ((spec.get("resources") or {}).get("requests") or {}).get("storage", "")
     return f"{size} and {', '.join(spec.get('accessModes') or ())}"

@@ -2,15 +2,12 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping
+from collections.abc import Mapping
 from typing import Any
 
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.client.kinds import EVENTS, Kind
 from orchestrator.diagnostics.search import Search, list_objects
-
-MAX_LISTED = 3
-"""The most names that a sentence lists before it says "and N more"."""
 
 
 def object_title(kind: Kind, obj: Object) -> str:
@@ -41,15 +38,6 @@ def is_condition_true(obj: Object, type: str) -> bool:
     return matching is not None and matching["status"] == "True"
 
 
-def format_names(names: Iterable[str], none: str = "none") -> str:
-    """Formats names for a sentence, such as ``a, b, c and 4 more``."""
-    known = sorted(set(names))
-    if not known:
-        return none
-    more = len(known) - MAX_LISTED
-    return ", ".join(known[:MAX_LISTED]) + (f" and {more} more" if more > 0 else "")
-
-
 def format_labels(labels: Mapping[str, Any]) -> str:
     return ",".join(f"{name}={value}" for name, value in sorted(labels.items()))
 
@@ -75,12 +63,30 @@ def event_timestamp(event: Object) -> str:
     )
 
 
-def find_latest_event(obj: Object, *reasons: str) -> Search[Object | None]:
-    """The newest event about ``obj`` with one of these reasons."""
+def find_latest_event(
+    obj: Object, *reasons: str, since: str = "", container: str = "", prefixes: tuple[str, ...] = ("",)
+) -> Search[Object | None]:
+    """The newest event about ``obj`` with one of these reasons, whose message has one of the ``prefixes``.
+
+    An event describes the past. The caller must check that the state still holds, or quote the event with its time.
+    Events before the timestamp ``since``, and events about other containers than ``container``, are ignored.
+    """
     fields = f"involvedObject.uid={obj['metadata'].get('uid', '')}"
     events = yield from list_objects(EVENTS, obj["metadata"].get("namespace") or "default", fields=fields)
-    matching = [event for event in events if event.get("reason") in reasons]
+    matching = [
+        event
+        for event in events
+        if event.get("reason") in reasons
+        and event.get("message", "").startswith(prefixes)
+        and event_timestamp(event)[:19] >= since[:19]
+        and (not container or event["involvedObject"].get("fieldPath", "").endswith(f"{{{container}}}"))
+    ]
     return max(matching, key=event_timestamp, default=None)
+
+
+def quote_event(event: Object) -> str:
+    """The event's message with its time, for a statement that cannot be checked against the current state."""
+    return f"{to_clause(event.get('message', ''))} (last reported at {event_timestamp(event)})"
 
 
 def describe_writer(by: str) -> str:

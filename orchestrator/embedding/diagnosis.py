@@ -22,22 +22,28 @@ from orchestrator.ui.reasons import build_chain_response
 
 
 async def find_reason(
-    client: Client, api: Ref[ServerRequest], identity: Identity, kind: Kind, name: str, namespace: str
+    client: Client,
+    api: Ref[ServerRequest],
+    identity: Identity,
+    kind: Kind,
+    name: str,
+    namespace: str,
+    now: float | None = None,
 ) -> RootCause | None:
     """Why the object is in its state. None: nothing is wrong with it."""
 
     async def perform_read(query: ReadQuery) -> Any:
         if not isinstance(query, ReadObjects):
-            return await reads.perform_read(api, identity, query)
-        if not query.name:
-            listing = await client.list(query.kind, query.namespace, labels=query.labels, fields=query.fields)
-            return listing.objects()
+            return await reads.perform_read(api, identity, query, now)
         try:
+            if not query.name:
+                listing = await client.list(query.kind, query.namespace, labels=query.labels, fields=query.fields)
+                return listing.objects()
             return await client.get(query.kind, query.name, query.namespace)
         except StatusError as error:
             if error.code != 404:
                 raise
-            return None
+            return None if query.name else []
 
     return await run_search_async(explain_object(kind, name, namespace if kind.namespaced else ""), perform_read)
 
@@ -55,6 +61,7 @@ async def causal_chain_lines(
 
     return list(
         format_chain(
-            await build_chain_response(api, ADMIN_IDENTITY, Subject(kind, namespace, name), replay_scheduling), now
+            await build_chain_response(api, ADMIN_IDENTITY, Subject(kind, namespace, name), replay_scheduling, now=now),
+            now,
         )
     )

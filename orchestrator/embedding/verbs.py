@@ -148,7 +148,9 @@ class ClusterVerbs(FaultyCluster):
 
         kind, name = await self._resolve_kind_and_name(what, name)
         scope = (namespace or self.namespace) if kind.namespaced else ""
-        reason = await find_reason(self.client, self.api, ADMIN_IDENTITY, kind, name, scope)
+        now = self.system.clock.time()
+        with self._request_time_context():
+            reason = await find_reason(self.client, self.api, ADMIN_IDENTITY, kind, name, scope, now)
         first_line = "" if reason is None else reason.line
         if not chain:
             return first_line

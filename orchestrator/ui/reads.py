@@ -6,15 +6,28 @@ from typing import Any
 
 from aiohttp import web
 
-from actors import Ref
+from actors import LoopClock, Ref
 from orchestrator.api.custom.catalog import ResourceCatalog
+from orchestrator.api.reason import EXPLAINING_MANAGER
 from orchestrator.apimachinery import errors
+from orchestrator.apimachinery.encoded import decode_part
 from orchestrator.apiserver.frontend_messages import ReadHistory, ReadTimeline, ServerRequest
 from orchestrator.apiserver.http.audit import audit_additional_read, audit_as_read, get_request_origin
 from orchestrator.client.kinds import Kind
 from orchestrator.client.protocol import ApiRequest, Identity, Options, Request, Response, Target
-from orchestrator.client.requests import get, list_
-from orchestrator.diagnostics.search import CheckMissing, ReadChange, ReadObjects, ReadQuery, ReadVersions, Subject
+from orchestrator.client.requests import create, get, list_
+from orchestrator.diagnostics.search import (
+    MAX_EVALUATED,
+    CheckMissing,
+    DryRun,
+    ReadAll,
+    ReadChange,
+    ReadObjects,
+    ReadQuery,
+    ReadTime,
+    ReadVersions,
+    Subject,
+)
 from orchestrator.ui.history import encode_version, parse_object_path
 
 REQUEST_SECONDS = 30.0
@@ -22,8 +35,11 @@ MAX_OBJECTS = 5000
 """The maximum number of objects that one read of a diagnosis returns."""
 
 
-async def perform_read(api: Ref[ServerRequest], identity: Identity, query: ReadQuery) -> Any:
-    """Perform one read of a diagnosis as the user ``identity``. The result omits what that user may not read."""
+async def perform_read(api: Ref[ServerRequest], identity: Identity, query: ReadQuery, now: float | None = None) -> Any:
+    """Perform one read of a diagnosis as the user ``identity``. The result omits what that user may not read.
+
+    ``now`` is the cluster's time. It defaults to the time of the event loop.
+    """
     match query:
         case ReadObjects() if query.name:
             response = await send_read(api, identity, get(query.kind, query.name, query.namespace))
@@ -32,6 +48,18 @@ async def perform_read(api: Ref[ServerRequest], identity: Identity, query: ReadQ
             options = Options(limit=MAX_OBJECTS, label_selector=query.labels, field_selector=query.fields)
             response = await send_read(api, identity, list_(query.kind, query.namespace, options))
             return [item.decode() for item in response.items or ()]
+        case ReadAll():
+            options = Options(limit=MAX_EVALUATED, label_selector=query.labels)
+            response = await send_read(api, identity, list_(query.kind, query.namespace, options))
+            return None if response.continue_token else response.items
+        case ReadTime():
+            return LoopClock().time() if now is None else now
+        case DryRun():
+            options = Options(dry_run=True, field_manager=EXPLAINING_MANAGER)
+            response = await send_read(
+                api, identity, create(query.kind, query.manifest, query.namespace, options=options)
+            )
+            return decode_part(response.body) if response.code >= 400 else None
         case CheckMissing():
             response = await send_read(api, identity, get(query.kind, query.name, query.namespace))
             return response.code == 404

@@ -36,10 +36,15 @@ NAMESPACE_KINDS = (kinds.SERVICES, kinds.REPLICASETS, kinds.STATEFULSETS, kinds.
 
 
 async def build_why_response(
-    api: Ref[ServerRequest], identity: Identity, subject: Subject, *, offloader: Offloader | None = None
+    api: Ref[ServerRequest],
+    identity: Identity,
+    subject: Subject,
+    *,
+    offloader: Offloader | None = None,
+    now: float | None = None,
 ) -> Object:
     """The root cause and the next step; empty strings if nothing is wrong."""
-    diagnosis = await _diagnose_subject(api, identity, subject, offloader) or RootCause("")
+    diagnosis = await _diagnose_subject(api, identity, subject, offloader, now) or RootCause("")
     return {"sentence": diagnosis.sentence, "next": diagnosis.next, "path": list(diagnosis.path)}
 
 
@@ -50,10 +55,11 @@ async def build_chain_response(
     replay: ReplayScheduling | None,
     *,
     offloader: Offloader | None = None,
+    now: float | None = None,
 ) -> Object:
     """The writes that led to the object's state, and for a bound pod why the scheduler chose its node."""
-    subject = find_cause_subject(requested, await _diagnose_subject(api, identity, requested, offloader))
-    steps = await _perform_search(api, identity, trace_chain(subject), offloader)
+    subject = find_cause_subject(requested, await _diagnose_subject(api, identity, requested, offloader, now))
+    steps = await _perform_search(api, identity, trace_chain(subject), offloader, now)
     binding_step = next((step for step in reversed(steps) if step.node and step.subject == subject), None)
     placement = (
         None if binding_step is None or replay is None else await _replay_placement(api, identity, binding_step, replay)
@@ -62,18 +68,18 @@ async def build_chain_response(
 
 
 async def _diagnose_subject(
-    api: Ref[ServerRequest], identity: Identity, subject: Subject, offloader: Offloader | None
+    api: Ref[ServerRequest], identity: Identity, subject: Subject, offloader: Offloader | None, now: float | None
 ) -> RootCause | None:
     return await _perform_search(
-        api, identity, explain_object(subject.kind, subject.name, subject.namespace), offloader
+        api, identity, explain_object(subject.kind, subject.name, subject.namespace), offloader, now
     )
 
 
 async def _perform_search(
-    api: Ref[ServerRequest], identity: Identity, search: Search[Result], offloader: Offloader | None
+    api: Ref[ServerRequest], identity: Identity, search: Search[Result], offloader: Offloader | None, now: float | None
 ) -> Result:
     """With an ``offloader``, the search computes in a worker thread, because it may compare very large objects."""
-    read = partial(perform_read, api, identity)
+    read = partial(perform_read, api, identity, now=now)
     if offloader is None:
         return await run_search_async(search, read)
     step = await offloader.run_in_thread(_advance_search, search, None)

@@ -96,7 +96,9 @@ async def serve_why(exchange: Exchange) -> web.Response:
 
     subject = parse_subject(exchange.request, await exchange.server.definitions.refresh_catalog())
     server = exchange.server
-    return json_response(await build_why_response(server.api, exchange.user, subject, offloader=server.offloader))
+    now = server.actor.context.clock.time()
+    cause = await build_why_response(server.api, exchange.user, subject, offloader=server.offloader, now=now)
+    return json_response(cause)
 
 
 async def serve_chain(replay: ReplayScheduling | None, exchange: Exchange) -> web.Response:
@@ -106,7 +108,8 @@ async def serve_chain(replay: ReplayScheduling | None, exchange: Exchange) -> we
 
     subject = parse_subject(exchange.request, await exchange.server.definitions.refresh_catalog())
     server = exchange.server
-    chain = await build_chain_response(server.api, exchange.user, subject, replay, offloader=server.offloader)
+    now = server.actor.context.clock.time()
+    chain = await build_chain_response(server.api, exchange.user, subject, replay, offloader=server.offloader, now=now)
     return json_response(chain)
 
 

@@ -51,9 +51,12 @@ async def test_a_load_balancer_without_an_address_says_why() -> None:
 
 
 @pytest.mark.cluster(nodes=3)
-async def test_nodes_that_a_selector_leaves_out_are_counted_if_their_taints_are(cluster: Cluster) -> None:
+async def test_taints_of_nodes_that_a_selector_leaves_out_are_not_blamed(cluster: Cluster) -> None:
     await cluster.apply(object_("Node", "node-3", "spec: {taints: [{key: gpu, effect: NoSchedule}]}"))
     large, pinned = "resources: {requests: {cpu: 900}}", "nodeSelector: {kubernetes.io/hostname: node-1}"
     await cluster.apply(pod(container=large, spec=pinned))
     await cluster.advance(seconds=5)
-    assert "(1 of 3 nodes; the others: untolerated taint(s) (1))" in await cluster.why("pod/web")
+    diagnosis = await cluster.why("pod/web")
+    assert "on node-1, it asks for 900 cpu" in diagnosis
+    assert "of node-2, node-3, none has the labels of spec.nodeSelector" in diagnosis
+    assert "taint" not in diagnosis

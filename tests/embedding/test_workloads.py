@@ -7,6 +7,7 @@ from typing import Any
 
 import pytest
 
+from actors import Refused
 from actors.testing import Probe
 from orchestrator import Cluster
 from orchestrator.apimachinery.encoded import Object
@@ -146,6 +147,14 @@ async def test_configured_commands_answer_exec() -> None:
             await read_session_output(cluster, lambda uid, ref: OpenExec(uid, "main", ["fly"], ref))
             == b"fly: not found\n"
         )
+
+
+async def test_the_log_error_of_a_waiting_container_names_its_reason() -> None:
+    async with Cluster(nodes=1, seed=1) as cluster:
+        await cluster.apply(pod(envFrom=[{"configMapRef": {"name": "absent"}}]))
+        await cluster.advance(2.0)
+        with pytest.raises(Refused, match="is waiting to start: CreateContainerConfigError"):
+            await read_session_output(cluster, lambda uid, ref: OpenLog(uid, "main", ref))
 
 
 async def test_log_lines_appear_at_their_times() -> None:

@@ -88,6 +88,7 @@ STEPS = [
         Part("chaos", "full", "cluster/test_chaos.py cluster/test_chaos_real.py"),
         Part("placement", "full", "cluster/test_placement.py", serial=True),
         Part("portability", "full", "portability"),
+        Part("why", "full", "diagnostics/test_generated.py"),
         Part("day", "full", "cluster/test_day.py"),
         Part("replay", "full", "cluster/test_determinism.py cluster/test_replay.py"),
         Part("forks", "full", "testing/test_fork_outcomes.py"),

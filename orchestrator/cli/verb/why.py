@@ -6,6 +6,8 @@ import argparse
 import json
 from typing import Any
 
+from orchestrator.api.reason import EXPLAINING_MANAGER
+from orchestrator.apimachinery.encoded import EncodedObject, encode
 from orchestrator.cli.remote import arguments as words
 from orchestrator.cli.remote import session as sessions
 from orchestrator.cli.remote.connection import ApiError, Query
@@ -15,7 +17,18 @@ from orchestrator.cli.status import fetch_degradations
 from orchestrator.client.kinds import PODS, Kind
 from orchestrator.diagnostics.diagnosis import explain_object
 from orchestrator.diagnostics.report import format_chain
-from orchestrator.diagnostics.search import CheckMissing, ReadLog, ReadObjects, ReadQuery, ReadVersions, RootCause
+from orchestrator.diagnostics.search import (
+    MAX_EVALUATED,
+    CheckMissing,
+    DryRun,
+    ReadAll,
+    ReadLog,
+    ReadObjects,
+    ReadQuery,
+    ReadTime,
+    ReadVersions,
+    RootCause,
+)
 from orchestrator.diagnostics.search import run_search as search
 
 HISTORY_PATH = "/podium/v1/history"
@@ -83,6 +96,15 @@ def _perform_read(session: CommandSession, request: ReadQuery) -> Any:
                 if request.name:
                     return session.get(resource, request.name, request.namespace)
                 return session.list(resource, request.namespace, labels=request.labels, fields=request.fields)
+            case ReadAll():
+                return _fetch_complete_list(session, request)
+            case ReadTime():
+                return session.now
+            case DryRun():
+                path = _kind_to_resource(request.kind).build_path(request.namespace)
+                query = {"dryRun": "All", "fieldManager": EXPLAINING_MANAGER}
+                session.connection.request("POST", path, query, request.manifest)
+                return None
             case CheckMissing():
                 session.get(_kind_to_resource(request.kind), request.name, request.namespace)
                 return False
@@ -92,6 +114,8 @@ def _perform_read(session: CommandSession, request: ReadQuery) -> Any:
             case ReadLog():
                 return _fetch_log_tail(session, request)
     except ApiError as error:
+        if isinstance(request, DryRun):
+            return error.status
         if error.code not in (400, 403, 404, 500):
             raise
         return error.code == 404 if isinstance(request, CheckMissing) else _get_empty_result(request)
@@ -100,7 +124,15 @@ def _perform_read(session: CommandSession, request: ReadQuery) -> Any:
 def _get_empty_result(request: ReadQuery) -> Any:
     if isinstance(request, ReadLog):
         return ""
-    return None if isinstance(request, ReadObjects) and request.name else []
+    return None if isinstance(request, ReadAll) or (isinstance(request, ReadObjects) and request.name) else []
+
+
+def _fetch_complete_list(session: CommandSession, request: ReadAll) -> list[EncodedObject] | None:
+    kind, query = request.kind, {"labelSelector": request.labels, "limit": str(MAX_EVALUATED)}
+    page = session.connection.get(_kind_to_resource(kind).build_path(request.namespace), query)
+    if page["metadata"].get("continue"):
+        return None
+    return [encode({"apiVersion": kind.api_version, "kind": kind.kind, **item}) for item in page.get("items") or ()]
 
 
 def _fetch_log_tail(session: CommandSession, request: ReadLog) -> str:

@@ -78,9 +78,10 @@ def _explain_waiting(deployment: View, replicasets: Sequence[View], old_pods_run
     if not bounds.rolling:
         text = "starts a new pod only when the old one is gone (spec.strategy.type Recreate)"
         return Reason(text, "spec.strategy.type") if old_pods_run else None
+    is_serving = any(read_status_count(view, "readyReplicas") for view in replicasets if view is not new)
     text = (
-        f"cannot finish its rollout, in which it keeps {bounds.min_available} pods available (maxUnavailable) "
-        f"and has at most {bounds.max_replicas} (maxSurge)"
+        f"has not finished its rollout{', and older pods still serve' if is_serving else ''} (maxUnavailable keeps "
+        f"{bounds.min_available} available, maxSurge allows {bounds.max_replicas} in total)"
     )
     return Reason(text, "maxUnavailable", awaited=f"replicaset/{new.name}" if new else "")
 
