@@ -10,6 +10,7 @@ In reading order:
 
 - ``schema``: resources and types, read from ``generated/``
 - ``strategy``, ``rules``: what the rules of a kind consist of, and where they are found
+- ``features/``: emulated versions, feature gates and optional APIs, and how they change those rules
 - ``groups/``: the rules of each API group; ``pod/``: those of pod specs, which many kinds contain
 - ``table_cells``, ``kind_warnings``, ``status_conditions``: parts that the rules of several kinds share
 - ``codec/``: request and response bodies in JSON, YAML and protobuf, decoded as Go does it

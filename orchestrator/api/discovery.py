@@ -12,7 +12,7 @@ import re
 from collections.abc import Iterable, Mapping
 from typing import Any, Final
 
-from orchestrator.api.schema import Resource
+from orchestrator.api.schema import PRERELEASE_APIS, Resource
 from orchestrator.apimachinery.encoded import Object
 
 GROUP_ORDER: Final = (
@@ -154,6 +154,8 @@ STORED_AS: Final = {
 def storage_version_hash(resource: Resource) -> str:
     """A hash of the stored group, version and kind. Clients compare it to detect that a migration is due."""
     group, version = STORED_AS.get((resource.group, resource.plural), (resource.group, resource.version))
+    if any((api.group, api.kind) == (group, resource.kind) for api in PRERELEASE_APIS):
+        version = "v1"
     digest = hashlib.sha256(f"{group}/{version}/{resource.kind}".encode()).digest()
     return base64.b64encode(digest[:8]).decode()
 

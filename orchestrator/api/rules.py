@@ -2,9 +2,11 @@
 
 from __future__ import annotations
 
-from functools import cache
+from functools import lru_cache
 
 from orchestrator.api.codec.zeros import build_zero_status
+from orchestrator.api.features.gated_rules import apply_gates
+from orchestrator.api.features.gates import list_default_gates
 from orchestrator.api.groups import (
     admission_policies,
     admissionregistration,
@@ -32,6 +34,8 @@ from orchestrator.api.strategy import Rules, spec_changed
 
 __all__ = ["Rules", "build_generic_rules", "find_rules"]
 
+MAX_CACHED_RULES = 4096
+"""Enough for all kinds of dozens of clusters with different feature gates in one process."""
 _MODULES = (
     core_rules,
     apps,
@@ -59,12 +63,15 @@ _BY_KIND: dict[tuple[str, str], Rules] = {
 }
 
 
-@cache
-def find_rules(group: str, kind: str) -> Rules:
-    """The rules of a built-in kind, or generic ones if no module has any."""
+@lru_cache(MAX_CACHED_RULES)
+def find_rules(group: str, kind: str, gates: frozenset[str] | None = None) -> Rules:
+    """The rules of a built-in kind, or generic ones if no module has any.
+
+    ``gates`` are the feature gates that are on; None means the defaults of the latest version.
+    """
     registered = _BY_KIND.get((group, kind))
     if registered is not None:
-        return registered
+        return apply_gates(registered, list_default_gates() if gates is None else gates)
     for served in load_schema().resources:
         if (served.group, served.kind) == (group, kind):
             return build_generic_rules(

@@ -7,12 +7,13 @@ the same code.
 
 from __future__ import annotations
 
+import copy
 import gzip
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field
 from functools import cache
 from importlib.resources import files
-from typing import Any, Final, Literal
+from typing import Any, Final, Literal, NamedTuple
 
 import msgspec
 
@@ -245,6 +246,8 @@ class Resource:
     categories: tuple[str, ...] = ()
     verbs: tuple[str, ...] = ()
     subresources: Mapping[str, Subresource] = field(default_factory=dict)
+    gates: frozenset[str] | None = field(default=None, compare=False, repr=False, kw_only=True)
+    """The feature gates that are on at the server of this resource. None means the defaults of the latest version."""
     api_version: str = field(init=False, compare=False, repr=False)
     """``v1`` or ``apps/v1``."""
 
@@ -268,19 +271,65 @@ METRICS_RESOURCES: Final = (
 """Metrics resources. They are computed for each request and never stored, and have no type in the schema."""
 
 
+class PrereleaseApi(NamedTuple):
+    """An alpha or beta version of a kind. Kubernetes serves it from 1.``first_minor`` to 1.``last_minor``."""
+
+    group: str
+    version: str
+    kind: str
+    first_minor: int
+    last_minor: int
+
+
+PRERELEASE_APIS: Final = (
+    PrereleaseApi("admissionregistration.k8s.io", "v1alpha1", "MutatingAdmissionPolicy", 32, 37),
+    PrereleaseApi("admissionregistration.k8s.io", "v1alpha1", "MutatingAdmissionPolicyBinding", 32, 37),
+    PrereleaseApi("admissionregistration.k8s.io", "v1beta1", "MutatingAdmissionPolicy", 34, 39),
+    PrereleaseApi("admissionregistration.k8s.io", "v1beta1", "MutatingAdmissionPolicyBinding", 34, 39),
+    PrereleaseApi("certificates.k8s.io", "v1alpha1", "ClusterTrustBundle", 26, 36),
+    PrereleaseApi("certificates.k8s.io", "v1beta1", "ClusterTrustBundle", 33, 39),
+    PrereleaseApi("networking.k8s.io", "v1beta1", "IPAddress", 31, 36),
+    PrereleaseApi("networking.k8s.io", "v1beta1", "ServiceCIDR", 31, 36),
+    PrereleaseApi("resource.k8s.io", "v1alpha3", "DeviceTaintRule", 33, 38),
+    PrereleaseApi("resource.k8s.io", "v1beta2", "DeviceClass", 33, 38),
+    PrereleaseApi("resource.k8s.io", "v1beta2", "DeviceTaintRule", 36, 41),
+    PrereleaseApi("resource.k8s.io", "v1beta2", "ResourceClaim", 33, 38),
+    PrereleaseApi("resource.k8s.io", "v1beta2", "ResourceClaimTemplate", 33, 38),
+    PrereleaseApi("resource.k8s.io", "v1beta2", "ResourceSlice", 33, 38),
+    PrereleaseApi("storage.k8s.io", "v1beta1", "VolumeAttributesClass", 31, 36),
+    PrereleaseApi("storagemigration.k8s.io", "v1beta1", "StorageVersionMigration", 35, 39),
+)
+"""The versions that ``--runtime-config`` can turn on. Each has the fields and protobuf numbers of ``v1``, so it shares
+the type of ``v1`` and is stored as ``v1``."""
+
+
 class Schema:
     """The built-in API. ``resources`` are those of Kubernetes itself, ``served`` also has the metrics resources."""
 
     def __init__(self, document: Mapping[str, Any]) -> None:
         self.kubernetes: str = document["kubernetes"]
-        self.resources: tuple[Resource, ...] = tuple(_decode_resource(record) for record in document["resources"])
         self._encoded_types: Mapping[str, bytes] = document["types"]
         self._kinds = {(group, version, kind): name for group, version, kind, name in document["kinds"]}
-        self.served: tuple[Resource, ...] = (*self.resources, *METRICS_RESOURCES)
-        self._by_plural = {(resource.group, resource.version, resource.plural): resource for resource in self.served}
-        self._by_kind = {(resource.group, resource.version, resource.kind): resource for resource in self.resources}
+        self._kinds |= {
+            (api.group, api.version, kind): self._kinds[api.group, "v1", kind]
+            for api in PRERELEASE_APIS
+            for kind in (api.kind, f"{api.kind}List")
+        }
         self._types: dict[str, Type] = {}
         self._scalars: dict[str, Type] = {}
+        self._set_resources(tuple(_decode_resource(record) for record in document["resources"]))
+
+    def with_resources(self, resources: tuple[Resource, ...]) -> Schema:
+        """A schema that has other resources and shares the types of this schema."""
+        schema = copy.copy(self)
+        schema._set_resources(resources)
+        return schema
+
+    def _set_resources(self, resources: tuple[Resource, ...]) -> None:
+        self.resources = resources
+        self.served: tuple[Resource, ...] = (*resources, *METRICS_RESOURCES)
+        self._by_plural = {(resource.group, resource.version, resource.plural): resource for resource in self.served}
+        self._by_kind = {(resource.group, resource.version, resource.kind): resource for resource in resources}
 
     def resource(self, group: str, version: str, plural: str) -> Resource | None:
         return self._by_plural.get((group, version, plural))

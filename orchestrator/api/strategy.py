@@ -119,6 +119,14 @@ class Rules:
     indexed_fields: tuple[str, ...] = ()
     """Fields with a store index, for watches that select one value."""
     default: Callable[[Object], None] = no_op
+    drop_disabled_fields: Callable[[Object, Object | None], None] | None = None
+    """Removes the fields of disabled feature gates that the stored object does not use. Set by ``api.features``."""
+    keeps_disabled_fields: Callable[[Object, Object], bool] | None = None
+    """Whether an update may keep the disabled fields that the stored object uses. None means always."""
+    counts_dropped_changes: bool = False
+    """Whether a change of disabled fields increments the generation, although the fields are then dropped."""
+    check_disabled_features: Callable[[Object, Object | None, str], list[FieldError]] | None = None
+    """Validates that a write to the object or to a subresource needs no disabled gate. Set by ``api.features``."""
     on_create: Callable[[Object], None] = no_op
     """Called at the end of ``prepare_create``, after the status was reset."""
     on_update: Callable[[Object, Object], None] = no_op_update
@@ -170,6 +178,8 @@ class Rules:
 
     def prepare_create(self, obj: Object) -> None:
         """Sets what the server decides regardless of the client: the initial status, and generation 1 if it counts."""
+        if self.drop_disabled_fields is not None:
+            self.drop_disabled_fields(obj, None)
         meta = obj["metadata"]
         meta.pop("selfLink", None)
         if self.has_status:
@@ -187,8 +197,12 @@ class Rules:
         self._keep_metadata(new["metadata"], old["metadata"])
         if self.has_status:
             _restore_field(new, old, "status")
+        has_changed = self.counts_dropped_changes and spec_changed(new, old)
+        if self.drop_disabled_fields is not None:
+            keeps_fields = self.keeps_disabled_fields is None or self.keeps_disabled_fields(new, old)
+            self.drop_disabled_fields(new, old if keeps_fields else None)
         self.on_update(new, old)
-        if self.bumps_generation is not None and self.bumps_generation(new, old):
+        if self.bumps_generation is not None and (has_changed or self.bumps_generation(new, old)):
             meta = new["metadata"]
             meta["generation"] = (meta.get("generation") or 0) + 1
 
@@ -201,6 +215,8 @@ class Rules:
         for key, value in old.items():
             if key not in ("metadata", "status"):
                 new[key] = value
+        if self.drop_disabled_fields is not None:
+            self.drop_disabled_fields(new, old)
         self.on_status_update(new, old)
 
     def validate(self, obj: Object) -> list[FieldError]:

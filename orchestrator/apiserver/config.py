@@ -2,9 +2,10 @@
 
 from __future__ import annotations
 
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Protocol
 
+from orchestrator.api.features.selection import Features
 from orchestrator.apiserver.admission.pod_security.policy import NO_SETTINGS, PodSecuritySettings
 from orchestrator.apiserver.aggregation.front_proxy import FrontProxy
 from orchestrator.version import KUBERNETES_VERSION
@@ -12,6 +13,7 @@ from orchestrator.version import KUBERNETES_VERSION
 if TYPE_CHECKING:
     from orchestrator.apiserver.audit.settings import AuditSettings
     from orchestrator.apiserver.authentication.configuration import AuthenticationConfiguration
+    from orchestrator.apiserver.authentication.static_tokens import StaticTokenReader
     from orchestrator.apiserver.authorization.configuration import Authorizers
     from orchestrator.apiserver.webhook_service import WebhookService
 
@@ -68,6 +70,8 @@ class ServerConfig:
     cluster_domain: str = "cluster.local"
     issuer: str = "https://kubernetes.default.svc.cluster.local"
     audiences: tuple[str, ...] = ("https://kubernetes.default.svc.cluster.local",)
+    features: Features = field(default_factory=Features)
+    """The emulated version of Kubernetes, the feature gates and the served resources."""
     git_version: str = GIT_VERSION
     git_commit: str = "0000000000000000000000000000000000000000"
     build_date: str = "2026-01-01T00:00:00Z"
@@ -78,6 +82,8 @@ class ServerConfig:
     """The file that ``authentication`` was read from. The server reloads it when it changes."""
     token_webhook: tuple[WebhookService, float] | None = None
     """The webhook that authenticates bearer tokens, and the number of seconds for which its responses are cached."""
+    static_tokens: StaticTokenReader | None = None
+    """The tokens of ``--token-auth-file``."""
     authorizers: Authorizers | None = None
     """The authorizers for callers over HTTPS; None means the node authorizer and RBAC."""
     authorization_file: str = ""

@@ -2,10 +2,14 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Iterator, Mapping
+from contextlib import contextmanager
 from dataclasses import dataclass
 from pathlib import Path
-from typing import Any
+from typing import TYPE_CHECKING, Any
+
+if TYPE_CHECKING:
+    from orchestrator.api.features.selection import Features
 
 
 class FlagError(ValueError):
@@ -47,17 +51,24 @@ FLAGS = {
     "authorization-webhook-cache-unauthorized-ttl": Flag(str),
     "authorization-webhook-config-file": Flag(str, path=True),
     "disable-admission-plugins": Flag(str),
+    "emulated-version": Flag(str),
+    "enable-admission-plugins": Flag(str),
     "enable-bootstrap-token-auth": Flag(bool),
     "enable-priority-and-fairness": Flag(bool),
+    "feature-gates": Flag(str),
     "max-mutating-requests-inflight": Flag(int),
     "max-requests-inflight": Flag(int),
+    "runtime-config": Flag(str),
+    "token-auth-file": Flag(str, path=True),
 }
+FEATURE_FLAGS = ("emulated-version", "feature-gates", "runtime-config")
 
 
 def resolve_flags(flags: Mapping[str, Any], folder: Path) -> dict[str, Any]:
     """Check names and types, and make file names absolute. Raises FlagError."""
     resolved = {}
-    for name, value in flags.items():
+    for name, given in flags.items():
+        value = str(given) if name == "emulated-version" else given  # YAML parses an unquoted version as a number.
         flag = FLAGS.get(name)
         if flag is None:
             raise FlagError(name, f"no such setting; there are {', '.join(sorted(FLAGS))}")
@@ -77,6 +88,61 @@ def build_server_settings(flags: Mapping[str, Any]) -> dict[str, Any]:
         if value is not None:
             settings[setting] = value
     return settings
+
+
+def check_cluster_flags(flags: Mapping[str, Any], folder: Path) -> dict[str, Any]:
+    """Resolve and check the flags of a whole cluster, in which the gates of nodes and controllers matter too.
+
+    Raises FlagError.
+    """
+    resolved = resolve_flags(flags, folder)
+    build_server_settings(resolved)
+    if "feature-gates" in resolved:
+        read_features(resolved, apiserver_only=False)
+    return resolved
+
+
+def read_features(flags: Mapping[str, Any], *, apiserver_only: bool = True) -> Features:
+    """The version, gates and resources that the flags select. Raises FlagError."""
+    from orchestrator.api.features import apis, gates, support
+    from orchestrator.api.features.selection import Features
+
+    if not any(flags.get(flag) for flag in FEATURE_FLAGS):
+        return Features()
+    with _attribute_errors_to("emulated-version"):
+        minor = gates.parse_version(flags.get("emulated-version") or f"1.{gates.LATEST_MINOR}")
+    with _attribute_errors_to("feature-gates"):
+        switches = gates.parse_switches(flags.get("feature-gates", ""))
+        enabled = gates.resolve_gates(minor, switches)
+        support.require_followed(minor, switches, apiserver_only=apiserver_only)
+    with _attribute_errors_to("runtime-config"):
+        api_switches = gates.parse_switches(flags.get("runtime-config", ""), bare_is_true=True)
+        resources = apis.select_resources(minor, enabled, api_switches)
+    warnings = support.list_gate_warnings(minor, enabled) if switches else []
+    if missing := apis.list_missing_apis(enabled, api_switches):
+        warnings.append(f"Podium does not implement these APIs: {', '.join(missing)}")
+    return Features(minor, enabled, resources, tuple(warnings))
+
+
+@contextmanager
+def _attribute_errors_to(flag: str) -> Iterator[None]:
+    try:
+        yield
+    except ValueError as error:
+        raise FlagError(flag, str(error)) from error
+
+
+def _read_selected_features(flags: Mapping[str, Any]) -> Features | None:
+    return read_features(flags) if any(flag in flags for flag in FEATURE_FLAGS) else None
+
+
+def _read_static_tokens(flags: Mapping[str, Any]) -> Any:
+    path = flags.get("token-auth-file")
+    if not path:
+        return None
+    from orchestrator.apiserver.authentication.static_tokens import load_static_tokens
+
+    return _read_flag_file("token-auth-file", load_static_tokens, path)
 
 
 def _read_audit_settings(flags: Mapping[str, Any]) -> Any:
@@ -174,14 +240,18 @@ def _read_duration_flag(flags: Mapping[str, Any], flag: str, default: float) -> 
 
 
 def _select_admission_plugins(flags: Mapping[str, Any]) -> tuple[str, ...] | None:
-    """The admission plugins that ``disable-admission-plugins`` leaves enabled; None if it disables none."""
-    from orchestrator.apiserver.config import ADMISSION_ORDER
+    """The admission plugins that the flags and the feature gates leave enabled; None if no flag concerns them."""
+    plugin_flags = ("enable-admission-plugins", "disable-admission-plugins")
+    if not any(flags.get(flag) for flag in (*plugin_flags, *FEATURE_FLAGS)):
+        return None
+    from orchestrator.apiserver.admission.optional.selection import check_disabled_plugins, select_plugins
 
-    disabled = [name.strip() for name in flags.get("disable-admission-plugins", "").split(",") if name.strip()]
-    unknown = [name for name in disabled if name not in ADMISSION_ORDER]
-    if unknown:
-        raise FlagError("disable-admission-plugins", f"no such plugin: {', '.join(unknown)}")
-    return tuple(name for name in ADMISSION_ORDER if name not in disabled) if disabled else None
+    enabled, disabled = (flags.get(flag, "").replace(",", " ").split() for flag in plugin_flags)
+    gates = read_features(flags).gates
+    with _attribute_errors_to("disable-admission-plugins"):
+        check_disabled_plugins(disabled)
+    with _attribute_errors_to("enable-admission-plugins"):
+        return select_plugins(enabled, disabled, gates)
 
 
 def _read_pod_security(flags: Mapping[str, Any]) -> Any:
@@ -205,10 +275,8 @@ def _count_seats(flags: Mapping[str, Any]) -> int | None:
 
 
 def _read_flag_file(flag: str, read: Callable[[Path], Any], path: str) -> Any:
-    try:
+    with _attribute_errors_to(flag):
         return read(Path(path))
-    except ValueError as error:
-        raise FlagError(flag, str(error)) from error
 
 
 ROTATION = {
@@ -225,10 +293,12 @@ DIRECT_SETTINGS = {
 }
 """Flags whose value becomes a ``ServerConfig`` setting unchanged."""
 READERS: dict[str, Callable[[Mapping[str, Any]], Any]] = {
+    "features": _read_selected_features,
     "admission": _select_admission_plugins,
     "audit": _read_audit_settings,
     "pod_security": _read_pod_security,
     "authentication": _read_authentication_config,
+    "static_tokens": _read_static_tokens,
     "token_webhook": _read_token_webhook,
     "authorizers": _read_authorizers,
     "seats": _count_seats,

@@ -26,7 +26,9 @@ IGNORE = "Ignore"
 
 
 def rules_of(resource: Resource) -> Rules:
-    return resource.rules if isinstance(resource, CustomResource) else find_rules(resource.group, resource.kind)
+    if isinstance(resource, CustomResource):
+        return resource.rules
+    return find_rules(resource.group, resource.kind, resource.gates)
 
 
 def get_schema_type(kinds: ResourceCatalog, resource: Resource) -> Type:

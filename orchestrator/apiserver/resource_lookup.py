@@ -4,9 +4,13 @@ from __future__ import annotations
 
 from orchestrator.api.custom.catalog import ResourceCatalog
 from orchestrator.api.custom.definition import CustomResource
+from orchestrator.api.features.selection import Features
 from orchestrator.api.schema import Resource
 from orchestrator.apimachinery import errors
-from orchestrator.client.protocol import Request, Verb
+from orchestrator.client.protocol import Identity, Request, Verb
+
+COMPONENT_PREFIXES = ("system:serviceaccount:kube-system:", "system:node:", "system:kube-")
+"""The prefixes of the user names of the cluster's own components."""
 
 
 def resolve_resource(kinds: ResourceCatalog, request: Request) -> Resource:
@@ -30,6 +34,17 @@ def resolve_resource(kinds: ResourceCatalog, request: Request) -> Resource:
             raise errors.method_not_served()
         raise errors.method_not_allowed(resource.group, resource.plural, request.verb)
     return resource
+
+
+def require_served(features: Features, identity: Identity, request: Request) -> None:
+    """Raise NotFound for a resource that is turned off, unless the request may be that of a component or an informer.
+
+    This concerns clients in the same process. The HTTP server refuses all requests for such a resource.
+    """
+    target = request.target
+    is_internal = request.verb in (Verb.LIST, Verb.WATCH) or identity.user.startswith(COMPONENT_PREFIXES)
+    if not is_internal and features.hides(target.group, target.version, target.resource):
+        raise errors.no_such_route()
 
 
 def _is_create_while_terminating(resource: Resource, request: Request) -> bool:

@@ -15,7 +15,6 @@ from typing import TYPE_CHECKING, Any, assert_never
 
 from actors import Actor, Exit, Ref
 from orchestrator.api.custom.catalog import ResourceCatalog
-from orchestrator.api.schema import load_schema
 from orchestrator.api.usage import UsageProvider
 from orchestrator.apimachinery import errors
 from orchestrator.apiserver.admission.plugins import Plugin, build_builtin_plugins
@@ -39,7 +38,7 @@ from orchestrator.apiserver.bootstrap.default_objects import DefaultObjectReconc
 from orchestrator.apiserver.bootstrap.endpoint_reconciler import RECONCILE_SECONDS, EndpointReconciler
 from orchestrator.apiserver.bootstrap.endpoints import ServerAddress
 from orchestrator.apiserver.bootstrap.objects import build_bootstrap_objects
-from orchestrator.apiserver.config import ServerConfig
+from orchestrator.apiserver.config import ADMISSION_ORDER, ServerConfig
 from orchestrator.apiserver.conversion.converter import WebhookConverter
 from orchestrator.apiserver.conversion.reading import storage_for_reading
 from orchestrator.apiserver.flowcontrol.control import FlowControl
@@ -167,7 +166,7 @@ class ApiServer(Actor):
         self._mirror, rbac, self._kinds = (
             ObjectMirror(),
             RbacAuthorizer(),
-            ResourceCatalog(load_schema(), random.getrandbits(48)),
+            ResourceCatalog(config.features.internal_schema, random.getrandbits(48)),
         )
         allocator = ServiceAllocator(config.service_cidr, config.node_port_first, config.node_port_last, random)
         connect_mirror_listeners(self._mirror, rbac, allocator, self._kinds)
@@ -188,7 +187,9 @@ class ApiServer(Actor):
         if self._flows is not None:
             self._entry = FlowControlGate(self._flows, self._requests, self._request_authenticator)
         self._write_authorizer = WriteAuthorizer(self._kinds, authorizer, self._flows)
-        self._locator = PodLocator(storage, authorizer, stages.admit_without_storing, self._nodes)
+        self._locator = PodLocator(
+            storage, authorizer, stages.admit_without_storing, self._nodes, config.features.gates
+        )
         self._servers = AggregatedServerRegistry(
             self.context,
             storage,
@@ -231,7 +232,7 @@ class ApiServer(Actor):
         """The authenticators for bearer tokens that this server did not issue."""
         config, clock, outbound = self._config, self.context.clock, self._outbound
         assert outbound is not None
-        readers: list[TokenReader] = []
+        readers: list[TokenReader] = [config.static_tokens] if config.static_tokens else []
         if config.bootstrap_tokens:
             readers.append(BootstrapTokenReader(self._storage, clock))
         if authentication is not None:
@@ -311,7 +312,7 @@ class ApiServer(Actor):
             for plugin in (*policies.enabled_plugins, *webhooks.enabled_plugins)
             if plugin.name in config.admission
         ]
-        plugins = (*build_builtin_plugins(mirror, storage, config, authorizer), *dynamic, *self._plugins)
+        plugins = (*self._build_static_plugins(authorizer), *dynamic, *self._plugins)
         if config.audit is not None:
             from orchestrator.apiserver.audit.audit import RequestAuditor
 
@@ -337,8 +338,19 @@ class ApiServer(Actor):
             context, stages, templates, no_ops, last_values, mirror, storage, coalesces_updates=config.joins_updates
         )
         self._flows = FlowControl(mirror, self._watch_added_prefixes, config.seats) if config.seats else None
-        self._requests = RequestDispatcher(context, self._kinds, authorizer, stages, queue, self._audit, self._flows)
+        self._requests = RequestDispatcher(
+            context, self._kinds, authorizer, stages, queue, self._audit, self._flows, config.features
+        )
         return stages
+
+    def _build_static_plugins(self, authorizer: Authorizer) -> tuple[Plugin, ...]:
+        """Build the default admission plugins, and the optional ones that the configuration turns on."""
+        plugins = build_builtin_plugins(self._mirror, self._storage, self._config, authorizer)
+        if set(self._config.admission).issubset(ADMISSION_ORDER):
+            return plugins
+        from orchestrator.apiserver.admission.optional.plugins import build_optional_plugins
+
+        return (*plugins, *build_optional_plugins(self._config.admission, self._mirror, self._kinds, authorizer))
 
     def _build_handlers(
         self, stages: WritePipeline, authenticator: TokenAuthenticator, authorizer: Authorizer

@@ -1,12 +1,13 @@
 """Conversion between the versions in which a kind is served and the one in which it is stored.
 
-Events are stored as ``v1``, autoscalers as ``autoscaling/v2``; other built-in kinds have one version.
+Events are stored as ``v1``, autoscalers as ``autoscaling/v2``; other built-in kinds as ``v1``.
 """
 
 from __future__ import annotations
 
 from collections.abc import Callable
 from dataclasses import dataclass
+from functools import cache
 from typing import Any
 
 import msgspec
@@ -15,7 +16,7 @@ import orjson
 from orchestrator.api.custom.catalog import ResourceCatalog
 from orchestrator.api.custom.definition import CustomResource
 from orchestrator.api.groups.autoscaling import METRICS
-from orchestrator.api.schema import Resource
+from orchestrator.api.schema import PRERELEASE_APIS, Resource
 from orchestrator.apimachinery.encoded import EncodedObject, Object, encode
 from orchestrator.apiserver.offloading import iter_slices
 from orchestrator.client.protocol import Response
@@ -171,6 +172,9 @@ CONVERSIONS: dict[tuple[str, str, str], VersionConversion] = {
         "autoscaling", "v2", autoscaler_to_v2, autoscaler_from_v2
     ),
 }
+_PRERELEASE_VERSIONS = {
+    api.group: {other.version for other in PRERELEASE_APIS if other.group == api.group} for api in PRERELEASE_APIS
+}
 
 
 def get_conversion(resource: Resource) -> VersionConversion | None:
@@ -178,7 +182,20 @@ def get_conversion(resource: Resource) -> VersionConversion | None:
     (``conversion``)."""
     if isinstance(resource, CustomResource):
         return _build_custom_conversion(resource) if resource.needs_conversion and resource.webhook is None else None
+    if resource.version in _PRERELEASE_VERSIONS.get(resource.group, ()):
+        return _build_prerelease_conversion(resource.group, resource.version)
     return CONVERSIONS.get((resource.group, resource.version, resource.plural))
+
+
+@cache
+def _build_prerelease_conversion(group: str, version: str) -> VersionConversion:
+    """The alpha and beta versions that Podium serves differ from ``v1`` in ``apiVersion`` only."""
+    return VersionConversion(
+        group,
+        "v1",
+        lambda obj: obj | {"apiVersion": f"{group}/v1"},
+        lambda obj: obj | {"apiVersion": f"{group}/{version}"},
+    )
 
 
 def _build_custom_conversion(resource: CustomResource) -> VersionConversion:

@@ -8,10 +8,18 @@ import shlex
 from pathlib import Path
 from typing import Any
 
+from orchestrator.cli.clusters.feature_options import FLAGS_BY_OPTION
 from orchestrator.pki.certificates import write_private_file
 
 FILE = "options.json"
-OPTIONS = ("nodes", "runtime", "listen", "tls_san", "store", "place", "config", "manifests")
+APISERVER_FLAGS_BY_OPTION = FLAGS_BY_OPTION | {
+    "enable_admission_plugins": "enable-admission-plugins",
+    "disable_admission_plugins": "disable-admission-plugins",
+    "token_auth_file": "token-auth-file",
+}
+"""The options of ``podium up`` that set flags of kube-apiserver."""
+OPTIONS = ("nodes", "runtime", "listen", "tls_san", "store", "place", "config", "manifests", *APISERVER_FLAGS_BY_OPTION)
+PATH_OPTIONS = ("config", "token_auth_file")
 
 StartOptions = dict[str, Any]
 """The values of ``OPTIONS`` that were on a command line."""
@@ -25,9 +33,10 @@ def extract_start_options(options: argparse.Namespace) -> StartOptions:
 
 
 def save_start_options(data_dir: Path, options: StartOptions) -> None:
-    """Store the options. A configuration file in ``data_dir`` gets a relative path, which survives a move."""
-    if "config" in options and Path(options["config"]).is_relative_to(data_dir):
-        options = options | {"config": str(Path(options["config"]).relative_to(data_dir))}
+    """Store the options. A file in ``data_dir`` gets a relative path, which survives a move."""
+    for name in PATH_OPTIONS:
+        if name in options and Path(options[name]).is_relative_to(data_dir):
+            options = options | {name: str(Path(options[name]).relative_to(data_dir))}
     if options != load_start_options(data_dir) or not (data_dir / FILE).exists():
         write_private_file(data_dir / FILE, json.dumps(options).encode(), mode=0o644)
 
@@ -53,6 +62,8 @@ def are_options_damaged(data_dir: Path) -> bool:
 
 def apply_last_options(options: argparse.Namespace, last: StartOptions, data_dir: Path) -> argparse.Namespace:
     paths = {"data_dir": data_dir, "config": data_dir / last["config"] if "config" in last else None}
+    if "token_auth_file" in last:
+        last = last | {"token_auth_file": str(data_dir / last["token_auth_file"])}
     return argparse.Namespace(**vars(options) | last | paths)
 
 

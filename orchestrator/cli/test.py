@@ -17,6 +17,7 @@ from contextlib import contextmanager
 from pathlib import Path
 from typing import TYPE_CHECKING
 
+from orchestrator.cli.clusters import feature_options
 from orchestrator.cli.errors import CommandError
 
 if TYPE_CHECKING:
@@ -54,6 +55,14 @@ def arguments(parser: argparse.ArgumentParser) -> None:
         metavar="FILE",
         help="what simulated containers do: YAML with the daemon's setting `behaviours`, or only its list of rules",
     )
+    feature_options.add_feature_arguments(parser)
+    parser.add_argument(
+        "--envtest-controllers",
+        choices=("none", "gc", "all"),
+        default="none",
+        help="the controllers of each envtest API server: none (default), gc for garbage collection and namespace "
+        "deletion, or all",
+    )
 
 
 def run(options: argparse.Namespace) -> int:
@@ -63,7 +72,10 @@ def run(options: argparse.Namespace) -> int:
         raise CommandError(f"podium test: expected 0 to {MAX_NODES} nodes, found {options.nodes}", code=2)
     if options.runtime != "simulated" and (options.virtual or options.system_pods or options.behaviours):
         raise CommandError("podium test: --virtual, --system-pods and --behaviours need the simulated runtime", code=2)
+    if options.runtime != "simulated" and options.envtest_controllers != "none":
+        raise CommandError("podium test: --envtest-controllers needs the simulated runtime", code=2)
     options.rules = read_rules(options.behaviours) if options.behaviours else []
+    options.flags = read_feature_flags(options)
     # Until the command runs, a signal exits through Python, so that the temporary directory is removed.
     for number in FORWARDED_SIGNALS:
         signal.signal(number, lambda received, frame: sys.exit(128 + received))
@@ -75,6 +87,20 @@ def run(options: argparse.Namespace) -> int:
     sys.stderr.flush()
     # The cluster is in the memory of this process and may still start in another thread: there is nothing to stop.
     os._exit(code)
+
+
+def read_feature_flags(options: argparse.Namespace) -> dict[str, str]:
+    """The flags of kube-apiserver for the command's cluster. They are also the defaults of envtest's API servers."""
+    from orchestrator.cluster.errors import ConfigError
+
+    if flags := feature_options.collect_flags(options, feature_options.FLAGS_BY_OPTION):
+        try:
+            feature_options.check_flags(flags, flags)
+        except ConfigError as error:
+            raise CommandError(f"podium test: {error}", code=2) from error
+    for warning in feature_options.list_feature_warnings(flags):
+        print(f"podium test: {warning}", file=sys.stderr)
+    return flags
 
 
 def read_rules(path: Path) -> list[Rule]:
@@ -105,7 +131,7 @@ def _run_with_cluster(folder: Path, options: argparse.Namespace) -> int:
     kubeconfig = folder / "kubeconfig"
     kubeconfig.touch(mode=0o600)
     kubeconfig.write_text(listener.kubeconfig)
-    with _serve_envtest(folder / "envtest") as variables:
+    with _serve_envtest(folder / "envtest", options) as variables:
         environment = build_environment(kubeconfig, variables, os.environ)
         if not hasattr(os, "getloadavg") or os.getloadavg()[0] < BUSY_LOAD_PER_CORE * (os.cpu_count() or 1):
             command = _start_command(options.after, environment)
@@ -118,16 +144,17 @@ def _run_with_cluster(folder: Path, options: argparse.Namespace) -> int:
 
 
 @contextmanager
-def _serve_envtest(assets: Path) -> Iterator[dict[str, str]]:
+def _serve_envtest(assets: Path, options: argparse.Namespace) -> Iterator[dict[str, str]]:
     """Replace the programs of envtest, and yield the variables that name them. Windows cannot, as it has no fork."""
     if not hasattr(os, "fork"):
         yield {}
         return
     from orchestrator.testing.envtest.assets import write_assets
+    from orchestrator.testing.envtest.defaults import EnvtestDefaults
     from orchestrator.testing.envtest.fork_server import run_fork_server
 
     variables = write_assets(assets)
-    with run_fork_server(assets):
+    with run_fork_server(assets, EnvtestDefaults(options.flags, options.envtest_controllers)):
         yield variables
 
 
@@ -153,7 +180,9 @@ def _start_daemon(data_dir: Path, options: argparse.Namespace) -> None:
     from orchestrator.cli.background import start_detached_daemon
     from orchestrator.cluster.config import ClusterConfig
 
-    config = ClusterConfig(data_dir, ("127.0.0.1", 0), nodes=options.nodes, runtime=options.runtime)
+    config = ClusterConfig(
+        data_dir, ("127.0.0.1", 0), nodes=options.nodes, runtime=options.runtime, apiserver=options.flags
+    )
     try:
         record = start_detached_daemon(config)
     except CommandError as error:
@@ -172,6 +201,11 @@ def _start_companion_cluster(
 
     clock = "virtual" if options.virtual else "real"
     settings = {"nodes": options.nodes, "clock": clock, "system_pods": options.system_pods, "behaviours": options.rules}
+    settings |= {
+        "version": options.flags.get("emulated-version", ""),
+        "feature_gates": options.flags.get("feature-gates", ""),
+        "runtime_config": options.flags.get("runtime-config", ""),
+    }
     return BackgroundCluster(listener, settings, on_failure=failed)
 
 

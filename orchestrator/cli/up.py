@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import argparse
 import json
+import os
 import sys
 import time
 from collections.abc import Callable
@@ -14,6 +15,7 @@ from typing import Any
 
 from orchestrator.cli import last_start
 from orchestrator.cli.background import MemberNotReady, start_detached_daemon, wait_for_starting_daemon
+from orchestrator.cli.clusters import feature_options
 from orchestrator.cli.clusters.arguments import add_data_dir_arguments
 from orchestrator.cli.clusters.contexts import connect_kubectl
 from orchestrator.cli.errors import CommandError
@@ -81,6 +83,14 @@ def arguments(parser: argparse.ArgumentParser) -> None:
         metavar="PATH",
         help="apply this file or folder at the start and when it changes, as the data directory's folder manifests is",
     )
+    feature_options.add_feature_arguments(parser)
+    for verb, effect in (("enable", "run besides the default ones"), ("disable", "turn off")):
+        parser.add_argument(
+            f"--{verb}-admission-plugins", action="append", metavar="NAME,...", help=f"admission plugins to {effect}"
+        )
+    parser.add_argument(
+        "--token-auth-file", type=os.path.abspath, metavar="FILE", help="a CSV file of static bearer tokens"
+    )
     parser.add_argument("--config", type=Path, help="a YAML file of settings; the options above win over it")
     parser.add_argument(
         "--demo", type=Path, metavar="FILE", help="apply this manifest and show it become ready (with --detach)"
@@ -106,6 +116,8 @@ def start_cluster(options: argparse.Namespace) -> int:
         options, config = resolve_start_options(options)
     except ConfigError as error:
         raise CommandError(f"podium up: {error}", code=2) from error
+    for warning in feature_options.list_feature_warnings(config.apiserver):
+        print(f"podium up: {warning}", file=sys.stderr)
     if options.join:
         from orchestrator.cli import members
 
@@ -306,6 +318,8 @@ def build_cluster_config(options: argparse.Namespace) -> ClusterConfig:
         overrides["tls_names"] = (*config.tls_names, *parse_tls_names(options.tls_san))
     if options.manifests:
         overrides["manifests"] = (*config.manifests, *parse_setting("manifests", options.manifests, Path()))
+    if flags := feature_options.collect_flags(options, last_start.APISERVER_FLAGS_BY_OPTION):
+        overrides["apiserver"] = feature_options.check_flags(config.apiserver | flags, flags)
     if options.place:
         overrides["place"] = {**config.place, **placement(options.place)}
     config = replace(config, **{name: value for name, value in overrides.items() if value is not None})

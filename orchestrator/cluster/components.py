@@ -232,6 +232,7 @@ class ComponentFactory:
             "sign": self._sign_request if self._pki and self._pki.authority else None,
             "kubelet_of": requested_kubelet_user,
             "second_pool": get_machine_ipv6_pool(self._config),
+            "schema": self.server_config.features.served_schema,
             "pool": self._config.balancer_pool,
             "on_loopback": self.network.balancers_on_loopback,
             "first_port": self.network.read_lowest_bindable_port,

@@ -403,14 +403,12 @@ def scheduler(value: Any, folder: Path) -> SchedulerConfiguration:
 
 def parse_apiserver_flags(value: dict[str, Any], folder: Path) -> dict[str, Any]:
     """Read the API server's settings, and check the files that they name."""
-    from orchestrator.apiserver.flags import FlagError, build_server_settings, resolve_flags
+    from orchestrator.apiserver.flags import FlagError, check_cluster_flags
 
     try:
-        resolved = resolve_flags(value, folder)
-        build_server_settings(resolved)
+        return check_cluster_flags(value, folder)
     except FlagError as error:
         raise ConfigError(f"apiserver.{error.flag}", str(error)) from error
-    return resolved
 
 
 def placement(value: Any) -> dict[str, str]:

@@ -243,6 +243,8 @@ class ClusterRuntime:
 
     async def _ensure_default_storage_class(self) -> None:
         """Create a default StorageClass if the cluster has none, so that volume claims are provisioned."""
+        if self.components.server_config.features.hides("storage.k8s.io", "v1", "storageclasses"):
+            return
         if not (await self.client.list(STORAGECLASSES)).items:
             from orchestrator.controllers.volumes.provisioner import build_default_storage_class
 

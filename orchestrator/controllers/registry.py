@@ -72,7 +72,10 @@ CONTROLLERS: list[ControllerEntry] = [
         "podcertificaterequest-cleaner", "accounts.expiry:PodCertificateRequestCleaner", "podcertificaterequestcleaner"
     ),
     ControllerEntry(
-        "apiservice-registration", "api.api_services:ApiServiceController", "apiservice-registration-controller"
+        "apiservice-registration",
+        "api.api_services:ApiServiceController",
+        "apiservice-registration-controller",
+        ("schema",),
     ),
     ControllerEntry(
         "validatingadmissionpolicy-status",

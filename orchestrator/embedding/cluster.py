@@ -8,7 +8,7 @@ async with Cluster(nodes=3, clock="virtual") as cluster:
 from __future__ import annotations
 
 import time
-from collections.abc import AsyncIterator, Awaitable, Callable, Sequence
+from collections.abc import AsyncIterator, Awaitable, Callable, Mapping, Sequence
 from contextlib import asynccontextmanager
 from datetime import UTC, datetime
 from functools import partial
@@ -22,6 +22,7 @@ from actors.testing.loop import DeterministicLoop
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.quantity import Quantity
 from orchestrator.apimachinery.timestamps import parse_time
+from orchestrator.apiserver.flags import FlagError, check_cluster_flags
 from orchestrator.apiserver.reads.past import PastStoreClient
 from orchestrator.client.client import Client
 from orchestrator.client.kinds import NODES, SERVICEACCOUNTS
@@ -55,6 +56,12 @@ if TYPE_CHECKING:
 
 VIRTUAL_TIME_RETENTION = Retention(check_seconds=COMPACT_MAX_SECONDS)
 """The store's retention settings in virtual time. Checks are rare, because the virtual clock stops at each timer."""
+ARGUMENTS_BY_FLAG = {
+    "emulated-version": "version",
+    "feature-gates": "feature_gates",
+    "runtime-config": "runtime_config",
+}
+"""The argument of ``Cluster`` that sets each flag of kube-apiserver."""
 START_POLL_SECONDS = 0.001
 START_SECONDS = 30.0
 """How long a start waits for the nodes to register and for the default service account."""
@@ -77,6 +84,9 @@ class Cluster(ClusterVerbs):
     of type LoadBalancer; without them these have their cluster addresses. ``behaviours`` are the rules of ``behave``
     that apply from the start. With ``normal_events=False``, kubelets record only warnings, which saves three writes for
     each pod of a large simulation.
+    ``version``, such as ``"1.35"``, is the Kubernetes version whose API is emulated.
+    ``feature_gates`` and ``runtime_config`` turn gates and APIs on or off: a mapping of names to booleans, or text as
+    in the flags of kube-apiserver.
     """
 
     def __init__(
@@ -101,7 +111,11 @@ class Cluster(ClusterVerbs):
         load_balancer_addresses: str = "",
         behaviours: Sequence[Rule] = (),
         normal_events: bool = True,
+        version: str = "",
+        feature_gates: Mapping[str, bool] | str = "",
+        runtime_config: Mapping[str, bool] | str = "",
     ) -> None:
+        feature_flags = _build_feature_flags(version, feature_gates, runtime_config)
         seat = seat or Membership()
         reserved_listener = serve if isinstance(serve, EarlyListener) else None
         listener = (
@@ -119,6 +133,7 @@ class Cluster(ClusterVerbs):
             service_cidr=service_cidr,
             load_balancer_addresses=load_balancer_addresses,
             kubelet={} if normal_events else {"normalEvents": False},
+            apiserver=feature_flags,
         )
         loop = running_loop()
         self._injected_clock = _choose_clock(clock, loop, config, begin)
@@ -169,6 +184,7 @@ class Cluster(ClusterVerbs):
             dump = decode_store_objects((await PastStoreClient(source, at).range("")).values)
         now = datetime.fromtimestamp(self.system.clock.time(), UTC)
         shared_options: dict[str, Any] = {"namespace": self.namespace, "service_cidr": self.config.service_cidr}
+        shared_options |= {name: self.config.apiserver.get(flag, "") for flag, name in ARGUMENTS_BY_FLAG.items()}
         return partial(
             Fork, dump, self._rules, begin=now, serve=serve, scheduler=self.config.scheduler, **shared_options
         )
@@ -262,6 +278,21 @@ def _resolve_seed(seed: int | None, loop: Any) -> int | None:
     if seed is not None:
         raise NotDeterministic(seed, type(loop).__name__ if loop is not None else "no loop")
     return None
+
+
+def _build_feature_flags(
+    version: str, gates: Mapping[str, bool] | str, apis: Mapping[str, bool] | str
+) -> dict[str, Any]:
+    """The flags of kube-apiserver for these arguments of ``Cluster``. Raises ``ConfigError``."""
+    flags = {
+        flag: ",".join(f"{name}={enabled}" for name, enabled in value.items()) if isinstance(value, Mapping) else value
+        for flag, value in zip(ARGUMENTS_BY_FLAG, (version, gates, apis), strict=True)
+        if value
+    }
+    try:
+        return check_cluster_flags(flags, Path()) if flags else {}
+    except FlagError as error:
+        raise ConfigError(ARGUMENTS_BY_FLAG[error.flag], str(error)) from error
 
 
 def _read_scheduler_config(

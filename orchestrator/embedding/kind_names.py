@@ -5,7 +5,8 @@ from __future__ import annotations
 from collections.abc import Iterable
 from functools import cache
 
-from orchestrator.api.schema import load_schema
+from orchestrator.api.features.apis import build_prerelease_resource
+from orchestrator.api.schema import PRERELEASE_APIS, load_schema
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.client.kinds import Kind
 
@@ -39,7 +40,7 @@ def _kinds_by_type() -> dict[tuple[str, str], Kind]:
         (resource.api_version, resource.kind): Kind(
             resource.group, resource.version, resource.plural, resource.kind, resource.namespaced
         )
-        for resource in load_schema().resources
+        for resource in (*load_schema().resources, *map(build_prerelease_resource, PRERELEASE_APIS))
     }
 
 

@@ -14,7 +14,7 @@ import msgspec
 from actors import Clock
 from actors.testing.loop import DeterministicLoop
 from orchestrator.apimachinery.encoded import Object
-from orchestrator.apimachinery.errors import StatusError
+from orchestrator.apimachinery.errors import StatusError, no_such_route
 from orchestrator.client.errors import TransportError
 from orchestrator.client.kinds import CUSTOMRESOURCEDEFINITIONS, HORIZONTALPODAUTOSCALERS, LEASES, Kind
 from orchestrator.client.reflector import WatchQuery
@@ -265,7 +265,10 @@ class ClusterVerbs(FaultyCluster):
 
     async def kind(self, word: str) -> Kind:
         """The built-in or custom kind that ``word`` names. Raises ``UnknownKind``."""
-        return kind_names.find_builtin_kind(word) or await self._find_custom_kind(word.lower())
+        kind = kind_names.find_builtin_kind(word) or await self._find_custom_kind(word.lower())
+        if self.components.server_config.features.hides(kind.group, kind.version, kind.resource):
+            raise no_such_route()
+        return kind
 
     async def _find_custom_kind(self, word: str, api_version: str = "") -> Kind:
         definitions = (await self.client.list(CUSTOMRESOURCEDEFINITIONS)).objects()

@@ -22,7 +22,7 @@ from actors.testing.seed import parse_seed
 from orchestrator.cluster.host.gc_thresholds import EMBEDDED
 
 VERSION = "1.37"
-"""The served version of Kubernetes."""
+"""The version of Kubernetes that is served by default."""
 DEFAULT_NODES = 3
 DEFAULT_SEED = 1
 FIXTURES = ("cluster", "kube_client", "kubeconfig")
@@ -108,8 +108,13 @@ def get_setup(item: pytest.Item | pytest.Module) -> ClusterSetup:
     options: dict[str, Any] = {}
     for mark in reversed(list(item.iter_markers("cluster"))):
         options |= mark.kwargs
-    if str(options.pop("version", VERSION)) != VERSION:
-        raise pytest.UsageError(f"{item.nodeid}: expected version {VERSION!r}, the one that is served")
+    if "version" in options:
+        from orchestrator.api.features.gates import parse_version
+
+        try:
+            parse_version(str(options["version"]))
+        except ValueError as error:
+            raise pytest.UsageError(f"{item.nodeid}: {error}") from error
     seed = options.pop("seed", None)
     module = isinstance(item, pytest.Module)  # For a module, this is the setup of the cluster that its tests share.
     shared = bool(options.pop("shared", False)) or module

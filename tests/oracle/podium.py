@@ -14,6 +14,7 @@ from typing import Any
 
 from actors import System
 from orchestrator.apiserver.config import ServerConfig
+from orchestrator.apiserver.flags import build_server_settings
 from orchestrator.apiserver.http.server import HttpServer
 from orchestrator.apiserver.server import ApiServer
 from orchestrator.cluster.config import ClusterConfig
@@ -28,8 +29,9 @@ from tests.oracle.groups import GROUPS
 from tests.oracle.record import ApiServerClient
 
 
-async def _run_api_server(pki: Pki, log: StoreLog, port: int, ready: threading.Event, stop: asyncio.Event) -> None:
-    config = ServerConfig(service_cidr="10.96.0.0/12")
+async def _run_api_server(
+    pki: Pki, log: StoreLog, port: int, ready: threading.Event, stop: asyncio.Event, config: ServerConfig
+) -> None:
     async with System("oracle") as system:
         store = await system.spawn(lambda: Store(log), name="store")
         api = await system.spawn(
@@ -41,7 +43,9 @@ async def _run_api_server(pki: Pki, log: StoreLog, port: int, ready: threading.E
 
 
 @contextmanager
-def serve_podium(directory: Path, *, on_disk: bool = False) -> Iterator[ApiServerClient]:
+def serve_podium(
+    directory: Path, *, on_disk: bool = False, flags: dict[str, str] | None = None
+) -> Iterator[ApiServerClient]:
     """A server on a thread of its own, and a client that is its administrator."""
     port = find_free_port()
     url = f"https://127.0.0.1:{port}"
@@ -49,8 +53,9 @@ def serve_podium(directory: Path, *, on_disk: bool = False) -> Iterator[ApiServe
     pki = load_or_create_pki(config, url, time.time())
     loop, ready, stop = asyncio.new_event_loop(), threading.Event(), asyncio.Event()
     log = SqliteLog(directory / "log.sqlite") if on_disk else MemoryLog()
+    server_config = ServerConfig(service_cidr="10.96.0.0/12", **build_server_settings(flags or {}))
     thread = threading.Thread(
-        target=loop.run_until_complete, args=(_run_api_server(pki, log, port, ready, stop),), daemon=True
+        target=loop.run_until_complete, args=(_run_api_server(pki, log, port, ready, stop, server_config),), daemon=True
     )
     thread.start()
     assert ready.wait(30), "the server did not start"
@@ -68,9 +73,9 @@ def serve_podium(directory: Path, *, on_disk: bool = False) -> Iterator[ApiServe
         loop.close()
 
 
-def collect_responses(directory: Path) -> dict[str, dict[str, Any]]:
+def collect_responses(directory: Path, flags: dict[str, str] | None = None) -> dict[str, dict[str, Any]]:
     """The summary of every response, by group and case."""
-    with serve_podium(directory) as server:
+    with serve_podium(directory, flags=flags) as server:
         for case in setup():
             server.send(case)
         return {group: {case.name: server.send(case) for case in cases()} for group, cases in GROUPS.items()}

@@ -3,10 +3,9 @@
 from __future__ import annotations
 
 import base64
-from collections.abc import Mapping
 from typing import Any
 
-from orchestrator.api.schema import load_schema
+from orchestrator.api.schema import Schema
 from orchestrator.api.strategy import Rules, setdefault
 from orchestrator.api.table_cells import format_object_age, name_of, parse_columns
 from orchestrator.apimachinery.encoded import Object
@@ -72,23 +71,15 @@ def build_local_api_service(group: str, version: str) -> Object:
     }
 
 
-def build_built_in_api_services() -> dict[str, Object]:
+def build_built_in_api_services(schema: Schema) -> dict[str, Object]:
     """The APIServices of the built-in groups by name. Replaceable groups and that of APIServices itself have none."""
     excluded_groups = {GROUP, *REPLACEABLE}
     versions = dict.fromkeys(
-        (resource.group, resource.version) for resource in load_schema().served if resource.group not in excluded_groups
+        (resource.group, resource.version) for resource in schema.served if resource.group not in excluded_groups
     )
     return {
         service["metadata"]["name"]: service for service in (build_local_api_service(*version) for version in versions)
     }
-
-
-def is_obsolete(labels: Mapping[str, str], spec: Object) -> bool:
-    """Whether an APIService is the entry that earlier releases kept for a replaceable group.
-
-    A manifest that was applied over that entry has left the label and added a Service.
-    """
-    return labels.get(AUTOMANAGED) == "onstart" and spec.get("group") in REPLACEABLE and spec.get("service") is None
 
 
 def _build_initial_status(obj: Object) -> Object:

@@ -14,7 +14,6 @@ from orchestrator.api.groups.job_status import validate_job_status
 from orchestrator.api.groups.workload_rules import WorkloadRules
 from orchestrator.api.groups.workload_validation import is_invalid_selector, validate_non_negative
 from orchestrator.api.pod.defaults import default_template
-from orchestrator.api.pod.disabled_fields import WORKLOAD_DISABLED_FIELDS, DisabledFields
 from orchestrator.api.pod.validation import MAX_INT32, validate_template
 from orchestrator.api.strategy import setdefault, spec_changed
 from orchestrator.api.table_cells import (
@@ -56,7 +55,6 @@ MAX_INDEXED = 100_000
 """The maximum ``parallelism`` of an indexed job."""
 MAX_TRACKED_PARALLELISM = 10_000
 """With a higher ``parallelism``, the status may be too small for more than ``MAX_INDEXED`` completed indexes."""
-_CRON_JOB_DISABLED_FIELDS = DisabledFields((*_JOB_TEMPLATE, "spec"))
 _STATES = (
     ("Complete", "Complete"),
     ("Failed", "Failed"),
@@ -110,9 +108,7 @@ def set_cron_job_defaults(obj: Object) -> None:
 
 def _prepare_job_for_create(obj: Object) -> None:
     """Sets the selector and labels from the job's uid, unless ``manualSelector`` is set."""
-    WORKLOAD_DISABLED_FIELDS.drop_on_create(obj)
     spec, meta = obj["spec"], obj["metadata"]
-    spec.pop("scheduling", None)  # behind a feature gate
     if spec.get("manualSelector"):
         return
     uid, name = meta.get("uid", ""), meta.get("name", "")
@@ -130,23 +126,6 @@ def _prepare_job_for_create(obj: Object) -> None:
     selector = spec.get("selector") or {}
     matched = {**(selector.get("matchLabels") or {}), f"{_PREFIX}controller-uid": uid}
     spec["selector"] = {**selector, "matchLabels": matched}
-
-
-def _prepare_job_for_update(new: Object, old: Object) -> None:
-    WORKLOAD_DISABLED_FIELDS.drop_on_update(new, old)
-    if "scheduling" not in old["spec"]:
-        new["spec"].pop("scheduling", None)
-
-
-def _prepare_cron_job_for_create(obj: Object) -> None:
-    _CRON_JOB_DISABLED_FIELDS.drop_on_create(obj)
-    obj["spec"]["jobTemplate"]["spec"].pop("scheduling", None)
-
-
-def _prepare_cron_job_for_update(new: Object, old: Object) -> None:
-    _CRON_JOB_DISABLED_FIELDS.drop_on_update(new, old)
-    if "scheduling" not in old["spec"]["jobTemplate"]["spec"]:
-        new["spec"]["jobTemplate"]["spec"].pop("scheduling", None)
 
 
 def _make_job_warning_collector(*keys: str) -> Callable[[Object], list[str]]:
@@ -511,7 +490,6 @@ RULES = (
         bumps_generation=spec_changed,
         default=set_job_defaults,
         on_create=_prepare_job_for_create,
-        on_update=_prepare_job_for_update,
         check=validate_job,
         check_new=_validate_new_job,
         warn=_make_job_warning_collector("spec"),
@@ -529,8 +507,6 @@ RULES = (
         has_status=True,
         bumps_generation=spec_changed,
         default=set_cron_job_defaults,
-        on_create=_prepare_cron_job_for_create,
-        on_update=_prepare_cron_job_for_update,
         check=validate_cron_job,
         check_new=_validate_new_cron_job,
         check_update=_validate_cron_job_update,

@@ -13,11 +13,8 @@ _SPEC = Path("spec")
 GROUP = "coordination.k8s.io"
 
 
-def _drop_disabled_fields(obj: Object) -> None:
-    """Drop the fields of coordinated leader election, which is behind a feature gate."""
-    spec = obj.setdefault("spec", {})
-    for key in ("strategy", "preferredHolder"):
-        spec.pop(key, None)
+def _ensure_spec(obj: Object) -> None:
+    obj.setdefault("spec", {})
 
 
 def _validate_lease(obj: Object) -> list[FieldError]:
@@ -48,8 +45,8 @@ RULES = (
         kind="Lease",
         create_on_update=True,
         unconditional_update=False,
-        on_create=_drop_disabled_fields,
-        on_update=lambda new, old: _drop_disabled_fields(new),
+        on_create=_ensure_spec,
+        on_update=lambda new, old: _ensure_spec(new),
         check=_validate_lease,
         columns=parse_columns("Name", "Holder", "Age"),
         row=_build_lease_row,

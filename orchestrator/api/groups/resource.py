@@ -32,7 +32,6 @@ def _set_claim_spec_defaults(spec: Object) -> None:
 
 
 def _set_device_request_defaults(request: Object) -> None:
-    request.pop("derivedAttributes", None)  # this field is behind a feature gate
     if not request.get("allocationMode"):
         request["allocationMode"] = "ExactCount"
     if request["allocationMode"] == "ExactCount":
@@ -90,28 +89,6 @@ def _format_claim_state(obj: Object) -> str:
 
 def _build_claim_row(obj: Object, now: float) -> list[Any]:
     return [name_of(obj), _format_claim_state(obj), format_object_age(obj, now)]
-
-
-def _drop_disabled_fields(obj: Object) -> None:
-    """Drops the fields of a ResourceSlice that are behind feature gates."""
-    spec = obj.get("spec") or {}
-    for key in ("partitionTypeAttribute", "skipNodeOperations"):
-        spec.pop(key, None)
-    for device in spec.get("devices") or ():
-        device.pop("nodeAllocatableResources", None)
-        for consumption in device.get("consumesCounters") or ():
-            consumption.pop("compatibilityGroups", None)
-        for attribute in (device.get("attributes") or {}).values():
-            for key in ("bools", "ints", "strings", "versions"):
-                attribute.pop(key, None)
-
-
-def _prepare_slice_for_update(new: Object, old: Object) -> None:
-    """Drops disabled fields. As upstream, the generation also counts a change of fields that are then dropped."""
-    if spec_changed(new, old):
-        _drop_disabled_fields(new)
-        if not spec_changed(new, old):
-            new["metadata"]["generation"] = (old["metadata"].get("generation") or 0) + 1
 
 
 def _collect_slice_warnings(obj: Object) -> list[str]:
@@ -179,8 +156,7 @@ RULES = (
         group=GROUP,
         kind="ResourceSlice",
         default=_set_slice_defaults,
-        on_create=_drop_disabled_fields,
-        on_update=_prepare_slice_for_update,
+        counts_dropped_changes=True,
         warn=_collect_slice_warnings,
         warn_update=lambda new, _old: _collect_slice_warnings(new),
         namespaced=False,

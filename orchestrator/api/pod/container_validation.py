@@ -8,7 +8,7 @@ from typing import Any, NamedTuple
 from orchestrator.api.pod.environment_validation import validate_env, validate_env_from
 from orchestrator.api.pod.local_paths import validate_descending_path
 from orchestrator.api.pod.resource_validation import validate_resize_policy, validate_resources
-from orchestrator.api.pod.restart_validation import validate_restart
+from orchestrator.api.pod.restart_validation import validate_restart, validate_stop_signal
 from orchestrator.api.pod.security_validation import validate_container_security
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.errors import MAX_CAUSES
@@ -149,6 +149,8 @@ def _validate_lifecycle(lifecycle: Object, pod: _PodContext, path: Path, errors:
     for key in ("postStart", "preStop"):
         if key in lifecycle:
             _validate_handler(lifecycle[key], pod.grace, path.child(key), errors)
+    if "stopSignal" in lifecycle:
+        errors.extend(validate_stop_signal(lifecycle["stopSignal"], pod.spec, path.child("stopSignal")))
 
 
 def _validate_init_container(container: Object, pod: _PodContext, path: Path, errors: list[FieldError]) -> None:

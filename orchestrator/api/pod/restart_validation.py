@@ -1,9 +1,10 @@
-"""Validation of the restart policy of a single container and its rules."""
+"""Validation of the restart policy of a single container, its rules and its stop signal."""
 
 from __future__ import annotations
 
+from orchestrator.api.schema import load_schema
 from orchestrator.apimachinery.encoded import Object
-from orchestrator.apimachinery.field import FieldError, Path, not_supported, required, too_many
+from orchestrator.apimachinery.field import FieldError, Path, forbidden, not_supported, required, too_many
 
 POLICIES = ("Always", "Never", "OnFailure")
 ACTIONS = ("Restart", "RestartAllContainers")
@@ -27,6 +28,14 @@ def validate_restart(container: Object, path: Path) -> list[FieldError]:
     for position, rule in enumerate(rules):
         errors.extend(_validate_rule(rule, path.child("restartPolicyRules").index(position)))
     return errors
+
+
+def validate_stop_signal(signal: str, pod_spec: Object, path: Path) -> list[FieldError]:
+    if pod_spec.get("os") is None:
+        return [forbidden(path, "may not be set for containers with empty `spec.os.name`")]
+    linux_signals = sorted(load_schema().get_named_type("io.k8s.api.core.v1.Signal").enum)
+    signals = ["SIGKILL", "SIGTERM"] if pod_spec["os"].get("name") == "windows" else linux_signals
+    return [] if signal in signals else [not_supported(path, signal, signals)]
 
 
 def _validate_rule(rule: Object, path: Path) -> list[FieldError]:

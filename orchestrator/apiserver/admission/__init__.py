@@ -6,6 +6,8 @@ a plugin, write a function of a ``Write`` in a new module, and add a row to ``pl
 to ``ADMISSION_ORDER`` in ``apiserver.config``, and a test to ``tests/apiserver/admission``. A program that embeds the
 server passes its plugins to ``ApiServer``.
 
+``optional/`` has the plugins that are off by default.
+
 ``policies/`` evaluates the expressions of MutatingAdmissionPolicies and ValidatingAdmissionPolicies. ``webhooks/``
 calls the servers that MutatingWebhookConfigurations and ValidatingWebhookConfigurations name. Both select requests with
 ``matching/``.

@@ -87,26 +87,26 @@ def build_builtin_plugins(
     security = PodSecurity(mirror, config.pod_security)
     rows: tuple[tuple[str, Callable[[Write], None], RequestFilter, bool], ...] = (
         ("NamespaceLifecycle", partial(check_namespace, mirror), _needs_namespace, True),
-        ("LimitRanger", partial(apply_limit_range_defaults, mirror), _make_write_filter("Pod"), True),
-        ("ServiceAccount", partial(set_service_account, mirror), _make_write_filter("Pod"), True),
-        ("TaintNodesByCondition", add_not_ready_taint, _make_write_filter("Node"), True),
-        ("Priority", partial(set_priority, mirror), _make_write_filter("Pod"), True),
-        ("DefaultTolerationSeconds", add_default_tolerations, _make_write_filter("Pod"), True),
-        ("DefaultStorageClass", partial(set_storage_class, mirror), _make_write_filter("PersistentVolumeClaim"), True),
-        ("StorageObjectInUseProtection", add_protection_finalizer, _make_write_filter(*FINALIZERS), True),
-        ("RuntimeClass", partial(set_runtime_class, mirror), _make_write_filter("Pod"), True),
-        ("DefaultIngressClass", partial(set_ingress_class, mirror), _make_write_filter("Ingress"), True),
+        ("LimitRanger", partial(apply_limit_range_defaults, mirror), make_write_filter("Pod"), True),
+        ("ServiceAccount", partial(set_service_account, mirror), make_write_filter("Pod"), True),
+        ("TaintNodesByCondition", add_not_ready_taint, make_write_filter("Node"), True),
+        ("Priority", partial(set_priority, mirror), make_write_filter("Pod"), True),
+        ("DefaultTolerationSeconds", add_default_tolerations, make_write_filter("Pod"), True),
+        ("DefaultStorageClass", partial(set_storage_class, mirror), make_write_filter("PersistentVolumeClaim"), True),
+        ("StorageObjectInUseProtection", add_protection_finalizer, make_write_filter(*FINALIZERS), True),
+        ("RuntimeClass", partial(set_runtime_class, mirror), make_write_filter("Pod"), True),
+        ("DefaultIngressClass", partial(set_ingress_class, mirror), make_write_filter("Ingress"), True),
         (
             "PersistentVolumeClaimResize",
             partial(check_claim_resize, mirror),
-            _make_write_filter("PersistentVolumeClaim"),
+            make_write_filter("PersistentVolumeClaim"),
             False,
         ),
-        ("LimitRanger", partial(check_limits, mirror), _make_write_filter("Pod"), False),
-        ("ServiceAccount", partial(check_secret_references, mirror), _make_write_filter("Pod"), False),
-        ("Priority", partial(check_single_default, mirror), _make_write_filter("PriorityClass"), False),
+        ("LimitRanger", partial(check_limits, mirror), make_write_filter("Pod"), False),
+        ("ServiceAccount", partial(check_secret_references, mirror), make_write_filter("Pod"), False),
+        ("Priority", partial(check_single_default, mirror), make_write_filter("PriorityClass"), False),
         ("PodSecurity", security.check, pod_security.handles_request, False),
-        ("RuntimeClass", partial(check_overhead, mirror), _make_write_filter("Pod"), False),
+        ("RuntimeClass", partial(check_overhead, mirror), make_write_filter("Pod"), False),
     )
     existing_pods = partial(security.warn_of_existing_pods, storage)
     restriction = NodeRestriction(storage, authorizer)
@@ -118,7 +118,7 @@ def build_builtin_plugins(
     internal = [
         Plugin(
             name,
-            run if name in UPDATE_PLUGINS else _restrict_to_creates(run),
+            run if name in UPDATE_PLUGINS else restrict_to_creates(run),
             handles,
             mutates=mutates,
             repeatable=True,
@@ -129,14 +129,14 @@ def build_builtin_plugins(
     internal += [
         Plugin("LimitRanger", partial(check_limits, mirror), _is_pod_resize, repeatable=True),
         Plugin(
-            "LimitRanger", partial(check_limits, mirror), _make_write_filter("PersistentVolumeClaim"), repeatable=True
+            "LimitRanger", partial(check_limits, mirror), make_write_filter("PersistentVolumeClaim"), repeatable=True
         ),
         Plugin("ServiceAccount", partial(check_secret_references, mirror), _adds_ephemeral_containers, repeatable=True),
     ]
     return tuple(plugin for plugin in (*internal, *external) if plugin.name in config.admission)
 
 
-def _restrict_to_creates(run: Callable[[Write], None]) -> Callable[[Write], None]:
+def restrict_to_creates(run: Callable[[Write], None]) -> Callable[[Write], None]:
     """Run the plugin only for creations. An update or patch of a missing object also creates it, which the request
     alone does not show."""
 
@@ -147,7 +147,7 @@ def _restrict_to_creates(run: Callable[[Write], None]) -> Callable[[Write], None
     return run_on_create
 
 
-def _make_write_filter(*kinds: str) -> RequestFilter:
+def make_write_filter(*kinds: str) -> RequestFilter:
     """Returns a filter for the requests that may create an object of one of Kubernetes' own ``kinds``."""
 
     def handles(operation: Operation, resource: Resource, subresource: str) -> bool:

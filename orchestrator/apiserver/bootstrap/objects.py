@@ -27,7 +27,7 @@ def build_bootstrap_objects(config: ServerConfig, client_ca: str = "") -> list[O
         build_auth_config_map(build_auth_config_data(client_ca, config.front_proxy)),
         *build_auth_reader_role(),
         build_service_cidr(config),
-        *build_built_in_api_services().values(),
+        *build_built_in_api_services(config.features.served_schema).values(),
         *build_flow_control_objects(),
     ]
 

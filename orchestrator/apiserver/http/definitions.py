@@ -6,7 +6,7 @@ from contextlib import suppress
 
 from actors import ActorError, Context, Ref
 from orchestrator.api.custom.catalog import ResourceCatalog
-from orchestrator.api.schema import Resource, load_schema
+from orchestrator.api.schema import Resource, Schema
 from orchestrator.apiserver.aggregation.definition import AggregatedApi
 from orchestrator.apiserver.frontend_messages import DEFINE_SECONDS, DefinitionsReply, GetDefinitions, ServerRequest
 from orchestrator.apiserver.http.deadline import REQUEST_SECONDS
@@ -25,13 +25,16 @@ class CatalogReplica:
     """The HTTP server's copy of the catalog of resources. It is refreshed from the API server for each request that
     needs it, and continuously while custom kinds are watched."""
 
-    def __init__(self, context: Context, api: Ref[ServerRequest], local_reads: LocalAccess[LocalReader]) -> None:
+    def __init__(
+        self, context: Context, api: Ref[ServerRequest], local_reads: LocalAccess[LocalReader], schema: Schema
+    ) -> None:
+        self._schema = schema
         self._local_reads = local_reads
         self._context = context
         self._api = api
         self._following = False
         """Whether ``_poll_definition_changes`` runs."""
-        self.catalog = ResourceCatalog(load_schema())
+        self.catalog = ResourceCatalog(schema)
         self.apis: dict[tuple[str, str], AggregatedApi] = {}
         """The aggregated APIs by group and version. They are updated together with the catalog."""
         self.streams = OpenStreams(self._start_definition_polling)
@@ -39,7 +42,7 @@ class CatalogReplica:
 
     async def find_resource(self, target: Target) -> Resource | None:
         """The resource of a path. Custom resources are refreshed from the API server, since they can change."""
-        resource = load_schema().resource(target.group, target.version, target.resource)
+        resource = self._schema.resource(target.group, target.version, target.resource)
         if resource is not None:
             return resource
         return (await self.refresh_catalog()).resource(target.group, target.version, target.resource)

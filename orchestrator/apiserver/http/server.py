@@ -166,7 +166,8 @@ class HttpServer(Actor):
 
     async def start(self) -> None:
         self._authenticator = CallerAuthenticator(self._api, self.context.clock, self._config.keys)
-        self._definitions = CatalogReplica(self.context, self._api, self._local_reads)
+        schema = self._config.features.served_schema
+        self._definitions = CatalogReplica(self.context, self._api, self._local_reads, schema)
         self._streams = self._definitions.streams
         self._offloader = Offloader(self.context.clock)
         self._state = ServerState(self, self._api, self._config, self._definitions, self._offloader)

@@ -13,6 +13,7 @@ from aiohttp import web
 
 from orchestrator.api import discovery
 from orchestrator.api.custom.catalog import ResourceCatalog
+from orchestrator.api.features.gates import OLDEST_MINOR
 from orchestrator.api.openapi import protobuf
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apiserver.config import ServerConfig
@@ -184,9 +185,9 @@ def version_document(config: ServerConfig, catalog: ResourceCatalog) -> Document
         "major": config.major,
         "minor": config.minor,
         "emulationMajor": config.major,
-        "emulationMinor": config.minor,
+        "emulationMinor": str(config.features.minor),
         "minCompatibilityMajor": config.major,
-        "minCompatibilityMinor": str(int(config.minor) - 1),
+        "minCompatibilityMinor": str(max(config.features.minor - 1, OLDEST_MINOR)),
         "gitVersion": config.git_version,
         "gitCommit": config.git_commit,
         "gitTreeState": "clean",

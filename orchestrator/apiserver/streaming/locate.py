@@ -4,6 +4,8 @@ from __future__ import annotations
 
 from collections.abc import Callable
 
+import msgspec
+
 from actors import Ref
 from orchestrator.api.custom.catalog import ResourceCatalog
 from orchestrator.api.schema import load_schema
@@ -45,7 +47,9 @@ class PodLocator:
         authorizer: Authorizer,
         admit: Admit,
         nodes: Callable[[str], Ref[NodeRequest]] | None,
+        gates: frozenset[str],
     ) -> None:
+        self._upgrades_need_create = "AuthorizePodWebsocketUpgradeCreatePermission" in gates
         self._storage = storage
         self._authorizer = authorizer
         self._admit = admit
@@ -63,6 +67,9 @@ class PodLocator:
             message.verb, "", "v1", "pods", message.subresource, message.namespace, message.name
         )
         await self._authorizer.require_allowed(message.identity, attributes)
+        if self._upgrades_need_create and message.verb == "get" and message.subresource != "log":
+            # A WebSocket begins with a GET, but a user who may only read must not get a shell.
+            await self._authorizer.require_allowed(message.identity, msgspec.structs.replace(attributes, verb="create"))
         value = (await self._storage.get([object_key("", "pods", message.namespace, message.name)])).values[0]
         if value is None:
             raise errors.not_found("", "pods", message.name)

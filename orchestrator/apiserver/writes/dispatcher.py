@@ -14,6 +14,7 @@ import msgspec
 
 from actors import ActorError, AskTimeout, Context, Refused
 from orchestrator.api.custom.catalog import ResourceCatalog
+from orchestrator.api.features.selection import Features
 from orchestrator.api.schema import Resource
 from orchestrator.apimachinery import errors
 from orchestrator.apiserver.authorization.authorizer import Authorizer, attributes_of, is_node_restricted
@@ -21,7 +22,7 @@ from orchestrator.apiserver.call import Call, error_response
 from orchestrator.apiserver.flowcontrol.fairness import ConcurrencyLimiter, ConcurrencySlot
 from orchestrator.apiserver.handler_table import HandlerTable
 from orchestrator.apiserver.reads.item_slices import omit_sent_items, send_items_ahead
-from orchestrator.apiserver.resource_lookup import resolve_resource
+from orchestrator.apiserver.resource_lookup import require_served, resolve_resource
 from orchestrator.apiserver.versions import convert_response
 from orchestrator.apiserver.writes.actions import compute_write_key, find_action
 from orchestrator.apiserver.writes.delete_options import parse_delete_options
@@ -75,9 +76,11 @@ class RequestDispatcher:
         authorizer: Authorizer,
         stages: WritePipeline,
         queue: WriteQueue,
-        audit: RequestAuditor | None = None,
-        flows: FlowControl | None = None,
+        audit: RequestAuditor | None,
+        flows: FlowControl | None,
+        features: Features,
     ) -> None:
+        self._features = features
         self._context = context
         self._kinds = kinds
         self._authorizer = authorizer
@@ -282,6 +285,7 @@ class RequestDispatcher:
         return Write(call, route.action, route.plan, compute_write_key(call, route.action))
 
     def _resolve_route(self, identity: Identity, request: Request) -> RequestRoute:
+        require_served(self._features, identity, request)
         resource = resolve_resource(self._kinds, request)
         subresource, verb = request.target.subresource, request.verb
         action = find_action(resource, subresource, verb)

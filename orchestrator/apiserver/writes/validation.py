@@ -20,12 +20,14 @@ def validate_write(write: Write, earlier_errors: Sequence[FieldError] = ()) -> N
     errors, of which ``earlier_errors`` are the first."""
     assert write.new is not None
     field_errors = _collect_field_errors(write, write.new, write.old)
+    rules = rules_of(write.plan.validated_resource)
+    if rules.check_disabled_features is not None and not field_errors:
+        field_errors = rules.check_disabled_features(write.new, write.old, write.call.subresource)
     if field_errors or earlier_errors:
         resource = write.plan.stored_resource
         raise errors.invalid(
             resource.group, resource.kind, write.new["metadata"].get("name", ""), [*earlier_errors, *field_errors]
         )
-    rules = rules_of(write.plan.validated_resource)
     if rules.warn is not None and write.call.subresource in ("", "scale"):
         write.call.warnings.extend(rules.warnings(write.new, write.old))
     elif rules.warn_status is not None and write.call.subresource == "status":

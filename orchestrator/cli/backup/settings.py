@@ -60,6 +60,8 @@ class ClusterSettings:
         files: FileContents = {}
         if self.store_key_file is not None:
             document["encryptionKeys"] = str(self.store_key_file.absolute())
+        if token_file := self.options.get("token_auth_file"):
+            document["apiserver"] = document.get("apiserver", {}) | {"token-auth-file": token_file}
         for number, (section, name) in enumerate(_list_path_settings(document), 1):
             path = self.folder / Path(section[name]).expanduser()
             if path.exists():
@@ -69,7 +71,8 @@ class ClusterSettings:
                 print_warning(f"{path}, which the setting {name} names, does not exist")
         if "backup" in document:
             document["backup"] = self._rewrite_backup_setting(files)
-        options = {name: value for name, value in self.options.items() if name not in ("config", "store", "manifests")}
+        omitted = (*last_start.PATH_OPTIONS, "store", "manifests")
+        options = {name: value for name, value in self.options.items() if name not in omitted}
         if document:
             options["config"] = CONFIG_FILE
             files[CONFIG_FILE] = yaml.safe_dump(document).encode(), 0o600
@@ -101,6 +104,8 @@ def load_settings(contents: DataDirContents) -> ClusterSettings:
 def _load_own_settings(contents: DataDirContents) -> ClusterSettings:
     """The settings with which the cluster would start next; if their file is unusable, those with which it runs."""
     options = last_start.load_start_options(contents.path)
+    if "token_auth_file" in options:
+        options["token_auth_file"] = str((contents.path / options["token_auth_file"]).absolute())
     running_settings = next((record.settings for record in contents.find_running_daemons().values()), {})
     if "config" not in options:
         return ClusterSettings(options, {} if options else running_settings, contents.path)

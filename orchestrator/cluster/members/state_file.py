@@ -8,7 +8,8 @@ from typing import Any
 
 import msgspec
 
-from orchestrator.cluster.config import ClusterConfig, document, settings
+from orchestrator.apiserver.flags import FEATURE_FLAGS
+from orchestrator.cluster.config import ClusterConfig, document, parse_apiserver_flags, settings
 from orchestrator.cluster.errors import StartError
 from orchestrator.pki.certificates import write_private_file
 
@@ -67,14 +68,27 @@ def select_settings(config: ClusterConfig, names: tuple[str, ...]) -> dict[str, 
     return {name: value for name, value in document(replace(config, tls_names=tls_names)).items() if name in names}
 
 
+def _merge_apiserver_flags(own: dict[str, Any], group: dict[str, Any]) -> dict[str, Any]:
+    """A member keeps the version, gates and APIs of its group unless it sets these flags itself.
+
+    The group's other flags apply only if the member has none, because flags such as those of authorization exclude each
+    other.
+    """
+    has_other_flags = any(flag not in FEATURE_FLAGS for flag in own)
+    inherited = {flag: value for flag, value in group.items() if flag in FEATURE_FLAGS or not has_other_flags}
+    return parse_apiserver_flags(inherited | own, Path())
+
+
 def apply_member_state(config: ClusterConfig, state: MemberState) -> ClusterConfig:
     """Return ``config`` with the member's number, its node and the settings of its group. Raises ``ConfigError``."""
     defaults = ClusterConfig()
     inherited = {
         name: value
-        for name, value in settings(state.settings).items()
+        for name, value in settings(state.settings | {"apiserver": {}}).items()
         if getattr(config, name) == getattr(defaults, name)
     }
+    if "apiserver" in state.settings:
+        inherited["apiserver"] = _merge_apiserver_flags(config.apiserver, state.settings["apiserver"])
     fixed = settings({name: value for name, value in state.settings.items() if name in FIXED_SETTINGS})
     node: dict[str, Any] = {"node_name": state.node_name, "nodes": 1} if state.node_name else {}
     return replace(config, **inherited | fixed | node, member=state.member, members=state.members, joins=state.joins)

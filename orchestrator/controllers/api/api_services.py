@@ -2,6 +2,7 @@
 
 Those of the built-in groups exist from the start and are created again when they are deleted. Those of custom kinds
 come and go with the definitions. APIServices that users create for servers of their own are left alone.
+The entries of versions that are no longer served, after a start with other settings, are deleted.
 The entry for ``metrics.k8s.io`` that earlier releases stored is deleted, so that metrics-server can be installed.
 """
 
@@ -13,12 +14,15 @@ from orchestrator.api.groups.apiregistration import (
     AUTOMANAGED,
     build_built_in_api_services,
     build_local_api_service,
-    is_obsolete,
 )
+from orchestrator.api.schema import Schema, load_schema
 from orchestrator.apimachinery.encoded import Object
+from orchestrator.client.client import Client
 from orchestrator.client.definitions import get_definition_summary
+from orchestrator.client.informers import Informers
 from orchestrator.client.kinds import APISERVICES, CUSTOMRESOURCEDEFINITIONS
 from orchestrator.client.protocol import ResponseDetail
+from orchestrator.client.recorder import EventRecorder
 from orchestrator.client.requests import create, delete
 from orchestrator.client.view import View
 from orchestrator.controllers.framework.controller import Controller
@@ -34,10 +38,22 @@ def list_api_service_names(definition: View) -> Iterable[str]:
     return [f"{version.name}.{summary.group}" for version in summary.versions if version.served]
 
 
+def _is_managed(service: View) -> bool:
+    """Whether the server keeps an APIService. A manifest that was applied over a built-in entry leaves the label."""
+    label = service.labels.get(AUTOMANAGED)
+    return label == "true" or (label == "onstart" and service.spec.get("service") is None)
+
+
 BY_SERVICE = "served-as"
 
 
 class ApiServiceController(Controller, kind=APISERVICES):
+    def __init__(
+        self, client: Client, informers: Informers, recorder: EventRecorder | None = None, schema: Schema | None = None
+    ) -> None:
+        super().__init__(client, informers, recorder)
+        self._schema = schema or load_schema()
+
     def watches(self) -> list[WatchedKind]:
         return [
             WatchedKind(APISERVICES, own_keys),
@@ -50,11 +66,7 @@ class ApiServiceController(Controller, kind=APISERVICES):
 
     async def reconcile(self, key: str) -> Outcome:
         existing = self.cache(APISERVICES).get_key(key)
-        if (
-            existing is not None
-            and existing.labels.get(AUTOMANAGED) != "true"
-            and not is_obsolete(existing.labels, existing.spec)
-        ):
+        if existing is not None and not _is_managed(existing):
             return DONE
         desired = self._build_desired_service(key)
         if (existing is None) is (desired is None):
@@ -74,4 +86,4 @@ class ApiServiceController(Controller, kind=APISERVICES):
         if self.cache(CUSTOMRESOURCEDEFINITIONS).count(BY_SERVICE, name):
             version, _, group = name.partition(".")
             return build_local_api_service(group, version)
-        return build_built_in_api_services().get(name)
+        return build_built_in_api_services(self._schema).get(name)

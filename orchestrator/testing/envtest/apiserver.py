@@ -1,6 +1,6 @@
-"""An API server without controllers, scheduler and nodes, as envtest has it.
+"""An API server without scheduler and nodes, as envtest has it.
 
-Of the controllers only those run that are part of kube-apiserver: they establish definitions and register their APIs.
+By default only those controllers run that are part of kube-apiserver: they establish definitions and register APIs.
 """
 
 from __future__ import annotations
@@ -27,12 +27,26 @@ from orchestrator.cluster.keys import Pki
 from orchestrator.cluster.placement import format_controller_part
 from orchestrator.cluster.runtime import ClusterRuntime
 from orchestrator.cluster.specs import RESTARTS, build_supervisor
+from orchestrator.controllers.registry import CONTROLLERS
 from orchestrator.pki.certificates import key_pem, make_ca, make_serving_cert, new_key
 from orchestrator.store.log.memory_log import MemoryLog
 from orchestrator.testing.envtest.flags import ApiServerFlags
 
 BUILT_IN_CONTROLLERS = ("customresourcedefinition", "apiservice-registration")
-
+DELETING_CONTROLLERS = (
+    "namespace",
+    "garbage-collector",
+    "claim-protection",
+    "volume-protection",
+    "attributes-protection",
+)
+"""The protection controllers remove the finalizers that admission adds, which would otherwise block deletions."""
+CONTROLLER_SETS = {
+    "none": BUILT_IN_CONTROLLERS,
+    "gc": (*BUILT_IN_CONTROLLERS, *DELETING_CONTROLLERS),
+    "all": tuple(entry.name for entry in CONTROLLERS),
+}
+"""The controllers for each value of ``podium test --envtest-controllers``."""
 
 REMOVAL_SECONDS = 0.02
 """The delay between setting a pod's deletionTimestamp and removing the pod, in an immediate deletion. With etcd the
@@ -59,13 +73,20 @@ class EnvtestApiServer(ClusterRuntime):
 
     plugins = (Plugin("PodRemoval", _wait_for_watchers, _deletes_pods, outside=True, concerns=_is_removed_next),)
 
-    def __init__(self, flags: ApiServerFlags | None, memory: MemoryLog, listener: socket.socket | None = None) -> None:
+    def __init__(
+        self,
+        flags: ApiServerFlags | None,
+        memory: MemoryLog,
+        listener: socket.socket | None = None,
+        controllers: str = "none",
+    ) -> None:
         if flags is None:
             super().__init__(ClusterConfig(nodes=0, runtime="simulated"))
         else:
             super().__init__(flags.cluster, pki=load_pki(flags))
         self.memory = memory
         self._listener = listener
+        self._controller_names = CONTROLLER_SETS[controllers]
         self._server_fields = flags.server if flags else {}
 
     async def _start_components(self) -> None:
@@ -84,7 +105,7 @@ class EnvtestApiServer(ClusterRuntime):
     def _build_control_plane_supervisor(self) -> Supervisor:
         return build_supervisor(
             one_for_one,
-            *(self._build_component_spec(format_controller_part(name), name) for name in BUILT_IN_CONTROLLERS),
+            *(self._build_component_spec(format_controller_part(name), name) for name in self._controller_names),
         )
 
 

@@ -8,20 +8,21 @@ import socket
 import sys
 from pathlib import Path
 
-from orchestrator.apiserver.flags import FlagError
+from orchestrator.apiserver.flags import FlagError, read_features
 from orchestrator.cluster.host.loop import create_event_loop
 from orchestrator.store.log.memory_log import MemoryLog
 from orchestrator.testing.envtest.apiserver import EnvtestApiServer
-from orchestrator.testing.envtest.flags import build_settings, parse_flags
+from orchestrator.testing.envtest.defaults import EnvtestDefaults
+from orchestrator.testing.envtest.flags import add_default_flags, build_settings, parse_flags
 from orchestrator.testing.envtest.request import RelayRequest, read_relay_request
 
 
-def run_environment(request: RelayRequest, parent_socket: socket.socket) -> None:
+def run_environment(request: RelayRequest, parent_socket: socket.socket, defaults: EnvtestDefaults) -> None:
     """Serve until ``parent_socket`` closes, or the stub process that envtest started as etcd is told to stop."""
     os.dup2(request.output[0], sys.stdout.fileno())
     os.dup2(request.output[1], sys.stderr.fileno())
     with asyncio.Runner(loop_factory=create_event_loop) as runner:
-        runner.run(_serve_until_exit(request, parent_socket))
+        runner.run(_serve_until_exit(request, parent_socket, defaults))
     request.finish(0)
 
 
@@ -36,10 +37,10 @@ def warm_up_caches() -> None:
         runner.run(start_and_stop())
 
 
-async def _serve_until_exit(request: RelayRequest, parent_socket: socket.socket) -> None:
+async def _serve_until_exit(request: RelayRequest, parent_socket: socket.socket, defaults: EnvtestDefaults) -> None:
     asyncio.get_running_loop().add_reader(parent_socket, os._exit, 1)
     ended = asyncio.create_task(request.wait_for_exit(), name="end")
-    servers = asyncio.create_task(_serve_api_servers(request.listener), name="API servers")
+    servers = asyncio.create_task(_serve_api_servers(request.listener, defaults), name="API servers")
     await asyncio.wait([ended, servers], return_when=asyncio.FIRST_COMPLETED)
     if servers.done():
         servers.result()  # Re-raise the task's error, which ends this process and its relays.
@@ -47,7 +48,7 @@ async def _serve_until_exit(request: RelayRequest, parent_socket: socket.socket)
     await asyncio.wait([servers])
 
 
-async def _serve_api_servers(listener: socket.socket) -> None:
+async def _serve_api_servers(listener: socket.socket, defaults: EnvtestDefaults) -> None:
     """Run one API server after the other."""
     memory = MemoryLog()
     listener.setblocking(False)
@@ -57,16 +58,18 @@ async def _serve_api_servers(listener: socket.socket) -> None:
             request = read_relay_request(link)
         except ConnectionError:  # the relay was killed meanwhile
             continue
-        request.finish(await _run_api_server(request, memory))
+        request.finish(await _run_api_server(request, memory, defaults))
 
 
-async def _run_api_server(request: RelayRequest, memory: MemoryLog) -> int:
+async def _run_api_server(request: RelayRequest, memory: MemoryLog, defaults: EnvtestDefaults) -> int:
     """Run one API server, and return the exit code for its relay."""
     try:
-        flags = build_settings(parse_flags(request.arguments), Path(request.folder))
+        flags = build_settings(add_default_flags(parse_flags(request.arguments), defaults.flags), Path(request.folder))
         for name in flags.ignored:
             request.write_stderr(f"kube-apiserver: --{name} has no effect in Podium")
-        async with EnvtestApiServer(flags, memory, request.listener):
+        for warning in read_features(flags.cluster.apiserver).warnings:
+            request.write_stderr(f"kube-apiserver: {warning}")
+        async with EnvtestApiServer(flags, memory, request.listener, defaults.controllers):
             await request.wait_for_exit()
     except FlagError as error:
         request.write_stderr(f"kube-apiserver: --{error.flag}: {error}")

@@ -18,8 +18,23 @@ SUPPORTED_FLAGS = (
     *("tls-cert-file", "tls-private-key-file"),
 )
 """The flags of kube-apiserver that are used here, besides those in ``apiserver.flags``."""
-SILENTLY_IGNORED_FLAGS = ("allow-privileged", "etcd-prefix", "etcd-servers", "service-account-key-file", "v")
+SILENTLY_IGNORED_FLAGS = ("etcd-prefix", "etcd-servers", "service-account-key-file", "v")
 """Flags that have no effect here and are not reported as ignored."""
+UNSUPPORTED_FLAGS = {
+    "admission-control": "",
+    "allow-privileged": "true",
+    "default-not-ready-toleration-seconds": "300",
+    "default-unreachable-toleration-seconds": "300",
+    "emulation-forward-compatible": "false",
+    "enable-garbage-collector": "true",
+    "min-compatibility-version": "",
+    "oidc-issuer-url": "",
+    "runtime-config-emulation-forward-compatible": "false",
+    "service-account-lookup": "true",
+    "service-account-max-token-expiration": "",
+    "service-account-signing-endpoint": "",
+}
+"""Flags that would change the result of a test, each with the only value that Podium follows. Others are refused."""
 DEFAULT_RANGE = "10.0.0.0/24"
 
 
@@ -56,6 +71,13 @@ def parse_flags(arguments: Sequence[str]) -> dict[str, str]:
     return values
 
 
+def add_default_flags(flags: Mapping[str, str], defaults: Mapping[str, str]) -> dict[str, str]:
+    """Combine a suite's flags with the defaults. The suite wins for the version, and for each gate and API."""
+    lists = ("feature-gates", "runtime-config")
+    joined = {name: f"{defaults[name]},{flags[name]}" for name in lists if name in flags and name in defaults}
+    return {**defaults, **flags, **joined}
+
+
 def build_settings(flags: Mapping[str, str], folder: Path) -> ApiServerFlags:
     """The settings of an API server; paths are relative to ``folder``. Raises ``FlagError``."""
 
@@ -63,6 +85,11 @@ def build_settings(flags: Mapping[str, str], folder: Path) -> ApiServerFlags:
         text = flags.get(name, default)
         return folder / text if text else None
 
+    for name, supported in UNSUPPORTED_FLAGS.items():
+        if flags.get(name, supported) != supported:
+            raise FlagError(
+                name, f"Podium supports only the value {supported}" if supported else "Podium lacks this flag"
+            )
     keys = folder / flags.get("cert-dir", ".")
     try:
         cluster = ClusterConfig(
@@ -84,7 +111,11 @@ def build_settings(flags: Mapping[str, str], folder: Path) -> ApiServerFlags:
         creates_keys="tls-cert-file" not in flags,
         signing_key=resolve_path("service-account-signing-key-file"),
         client_ca=resolve_path("client-ca-file"),
-        ignored=tuple(name for name in flags if name not in (*SUPPORTED_FLAGS, *SILENTLY_IGNORED_FLAGS, *FLAGS)),
+        ignored=tuple(
+            name
+            for name in flags
+            if name not in (*SUPPORTED_FLAGS, *SILENTLY_IGNORED_FLAGS, *UNSUPPORTED_FLAGS, *FLAGS)
+        ),
     )
 
 

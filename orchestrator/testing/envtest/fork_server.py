@@ -17,18 +17,19 @@ from contextlib import contextmanager
 from functools import partial
 from pathlib import Path
 
+from orchestrator.testing.envtest.defaults import EnvtestDefaults
 from orchestrator.testing.envtest.relay import FORK_SERVER_SOCKET
 
 
 @contextmanager
-def run_fork_server(folder: Path) -> Iterator[None]:
+def run_fork_server(folder: Path, defaults: EnvtestDefaults) -> Iterator[None]:
     """Until the context ends, start a server for each relay: a stub process that envtest runs as etcd. ``folder`` has
     the sockets. Call it before any thread runs."""
     parent_end, child_end = socket.socketpair()
     child = os.fork()
     if not child:
         parent_end.close()
-        _run_and_exit(lambda: _accept_relays(folder, child_end))
+        _run_and_exit(lambda: _accept_relays(folder, child_end, defaults))
     child_end.close()
     parent_end.recv(1)  # until it listens
     try:
@@ -39,7 +40,7 @@ def run_fork_server(folder: Path) -> Iterator[None]:
         parent_end.close()
 
 
-def _accept_relays(folder: Path, parent_socket: socket.socket) -> None:
+def _accept_relays(folder: Path, parent_socket: socket.socket, defaults: EnvtestDefaults) -> None:
     """Fork a server for each relay (envtest's stub process) that connects, until the parent's end of ``parent_socket``
     closes."""
     os.setpgid(0, 0)  # In its own process group, this process does not get the Ctrl-C meant for the command.
@@ -59,7 +60,7 @@ def _accept_relays(folder: Path, parent_socket: socket.socket) -> None:
             is_ready = True
         if not os.fork():
             listener.close()
-            _run_and_exit(partial(_serve_relay, link, parent_socket))
+            _run_and_exit(partial(_serve_relay, link, parent_socket, defaults))
         link.close()
 
 
@@ -74,7 +75,7 @@ def _preload_modules() -> None:
     gc.freeze()  # Otherwise the garbage collector would write to the pages that the forked children share.
 
 
-def _serve_relay(link: socket.socket, parent_socket: socket.socket) -> None:
+def _serve_relay(link: socket.socket, parent_socket: socket.socket, defaults: EnvtestDefaults) -> None:
     from orchestrator.testing.envtest import etcd
     from orchestrator.testing.envtest.request import read_relay_request
 
@@ -83,7 +84,7 @@ def _serve_relay(link: socket.socket, parent_socket: socket.socket) -> None:
         request = read_relay_request(link)
     except ConnectionError:  # the relay was killed meanwhile
         return
-    etcd.run_environment(request, parent_socket)
+    etcd.run_environment(request, parent_socket, defaults)
 
 
 def _run_and_exit(work: Callable[[], None]) -> None:

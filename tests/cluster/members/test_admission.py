@@ -52,6 +52,19 @@ def test_own_settings_win_except_for_the_fixed_settings():
     assert (config.member, config.joins, config.node_name, config.nodes) == (2, True, "b", 1)
 
 
+@pytest.mark.parametrize(
+    ("own", "expected"),
+    [
+        ({"emulated-version": "1.36"}, {"emulated-version": "1.36", "anonymous-auth": False}),
+        ({"max-requests-inflight": 9}, {"emulated-version": "1.35", "max-requests-inflight": 9}),
+    ],
+)
+def test_a_member_has_the_version_of_its_group_unless_it_names_another(own, expected):
+    group = {"apiserver": {"emulated-version": "1.35", "anonymous-auth": False}}
+    state = MemberState(member=2, members=ADDRESSES, settings=group)
+    assert apply_member_state(ClusterConfig(apiserver=own), state).apiserver == expected
+
+
 def test_founders_on_one_machine_keep_the_loopback_and_others_use_the_latest_address():
     founders = {1: "tcp://127.0.0.1:1", 2: "tcp://127.0.0.1:2"}
     latest = {2: "tcp://first:2", 3: "tcp://moved:2380"}

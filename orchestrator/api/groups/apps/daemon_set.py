@@ -22,7 +22,6 @@ from orchestrator.api.groups.workload_validation import (
     validate_template_selector,
 )
 from orchestrator.api.pod.defaults import default_template
-from orchestrator.api.pod.disabled_fields import WORKLOAD_DISABLED_FIELDS
 from orchestrator.api.strategy import setdefault, spec_changed
 from orchestrator.api.table_cells import build_template_cells, format_labels, format_object_age, name_of, parse_columns
 from orchestrator.apimachinery.encoded import Object
@@ -56,14 +55,12 @@ def set_daemon_set_defaults(obj: Object) -> None:
 
 
 def _prepare_for_create(obj: Object) -> None:
-    WORKLOAD_DISABLED_FIELDS.drop_on_create(obj)
     annotations = dict(obj["metadata"].get("annotations") or {})
     annotations[TEMPLATE_GENERATION] = "1"
     obj["metadata"]["annotations"] = annotations
 
 
 def _prepare_for_update(new: Object, old: Object) -> None:
-    WORKLOAD_DISABLED_FIELDS.drop_on_update(new, old)
     count = int((old["metadata"].get("annotations") or {}).get(TEMPLATE_GENERATION) or 0)
     if (new.get("spec") or {}).get("template") != (old.get("spec") or {}).get("template"):
         count += 1

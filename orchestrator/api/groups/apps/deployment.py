@@ -20,7 +20,6 @@ from orchestrator.api.groups.workload_validation import (
     validate_non_negative,
 )
 from orchestrator.api.pod.defaults import default_template
-from orchestrator.api.pod.disabled_fields import WORKLOAD_DISABLED_FIELDS
 from orchestrator.api.strategy import setdefault, spec_changed
 from orchestrator.api.table_cells import build_template_cells, format_object_age, name_of, parse_columns
 from orchestrator.apimachinery.encoded import Object
@@ -54,10 +53,9 @@ def _has_deployment_changed(new: Object, old: Object) -> bool:
     return spec_changed(new, old) or new["metadata"].get("annotations") != old["metadata"].get("annotations")
 
 
-def _prepare_for_update(new: Object, old: Object) -> None:
+def _has_same_template(new: Object, old: Object) -> bool:
     """A changed template keeps no disabled field. Its new ReplicaSet would lose them and never match it."""
-    if new["spec"].get("template") != old["spec"].get("template"):
-        WORKLOAD_DISABLED_FIELDS.drop_on_create(new)
+    return bool(new["spec"].get("template") == old["spec"].get("template"))
 
 
 def _restore_labels(new: Object, old: Object) -> None:
@@ -125,8 +123,7 @@ RULES = (
         has_status=True,
         bumps_generation=_has_deployment_changed,
         default=set_deployment_defaults,
-        on_create=WORKLOAD_DISABLED_FIELDS.drop_on_create,
-        on_update=_prepare_for_update,
+        keeps_disabled_fields=_has_same_template,
         on_status_update=_restore_labels,
         check=validate_deployment,
         warn=workload_warnings,

@@ -10,7 +10,6 @@ from orchestrator.api.groups.workload_rules import WorkloadRules
 from orchestrator.api.groups.workload_status import validate_replica_set_status
 from orchestrator.api.groups.workload_validation import validate_non_negative
 from orchestrator.api.pod.defaults import default_template
-from orchestrator.api.pod.disabled_fields import WORKLOAD_DISABLED_FIELDS
 from orchestrator.api.strategy import setdefault, spec_changed
 from orchestrator.api.table_cells import build_template_cells, format_object_age, name_of, parse_columns
 from orchestrator.apimachinery.encoded import Object
@@ -58,8 +57,6 @@ RULES = (
         has_status=True,
         bumps_generation=spec_changed,
         default=set_replica_set_defaults,
-        on_create=WORKLOAD_DISABLED_FIELDS.drop_on_create,
-        on_update=WORKLOAD_DISABLED_FIELDS.drop_on_update,
         check=validate_replica_set,
         warn=workload_warnings,
         check_update=validate_selector_unchanged,

@@ -19,7 +19,6 @@ from orchestrator.api.groups.workload_validation import (
 )
 from orchestrator.api.pod.claim_templates import check_claim_template
 from orchestrator.api.pod.defaults import default_claim_spec, default_template, default_template_metadata
-from orchestrator.api.pod.disabled_fields import WORKLOAD_DISABLED_FIELDS
 from orchestrator.api.pod.volume_warnings import fractional_storage_warnings
 from orchestrator.api.strategy import Rules, setdefault, spec_changed
 from orchestrator.api.table_cells import build_container_cells, format_object_age, name_of, parse_columns
@@ -179,8 +178,6 @@ RULES = (
         has_status=True,
         bumps_generation=_has_stateful_set_changed,
         default=set_stateful_set_defaults,
-        on_create=WORKLOAD_DISABLED_FIELDS.drop_on_create,
-        on_update=WORKLOAD_DISABLED_FIELDS.drop_on_update,
         check=validate_stateful_set,
         check_new=_validate_claim_templates,
         warn=make_template_warning_collector(),

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.field import FieldError, Path, forbidden, invalid, not_supported, required
-from orchestrator.apimachinery.names import check_dns_subdomain
+from orchestrator.apimachinery.names import check_dns_label, check_dns_subdomain
 from orchestrator.apimachinery.quantity import compare_quantities
 from orchestrator.apimachinery.selectors import validate_label_selector
 
@@ -23,7 +23,12 @@ def validate_access_modes(modes: list[str], path: Path, missing: str = "") -> li
 def validate_data_sources(spec: Object, path: Path) -> list[FieldError]:
     sources = {key: spec[key] for key in ("dataSource", "dataSourceRef") if spec.get(key) is not None}
     errors = [error for key, source in sources.items() for error in _validate_data_source(source, path.child(key))]
-    if (
+    if namespace := sources.get("dataSourceRef", {}).get("namespace"):
+        place = path.child("dataSourceRef", "namespace")
+        errors.extend(invalid(place, namespace, text) for text in check_dns_label(namespace))
+        if "dataSource" in sources:
+            errors.append(invalid(path, {}, "may not be specified when dataSourceRef.namespace is specified"))
+    elif (
         len(
             {
                 (data_source.get("apiGroup"), data_source.get("kind"), data_source.get("name"))

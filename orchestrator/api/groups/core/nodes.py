@@ -64,17 +64,15 @@ def _get_initial_status(obj: Object) -> Object | None:
 
 
 def _prepare_for_create(obj: Object) -> None:
-    _drop_disabled_fields(obj, {})
+    _drop_config_source(obj, {})
     obj["status"].pop("config", None)
     fill_object_zero_values(obj)
 
 
-def _drop_disabled_fields(new: Object, old: Object) -> None:
-    """Drops the fields of a removed feature and of one behind a feature gate, unless the stored node has them."""
-    spec = new.get("spec") or {}
-    for key in ("configSource", "podPreemptionPolicy"):
-        if key in spec and key not in (old.get("spec") or ()):
-            del spec[key]
+def _drop_config_source(new: Object, old: Object) -> None:
+    """Drops the field of a removed feature, unless the stored node has it."""
+    if "configSource" in (new.get("spec") or ()) and "configSource" not in (old.get("spec") or ()):
+        del new["spec"]["configSource"]
 
 
 def _drop_status_config(new: Object, old: Object) -> None:
@@ -254,7 +252,7 @@ RULES = (
         has_status=True,
         initial_status=_get_initial_status,
         on_create=_prepare_for_create,
-        on_update=_drop_disabled_fields,
+        on_update=_drop_config_source,
         on_status_update=_drop_status_config,
         warn=_collect_warnings,
         default=_default_node,

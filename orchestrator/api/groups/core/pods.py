@@ -11,7 +11,6 @@ from orchestrator.api.groups.core.pod_table import POD_COLUMNS, build_pod_row, p
 from orchestrator.api.groups.core.warnings import make_template_warning_collector, pod_warnings
 from orchestrator.api.groups.workload_rules import WorkloadRules
 from orchestrator.api.pod.defaults import default_pod, default_pod_status, default_template
-from orchestrator.api.pod.disabled_fields import POD_DISABLED_FIELDS, DisabledFields
 from orchestrator.api.pod.label_keys import merge_label_keys
 from orchestrator.api.pod.qos import qos_class
 from orchestrator.api.pod.resources import default_pod_resources
@@ -22,8 +21,6 @@ from orchestrator.api.strategy import spec_changed
 from orchestrator.api.table_cells import build_container_cells, format_labels, name_of, parse_columns
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.field import Path
-
-_TEMPLATE_DISABLED_FIELDS = DisabledFields(("template", "spec"))
 
 
 def _build_pending_status(pod: Object) -> Object:
@@ -45,7 +42,6 @@ def _build_pending_status(pod: Object) -> Object:
 
 
 def _prepare_for_create(pod: Object) -> None:
-    POD_DISABLED_FIELDS.drop_on_create(pod)
     merge_label_keys(pod)
     if "resources" in (spec := pod["spec"]):
         default_pod_resources(spec)
@@ -57,8 +53,6 @@ def _fill_status_defaults(obj: Object) -> None:
     status = obj.get("status")
     if not status:
         return
-    for key in ("volumeHealth", "nodeAllocatableResourceClaimStatuses"):  # behind feature gates
-        status.pop(key, None)
     for condition in status.get("conditions") or ():
         for key in ("lastProbeTime", "lastTransitionTime"):
             if key not in condition:
@@ -70,8 +64,6 @@ def _fill_status_defaults(obj: Object) -> None:
                     container[part] = {}
                 elif container[part].get("running") == {}:
                     container[part]["running"] = {"startedAt": None}
-            for mount in container.get("volumeMounts") or ():
-                mount.pop("volumeStatus", None)  # behind a feature gate
     default_pod_status(status)
 
 
@@ -150,7 +142,6 @@ RULES = (
         indexed_fields=("spec.nodeName",),
         default=default_pod,
         on_create=_prepare_for_create,
-        on_update=POD_DISABLED_FIELDS.drop_on_update,
         on_status_update=_prepare_for_status_update,
         check=validate_pod,
         check_new=validate_create_only_rules,
@@ -170,8 +161,6 @@ RULES = (
         kind="PodTemplate",
         bumps_generation=lambda new, old: new.get("template") != old.get("template"),
         default=_default_pod_template,
-        on_create=_TEMPLATE_DISABLED_FIELDS.drop_on_create,
-        on_update=_TEMPLATE_DISABLED_FIELDS.drop_on_update,
         warn=make_template_warning_collector("template"),
         check=lambda obj: validate_template(obj.get("template") or {}, Path("template")),
         columns=parse_columns("Name", "Containers", "Images", "Pod Labels"),

@@ -9,7 +9,6 @@ from orchestrator.api.groups.workload_rules import WorkloadRules
 from orchestrator.api.groups.workload_status import validate_replica_set_status
 from orchestrator.api.groups.workload_validation import validate_non_negative
 from orchestrator.api.pod.defaults import default_template
-from orchestrator.api.pod.disabled_fields import WORKLOAD_DISABLED_FIELDS
 from orchestrator.api.pod.validation import validate_template
 from orchestrator.api.strategy import spec_changed
 from orchestrator.api.table_cells import build_container_cells, format_labels, format_object_age, name_of, parse_columns
@@ -72,8 +71,6 @@ RULES = (
         has_status=True,
         bumps_generation=spec_changed,
         default=_default_replication_controller,
-        on_create=WORKLOAD_DISABLED_FIELDS.drop_on_create,
-        on_update=WORKLOAD_DISABLED_FIELDS.drop_on_update,
         check=_validate_replication_controller,
         check_status=validate_replica_set_status,
         warn=workload_warnings,

@@ -65,7 +65,7 @@ def _normalize_data_source(obj: Object) -> None:
     tracking of fields, so the copy has no manager."""
     spec = obj["spec"]
     if (spec.get("dataSourceRef") or {}).get("namespace"):
-        del spec["dataSourceRef"]  # references to other namespaces are behind a feature gate
+        return  # ``dataSource`` cannot refer to another namespace.
     if "dataSourceRef" not in spec and "dataSource" in spec and not _is_claim_or_snapshot(spec["dataSource"]):
         del spec["dataSource"]  # ``dataSource`` may name only a claim or a VolumeSnapshot.
     source, reference = spec.get("dataSource"), spec.get("dataSourceRef")
@@ -137,7 +137,6 @@ def _validate_claim_class_update(new: Object, old: Object) -> list[FieldError]:
 def _fill_status_defaults(obj: Object) -> None:
     status = obj.setdefault("status", {})
     setdefault(status, "phase", "Pending")
-    status.pop("healthStatus", None)  # this field is behind a feature gate
     fill_status_zero_values("v1", obj.get("kind") or "PersistentVolumeClaim", status)
 
 

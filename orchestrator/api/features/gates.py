@@ -1,0 +1,100 @@
+"""The feature gates of Kubernetes with their defaults in each version, read from ``generated/feature_gates.json``."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Mapping
+from functools import cache
+from importlib.resources import files
+
+import msgspec
+
+OLDEST_MINOR = 34
+LATEST_MINOR = 37
+GROUP_SWITCHES = {"AllAlpha": "Alpha", "AllBeta": "Beta"}
+"""The names that set all gates of one maturity, except the gates that are set by their own names."""
+_BOOLEANS = {"1": True, "t": True, "true": True, "0": False, "f": False, "false": False}
+
+
+class GateStage(msgspec.Struct, frozen=True, array_like=True):
+    """The state of a gate from the version 1.``minor`` on."""
+
+    minor: int
+    maturity: str
+    default: bool
+    locked: bool
+
+
+class FeatureGate(msgspec.Struct, frozen=True, array_like=True):
+    stages: tuple[GateStage, ...]
+    requires: tuple[str, ...]
+
+    def find_stage(self, minor: int) -> GateStage | None:
+        """The state of the gate in a version; None if the gate does not exist yet."""
+        stages = [stage for stage in self.stages if stage.minor <= minor]
+        return stages[-1] if stages else None
+
+
+@cache
+def load_gates() -> Mapping[str, FeatureGate]:
+    text = (files("orchestrator.api") / "generated" / "feature_gates.json").read_bytes()
+    return msgspec.json.decode(text, type=dict[str, FeatureGate])
+
+
+@cache
+def list_default_gates(minor: int = LATEST_MINOR) -> frozenset[str]:
+    """The gates that are on by default in a version."""
+    defaults = {
+        name: stage.default for name, gate in load_gates().items() for stage in gate.stages if stage.minor <= minor
+    }
+    return frozenset([name for name, default in defaults.items() if default])
+
+
+def parse_version(text: str) -> int:
+    """The minor number of a version such as ``1.35``, ``v1.35.2`` or ``kube=1.35``. Raises ``ValueError``."""
+    match = re.fullmatch(r"(?:kube=)?v?1\.([0-9]{1,3})(?:\.[0-9]+)?", text.strip())
+    if match is None or not OLDEST_MINOR <= int(match[1]) <= LATEST_MINOR:
+        raise ValueError(f"expected a Kubernetes version from 1.{OLDEST_MINOR} to 1.{LATEST_MINOR}, found {text!r}")
+    return int(match[1])
+
+
+def parse_switches(text: str, *, bare_is_true: bool = False) -> dict[str, bool]:
+    """Parse ``a=true,b=false``. The last value of a name wins. Raises ``ValueError``."""
+    switches = {}
+    for pair in filter(str.strip, text.split(",")):
+        name, _, value = pair.partition("=")
+        enabled = _BOOLEANS.get(value.strip().lower() or ("true" if bare_is_true else ""))
+        if enabled is None:
+            raise ValueError(f"expected NAME=true or NAME=false, found {pair.strip()!r}")
+        switches[name.strip().removeprefix("kube:")] = enabled
+    return switches
+
+
+def resolve_gates(minor: int, switches: Mapping[str, bool]) -> frozenset[str]:
+    """The gates that are on in a version with these switches. Raises ``ValueError`` where kube-apiserver refuses."""
+    if not switches:
+        return list_default_gates(minor)
+    by_maturity = {maturity: switches[name] for name, maturity in GROUP_SWITCHES.items() if name in switches}
+    for name in switches:
+        if name not in GROUP_SWITCHES:
+            _check_switch(minor, name, enabled=switches[name])
+    enabled = frozenset(
+        name
+        for name, gate in load_gates().items()
+        if (stage := gate.find_stage(minor)) and switches.get(name, by_maturity.get(stage.maturity, stage.default))
+    )
+    for name in sorted(enabled):
+        if missing := [required for required in load_gates()[name].requires if required not in enabled]:
+            raise ValueError(f"the feature gate {name} is on, but needs {' and '.join(missing)}, which is off")
+    return enabled
+
+
+def _check_switch(minor: int, name: str, *, enabled: bool) -> None:
+    gate = load_gates().get(name)
+    if gate is None:
+        raise ValueError(f"Kubernetes 1.{LATEST_MINOR} has no feature gate {name!r}")
+    stage = gate.find_stage(minor)
+    if stage is None:
+        raise ValueError(f"the feature gate {name} does not exist before Kubernetes 1.{gate.stages[0].minor}")
+    if stage.locked and enabled != stage.default:
+        raise ValueError(f"the feature gate {name} is locked to {str(stage.default).lower()} in Kubernetes 1.{minor}")
