@@ -6,7 +6,7 @@ RUNTIME := $(VENV)/.installed
 DEV := $(VENV)/.installed-dev
 
 .DEFAULT_GOAL := help
-.PHONY: up down test check format test-slow test-e2e test-examples test-full coverage mutants simulate-store simulate-cluster conformance conformance-gateway test-operators test-charts test-envtest test-kr8s test-kubespawner oracle oracle-compare schema cri docs docs-serve ui lock wheels install install-dev clean help
+.PHONY: up down test check format test-slow test-e2e test-examples test-full coverage mutants simulate-store simulate-cluster conformance conformance-gateway test-operators test-charts test-envtest test-kr8s test-kubespawner oracle oracle-versions oracle-compare schema cri docs docs-serve ui lock wheels install install-dev clean help
 
 ##@ Everyday
 
@@ -95,6 +95,9 @@ test-kubespawner: install ## run the tests of KubeSpawner, whose source is in th
 
 oracle: $(DEV) ## record the answers of a real kube-apiserver: KUBE_APISERVER=path ETCD=path
 	@$(BIN)/python -m tests.oracle.record --apiserver "$(KUBE_APISERVER)" --etcd "$(ETCD)"
+
+oracle-versions: $(DEV) ## record a real kube-apiserver under other versions and gates: KUBE_APISERVER=path ETCD=path
+	@$(BIN)/python -m tests.oracle.versions --apiserver "$(KUBE_APISERVER)" --etcd "$(ETCD)"
 
 oracle-compare: $(DEV) ## send generated requests to a real kube-apiserver and to Podium: KUBE_APISERVER=path ETCD=path SEED=N REQUESTS=N
 	@$(BIN)/python -m tests.oracle.generated.compare .cache/oracle-$(or $(SEED),1).jsonl.gz --apiserver "$(KUBE_APISERVER)" --etcd "$(ETCD)" --seed $(or $(SEED),1) --requests $(or $(REQUESTS),5000)

@@ -13,7 +13,7 @@ import tempfile
 import threading
 import time
 import urllib.parse
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from email.message import Message
 from http.client import HTTPException, HTTPSConnection
@@ -174,7 +174,7 @@ def record_responses(server: ApiServerClient) -> int:
 
 
 @contextlib.contextmanager
-def run_kubernetes(apiserver: str, etcd: str) -> Iterator[ApiServerClient]:
+def run_kubernetes(apiserver: str, etcd: str, flags: Sequence[str] = ()) -> Iterator[ApiServerClient]:
     """A new kube-apiserver with its etcd, both on the loopback address, until the block ends."""
     with tempfile.TemporaryDirectory() as name:
         directory = Path(name)
@@ -188,7 +188,7 @@ def run_kubernetes(apiserver: str, etcd: str) -> Iterator[ApiServerClient]:
             f"--initial-advertise-peer-urls=http://127.0.0.1:{peer_port}",
             f"--initial-cluster=default=http://127.0.0.1:{peer_port}",
         ]
-        api_command = apiserver_command(apiserver, directory, secure_port, client_port)
+        api_command = [*apiserver_command(apiserver, directory, secure_port, client_port), *flags]
         with run_process(etcd_command, directory / "etcd.log"), run_process(api_command, directory / "api.log"):
             server = ApiServerClient(f"https://127.0.0.1:{secure_port}")
             server.wait_ready(READY_SECONDS)

@@ -91,6 +91,7 @@ STEPS = [
         Part("why", "full", "diagnostics/test_generated.py"),
         Part("day", "full", "cluster/test_day.py"),
         Part("replay", "full", "cluster/test_determinism.py cluster/test_replay.py"),
+        Part("versions", "full", "oracle/test_earlier_versions.py"),
         Part("forks", "full", "testing/test_fork_outcomes.py"),
     ),
     # Explorers: the full suite continues with the seeds after those of CI.
