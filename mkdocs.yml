@@ -55,6 +55,7 @@ nav:
           - guides/pytest.md
           - guides/test-operators.md
           - guides/podium-test.md
+          - guides/kubernetes-versions.md
           - guides/embedding.md
           - guides/faults.md
           - guides/simulation.md
@@ -102,6 +103,7 @@ nav:
       - reference/actors-api.md
       - reference/actor-semantics.md
       - reference/pod-fields.md
+      - reference/feature-gates.md
       - reference/conformance.md
       - reference/controller-differences.md
       - reference/store-formats.md

@@ -1,4 +1,5 @@
 """Builds the generated parts of the documentation site.
 
-``hooks`` (called by MkDocs) inserts the output of ``commands``, ``settings`` and ``api`` into the reference pages.
+``hooks`` (called by MkDocs) inserts the output of ``commands``, ``settings``, ``gates`` and ``api`` into the
+reference pages.
 """

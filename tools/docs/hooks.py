@@ -8,12 +8,13 @@ from pathlib import Path
 
 from mkdocs.structure.pages import Page
 
-from tools.docs import api, commands, settings
+from tools.docs import api, commands, gates, settings
 
 ROOT = Path(__file__).parents[2]
 GENERATORS = {
     "commands": commands.render_commands,
     "settings": settings.render_settings,
+    "feature-gates": gates.render_gates,
     "python-api": lambda: api.render_page(api.CLUSTER_PACKAGES),
     "actors-api": lambda: api.render_page(api.ACTOR_PACKAGES),
 }

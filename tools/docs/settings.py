@@ -10,7 +10,8 @@ from orchestrator.cluster.config import FIELDS_BY_YAML_NAME, ClusterConfig
 from tools.public_api.settings import SECTIONS, list_alternatives
 
 GUIDES = {
-    "apiserver": "[Authentication](../guides/authentication.md), [Audit log](../guides/audit-log.md)",
+    "apiserver": "[Authentication](../guides/authentication.md), [Audit log](../guides/audit-log.md), "
+    "[Kubernetes versions](../guides/kubernetes-versions.md)",
     "backup": "[Backup and restore](../guides/backup.md#schedule)",
     "behaviours": "[Simulate nodes and containers](../guides/simulation.md#define-what-containers-do)",
     "encryptionKeys": "[Encrypt Secrets at rest](../guides/encrypt-secrets.md)",
