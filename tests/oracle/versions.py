@@ -27,7 +27,12 @@ PLUGINS = (
 )
 VARIANTS: dict[str, dict[str, str]] = {
     **{version: {"emulated-version": version} for version in (*EARLIER_VERSIONS, "1.37")},
-    "1.34-everything": {"emulated-version": "1.34", **EVERYTHING},
+    # kube-apiserver 1.37 does not start as 1.34 with either of these two gates.
+    "1.34-everything": {
+        **EVERYTHING,
+        "emulated-version": "1.34",
+        "feature-gates": EVERYTHING["feature-gates"] + ",EventedPLEG=false,MutatingAdmissionPolicy=false",
+    },
     "1.35-no-beta": {"emulated-version": "1.35", "feature-gates": "AllBeta=false"},
     "1.37-everything": EVERYTHING,
     "1.37-plugins": {

@@ -71,12 +71,17 @@ def check_anti_affinity_topology(write: Write) -> None:
 
 def merge_node_selector(mirror: ObjectMirror, write: Write) -> None:
     """Add the node selector of the namespace to a new pod."""
-    if selector := check_node_selector(mirror, write):
+    if selector := _read_node_selector(mirror, write):
         spec = _get_spec(write.new)
         spec["nodeSelector"] = selector | (spec.get("nodeSelector") or {})
 
 
-def check_node_selector(mirror: ObjectMirror, write: Write) -> dict[str, str]:
+def check_node_selector(mirror: ObjectMirror, write: Write) -> None:
+    """Refuse a new pod whose node selector a later plugin or webhook has changed."""
+    _read_node_selector(mirror, write)
+
+
+def _read_node_selector(mirror: ObjectMirror, write: Write) -> dict[str, str]:
     """Return the node selector of the pod's namespace. Raises Forbidden if the pod's selector contradicts it."""
     namespace = mirror.get(object_key("", "namespaces", "", write.call.namespace)) or {"metadata": {}}
     text = (namespace["metadata"].get("annotations") or {}).get(NODE_SELECTOR_ANNOTATION, "")
