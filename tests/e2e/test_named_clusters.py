@@ -5,6 +5,7 @@ from __future__ import annotations
 import json
 import os
 import shutil
+import subprocess
 import urllib.request
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
@@ -13,7 +14,7 @@ import pytest
 
 from tests.e2e.binaries import skip_unavailable
 from tests.e2e.daemon import CommandFailed, run_command
-from tests.e2e.images import require_docker
+from tests.e2e.images import IMAGE, require_docker
 from tests.e2e.ordinary import ROOT, ordinary_user
 from tests.polling import block_until
 
@@ -116,3 +117,20 @@ def test_three_clusters_run_at_once_and_keep_their_addresses(machine):
         for context in servers:
             machine.wait_for_traffic(context.removeprefix("podium-"))
     assert list((machine.home / ".podium/clusters").iterdir()) == []
+
+
+@pytest.mark.parametrize("machine", ["docker-root"], indirect=True)
+def test_pods_move_to_the_runtime_that_why_suggests(machine):
+    machine.podium("up", "one", "--detach", "--runtime", "process", "--demo", str(ROOT / "examples/web.yaml"))
+    machine.kubectl("one", f"run ordinary --image {IMAGE} -- sleep 1000")
+    machine.kubectl("one", "wait pod/ordinary --timeout=60s --for=jsonpath={..waiting.reason}=ImagePullBackOff")
+    assert "--runtime docker" in machine.podium("why", "pod/ordinary", "--short", "--cluster", "one")
+    machine.podium("down", "one", "--keep-containers")
+    assert "degraded" not in machine.podium("up", "one", "--detach", "--runtime", "docker")
+
+    def request_service_by_name():
+        return machine.kubectl("one", "exec ordinary -- wget -qO- web")
+
+    response = block_until(request_service_by_name, timeout_seconds=120, description="web", retry_on=(CommandFailed,))
+    assert response.split()[2] in machine.kubectl("one", "get pods -o name")
+    assert subprocess.run(["pgrep", "-f", f"{machine.home}/.podium/clusters/one/nodes/node-1/pods"]).returncode == 1

@@ -38,7 +38,7 @@ def check_machine(data_dir: Path) -> Iterator[Finding]:
     runtime = next(filter(None, map(read_last_runtime, daemon_dirs)), "")
     if runtime != "simulated":
         yield from _check_runtime(runtime)
-        yield _check_network()
+        yield _check_network(runtime)
     yield from _check_file_limit()
 
 
@@ -80,7 +80,10 @@ def _check_runtime(runtime: str) -> Iterator[Finding]:
             yield report_warning("process runtime", limits, "permit user namespaces, or use the docker runtime")
 
 
-def _check_network() -> Finding:
+def _check_network(runtime: str) -> Finding:
+    if not may_change_network() and runtime == "process":
+        message = "this user may not change the network, so pods have neither cluster DNS nor NetworkPolicies"
+        return report_warning("network", message, "use the docker runtime for DNS, or run Podium as root for both")
     if not may_change_network():
         message = "this user may not change the network, so NetworkPolicies are not enforced"
         return report_warning("network", message, "run Podium as root if you need NetworkPolicies")

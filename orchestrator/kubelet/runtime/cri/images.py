@@ -2,9 +2,7 @@
 
 from __future__ import annotations
 
-import tempfile
-from collections.abc import AsyncIterator
-from pathlib import Path
+from collections.abc import AsyncIterator, Awaitable, Callable
 
 from orchestrator.client.nodes.images import NodeImage
 from orchestrator.kubelet.runtime.cri import api_pb2 as api
@@ -15,17 +13,21 @@ from orchestrator.kubelet.runtime.pulling import apply_pull_policy
 from orchestrator.kubelet.runtime.runtime import FindLogins, Login
 
 PULL_ERROR = "ErrImagePull"
+LoadImages = Callable[[AsyncIterator[bytes]], Awaitable[list[str]]]
 
 
-async def ensure_image(client: CriClient, image: str, policy: str, logins: FindLogins | None, mirrors: Mirrors) -> str:
+async def ensure_image(
+    client: CriClient, image: str, policy: str, logins: FindLogins | None, mirrors: Mirrors, *, load_images: LoadImages
+) -> str:
     """Provide an image by its pull policy and return its id. Raises ``ImageFailure``."""
-    return await apply_pull_policy(CriPuller(client, image), image, policy, logins, mirrors)
+    return await apply_pull_policy(CriPuller(client, image, load_images), image, policy, logins, mirrors)
 
 
 class CriPuller:
     """Finds and pulls ``image`` through CRI. CRI cannot rename images, so an image from a mirror keeps that name."""
 
-    def __init__(self, client: CriClient, image: str) -> None:
+    def __init__(self, client: CriClient, image: str, load_images: LoadImages) -> None:
+        self._load_images = load_images
         self._client = client
         self._image = image
 
@@ -41,9 +43,7 @@ class CriPuller:
         return (await find_image(self._client, reference)).id or reference
 
     async def load_archive(self, archive: AsyncIterator[bytes]) -> None:
-        from orchestrator.kubelet.runtime.cri.image_store import load_images
-
-        await load_images(self._client, archive, Path(tempfile.gettempdir()))
+        await self._load_images(archive)
 
     async def list_pulled_names(self, image_id: str) -> list[str]:
         return list((await find_image(self._client, image_id)).repo_digests)

@@ -320,7 +320,9 @@ class CriRuntime:
                 raise
 
     async def ensure_image(self, image: str, policy: str, logins: FindLogins | None = None) -> str:
-        return await images.ensure_image(self._connected_client, image, policy, logins, self._mirrors)
+        return await images.ensure_image(
+            self._connected_client, image, policy, logins, self._mirrors, load_images=self.load_images
+        )
 
     async def image_store_id(self) -> str:
         return f"cri {self._socket}"

@@ -19,7 +19,6 @@ from orchestrator.kubelet.runtime.cri.oci import ARCHIVE_MANIFEST, single_layer_
 from orchestrator.kubelet.runtime.docker.mirrors import add_default_tag, qualify_image_name
 from orchestrator.kubelet.runtime.docker.pause import build_pause_archive
 from orchestrator.kubelet.runtime.images.host_files import find_programs, list_python_files, list_shared_libraries
-from orchestrator.kubelet.runtime.pulling import get_repository
 
 TOOLS = (
     *("sh", "awk", "base64", "basename", "cat", "chmod", "cp", "curl", "cut", "date", "dd", "df", "dirname", "du"),
@@ -40,7 +39,7 @@ Contents = tuple[bytes, dict[str, Any]]
 
 def build_image_archive(image: str) -> bytes:
     """The archive of the built-in image named ``image``. Raises ``OSError`` or ``ValueError``."""
-    layer, settings = BUILDERS[get_repository(image).rpartition("/")[2]]()
+    layer, settings = BUILDERS[image.rpartition("/")[2].partition(":")[0]]()
     config = single_layer_image(layer, _get_architecture(), settings).parts[0].open().read()
     tag = add_default_tag(qualify_image_name(image))
     manifest = [{"Config": "config.json", "RepoTags": [tag], "Layers": ["layer.tar"]}]
