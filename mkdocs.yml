@@ -74,6 +74,7 @@ nav:
       - Operate a cluster:
           - guides/runbook.md
           - guides/systemd.md
+          - guides/monitor-the-control-plane.md
           - guides/backup.md
           - guides/high-availability.md
           - guides/certificates.md

@@ -38,6 +38,8 @@ class Informers:
         self._entries: dict[Kind, _InformerEntry] = {}
         self._subscribers: set[str] = set()
         """The paths of actors that have a subscription."""
+        self.on_subscribe: Callable[[Kind], None] = lambda kind: None
+        """Is called with the kind of each new subscription."""
 
     async def cache(self, kind: Kind, indexes: Mapping[str, Index] | None = None) -> Cache:
         """The cache of ``kind``, with ``indexes`` added to those of other callers. It may not be ``synced`` yet."""
@@ -57,6 +59,7 @@ class Informers:
         feed = self._entries[kind]
         feed.subscriptions.add(ref, keys, tag)
         self._subscribers.add(ref.path)
+        self.on_subscribe(kind)
         if feed.informer is not None:
             feed.informer.tell_nowait(Subscribed(ref.path))
         return cache
@@ -85,6 +88,11 @@ class Informers:
         self._subscribers.discard(ref.path)
         for feed in self._entries.values():
             feed.subscriptions.remove(ref.path)
+
+    def list_subscribers(self, kind: Kind) -> list[str]:
+        """The paths of the actors that are subscribed to ``kind``."""
+        entry = self._entries.get(kind)
+        return [] if entry is None else entry.subscriptions.list_paths()
 
     def kinds(self) -> list[Kind]:
         return list(self._entries)

@@ -21,6 +21,7 @@ from orchestrator.client.client import Client, Listing
 from orchestrator.client.errors import TransportError
 from orchestrator.client.kinds import Kind
 from orchestrator.client.transport import Subscription
+from orchestrator.keepalive import get_keep_alives
 from orchestrator.store.protocol import Changes, Event, Refusal, WatchEnded, WatchFrame
 
 CREDIT_FRAMES = 16
@@ -90,8 +91,11 @@ class Reflector(Actor):
 
     async def start(self) -> None:
         if self._client.transport.may_fall_silent:
-            self.context.receive_timeout(SILENCE_SECONDS)
+            self._start_silence_timer()
         self.context.ref.tell_nowait(OpenWatch(0))
+
+    def _start_silence_timer(self) -> None:
+        self.context.receive_timeout(SILENCE_SECONDS)
 
     async def receive(self, message: ReflectorMessage) -> Any:
         match message:
@@ -110,6 +114,7 @@ class Reflector(Actor):
                 assert_never(message)
 
     async def stop(self, exit: Exit) -> None:
+        get_keep_alives(self.context.system).forget(self._start_silence_timer)
         if self._watch is not None:
             await self._watch.close()
 
@@ -170,13 +175,18 @@ class Reflector(Actor):
 
     async def _reopen_if_silent(self) -> None:
         """Open the watch again if no frame came for ``SILENCE_SECONDS``: its connection may be dead."""
-        if self._is_silent():
+        keep_alives = get_keep_alives(self.context.system)
+        if keep_alives.is_paused and self._client.transport.may_fall_silent:
+            self.context.receive_timeout(None)
+            keep_alives.call_on_resume(self._start_silence_timer)
+        elif self._is_silent():
             await self._reopen_watch(f"no progress for {SILENCE_SECONDS:.0f} s")
 
     def _is_silent(self) -> bool:
         if self._watch is None or not self._client.transport.may_fall_silent:
             return False
-        return self.context.clock.monotonic() - self._last_frame_at >= SILENCE_SECONDS - SILENCE_SLACK_SECONDS
+        silent_since = max(self._last_frame_at, get_keep_alives(self.context.system).resumed_at)
+        return self.context.clock.monotonic() - silent_since >= SILENCE_SECONDS - SILENCE_SLACK_SECONDS
 
     async def _reopen_watch(self, reason: str) -> None:
         """Replace the open watch by one that resumes from the last revision seen."""

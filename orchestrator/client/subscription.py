@@ -141,6 +141,9 @@ class Subscriptions:
             self._classify_subscriber(subscriber)
         subscriber.record_changes(Change(None, view, view.revision) for view in self._cache.list())
 
+    def list_paths(self) -> list[str]:
+        return [path for path, _ in self._subscribers]
+
     def remove(self, path: str) -> None:
         for key in [key for key in self._subscribers if key[0] == path]:
             del self._subscribers[key]

@@ -25,7 +25,7 @@ from orchestrator.apimachinery.timestamps import parse_time
 from orchestrator.apiserver.flags import FlagError, check_cluster_flags
 from orchestrator.apiserver.reads.past import PastStoreClient
 from orchestrator.client.client import Client
-from orchestrator.client.kinds import NODES, SERVICEACCOUNTS
+from orchestrator.client.kinds import LEASES, NODES, SERVICEACCOUNTS, Kind
 from orchestrator.client.mailbox import MailboxTransport
 from orchestrator.cluster.config import ClusterConfig
 from orchestrator.cluster.config import scheduler as read_scheduler
@@ -42,6 +42,8 @@ from orchestrator.embedding.members import Membership
 from orchestrator.embedding.verbs import ClusterVerbs
 from orchestrator.embedding.virtual_time.advancing_transport import TimeAdvancingTransport
 from orchestrator.embedding.virtual_time.clock import VirtualClock, running_loop
+from orchestrator.embedding.virtual_time.idle import QUIET_SECONDS, RECOVERY_SECONDS, IdleHeartbeats, IdlenessMonitor
+from orchestrator.keepalive import get_keep_alives
 from orchestrator.kubelet.node.skewed_clock import SkewedClock
 from orchestrator.kubelet.runtime.runtime import MachineInfo
 from orchestrator.kubelet.runtime.simulated import DEFAULT_MACHINE
@@ -62,6 +64,10 @@ ARGUMENTS_BY_FLAG = {
     "runtime-config": "runtime_config",
 }
 """The argument of ``Cluster`` that sets each flag of kube-apiserver."""
+WEBHOOK_KINDS = tuple(
+    Kind("admissionregistration.k8s.io", "v1", resource, "", namespaced=False)
+    for resource in ("mutatingwebhookconfigurations", "validatingwebhookconfigurations")
+)
 START_POLL_SECONDS = 0.001
 START_SECONDS = 30.0
 """How long a start waits for the nodes to register and for the default service account."""
@@ -208,10 +214,37 @@ class Cluster(ClusterVerbs):
     async def _start_components(self) -> None:
         if isinstance(self._injected_clock, VirtualClock):
             EMBEDDED.raise_thresholds()
+        if self._is_simulated_in_virtual_time():
+            keep_alives, monotonic = get_keep_alives(self.system), self.system.clock.monotonic
+            self._idle = IdleHeartbeats(self.node_factory.heartbeats, keep_alives, monotonic, self._can_pause)
         await super()._start_components()
-        admin_transport = MailboxTransport(self.api, ADMIN_IDENTITY)
+        if self._idle is not None:
+            await self.system.spawn(IdlenessMonitor, self._idle, name="idleness")
+            self.informers.on_subscribe = self._wake_for_subscriber
+        admin_transport = self._wrap_in_waking(MailboxTransport(self.api, ADMIN_IDENTITY))
         self.client = Client(TimeAdvancingTransport(admin_transport, self._request_time_context))
         await self._wait_until_usable()
+
+    def _is_simulated_in_virtual_time(self) -> bool:
+        is_virtual = isinstance(self._injected_clock, VirtualClock) or isinstance(running_loop(), DeterministicLoop)
+        return is_virtual and self.node_factory.runtime == "simulated" and not self.config.member
+
+    def _wake_for_subscriber(self, kind: Kind) -> None:
+        if kind == LEASES and self._idle is not None:
+            self._idle.stay_awake(QUIET_SECONDS)
+
+    async def _can_pause(self) -> bool:
+        """Whether nothing can disturb the heartbeats, and only built-in controllers follow them."""
+        assert self._idle is not None
+        if not self.links.is_healthy or self.links.lags or (self._disk is not None and self._disk.slow_seconds):
+            self._idle.stay_awake(RECOVERY_SECONDS)
+            return False
+        for kind in WEBHOOK_KINDS:
+            if (await self.components.client.list(kind)).items:
+                return False
+        has_connections = self.http_server is not None and self.http_server.has_connections
+        subscribers = self.informers.list_subscribers(LEASES)
+        return not has_connections and all(path.startswith("control-plane/") for path in subscribers)
 
     async def _wait_until_usable(self) -> None:
         """Wait until every node is ready and pods can be created in the default namespace."""

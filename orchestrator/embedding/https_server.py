@@ -33,6 +33,7 @@ from orchestrator.embedding.injection.links import SimulatedLinks
 from orchestrator.embedding.request_log import RequestLog
 from orchestrator.embedding.virtual_time.clock import VirtualClock
 from orchestrator.embedding.virtual_time.guest import GuestGroup
+from orchestrator.embedding.virtual_time.idle import IdleHeartbeats
 from orchestrator.embedding.virtual_time.pace import TimePacer
 from orchestrator.store.protocol import Changes
 
@@ -122,6 +123,8 @@ class EmbeddedServer(HttpServer):
         """The client programs that run on the cluster's clock."""
         self.pace: TimePacer | None = None
         """Records each request, if clients set the pace of virtual time."""
+        self.idle: IdleHeartbeats | None = None
+        """The pause of the heartbeats, which each request ends."""
         self._in_flight = 0
         self._request_log = asked
         self._start_time = began
@@ -130,6 +133,10 @@ class EmbeddedServer(HttpServer):
     def clients(self) -> int:
         """The number of open connections of clients that do not follow the cluster's virtual time."""
         return sum(not self._is_guest(connection.transport) for connection in self._server.connections)
+
+    @property
+    def has_connections(self) -> bool:
+        return bool(self._server.connections)
 
     def is_awaited(self) -> bool:
         """Whether a client waits for the cluster, as ``pace`` sees it."""
@@ -166,6 +173,8 @@ class EmbeddedServer(HttpServer):
         """Middleware that paces virtual time by the request, logs the request, and applies the faults in force."""
         request = exchange.request
         await self._usable.wait()
+        if self.idle is not None:
+            await self.idle.wake()
         if self.switches is not None and request.path in self.switches.paths:  # these routes may advance virtual time
             return await call_next(exchange)
         read = request.path_qs if request.method == "GET" else ""

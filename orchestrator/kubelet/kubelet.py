@@ -355,9 +355,15 @@ class Kubelet(Reflector):
         self._wall_time()  # This reports a jump of a clock that the monitor does not poll.
         if not self._can_requests_hang():
             await self._after_heartbeat(regained=await self._node.heartbeat())
+            self._heartbeats.record_heartbeat(self.context.ref, self._config.name if self._is_idle() else "")
         elif not self._heartbeat_in_flight:
             self._heartbeat_in_flight = True
             self.context.task(self._heartbeat_in_background(), "heartbeat")
+
+    def _is_idle(self) -> bool:
+        """Whether the heartbeats only renew the Lease of a simulated node, so that they may be paused."""
+        has_other_duties = self._runtime.does_io or self._resizing or self._housekeeping or self._node.devices
+        return self._node.has_lease and not has_other_duties and not self._runtime.problem
 
     async def _heartbeat_in_background(self) -> None:
         self.context.ref.tell_nowait(HeartbeatFinished(await self._node.heartbeat()))
@@ -525,7 +531,9 @@ class Kubelet(Reflector):
 
     def _set_resize(self, pod_state: PodState, resize: ResizeState | None) -> None:
         pod_state.observed.resize = resize
-        self._resizing = self._resizing or resize is not None
+        if resize is not None:
+            self._resizing = True
+            self._heartbeats.resume()  # A deferred resize is tried again with each heartbeat.
 
     async def _sync_with_resizes(self, pod_states: list[PodState]) -> None:
         """Drive these pods, and those whose resize the node grants now."""

@@ -16,6 +16,7 @@ import msgspec
 
 from actors import Actor, Down, Exit, Refused, Tell
 from actors.timer import Alarm
+from orchestrator.keepalive import KeepAliveTimer
 from orchestrator.store.commands import CompactCommand
 from orchestrator.store.disk import DiskPolicy, adds_data, build_revision_skip
 from orchestrator.store.local_access import KeyReader, LocalAccess
@@ -169,8 +170,8 @@ class Store(Actor):
             self.context.task(self._local.offer(self._read_keys_nowait), "local reads")
         if self._group is not None:
             self.context.send_every(self._group.tick_seconds, _RaftTick())
-        self.context.send_every(PROGRESS_SECONDS, _SendProgress())
-        self.context.send_every(self._check_seconds, _CheckCompaction())
+        self._progress_timer = KeepAliveTimer(self.context, PROGRESS_SECONDS, _SendProgress())
+        self._compaction_timer = KeepAliveTimer(self.context, self._check_seconds, _CheckCompaction())
 
     async def _open_member(self) -> None:
         """Opens the log. After a crash, skips the revisions that clients may have seen on deferred entries."""
@@ -259,6 +260,7 @@ class Store(Actor):
                 self._watches.retry_stalled()
             case _SendProgress():
                 self._watches.send_progress(self._state_machine.revision)
+                self._progress_timer.stop_if_paused()
             case _ExpireLeases():
                 self._expire_leases()
             case _CheckCompaction():
@@ -268,6 +270,8 @@ class Store(Actor):
         return None
 
     async def stop(self, exit: Exit) -> None:
+        self._progress_timer.close()
+        self._compaction_timer.close()
         self._watches.end_all(Refusal.STOPPED, f"the store stops at revision {self._state_machine.revision}")
         await self._replica.close()
 
@@ -306,6 +310,7 @@ class Store(Actor):
 
     async def _run_maintenance(self) -> None:
         """Keeps the log short, its appends fast and the history bounded, in small steps."""
+        self._compaction_timer.restart()
         self._propose_compaction_step()
         if not self._has_room:
             return  # Checkpoints and snapshots would use up the space that is left for deletions.
@@ -419,6 +424,8 @@ class Store(Actor):
         if self._member.is_leader:
             self._compaction_planner.update_target(self._state_machine.history, self._now_milliseconds())
             self._propose_compaction_step()
+        if self._state_machine.history.compacted >= self._state_machine.revision:
+            self._compaction_timer.stop_if_paused()  # The next commit restarts the timer.
 
     def _propose_compaction_step(self) -> None:
         if self._compacting or not self._member.is_leader:

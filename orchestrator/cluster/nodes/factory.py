@@ -98,7 +98,7 @@ class NodeFactory:
         self._world = SimulatedWorld(clock, random, Behaviours(self.rules), member=config.member)
         self._world.dual_stack = config.service_ipv6 is not None
         self._registrations = RegistrationLimiter()
-        self._heartbeats = HeartbeatScheduler(clock)
+        self.heartbeats = HeartbeatScheduler(clock)
         self.claims = StageClaims()
         """Tracks which simulated pods and nodes are controlled by KWOK Stages."""
         self.simulated: dict[str, SimulatedRuntime] = {}
@@ -322,7 +322,7 @@ class NodeFactory:
             [ipv6_range] = ipaddress.summarize_address_range(ipaddress.IPv6Address(first), ipaddress.IPv6Address(last))
             config = msgspec.structs.replace(config, pod_cidr=f"{runtime.range},{ipv6_range}")
         volume_manager = SimulatedVolumeManager(client, config, self._world.machine, clock)
-        shared = (recorder, self._registrations, self._heartbeats)
+        shared = (recorder, self._registrations, self.heartbeats)
         factory = partial(
             KwokAwareKubelet, self.claims, client, config, runtime, prober, volume_manager, *shared, clock
         )
@@ -467,7 +467,7 @@ class NodeFactory:
             config, read_machine_info(folder, ""), volumes, sources, profiles, self.isolate, plugins, strictness
         )
         prober = NetworkProber(runtime, config.address)
-        shared = (recorder, self._registrations, self._heartbeats)
+        shared = (recorder, self._registrations, self.heartbeats)
         parts = (client, config, runtime, prober, volume_manager)
         return partial(Kubelet, *parts, *shared, manifests=open_static_manifests(config), images=collector)
 

@@ -38,6 +38,7 @@ from orchestrator.controllers.nodes.health import (
     has_eviction_taint,
 )
 from orchestrator.controllers.nodes.zones import NORMAL_INTERVAL_SECONDS, Zone, compute_taint_intervals, get_zone
+from orchestrator.keepalive import get_keep_alives
 
 GRACE_SECONDS = 50.0
 """Time without heartbeats after which a node counts as lost (kube-controller-manager's node-monitor-grace-period)."""
@@ -84,8 +85,13 @@ class NodeLifecycleController(Controller, kind=NODES):
         """The timer of the periodic check of all nodes' heartbeats. It runs only while there are nodes."""
 
     async def start(self) -> None:
+        self._keep_alives = get_keep_alives(self.context.system)
         await super().start()
         self._start_check_timer()
+
+    async def stop(self, exit: Any) -> None:
+        self._keep_alives.forget(self._resume_checks)
+        await super().stop(exit)
 
     def watches(self) -> list[WatchedKind]:
         return [WatchedKind(NODES, own_keys)]
@@ -99,6 +105,7 @@ class NodeLifecycleController(Controller, kind=NODES):
         if isinstance(message, CheckHeartbeats):
             if all(cache.synced for cache in self.caches.values()):
                 self._check_all_heartbeats()
+                self._stop_checks_if_paused()
             return None
         return await super().receive(message)
 
@@ -106,6 +113,20 @@ class NodeLifecycleController(Controller, kind=NODES):
         if self._check_timer is None:
             self._last_monitored = math.inf
             self._check_timer = self.context.send_every(PERIOD_SECONDS, CheckHeartbeats())
+
+    def _stop_checks_if_paused(self) -> None:
+        """While the heartbeats are paused, checks are needed only for nodes that do not count as alive."""
+        keep_alives = self._keep_alives
+        if keep_alives.is_paused and self._check_timer is not None:
+            keep_alives.call_on_resume(self._resume_checks)
+            if not self._unready_nodes and keep_alives.live_nodes.issuperset(self._heartbeats):
+                self._check_timer.cancel()
+                self._check_timer = None
+
+    def _resume_checks(self) -> None:
+        for name in self._keep_alives.live_nodes.intersection(self._heartbeats):
+            self._heartbeats[name].at = self.context.clock.monotonic()
+        self._start_check_timer()
 
     def _check_all_heartbeats(self) -> None:
         if not len(self.cache(NODES)) and not self._heartbeats and self._check_timer is not None:
@@ -176,6 +197,8 @@ class NodeLifecycleController(Controller, kind=NODES):
             self._silent_nodes.discard(node.name)
             return
         previous.status, previous.heartbeat = status, reported
+        if node.name in self._keep_alives.live_nodes:
+            previous.at = now
         if now - previous.at >= GRACE_SECONDS and (
             get_ready_status(node) or now - previous.at >= STARTUP_GRACE_SECONDS
         ):

@@ -10,7 +10,7 @@ from typing import Any, ClassVar
 
 import msgspec
 
-from actors import Tell
+from actors import Tell, Timer
 from orchestrator.apimachinery.errors import StatusError
 from orchestrator.client.cache import Cache
 from orchestrator.client.kinds import NODES, PODS
@@ -85,15 +85,19 @@ class PodGarbageCollector(Controller, kind=PODS):
         self._node_missing_since: dict[str, float] = {}
         """By name of a node that pods refer to: since when the node has been missing."""
         self._surplus_keys: set[str] = set()
+        self._sweep_timer: Timer | None = None
+        """Stops after a sweep that finds nothing, and starts again with the next pod that may need a sweep."""
 
     async def start(self) -> None:
         await super().start()
-        self.context.send_every(PERIOD_SECONDS, SweepPods())
+        self._sweep_timer = self.context.send_every(PERIOD_SECONDS, SweepPods())
 
     async def receive(self, message: Enqueue | SweepPods) -> Any:
         if isinstance(message, SweepPods):
-            if all(cache.synced for cache in self.caches.values()):
-                self._enqueue_collectable_pods()
+            is_synced = all(cache.synced for cache in self.caches.values())
+            if is_synced and not self._enqueue_collectable_pods() and self._sweep_timer is not None:
+                self._sweep_timer.cancel()
+                self._sweep_timer = None
             return None
         return await super().receive(message)
 
@@ -104,14 +108,21 @@ class PodGarbageCollector(Controller, kind=PODS):
         ]
 
     def _keys_for_pod(self, old: View | None, new: View | None) -> Iterable[str]:
-        return (new.key,) if new is not None and new.deleting and not get_pod_info(new).node else ()
+        if new is None:
+            return ()
+        node_name = get_pod_info(new).node
+        has_no_kubelet = node_name not in self.cache(NODES) if node_name else new.deleting
+        may_be_surplus = len(self.cache(PODS)) > MAX_FINISHED_PODS and get_pod_info(new).finished
+        return (new.key,) if has_no_kubelet or may_be_surplus else ()
 
     def _keys_for_node(self, old: View | None, new: View | None) -> Iterable[str]:
-        if new is None or not is_out_of_service(new):
+        node = new or old
+        if node is None or (new is not None and not is_out_of_service(new)):
             return ()
-        return [view.key for view in self.cache(PODS).by_index(BY_NODE, new.name)]
+        return [view.key for view in self.cache(PODS).by_index(BY_NODE, node.name)]
 
-    def _enqueue_collectable_pods(self) -> None:
+    def _enqueue_collectable_pods(self) -> bool:
+        """Returns whether another sweep is needed."""
         now = self.context.clock.monotonic()
         pods: Cache = self.cache(PODS)
         missing = [name for name in pods.values(BY_NODE) if name not in self.cache(NODES)]
@@ -120,15 +131,18 @@ class PodGarbageCollector(Controller, kind=PODS):
             if now - since >= QUARANTINE_SECONDS:
                 for view in pods.by_index(BY_NODE, name):
                     self.queue.add(view.key)
-        for node in self.cache(NODES).list():
-            if is_out_of_service(node):  # its pods may have been deleted after the taint was added
-                for view in pods.by_index(BY_NODE, node.name):
-                    self.queue.add(view.key)
+        out_of_service = [node for node in self.cache(NODES).list() if is_out_of_service(node)]
+        for node in out_of_service:  # its pods may have been deleted after the taint was added
+            for view in pods.by_index(BY_NODE, node.name):
+                self.queue.add(view.key)
         for view in select_surplus_pods(pods.by_index(FINISHED, FINISHED)):
             self._surplus_keys.add(view.key)
             self.queue.add(view.key)
+        return bool(missing or out_of_service or self._surplus_keys)
 
     async def reconcile(self, key: str) -> Outcome:
+        if self._sweep_timer is None:
+            self._sweep_timer = self.context.send_every(PERIOD_SECONDS, SweepPods())
         view = self.cache(PODS).get_key(key)
         is_surplus = key in self._surplus_keys
         self._surplus_keys.discard(key)

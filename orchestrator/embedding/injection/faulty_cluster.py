@@ -16,6 +16,7 @@ from actors.system import Tap
 from orchestrator.client.client import Client
 from orchestrator.client.messages import InformerRequest
 from orchestrator.client.protocol import Identity
+from orchestrator.client.transport import Transport
 from orchestrator.cluster.config import ClusterConfig
 from orchestrator.cluster.identities import build_node_identity
 from orchestrator.cluster.keys import Pki
@@ -55,6 +56,7 @@ from orchestrator.embedding.injection.link_transport import LinkTransport
 from orchestrator.embedding.injection.links import SimulatedLinks
 from orchestrator.embedding.request_log import RequestLog
 from orchestrator.embedding.virtual_time.guest import GuestGroup
+from orchestrator.embedding.virtual_time.idle import RECOVERY_SECONDS, IdleHeartbeats, WakingTransport
 from orchestrator.kubelet.runtime.behaviour import Behaviour, Behaviours, Rule
 from orchestrator.kubelet.runtime.runtime import MachineInfo
 from orchestrator.store import protocol
@@ -112,6 +114,8 @@ class FaultyCluster(ClusterRuntime):
         self._start_time = 0.0
         self.counts: Counter[str] = Counter()
         """How often each fault was injected, and how often each of its effects occurred."""
+        self._idle: IdleHeartbeats | None = None
+        """Pauses the heartbeats. None unless the cluster is simulated in virtual time."""
         self._machine = machine
         self._failing_starts: Counter[str] = Counter()
         """How many of the next starts of each actor fail."""
@@ -150,13 +154,17 @@ class FaultyCluster(ClusterRuntime):
 
     def client_for(self, identity: Identity) -> Client:
         """A client whose requests pass a link that can fail."""
-        return Client(LinkTransport(self.mailboxes.create_transport(identity), self.links, identity.user))
+        transport = LinkTransport(self.mailboxes.create_transport(identity), self.links, identity.user)
+        return Client(transport if identity.user.startswith("system:node:") else self._wrap_in_waking(transport))
+
+    def _wrap_in_waking(self, transport: Transport) -> Transport:
+        return transport if self._idle is None else WakingTransport(transport, self._idle)
 
     def make_http_server(self, *args: Any, **options: Any) -> EmbeddedServer:
         self.http_server = self.http_server_type(
             self.links, self.usable, self._listener, self.request_log, self._start_time, *args, **options
         )
-        self.http_server.guests = self.guests
+        self.http_server.guests, self.http_server.idle = self.guests, self._idle
         return self.http_server
 
     async def _spawn_informer(self, make: Callable[[], Actor], name: str) -> Ref[InformerRequest]:
@@ -220,6 +228,8 @@ class FaultyCluster(ClusterRuntime):
             deleted = isinstance(fault, PowerOn) and self.node_factory.is_configured_node(name)
             if name not in self._local_nodes and not deleted:
                 raise NoSuchNode(name, self._list_node_names())
+        if self._idle is not None:
+            await self._idle.wake(RECOVERY_SECONDS)
         done = await self._fault_actor.ask(fault, timeout=FAULT_SECONDS)
         self.counts[type_name(type(fault)).rpartition(".")[2]] += done  # The keys are public and outlive a rename.
         return done

@@ -14,6 +14,7 @@ from orchestrator.embedding.plan import KillOne, Plan
 from orchestrator.embedding.virtual_time.advancing_transport import TimePassingContext
 
 OUT_OF_SERVICE = {"key": "node.kubernetes.io/out-of-service", "value": "nodeshutdown", "effect": "NoExecute"}
+MAX_TAINT_ATTEMPTS = 10
 """The taint by which an operator declares that a machine is off."""
 
 
@@ -67,17 +68,20 @@ class Faults:
         await self._set_taints(node, _without_out_of_service_taint)
 
     async def _set_taints(self, name: str, change: Callable[[Sequence[Object]], Sequence[Object]]) -> None:
+        """Change the taints of a Node, if it exists. The node lifecycle controller may change them at the same time."""
         client = self._cluster.client
-        try:
-            node = await client.get(NODES, name)
-        except StatusError as error:
-            if error.code == 404:
+        for attempt in range(1, MAX_TAINT_ATTEMPTS + 1):
+            try:
+                node = await client.get(NODES, name)
+                before = list(node.get("spec", {}).get("taints") or [])
+                if (after := list(change(before))) != before:
+                    await client.update(NODES, {**node, "spec": {**node.get("spec", {}), "taints": after}})
                 return
-            raise
-        before = node.get("spec", {}).get("taints") or []
-        after = change(before)
-        if list(after) != list(before):
-            await client.update(NODES, {**node, "spec": {**node.get("spec", {}), "taints": list(after)}})
+            except StatusError as error:
+                if error.code == 404:
+                    return
+                if error.code != 409 or attempt == MAX_TAINT_ATTEMPTS:
+                    raise
 
     async def partition(self, nodes: str | Sequence[str]) -> None:
         """Disconnect nodes from the API server until ``heal()``. Their containers keep running."""

@@ -44,7 +44,7 @@ class NodeReporter:
         *(
             "_client",
             "_clock",
-            "_has_lease",
+            "has_lease",
             "_reported_runtime_error",
             "_renewed_at",
             "_runtime",
@@ -59,7 +59,7 @@ class NodeReporter:
         self.config = config
         self._runtime = runtime
         self._clock = clock
-        self._has_lease = False
+        self.has_lease = False
         self._reported_runtime_error = ""
         # The runtime's problem as last written to the node's status.
         self._renewed_at = clock.monotonic()
@@ -132,12 +132,12 @@ class NodeReporter:
 
         Returns True if the API server answers again after an outage."""
         try:
-            if self._has_lease:
+            if self.has_lease:
                 await self._renew_lease()
             else:
                 await self._create_lease()
         except (StatusError, TransportError) as failure:
-            self._has_lease = False
+            self.has_lease = False
             self.silent = isinstance(failure, TransportError)
             self._had_outage |= self.silent
             log.warning("heartbeat failed", node=self.config.name, reason=str(failure))
@@ -164,7 +164,7 @@ class NodeReporter:
             if error.code != 409:
                 raise
             await self._renew_lease()
-        self._has_lease = True
+        self.has_lease = True
 
     async def report_status(self) -> None:
         """Write the node's status."""
@@ -175,4 +175,4 @@ class NodeReporter:
             log.warning("node status was not written", node=self.config.name, reason=str(failure))
             if isinstance(failure, StatusError) and failure.code == 404:
                 self.uid = ""
-                self._has_lease = False
+                self.has_lease = False
