@@ -9,11 +9,10 @@ import urllib.request
 from pathlib import Path
 from typing import Any
 
-import yaml
-
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.errors import StatusError
 from orchestrator.cli.errors import CommandError
+from orchestrator.cli.remote.manifests import read_manifests
 from orchestrator.client.client import Client
 from orchestrator.client.https import HttpTransport
 from orchestrator.client.kinds import DEPLOYMENTS, NODES, Kind, find_kind
@@ -32,7 +31,7 @@ def run_demo(manifest: Path, kubeconfig: Path, *, is_named: bool = False) -> Non
 
     Only one cluster can have a NodePort at 127.0.0.1, so the URLs of a named cluster have the address of a node.
     """
-    documents = [document for document in yaml.safe_load_all(manifest.read_bytes()) if document]
+    documents = [entry.object for entry in read_manifests([str(manifest)])]
     print(asyncio.run(_apply_and_wait(manifest, documents, kubeconfig, is_named=is_named)))
 
 

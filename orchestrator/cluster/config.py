@@ -258,7 +258,16 @@ def load(path: Path, base: ClusterConfig) -> ClusterConfig:
     """Return ``base`` with the settings of the YAML file at ``path``. Raises ConfigError, whose message names the
     file."""
     document = read_yaml_mapping("config", path)
-    return replace(base, **settings(document, path.parent))
+    try:
+        return replace(base, **settings(document, path.parent))
+    except ConfigError as error:
+        from orchestrator.api.files import positions, syntax
+
+        steps = [int(step) if step.isdecimal() else step for step in re.findall(r"[^.\[\]]+", error.setting)]
+        if steps and steps[0] in document:
+            line = positions.locate_field(syntax.decode_text(path.read_bytes()), (0, *steps)).line
+            error.args = (f"{path}: line {line}: {error}",)
+        raise
 
 
 def read_yaml_mapping(setting: str, path: Path) -> dict[str, Any]:

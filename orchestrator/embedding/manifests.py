@@ -21,7 +21,12 @@ class ManifestError(ValueError):
 
 
 def load_objects(manifest: Manifest, folder: Path | None = None) -> Iterator[Object]:
-    """Every object in order; a List yields its items. Relative paths are searched in ``folder`` first.
+    """The objects of ``load_manifests``."""
+    return (entry.object for entry in load_manifests(manifest, folder))
+
+
+def load_manifests(manifest: Manifest, folder: Path | None = None) -> Iterator[manifests.Manifest]:
+    """Every object in order, with its place; a List yields its items. Relative paths are searched in ``folder`` first.
 
     Text with a line break or ": " is YAML; other text is a path.
     """
@@ -53,15 +58,15 @@ def _find_manifest_files(path: Path, folder: Path | None) -> list[Path]:
     return [resolved]
 
 
-def _parse_documents(text: str | bytes, source: str) -> list[Object]:
+def _parse_documents(text: str | bytes, source: str) -> list[manifests.Manifest]:
     try:
-        return [manifest.object for manifest in manifests.parse_manifests(source, text, require_name=False)]
+        return manifests.parse_manifests(source, text, require_name=False)
     except manifests.InvalidManifest as error:
         raise ManifestError(source, error.reason) from None
 
 
-def _flatten_object(obj: Object) -> Iterator[Object]:
+def _flatten_object(obj: Object) -> Iterator[manifests.Manifest]:
     for manifest in manifests.expand_lists(manifests.Manifest("the object", obj)):
         if problem := manifests.describe_missing_identity(manifest.object, require_name=False):
             raise ManifestError(manifest.source, problem)
-        yield manifest.object
+        yield manifest

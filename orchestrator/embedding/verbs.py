@@ -13,6 +13,7 @@ import msgspec
 
 from actors import Clock
 from actors.testing.loop import DeterministicLoop
+from orchestrator.api.files.refusals import explain_refusal
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.errors import StatusError, no_such_route
 from orchestrator.client.errors import TransportError
@@ -31,7 +32,7 @@ from orchestrator.embedding.injection.fault_delegation import delegate_to_faults
 from orchestrator.embedding.injection.faulty_cluster import FaultyCluster
 from orchestrator.embedding.injection.injector import Faults
 from orchestrator.embedding.kind_names import UnknownKind
-from orchestrator.embedding.manifests import Manifest, ManifestError, load_objects
+from orchestrator.embedding.manifests import Manifest, ManifestError, load_manifests
 from orchestrator.embedding.request_log import LoggedRequest
 from orchestrator.embedding.unmet import Evidence, Unmet
 from orchestrator.embedding.virtual_time.clock import VirtualClock, running_loop
@@ -102,10 +103,18 @@ class ClusterVerbs(FaultyCluster):
 
         Raises ``StatusError`` for an object that the server refuses, ``ManifestError`` for an unreadable manifest.
         """
-        documents = list(load_objects(manifest, self.folder))
+        documents = list(load_manifests(manifest, self.folder))
         if not documents:
             raise ManifestError(str(manifest), "there is no object in it")
-        return [await self._apply_object(obj, namespace or self.namespace) for obj in documents]
+        applied = []
+        for document in documents:
+            try:
+                applied.append(await self._apply_object(document.object, namespace or self.namespace))
+            except StatusError as error:
+                if document.text:
+                    error.add_note(explain_refusal(document, error))
+                raise
+        return applied
 
     async def _apply_object(self, obj: Object, namespace: str) -> Fields:
         kind = kind_names.kind_of_object(obj) or await self._find_custom_kind(obj["kind"].lower(), obj["apiVersion"])

@@ -145,3 +145,9 @@ def test_another_process_gets_every_setting() -> None:
     defaults = ClusterConfig()
     unset = [field.name for field in fields(config) if getattr(config, field.name) == getattr(defaults, field.name)]
     assert unset == ["scheduler", "store", "node_name", "node_address", "kernel", "machine_address"]
+
+
+def test_an_invalid_setting_is_reported_with_its_file_and_line(tmp_path: Path) -> None:
+    (tmp_path / "podium.yaml").write_text("nodes: 1\nimages:\n  web: a\n  db: 5\n")
+    with pytest.raises(ConfigError, match=r"podium\.yaml: line 4: images\.db: expected a program"):
+        load(tmp_path / "podium.yaml", ClusterConfig())

@@ -36,7 +36,7 @@ def test_shared_and_served(cluster, kubeconfig):
 @pytest.mark.parametrize("system", ["macos", "windows"])
 def test_the_plugin_runs_clusters(system, tmp_path):
     (tmp_path / "test_cluster.py").write_text(TESTS)
-    command = [*WITHOUT_LINUX, system, "pytest", "-p", "orchestrator.testing.plugin", "-Werror", "--tb=short"]
+    command = [*WITHOUT_LINUX, system, "pytest", "-p", "orchestrator.testing.plugin", "-Werror", "--basetemp=tmp"]
     environment = {**os.environ, "PYTEST_DISABLE_PLUGIN_AUTOLOAD": "1"}
     process = subprocess.run(command, cwd=tmp_path, env=environment, capture_output=True, text=True, check=False)
     assert "2 passed" in process.stdout, process.stdout + process.stderr

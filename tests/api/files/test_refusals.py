@@ -49,3 +49,9 @@ async def test_each_mistake_is_located_and_explained():
                 await cluster.client.create(PODS, manifest.object, options=Options(field_validation="Strict"))
             for raised in (applied, created):
                 assert f"web.yaml: {message}" in explain_refusal(manifest, raised.value)
+
+
+async def test_an_embedded_cluster_notes_the_line_in_its_error():
+    async with Cluster(nodes=0, clock="virtual") as cluster:
+        with pytest.raises(StatusError, match=r"the text: line 14: .* put 8080 in quotes"):
+            await cluster.apply(POD.replace('"8080"', "8080"))
