@@ -203,6 +203,17 @@ def test_why_names_the_cause_and_the_next_step(podium: PodiumCli) -> None:
     assert step.startswith("Correct spec.selector")
 
 
+def test_why_asks_admission_and_the_scheduler(podium: PodiumCli) -> None:
+    containers = "containers: [{name: main, image: app}]"
+    pod = f"{{apiVersion: v1, kind: Pod, metadata: {{name: picky}}, spec: {{nodeSelector: {{a: b}}, {containers}}}}}"
+    template = f"{{spec: {{restartPolicy: Never, priorityClassName: absent, {containers}}}}}"
+    job = f"{{apiVersion: batch/v1, kind: Job, metadata: {{name: refused}}, spec: {{template: {template}}}}}"
+    podium.says("apply", "-f", "-", stdin=f"{pod}\n---\n{job}")
+    assert "none has the labels of spec.nodeSelector a=b" in podium.says("why", "pod/picky", "--short")
+    assert "the pod names that class (spec.priorityClassName)" in podium.says("why", "job/refused")
+    podium.says("delete", "pod/picky", "job/refused")
+
+
 @pytest.mark.usefixtures("web")
 def test_why_tells_who_made_a_pod_and_why_it_has_its_node(podium: PodiumCli) -> None:
     name = podium.says("get", "pods", "-l", "app=web", "-o", "name").split()[0]
