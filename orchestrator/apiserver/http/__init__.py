@@ -10,6 +10,7 @@ in one process the GET of an object needs none (``reads.local``).
 | ``middleware``, ``identity``, ``audit`` | the middleware; authentication and audit events of a request |
 | ``paths``, ``verbs``, ``query``, ``deadline`` | parse the path, the method and the query |
 | ``definitions``, ``deprecations`` | the served resources, and warnings for deprecated ones |
+| ``repeated_get`` | answers the GET of a small object at once, with the parts of the general path |
 | ``limits/`` | authorization before a body is read; the memory that one user may hold |
 | ``encoding/`` | request bodies, content negotiation and responses |
 | ``watch_stream``, ``watching``, ``websocket_streams`` | watches; watches and logs over WebSocket |

@@ -42,17 +42,25 @@ class CatalogReplica:
 
     async def find_resource(self, target: Target) -> Resource | None:
         """The resource of a path. Custom resources are refreshed from the API server, since they can change."""
+        resource = self.find_resource_nowait(target)
+        return resource or (await self.refresh_catalog()).resource(target.group, target.version, target.resource)
+
+    def find_resource_nowait(self, target: Target) -> Resource | None:
+        """The resource of a path; None if there is no such resource, or if only the API server can tell."""
         resource = self._schema.resource(target.group, target.version, target.resource)
-        if resource is not None:
-            return resource
-        return (await self.refresh_catalog()).resource(target.group, target.version, target.resource)
+        if resource is None and self._is_current():
+            return self.catalog.resource(target.group, target.version, target.resource)
+        return resource
 
     async def refresh_catalog(self) -> ResourceCatalog:
         """The catalog of served resources, updated from the API server."""
-        reader = self._local_reads.reader
-        if reader is None or reader.kinds.generation != self.catalog.generation:
+        if not self._is_current():
             self._apply_changes(await self._api.ask(GetDefinitions(self.catalog.generation), REQUEST_SECONDS))
         return self.catalog
+
+    def _is_current(self) -> bool:
+        reader = self._local_reads.reader
+        return reader is not None and reader.kinds.generation == self.catalog.generation
 
     def _apply_changes(self, reply: DefinitionsReply) -> None:
         if reply.definitions is not None:

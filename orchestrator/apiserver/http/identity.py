@@ -36,21 +36,17 @@ class CallerAuthenticator:
     async def authenticate(self, exchange: Exchange, seconds: float) -> Identity:
         """Returns the identity of the caller, or the impersonated one. Raises Unauthorized or Forbidden."""
         request = exchange.request
-        certificate = request.get_extra_info("peercert")
-        if certificate and self._keys is not None and certificate["issuer"] in self._keys.retired_issuers:
-            raise errors.unauthorized()  # The connection was opened before the authority was retired.
-        identity, token = _read_certificate_or_token(request, certificate)
-        impersonates = "Impersonate-User" in request.headers
-        if token.startswith(SESSION_TOKEN_PREFIX):
-            exchange.session_token = token
-        elif token and not impersonates:
-            identity = self._get_cached_identity(token)
-        impersonator, status = None, None
-        if identity is None or impersonates:
-            reply = await self._api.ask(read_credential(request), seconds)
+        identity, impersonator, status = self.authenticate_nowait(request), None, None
+        if identity is None:
+            if self._has_retired_certificate(request):
+                raise errors.unauthorized()
+            credential = read_credential(request)
+            if credential.token.startswith(SESSION_TOKEN_PREFIX):
+                exchange.session_token = credential.token
+            reply = await self._api.ask(credential, seconds)
             identity, impersonator, status = reply.identity, reply.impersonator, reply.status
             if reply.seconds and identity is not None:
-                self._cache_identity(token, identity, reply.seconds)
+                self._cache_identity(credential.token, identity, reply.seconds)
         audit_state = CURRENT.get()
         if audit_state is not None:
             audit_state.identity = identity or impersonator
@@ -62,6 +58,23 @@ class CallerAuthenticator:
         if identity is None:
             raise errors.unauthorized()
         return identity if identity.remote else msgspec.structs.replace(identity, remote=True)
+
+    def authenticate_nowait(self, request: web.BaseRequest) -> Identity | None:
+        """The identity of a valid certificate or of a cached token; None if ``authenticate`` has to decide."""
+        if "Impersonate-User" in request.headers:
+            return None
+        if certificate := request.get_extra_info("peercert"):
+            if self._has_retired_certificate(request) or get_certificate_seconds_left(certificate) < 0:
+                return None
+            if (identity := read_certificate_identity(certificate)) is not None:
+                return msgspec.structs.replace(identity, remote=True)
+        token = _read_bearer_token(request.headers)
+        return None if not token or token.startswith(SESSION_TOKEN_PREFIX) else self._get_cached_identity(token)
+
+    def _has_retired_certificate(self, request: web.BaseRequest) -> bool:
+        """Whether the connection was opened before the authority of the client's certificate was retired."""
+        certificate = request.get_extra_info("peercert")
+        return bool(certificate) and self._keys is not None and certificate["issuer"] in self._keys.retired_issuers
 
     def _get_cached_identity(self, token: str) -> Identity | None:
         entry = self._token_cache.get(token)

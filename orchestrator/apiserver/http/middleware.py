@@ -14,8 +14,10 @@ from orchestrator.apiserver.http.encoding.negotiation import JSON, MediaType
 from orchestrator.apiserver.http.encoding.responses import FLOW_HEADERS, ResponseFormat, build_status_response
 from orchestrator.apiserver.http.identity import CallerAuthenticator
 from orchestrator.apiserver.http.routing import Exchange, Handler
+from orchestrator.client.protocol import Identity
 from orchestrator.http.limits.connections import ConnectionTable
 
+CACHE_CONTROL = "no-cache, private"
 DEFAULT_VIEW = ResponseFormat(MediaType(JSON))
 PRETTY_VIEW = ResponseFormat(MediaType(JSON), pretty=True)
 """The format of the error when no requested format is available."""
@@ -32,7 +34,7 @@ async def add_default_headers(call_next: Handler, exchange: Exchange) -> web.Str
     """Add ``Cache-Control`` and ``Audit-Id``, unless the handler has already sent the headers."""
     response = await call_next(exchange)
     if not response.prepared:
-        response.headers.setdefault("Cache-Control", "no-cache, private")
+        response.headers.setdefault("Cache-Control", CACHE_CONTROL)
         response.headers["Audit-Id"] = exchange.audit_id
     return response
 
@@ -64,16 +66,24 @@ async def authenticate_caller(
 
 
 async def limit_connections(connections: ConnectionTable, call_next: Handler, exchange: Exchange) -> web.StreamResponse:
-    """Count the connection for its user. Anonymous callers remain under the limit of unidentified connections."""
-    identity, transport = exchange.user, exchange.request.transport
-    if transport is None or "system:unauthenticated" in identity.groups:
-        return await call_next(exchange)
-    if connections.identify(transport, identity.user, exempt=SUPERUSERS in identity.groups):
+    """Refuse the request and close its connection if the user has too many connections."""
+    if count_connection(connections, exchange.request, exchange.user):
         return await call_next(exchange)
     refusal = errors.too_many_requests("too many open connections, please try again later")
     response = build_status_response(refusal.status, DEFAULT_VIEW)
     response.force_close()
     return response
+
+
+def count_connection(connections: ConnectionTable, request: web.BaseRequest, identity: Identity) -> bool:
+    """Count the connection for its user. Returns False if the user has too many connections.
+
+    Anonymous callers remain under the limit of unidentified connections.
+    """
+    transport = request.transport
+    if transport is None or "system:unauthenticated" in identity.groups:
+        return True
+    return connections.identify(transport, identity.user, exempt=SUPERUSERS in identity.groups)
 
 
 async def authorize_path(call_next: Handler, exchange: Exchange) -> web.StreamResponse:

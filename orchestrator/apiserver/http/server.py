@@ -70,6 +70,7 @@ from orchestrator.apiserver.http.nonresource import (
 )
 from orchestrator.apiserver.http.paths import ResourcePath
 from orchestrator.apiserver.http.query import default_manager, parse_query_options
+from orchestrator.apiserver.http.repeated_get import GetServices
 from orchestrator.apiserver.http.request_metrics import RequestMetrics
 from orchestrator.apiserver.http.routing import (
     ANY_METHOD,
@@ -94,9 +95,9 @@ from orchestrator.apiserver.streaming.routes import STREAMING_ROUTES
 from orchestrator.client.metrics.components import ComponentMetrics
 from orchestrator.client.nodes.joining import CLUSTER_INFO_PATH
 from orchestrator.client.protocol import ApiRequest, ItemSlice, Options, PatchType, Request, Response, Verb
-from orchestrator.http.eager_server import EagerWebServer
 from orchestrator.http.limits.listener import bind_sockets
 from orchestrator.http.proxying import ignore_disconnects
+from orchestrator.http.repeat_server import RepeatWebServer, Responder
 from orchestrator.store.local_access import LocalAccess
 
 REPORT_PATH = "/podium/v1/status"
@@ -174,8 +175,18 @@ class HttpServer(Actor):
         self._items = ItemCollector(self.context)
         self._bodies = BodyGate(self._api, self.context.random)
         self._slow_readers = SlowReaderMonitor()
-        self._server = EagerWebServer(ignore_disconnects(self._handle_request), self.starts_eagerly)
+        self._server = RepeatWebServer(ignore_disconnects(self._handle_request), self._build_responder)
         self._router = Router(self.list_routes(), self.list_middleware())
+        self._get_services = GetServices(
+            self._state,
+            self._router,
+            self._authenticator,
+            self._server.connection_table,
+            self._request_metrics,
+            self._cache,
+            self._generate_audit_id,
+            self.get_local_reader,
+        )
         self._port = self._server.listen(await self._bind_sockets(), self._tls).port
 
     async def _bind_sockets(self) -> list[socket.socket]:
@@ -235,14 +246,15 @@ class HttpServer(Actor):
             Middleware(authorize_path, Access.PATH_AUTHORIZED),
         ]
 
-    def starts_eagerly(self, request: web.BaseRequest) -> bool:
-        """Whether a GET names one object, which the API server can usually return without waiting."""
-        path = self._router.resolve_path(request.path)[1]
-        if path is None or self._local_reads.reader is None:
-            return False
-        target = path.target
-        is_watch = path.watch or "watch" in request.query_string
-        return bool(target.name) and target.subresource in ("", "status") and not is_watch
+    def get_local_reader(self) -> LocalReader | None:
+        """The reader for requests that are answered at once; None while each request has to pass the middleware."""
+        return self._local_reads.reader
+
+    def _build_responder(self, request: web.BaseRequest) -> Responder | None:
+        try:
+            return self._get_services.build_responder(request, self._negotiate_format(request))
+        except errors.StatusError:  # No requested format is available.
+            return None
 
     async def _handle_request(self, request: web.BaseRequest) -> web.StreamResponse:
         handler, path = self._router.resolve_path(request.path)

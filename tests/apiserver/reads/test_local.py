@@ -2,6 +2,7 @@
 
 import asyncio
 import json
+from collections import Counter
 from random import Random
 
 import aiohttp
@@ -9,6 +10,7 @@ import pytest
 
 from orchestrator.apiserver.config import ServerConfig
 from orchestrator.apiserver.flags import build_server_settings
+from orchestrator.apiserver.http.repeated_get import RepeatedGet
 from orchestrator.apiserver.writes.dispatcher import RequestDispatcher
 from orchestrator.client.protocol import Verb
 from tests.apiserver.harness import config_map
@@ -35,6 +37,9 @@ QUERIES = ["", "", "", "?pretty=true", "?timeout=x", "?resourceVersion=0"]
 HEADERS = [
     {},
     {},
+    {"Accept-Encoding": "identity"},
+    {"X-Forwarded-For": "10.0.0.1"},
+    {},
     {"Accept": "application/yaml"},
     {"Accept": "application/vnd.kubernetes.protobuf"},
     {"Accept": "application/json;as=Table;g=meta.k8s.io;v=v1"},
@@ -57,6 +62,15 @@ def messages(monkeypatch):
     return requests
 
 
+@pytest.fixture
+def immediate_responses(monkeypatch):
+    responses, respond = [], RepeatedGet.respond
+    monkeypatch.setattr(
+        RepeatedGet, "respond", lambda *arguments: responses.append(respond(*arguments)) or responses[-1]
+    )
+    return responses
+
+
 async def fetch(session, port, path, headers):
     async with session.get(f"http://127.0.0.1:{port}{path}", headers=headers) as response:
         fields = [(name, value) for name, value in response.headers.items() if name != "Date"]
@@ -77,7 +91,7 @@ async def change_something(server, random):
 
 
 @pytest.mark.slow
-async def test_generated_requests_get_the_same_responses_and_audit_events(tmp_path, messages):
+async def test_generated_requests_get_the_same_responses_and_audit_events(tmp_path, immediate_responses):
     (tmp_path / "policy.yaml").write_text(
         "{apiVersion: audit.k8s.io/v1, kind: Policy, rules: [{level: RequestResponse}]}"
     )
@@ -90,20 +104,22 @@ async def test_generated_requests_get_the_same_responses_and_audit_events(tmp_pa
     ):
         await settings.install_settings(server.api)
         tokens = [await server.create_user("admin", "cluster-admin"), await server.create_user("ann"), "wrong", ""]
-        for number in range(200):
+        for number in range(240):
+            if number % 6 == 0:  # A client repeats its query and its headers.
+                query, token = random.choice(QUERIES), random.choices(tokens, [4, 4, 1, 1])[0]
+                headers = {"Authorization": f"Bearer {token}", "Audit-Id": f"test-{number}", **random.choice(HEADERS)}
             if random.random() < 0.3:
                 await change_something(server, random)
-            path, token = random.choice(PATHS) + random.choice(QUERIES), random.choices(tokens, [4, 4, 1, 1])[0]
-            headers = {"Authorization": f"Bearer {token}", "Audit-Id": f"test-{number}", **random.choice(HEADERS)}
+            path = random.choice(PATHS) + query
             response = await fetch(session, server.clients.port, path, headers)
             assert response == await fetch(session, general_port, path, headers), path
             codes.add(response[0])
     assert {200, 400, 401, 403, 404, 405, 406} <= codes
     events = [json.loads(line) for line in (tmp_path / "audit.log").read_text().splitlines()]
-    for number in range(200):
-        request_events = [event for event in events if event["auditID"] == f"test-{number}"]
-        half = len(request_events) // 2
-        assert request_events[:half] == request_events[half:] != [], number
+    counts = Counter(json.dumps(event) for event in events if event["auditID"].startswith("test-"))
+    assert sum(counts.values()) > 2 * 240
+    assert [event for event, count in counts.items() if count % 2] == []
+    assert sum(response is not None for response in immediate_responses) > 15
 
 
 async def test_a_get_needs_no_message_and_no_task(messages):
@@ -120,6 +136,18 @@ async def test_a_get_needs_no_message_and_no_task(messages):
         assert await client.read_status() == 200
         loop.set_task_factory(None)
         assert (messages, tasks) == ([], [])
+
+
+async def test_a_token_that_expires_is_refused_on_an_open_connection():
+    async with start_secured_server() as server:
+        token = await server.create_user("ann", "cluster-admin")
+        head = f"GET /api/v1/namespaces/default HTTP/1.1\r\nHost: a\r\nAuthorization: Bearer {token}\r\n\r\n".encode()
+        client, codes = server.clients.connect(), []
+        for seconds in (0, 0, *[100] * 8):
+            await server.time.advance(seconds)
+            client.received.clear()
+            codes.append(await (await client.send(head)).read_status())
+        assert (codes[:7], codes[-1]) == ([200] * 7, 401)
 
 
 async def test_a_priority_level_without_a_free_seat_refuses_the_get():
