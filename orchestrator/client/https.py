@@ -134,9 +134,11 @@ class HttpTransport:
         plugin = self._access.plugin
         assert plugin is not None
         try:
-            credentials = plugin.get_cached_credentials() or await asyncio.to_thread(plugin.fetch_credentials)
+            if (credentials := plugin.get_cached_credentials()) is None:
+                credentials = await asyncio.to_thread(plugin.fetch_credentials)
         except KubeconfigError as error:
             raise TransportError(operation, str(error)) from error
+        assert credentials is not None
         self._access = msgspec.structs.replace(self._access, token=credentials.token)
         if credentials.certificate != self._access.certificate:
             await self.replace_credentials(self._access.authority, credentials.certificate, credentials.key)

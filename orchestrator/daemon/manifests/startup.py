@@ -6,9 +6,11 @@ import asyncio
 from contextlib import suppress
 from dataclasses import replace
 from functools import partial
+from pathlib import Path
 
 from actors import AskTimeout, Down
 from actors.log import Log
+from orchestrator.api.files.manifests import Manifest
 from orchestrator.apimachinery.status_error import StatusError
 from orchestrator.client.errors import TransportError
 from orchestrator.cluster.degradation import Degradation
@@ -39,12 +41,15 @@ async def apply_startup_objects(cluster: ClusterRuntime) -> None:
         except (StatusError, TransportError) as error:
             log.warning("the ConfigMap of the local registry is not updated", reason=str(error))
     scan = partial(scan_files, list_default_folders(config.data_dir), config.manifests)
-    read = partial(asyncio.to_thread, read_manifest_file)  # Parsing a large file would stall the event loop.
     recorder, publish = cluster.components.get_recorder("controllers"), partial(_publish_problems, cluster)
-    factory = partial(ManifestApplier, scan, read, client, recorder, publish)
+    factory = partial(ManifestApplier, scan, _read_in_thread, client, recorder, publish)
     applier = await cluster.system.spawn(build_component_spec(factory, "manifests"))
     with suppress(AskTimeout, Down):  # The cluster is usable without its manifests, and the actor keeps trying.
         await applier.ask(ApplyManifests(), timeout=FIRST_APPLY_SECONDS)
+
+
+async def _read_in_thread(path: Path) -> list[Manifest]:
+    return await asyncio.to_thread(read_manifest_file, path)  # Parsing a large file would stall the event loop.
 
 
 def _publish_problems(cluster: ClusterRuntime, problems: list[str]) -> None:
