@@ -142,12 +142,12 @@ def _explain_shortage(resource: str, shape: Shape, nodes: Nodes) -> Reason:
     if overhead := (shape.spec.get("overhead") or {}).get(resource):
         request += f", including {overhead} for its RuntimeClass (spec.overhead)"
     if shape.requests[resource] > allocatable.max():
-        largest = f"the largest {'of them' if is_subset else 'node'}, {names[allocatable.argmax()]}"
+        largest = f"the largest {'of them' if is_subset else 'node'}, {names[int(allocatable.argmax())]}"
         text = f"{request}, and {largest}, has {format_amount(resource, int(allocatable.max()))}"
         return Reason(text, field, remedy="Lower the request, or add a larger node.")
     free = np.where(allocatable >= shape.requests[resource], np.maximum(allocatable - nodes.used(resource), 0), -1)
-    pods = nodes.snapshot.on_node[nodes.indexes()[free.argmax()]].values()
+    pods = nodes.snapshot.on_node[nodes.indexes()[int(free.argmax())]].values()
     users = format_names(f"pod/{pod.name}" for pod in pods if pod.shape.requests.get(resource))
-    room = f"{names[free.argmax()]}, has {format_amount(resource, int(free.max()))} left beside {users}"
+    room = f"{names[int(free.argmax())]}, has {format_amount(resource, int(free.max()))} left beside {users}"
     text = f"{request}, and the node with the most room, {room}"
     return Reason(text, field, remedy="Lower requests, scale something down, or add a node.")
