@@ -20,6 +20,8 @@ AUTHENTICATED = "system:authenticated"
 NODES = "system:nodes"
 ACCOUNTS = "system:serviceaccounts"
 ACCOUNT_USER = "system:serviceaccount:"
+UID_ATTRIBUTE = "1.3.6.1.4.1.57683.2"
+"""The object identifier under which the subject of a client certificate has the user's UID."""
 
 
 class Unauthenticated(Exception):
@@ -31,17 +33,19 @@ def read_certificate_identity(subject: Mapping[str, Any]) -> Identity | None:
 
     ``subject`` is the result of ``ssl.SSLObject.getpeercert``.
     """
-    user, groups = "", []
+    user, groups, uids = "", [], []
     for relative in subject.get("subject") or ():
         for name, value in relative:
             if name == "commonName":
                 user = value
             elif name == "organizationName":
                 groups.append(value)
-    if not user:
+            elif name == UID_ATTRIBUTE:
+                uids.append(value)
+    if not user or len(uids) > 1 or not all(uids):
         return None
     since = _parse_certificate_time(subject["notBefore"]) if NODES in groups and "notBefore" in subject else 0.0
-    return Identity(user, (*groups, AUTHENTICATED), since=since)
+    return Identity(user, (*groups, AUTHENTICATED), uids[0] if uids else "", since=since)
 
 
 def get_certificate_seconds_left(certificate: Mapping[str, Any]) -> float:

@@ -66,6 +66,10 @@ class TokenIssuer:
             raise call.not_found()
         audiences = tuple(spec.get("audiences") or self._audiences)
         account_uid = to_encoded_object(account).decode_metadata()["uid"]
+        if (uid := (body.get("metadata") or {}).get("uid")) and uid != account_uid:
+            account_text = f"the UID of the service account ({account_uid})"
+            reason = f"the UID in the token request ({uid}) does not match {account_text}"
+            raise errors.conflict("authentication.k8s.io", "TokenRequest", call.name, reason)
         claims = TokenClaims(call.namespace, call.name, account_uid, audiences=audiences, id=new_uid())
         reference = spec.get("boundObjectRef")
         if reference:

@@ -6,6 +6,7 @@ import jwt
 import pytest
 
 from orchestrator.apimachinery.encoded import Object
+from orchestrator.apimachinery.errors import StatusError
 from orchestrator.apimachinery.timestamps import parse_time
 from orchestrator.apiserver.frontend_messages import Authenticate
 from orchestrator.client.kinds import NODES, PODS, SERVICEACCOUNTS
@@ -71,3 +72,11 @@ async def test_only_the_default_token_of_a_pod_lasts_a_year(spec: Object, lifeti
         refresh_by = claims["iat"] + spec["expirationSeconds"]
         assert parse_time(status["expirationTimestamp"]) == refresh_by
         assert claims["kubernetes.io"].get("warnafter") == (refresh_by if lifetime > 3607 else None)
+
+
+async def test_a_request_with_the_uid_of_another_account_is_refused():
+    async with start_control_plane() as harness:
+        await harness.client.create(SERVICEACCOUNTS, {"metadata": {"name": "default", "namespace": "default"}})
+        body = {"metadata": {"uid": "deleted"}, "spec": {}}
+        with pytest.raises(StatusError, match="does not match the UID of the service account"):
+            await harness.client.create_sub(SERVICEACCOUNTS, "default", "default", "token", body)
