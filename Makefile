@@ -99,8 +99,8 @@ oracle: $(DEV) ## record the answers of a real kube-apiserver: KUBE_APISERVER=pa
 oracle-versions: $(DEV) ## record a real kube-apiserver under other versions and gates: KUBE_APISERVER=path ETCD=path
 	@$(BIN)/python -m tests.oracle.versions --apiserver "$(KUBE_APISERVER)" --etcd "$(ETCD)"
 
-oracle-compare: $(DEV) ## send generated requests to a real kube-apiserver and to Podium: KUBE_APISERVER=path ETCD=path SEED=N REQUESTS=N
-	@$(BIN)/python -m tests.oracle.generated.compare .cache/oracle-$(or $(SEED),1).jsonl.gz --apiserver "$(KUBE_APISERVER)" --etcd "$(ETCD)" --seed $(or $(SEED),1) --requests $(or $(REQUESTS),5000)
+oracle-compare: $(DEV) ## send generated requests to a real kube-apiserver and to Podium: KUBE_APISERVER=path ETCD=path SEED=N REQUESTS=N VERSION=1.N
+	@$(BIN)/python -m tests.oracle.generated.compare .cache/oracle-$(or $(SEED),1).jsonl.gz --apiserver "$(KUBE_APISERVER)" --etcd "$(ETCD)" --seed $(or $(SEED),1) --requests $(or $(REQUESTS),5000) --version "$(VERSION)"
 
 ##@ Generated files
 

@@ -7,7 +7,7 @@ import base64
 import json
 import threading
 import time
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from contextlib import contextmanager
 from pathlib import Path
 from typing import Any
@@ -73,9 +73,11 @@ def serve_podium(
         loop.close()
 
 
-def collect_responses(directory: Path, flags: dict[str, str] | None = None) -> dict[str, dict[str, Any]]:
+def collect_responses(
+    directory: Path, flags: dict[str, str] | None = None, groups: Iterable[str] = GROUPS
+) -> dict[str, dict[str, Any]]:
     """The summary of every response, by group and case."""
     with serve_podium(directory, flags=flags) as server:
         for case in setup():
             server.send(case)
-        return {group: {case.name: server.send(case) for case in cases()} for group, cases in GROUPS.items()}
+        return {group: {case.name: server.send(case) for case in GROUPS[group]()} for group in groups}

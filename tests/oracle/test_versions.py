@@ -6,10 +6,18 @@ import pytest
 
 from orchestrator.api.features.apis import MISSING_APIS
 from orchestrator.api.features.support import load_support
+from orchestrator.api.openapi.documents import build_openapi_v3
 from orchestrator.apiserver.flags import read_features
-from tests.oracle.podium import serve_podium
-from tests.oracle.test_oracle import expected_response
-from tests.oracle.versions import VARIANTS, load_known_differences, load_variant, read_discovery, send_gate_cases
+from tests.oracle.podium import collect_responses, serve_podium
+from tests.oracle.test_oracle import KNOWN_DIFFERENCES, expected_response, load_recorded
+from tests.oracle.versions import (
+    EARLIER_VERSIONS,
+    VARIANTS,
+    load_known_differences,
+    load_variant,
+    read_discovery,
+    send_gate_cases,
+)
 
 pytestmark = [pytest.mark.slow, pytest.mark.real_loop]
 
@@ -41,3 +49,29 @@ def test_discovery_and_gated_requests_agree(variant, tmp_path):
             assert response != recorded["responses"][name], f"{name} agrees now: remove it from known_versions.txt"
         else:
             assert response == expected_response(recorded["responses"][name]), name
+
+
+def find_unlisted_differences(version, groups, directory):
+    """Podium's response and the recorded one, for each case that differs and that no file lists."""
+    changed, known = load_variant(version)["changed"], KNOWN_DIFFERENCES | load_known_differences(version)
+    differences = {}
+    for group, responses in collect_responses(directory, VARIANTS[version], groups).items():
+        for name, recorded in (load_recorded(group) | changed[group]).items():
+            if f"{group}: {name}" not in known and responses[name] != expected_response(recorded):
+                differences[f"{group}: {name}"] = responses[name], recorded
+    return differences
+
+
+@pytest.mark.parametrize("version", EARLIER_VERSIONS)
+def test_the_groups_of_cases_that_depend_on_the_version_agree(version, tmp_path):
+    changed = load_variant(version)["changed"]
+    groups = [group for group in changed if {f"{group}: {name}" for name in changed[group]} - KNOWN_DIFFERENCES]
+    assert "kinds" in groups
+    assert find_unlisted_differences(version, groups, tmp_path) == {}
+
+
+def test_openapi_describes_the_kinds_of_a_beta_version():
+    resources = read_features({"runtime-config": "resource.k8s.io/v1beta2"}).resources
+    schemas = build_openapi_v3("apis/resource.k8s.io/v1beta2", resources, {})["components"]["schemas"]
+    kinds = schemas["io.k8s.api.resource.v1.DeviceClass"]["x-kubernetes-group-version-kind"]
+    assert {"group": "resource.k8s.io", "version": "v1beta2", "kind": "DeviceClass"} in kinds

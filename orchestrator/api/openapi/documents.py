@@ -29,7 +29,7 @@ from orchestrator.api.openapi.paths import (
     build_resource_paths,
     convert_path_to_v2,
 )
-from orchestrator.api.schema import Resource, Type, load_schema
+from orchestrator.api.schema import PRERELEASE_APIS, Resource, Type, load_schema
 from orchestrator.apimachinery.encoded import Object
 
 GroupVersionKind = tuple[str, str, str]
@@ -39,6 +39,8 @@ CustomSchemas = Mapping[GroupVersionKind, Object | None]
 
 NO_CUSTOM: Final[CustomSchemas] = {}
 
+_KINDS_EXTENSION = "x-kubernetes-group-version-kind"
+_PRERELEASE_KINDS = frozenset((api.group, api.version, api.kind) for api in PRERELEASE_APIS)
 _META: Final = (STATUS, DELETE_OPTIONS, RESOURCE_LIST, OBJECT_META, LIST_META)
 
 
@@ -125,7 +127,18 @@ def _build_schemas(served: list[Resource], custom: CustomSchemas, dialect: Diale
             roots += _list_resource_types(resource)
         roots += _list_subresource_types(resource)
     schemas = {**build_components(roots, dialect), PATCH: {"type": "object"}, **custom_schemas}
+    for resource in served:
+        if _get_group_version_kind(resource) in _PRERELEASE_KINDS:
+            _add_prerelease_kinds(schemas, resource)
     return {name: schemas[name] for name in sorted(schemas)}
+
+
+def _add_prerelease_kinds(schemas: Object, resource: Resource) -> None:
+    """An alpha or beta version shares the types of ``v1``, which clients find by their group, version and kind."""
+    for kind in (resource.kind, resource.list_kind):
+        name = load_schema().type(resource.group, resource.version, kind).name
+        added = {"group": resource.group, "version": resource.version, "kind": kind}
+        schemas[name] = schemas[name] | {_KINDS_EXTENSION: [*schemas[name][_KINDS_EXTENSION], added]}
 
 
 def _list_resource_types(resource: Resource) -> list[Type]:

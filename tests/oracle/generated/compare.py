@@ -274,16 +274,18 @@ def main() -> int:
     parser.add_argument("--requests", type=int, default=5000)
     parser.add_argument("--show", type=int, default=40, help="how many kinds of differences to print")
     parser.add_argument("--keep", type=int, default=0, help="write so many requests that agree for the unit tests")
+    parser.add_argument("--version", default="", help="the Kubernetes version that both servers emulate")
     options = parser.parse_args()
+    flags = {"emulated-version": options.version} if options.version else {}
     if options.apiserver:
-        with run_kubernetes(options.apiserver, options.etcd) as server:
+        with run_kubernetes(options.apiserver, options.etcd, [f"--{name}={flags[name]}" for name in flags]) as server:
             print(
                 f"{write_recording(options.answers, record_responses(server, options.seed, options.requests))} "
                 "answers recorded"
             )
     from tests.oracle.podium import serve_podium
 
-    with tempfile.TemporaryDirectory() as name, serve_podium(Path(name)) as server:
+    with tempfile.TemporaryDirectory() as name, serve_podium(Path(name), flags=flags) as server:
         comparisons = list(compare_responses(server, read_recording(options.answers)))
     result = classify_differences(comparisons)
     if options.keep:
