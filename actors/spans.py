@@ -6,6 +6,8 @@ handler sends carry the new span. Other frames cost nothing.
 
 from __future__ import annotations
 
+import os
+import sys
 from collections.abc import Iterator
 from contextlib import AbstractContextManager, contextmanager
 from importlib.util import find_spec
@@ -69,7 +71,8 @@ class OpenTelemetrySpans:
 
 def configured_spans() -> Spans | None:
     """OpenTelemetry spans if the package is installed and a provider is configured, otherwise None."""
-    if find_spec("opentelemetry") is None:
+    may_have_provider = "opentelemetry.trace" in sys.modules or "OTEL_PYTHON_TRACER_PROVIDER" in os.environ
+    if not may_have_provider or find_spec("opentelemetry") is None:
         return None
     from opentelemetry import trace
 

@@ -3,32 +3,11 @@
 from __future__ import annotations
 
 from functools import lru_cache
+from importlib import import_module
 
 from orchestrator.api.codec.zeros import build_zero_status
 from orchestrator.api.features.gated_rules import apply_gates
 from orchestrator.api.features.gates import list_default_gates
-from orchestrator.api.groups import (
-    admission_policies,
-    admissionregistration,
-    apiextensions,
-    apiregistration,
-    apps,
-    autoscaling,
-    batch,
-    certificates,
-    coordination,
-    endpoint_slices,
-    flowcontrol,
-    networking,
-    policy,
-    rbac,
-    resource,
-    runtime_class,
-    scheduling,
-    storage,
-    storagemigration,
-)
-from orchestrator.api.groups.core import rules as core_rules
 from orchestrator.api.schema import load_schema
 from orchestrator.api.strategy import Rules, spec_changed
 
@@ -36,31 +15,36 @@ __all__ = ["Rules", "build_generic_rules", "find_rules"]
 
 MAX_CACHED_RULES = 4096
 """Enough for all kinds of dozens of clusters with different feature gates in one process."""
-_MODULES = (
-    core_rules,
-    apps,
-    batch,
-    autoscaling,
-    policy,
-    networking,
-    endpoint_slices,
-    rbac,
-    storage,
-    scheduling,
-    coordination,
-    certificates,
-    admissionregistration,
-    admission_policies,
-    runtime_class,
-    flowcontrol,
-    apiextensions,
-    apiregistration,
-    resource,
-    storagemigration,
-)
-_BY_KIND: dict[tuple[str, str], Rules] = {
-    (kind_rules.group, kind_rules.kind): kind_rules for module in _MODULES for kind_rules in module.RULES
+RULE_MODULES: dict[str, tuple[str, ...]] = {
+    "": ("core.rules",),
+    "events.k8s.io": ("core.rules",),
+    "apps": ("apps",),
+    "batch": ("batch",),
+    "autoscaling": ("autoscaling",),
+    "policy": ("policy",),
+    "networking.k8s.io": ("networking",),
+    "discovery.k8s.io": ("endpoint_slices",),
+    "rbac.authorization.k8s.io": ("rbac",),
+    "storage.k8s.io": ("storage",),
+    "scheduling.k8s.io": ("scheduling",),
+    "coordination.k8s.io": ("coordination",),
+    "certificates.k8s.io": ("certificates",),
+    "admissionregistration.k8s.io": ("admissionregistration", "admission_policies"),
+    "node.k8s.io": ("runtime_class",),
+    "flowcontrol.apiserver.k8s.io": ("flowcontrol",),
+    "apiextensions.k8s.io": ("apiextensions",),
+    "apiregistration.k8s.io": ("apiregistration",),
+    "resource.k8s.io": ("resource",),
+    "storagemigration.k8s.io": ("storagemigration",),
 }
+"""The modules of ``api.groups`` with the ``RULES`` of each API group. They are imported when a kind is first used."""
+
+
+def _find_registered_rules(group: str, kind: str) -> Rules | None:
+    modules = (import_module(f"orchestrator.api.groups.{name}") for name in RULE_MODULES.get(group, ()))
+    return next(
+        (rules for module in modules for rules in module.RULES if (rules.group, rules.kind) == (group, kind)), None
+    )
 
 
 @lru_cache(MAX_CACHED_RULES)
@@ -69,7 +53,7 @@ def find_rules(group: str, kind: str, gates: frozenset[str] | None = None) -> Ru
 
     ``gates`` are the feature gates that are on; None means the defaults of the latest version.
     """
-    registered = _BY_KIND.get((group, kind))
+    registered = _find_registered_rules(group, kind)
     if registered is not None:
         return apply_gates(registered, list_default_gates() if gates is None else gates)
     for served in load_schema().resources:

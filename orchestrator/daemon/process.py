@@ -129,6 +129,7 @@ def tune_process() -> None:
     """Tune the interpreter, umask and file limit of a process dedicated to a cluster. Embedders choose their own."""
     sys.setswitchinterval(SWITCH_SECONDS)
     DEDICATED.prepare_for_bursts()
+    DEDICATED.skipper.begin_skipping()  # The modules that the start imports stay for the life of the process.
     # Containers must be able to enter volume directories as other users. Secret files get their own mode.
     os.umask(0o022)
     _raise_file_limit()

@@ -15,9 +15,22 @@ In reading order:
 Called by applications, by tests and by ``orchestrator.testing``. Next: ``orchestrator.cluster``.
 """
 
-from orchestrator.embedding.cluster import Cluster
-from orchestrator.embedding.fields import Fields
-from orchestrator.embedding.unmet import Unmet
-from orchestrator.embedding.virtual_time.clock import VirtualClock
+from importlib import import_module
+from typing import TYPE_CHECKING, Any
+
+if TYPE_CHECKING:
+    from orchestrator.embedding.cluster import Cluster
+    from orchestrator.embedding.fields import Fields
+    from orchestrator.embedding.unmet import Unmet
+    from orchestrator.embedding.virtual_time.clock import VirtualClock
 
 __all__ = ["Cluster", "Fields", "Unmet", "VirtualClock"]
+
+_MODULES = {"Cluster": "cluster", "Fields": "fields", "Unmet": "unmet", "VirtualClock": "virtual_time.clock"}
+"""The module of each public name. A daemon uses parts of this package, but none of these names."""
+
+
+def __getattr__(name: str) -> Any:
+    if name not in _MODULES:
+        raise AttributeError(f"module {__name__!r} has no attribute {name!r}")
+    return getattr(import_module(f"{__name__}.{_MODULES[name]}"), name)

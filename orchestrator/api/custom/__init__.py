@@ -5,6 +5,7 @@ Called by ``apiserver``. In reading order:
 - ``catalog``: all served kinds, built-in and custom
 - ``definition``: the versions of a definition as resources
 - ``compiled``: the type and the rules of a version, made when it is used first
+- ``object_rules``: the defaults, validation and table rows of a version's objects
 - ``value_validation``, ``formats``: validation by the OpenAPI schema
 - ``validity``: a compiled test that lets valid objects skip that validation
 - ``scaling``: validation of the replicas that the scale subresource reads

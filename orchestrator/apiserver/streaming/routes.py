@@ -1,4 +1,7 @@
-"""The HTTP routes of the subresources that stream: logs, exec, attach, port-forward and proxy."""
+"""The HTTP routes of the subresources that stream: logs, exec, attach, port-forward and proxy.
+
+The protocols are imported at their first request, so that the server starts sooner.
+"""
 
 from __future__ import annotations
 
@@ -12,21 +15,20 @@ from orchestrator.apiserver.http.audit import audit_request_received, audit_resp
 from orchestrator.apiserver.http.deadline import REQUEST_SECONDS
 from orchestrator.apiserver.http.routing import ANY_METHOD, Access, Exchange, Route
 from orchestrator.apiserver.http.verbs import PROXIED
-from orchestrator.apiserver.kubelets.paths import serve_kubelet
 from orchestrator.apiserver.streaming.exec_attach import parse_connect_options
-from orchestrator.apiserver.streaming.forward import forward_to_backend
-from orchestrator.apiserver.streaming.logs import stream_log
-from orchestrator.apiserver.streaming.ports import stream_port_forward
-from orchestrator.apiserver.streaming.remote import stream_remote_command
 from orchestrator.http.headers import get_upgrade_protocol
 
 
 async def serve_log(exchange: Exchange) -> web.StreamResponse:
+    from orchestrator.apiserver.streaming.logs import stream_log
+
     with exchange.server.definitions.streams.track():
         return await stream_log(exchange.server.actor, exchange.request, await _locate_container(exchange))
 
 
 async def serve_exec(exchange: Exchange) -> web.StreamResponse:
+    from orchestrator.apiserver.streaming.remote import stream_remote_command
+
     with exchange.server.definitions.streams.track():
         return await stream_remote_command(
             exchange.server.actor, exchange.request, await _locate_container(exchange), "exec"
@@ -34,6 +36,8 @@ async def serve_exec(exchange: Exchange) -> web.StreamResponse:
 
 
 async def serve_attach(exchange: Exchange) -> web.StreamResponse:
+    from orchestrator.apiserver.streaming.remote import stream_remote_command
+
     with exchange.server.definitions.streams.track():
         return await stream_remote_command(
             exchange.server.actor, exchange.request, await _locate_container(exchange), "attach"
@@ -41,6 +45,8 @@ async def serve_attach(exchange: Exchange) -> web.StreamResponse:
 
 
 async def serve_port_forward(exchange: Exchange) -> web.StreamResponse:
+    from orchestrator.apiserver.streaming.ports import stream_port_forward
+
     with exchange.server.definitions.streams.track():
         return await stream_port_forward(exchange.server.actor, exchange.request, await _locate_container(exchange))
 
@@ -68,6 +74,9 @@ async def _locate_container(exchange: Exchange) -> PodLocation:
 
 
 async def _forward_to_backend(exchange: Exchange) -> web.StreamResponse:
+    from orchestrator.apiserver.kubelets.paths import serve_kubelet
+    from orchestrator.apiserver.streaming.forward import forward_to_backend
+
     assert exchange.resource_path is not None
     request, server, target = exchange.request, exchange.server, exchange.resource_path.target
     path = exchange.resource_path

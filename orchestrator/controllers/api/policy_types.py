@@ -5,7 +5,6 @@ The result is a list of warnings in the status. It has no influence on what the 
 
 from __future__ import annotations
 
-from orchestrator.api.admission.type_checking import collect_expression_warnings
 from orchestrator.api.custom.catalog import ResourceCatalog
 from orchestrator.api.schema import load_schema
 from orchestrator.client.kinds import CUSTOMRESOURCEDEFINITIONS, VALIDATINGADMISSIONPOLICIES
@@ -28,6 +27,8 @@ class PolicyTypeCheckController(Controller, kind=VALIDATINGADMISSIONPOLICIES):
         generation = policy.meta.generation
         if (policy.status.get("observedGeneration") or 0) >= generation:
             return DONE
+        from orchestrator.api.admission.type_checking import collect_expression_warnings  # Loads all of CEL.
+
         warnings = collect_expression_warnings({"spec": policy.spec}, self._build_catalog())
         checked = {"expressionWarnings": warnings or None}
         await self._patch_status(

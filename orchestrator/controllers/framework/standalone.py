@@ -18,7 +18,6 @@ from actors import Backoff, Intensity, Mailbox, Ref, System, child, drop_oldest
 from actors.supervision import ChildSpec
 from orchestrator.client.client import Client
 from orchestrator.client.election import LeaderElector
-from orchestrator.client.https import HttpTransport
 from orchestrator.client.informer import Informer
 from orchestrator.client.informers import Informers
 from orchestrator.client.kubeconfig import ClusterAccess, load_kubeconfig
@@ -52,6 +51,8 @@ async def run_controllers(*controllers: type[Controller], access: ClusterAccess 
     With ``lease`` (``namespace/name``) several processes may run this, and only the holder of the Lease reconciles.
     Raises ``KubeconfigError``.
     """
+    from orchestrator.client.https import HttpTransport  # The daemon imports this module, but needs no HTTP client.
+
     transport = HttpTransport(access or load_kubeconfig())
     client = Client(transport)
     try:

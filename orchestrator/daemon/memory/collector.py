@@ -41,6 +41,10 @@ class GcPassSkipper:
         if self.on_gc_pass not in gc.callbacks:
             gc.callbacks.append(self.on_gc_pass)
 
+    def begin_skipping(self) -> None:
+        """Skip the next passes, because a burst is known to begin."""
+        self._passes_to_skip = SKIPPED_PASSES
+
     def stop_skipping(self) -> None:
         """Stop skipping passes and unfreeze the objects, because the burst is over."""
         self._passes_to_skip = 0

@@ -6,7 +6,6 @@ from collections.abc import Sequence
 
 import orjson
 
-from orchestrator.api.groups.apps import TEMPLATE_GENERATION
 from orchestrator.api.schema import Resource
 from orchestrator.apimachinery.encoded import EncodedObject, Object
 from orchestrator.apimachinery.tables import build_row, column_definitions, partial_object_metadata
@@ -62,6 +61,8 @@ def _build_table_row(cells: list[object], obj: Object, include: str, version: st
 def _strip_template_count(obj: Object) -> Object:
     """Removes the annotation ``TEMPLATE_GENERATION``: Kubernetes builds tables from its internal type, which lacks
     it."""
+    from orchestrator.api.groups.apps import TEMPLATE_GENERATION  # Imported late to speed up the start.
+
     metadata = dict(obj["metadata"])
     annotations = {
         key: value for key, value in (metadata.pop("annotations", None) or {}).items() if key != TEMPLATE_GENERATION
