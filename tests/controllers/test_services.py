@@ -53,6 +53,20 @@ async def test_a_service_without_pods_has_one_empty_slice() -> None:
         assert endpoint_slice["endpoints"] == []
 
 
+async def test_the_empty_slice_gets_the_first_endpoints() -> None:
+    async with ControllerHarness.start() as harness:
+        await harness.start_controller(EndpointSliceController)
+        await harness.client.create(SERVICES, service())
+        await harness.settle()
+        (placeholder,) = await harness.objects(ENDPOINTSLICES)
+        await create_ready_pods(harness, 2)
+        await harness.settle()
+        (endpoint_slice,) = await harness.objects(ENDPOINTSLICES)
+        assert endpoint_slice["metadata"]["uid"] == placeholder["metadata"]["uid"]
+        assert endpoint_slice["ports"] == [{"name": "", "port": 8080, "protocol": "TCP"}]
+        assert len(endpoint_slice["endpoints"]) == 2
+
+
 async def test_a_pod_that_fails_its_readiness_is_not_ready_in_its_slice() -> None:
     async with ControllerHarness.start() as harness:
         await harness.start_controller(EndpointSliceController)

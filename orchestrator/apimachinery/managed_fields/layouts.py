@@ -367,6 +367,8 @@ class ListLayout(Layout):
             return applied
         news = self.index_elements(applied)
         olds = self.index_elements(live)
+        if len(olds) == len(live) and list(olds) == list(news):  # the same elements in the same order
+            return list(map(self.items.merge, olds.values(), news.values()))
         return interleave(
             self._pair_with_keys(live),
             list(news),

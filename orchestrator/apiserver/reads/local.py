@@ -42,18 +42,14 @@ class LocalReader:
     def serve_nowait(self, message: ApiRequest, max_bytes: int = 0) -> Response | None:
         """The response to a request of an HTTPS client; None if the request has to be sent as a message.
 
-        With ``max_bytes``, the reader also declines a larger object, and an object that has to be converted.
+        With ``max_bytes``, the reader also declines a larger object.
         """
         call = self._resolve_stored_get(message)
         reply = None if call is None else self.storage.get_nowait((call.key,))
         if call is None or reply is None:
             return None
         value = reply.values[0]
-        if (
-            max_bytes
-            and value is not None
-            and (sum(map(len, value.parts)) > max_bytes or get_conversion(call.resource))
-        ):
+        if max_bytes and value is not None and sum(map(len, value.parts)) > max_bytes:
             return None
         if self.flows is None:
             return self._audit_and_respond(message, call, value, None)

@@ -33,6 +33,7 @@ from orchestrator.apiserver.registry.claim_status import is_claim_status
 from orchestrator.apiserver.registry.ephemeral import keep_only_ephemeral_changes
 from orchestrator.apiserver.registry.kinds import RBAC, KindChecks
 from orchestrator.apiserver.registry.resize import keep_only_resize_changes
+from orchestrator.apiserver.storage import to_encoded_object
 from orchestrator.apiserver.uids import new_uid
 from orchestrator.apiserver.versions import get_conversion, stored_resource
 from orchestrator.apiserver.writes.change import set_store_change
@@ -269,9 +270,10 @@ class WritePipeline:
         if action.decodes_partially and not plan.has_plugins:
             write.old = self._last_values.decode_partially(current)
             return
-        write.old = self._last_values.decode(current)
-        if plan.conversion is not None:
-            write.old = plan.conversion.from_stored(deep_copy(write.old))
+        if plan.conversion is None:
+            write.old = self._last_values.decode(current)
+        else:  # A conversion changes its argument, so it cannot use the shared spec.
+            write.old = plan.conversion.from_stored(to_encoded_object(current).decode())
 
     async def _convert_old_by_webhook(self, write: Write) -> None:
         assert isinstance(write.resource, CustomResource)
