@@ -56,6 +56,8 @@ STEPS = [
         Part("runtimes", "ci", "kubelet e2e/test_pod_fields.py e2e/test_node_life.py"),
         Part("ui", "ci", "e2e/test_ui.py"),
         Part("other", "ci", "."),
+        Part("shutdown", "full", "e2e/test_down.py"),
+        Part("scenarios", "full", "e2e/test_seven_healing.py e2e/test_same_story.py e2e/test_network_policy.py"),
         Part("install", "full", "docs/test_installation.py"),
         Part("envtest", "full", "e2e/test_coming_from_envtest.py"),
         Part("confinement", "full", "e2e/test_confinement.py"),
