@@ -52,7 +52,7 @@ class ApiServiceController(Controller, kind=APISERVICES):
         self, client: Client, informers: Informers, recorder: EventRecorder | None = None, schema: Schema | None = None
     ) -> None:
         super().__init__(client, informers, recorder)
-        self._schema = schema or load_schema()
+        self._built_in_services = build_built_in_api_services(schema or load_schema())
 
     def watches(self) -> list[WatchedKind]:
         return [
@@ -86,4 +86,4 @@ class ApiServiceController(Controller, kind=APISERVICES):
         if self.cache(CUSTOMRESOURCEDEFINITIONS).count(BY_SERVICE, name):
             version, _, group = name.partition(".")
             return build_local_api_service(group, version)
-        return build_built_in_api_services(self._schema).get(name)
+        return self._built_in_services.get(name)
