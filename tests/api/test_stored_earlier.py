@@ -52,6 +52,14 @@ def test_only_the_required_node_affinity_of_a_pod_needs_label_values() -> None:
     assert update_object(stored, activeDeadlineSeconds=5)[1] == []
 
 
+def test_a_pod_with_an_environment_file_and_without_optional_can_be_updated():
+    stored, _ = create_object("v1", "Pod", deep_copy(POD) | {"volumes": [{"name": "v", "emptyDir": {}}]})
+    source = {"fileKeyRef": {"volumeName": "v", "path": "env", "key": "A"}}
+    stored["spec"]["containers"][0]["env"] = [{"name": "A", "valueFrom": source}]
+    stored["spec"]["serviceAccount"] = "default"
+    assert update_object(stored, activeDeadlineSeconds=5)[1] == []
+
+
 @pytest.mark.parametrize(("kind", "spec"), [("PersistentVolume", VOLUME), ("PersistentVolumeClaim", CLAIM)])
 def test_an_empty_volume_mode_is_refused_and_not_defaulted(kind: str, spec: Object) -> None:
     assert create_object("v1", kind, {**spec, "volumeMode": ""})[1] == ["spec.volumeMode"]

@@ -135,8 +135,6 @@ def _default_env_source(source: Object) -> None:
     resource = source.get("resourceFieldRef")
     if resource is not None and not resource.get("divisor"):
         resource["divisor"] = "0"
-    if (file_key := source.get("fileKeyRef")) is not None:
-        file_key.setdefault("optional", False)
 
 
 def _default_probe(probe: Object) -> None:
