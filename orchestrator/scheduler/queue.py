@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import heapq
 import itertools
+from collections import OrderedDict
 from collections.abc import Iterable
 from dataclasses import dataclass, field
 
@@ -67,6 +68,8 @@ class SchedulingQueue:
         self._unschedulable: dict[frozenset[str], dict[str, dict[str, QueuedPod]]] = {}
         """By the filters that rejected the pods, then by shape key. An event is evaluated once for all pods of a shape,
         and not at all for filters that do not wait for events of its kind."""
+        self._unschedulable_by_age: OrderedDict[str, QueuedPod] = OrderedDict()
+        """All unschedulable pods by key, in the order of their last attempt."""
         self._claim_users: dict[tuple[frozenset[str], str], dict[str, None]] = {}
         """The shape keys in ``_unschedulable`` by the rejecting filters and by each claim that the shape uses."""
 
@@ -88,6 +91,7 @@ class SchedulingQueue:
                     self._pop_group(refused_by, shape.key)
                 else:
                     del group[key]
+                    self._unschedulable_by_age.pop(key, None)
 
     def _pop_group(self, refused_by: frozenset[str], shape_key: str) -> Iterable[QueuedPod]:
         """Removes and returns the unschedulable pods of one shape."""
@@ -97,6 +101,8 @@ class SchedulingQueue:
             del users[shape_key]
             if not users:
                 del self._claim_users[refused_by, claim]
+        for key in group:
+            self._unschedulable_by_age.pop(key, None)
         return group.values()
 
     def pop(self, limit: int, now: float) -> list[QueuedPod]:
@@ -120,6 +126,7 @@ class SchedulingQueue:
         pod.refused_by = frozenset(refused_by)
         shapes = self._unschedulable.setdefault(pod.refused_by, {})
         shapes.setdefault(pod.shape.key, {})[pod.key] = pod
+        self._unschedulable_by_age[pod.key] = pod
         for claim in list_claim_keys(pod.shape):
             self._claim_users.setdefault((pod.refused_by, claim), {})[pod.shape.key] = None
 
@@ -143,7 +150,8 @@ class SchedulingQueue:
     def seconds_until_ready(self, now: float) -> float | None:
         """Seconds until a pod may become active without any event; None if no pod waits."""
         times = [until for until, _, _ in self._backoff_heap[:1]]
-        times += [pod.last_attempt + UNSCHEDULABLE_SECONDS for pod in self._oldest_unschedulable()]
+        if (oldest := self._get_oldest_unschedulable()) is not None:
+            times.append(oldest.last_attempt + UNSCHEDULABLE_SECONDS)
         return max(0.0, min(times) - now) if times else None
 
     @property
@@ -154,15 +162,10 @@ class SchedulingQueue:
         return len(self._active), min((pod.created for pod in self._active.values()), default=0.0)
 
     def statistics(self) -> QueueStatistics:
-        waiting = sum(len(group) for group in self._unschedulable_groups())
-        return QueueStatistics(len(self._active), len(self._backoff), waiting)
+        return QueueStatistics(len(self._active), len(self._backoff), len(self._unschedulable_by_age))
 
-    def _oldest_unschedulable(self) -> Iterable[QueuedPod]:
-        """For each group of unschedulable pods with the same shape and rejecting filters, its oldest entry."""
-        return (next(iter(group.values())) for group in self._unschedulable_groups())
-
-    def _unschedulable_groups(self) -> Iterable[dict[str, QueuedPod]]:
-        return (group for shapes in self._unschedulable.values() for group in shapes.values())
+    def _get_oldest_unschedulable(self) -> QueuedPod | None:
+        return next(iter(self._unschedulable_by_age.values()), None)
 
     def _backoff_until(self, pod: QueuedPod) -> float:
         if not pod.attempts:
@@ -198,8 +201,6 @@ class SchedulingQueue:
                 del self._backoff[key]
                 self._early.pop(key, None)
                 self._move_to_active(entry[1])
-        for refused_by, shapes in self._unschedulable.items():
-            for key, group in list(shapes.items()):
-                if next(iter(group.values())).last_attempt + UNSCHEDULABLE_SECONDS <= now:
-                    for pod in self._pop_group(refused_by, key):
-                        self._move_to_active(pod)
+        while (oldest := self._get_oldest_unschedulable()) and oldest.last_attempt + UNSCHEDULABLE_SECONDS <= now:
+            for pod in self._pop_group(oldest.refused_by, oldest.shape.key):
+                self._move_to_active(pod)

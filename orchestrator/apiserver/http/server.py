@@ -337,8 +337,8 @@ class HttpServer(Actor):
     async def call_api_server(self, request: web.BaseRequest, call: ApiRequest, seconds: float) -> Response:
         """Let the API server perform ``call``, the decoded ``request``."""
         reader = self._local_reads.reader
-        response: Response = (reader and reader.serve_nowait(call)) or await self._api.ask(call, seconds)
-        return response
+        response = None if reader is None else reader.serve_nowait(call)
+        return response or await self._api.ask(call, seconds)
 
     async def _encode_response(
         self,

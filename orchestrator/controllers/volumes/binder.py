@@ -42,6 +42,7 @@ from orchestrator.controllers.volumes.matching import (
     BY_CLAIM_REF,
     BY_PENDING_CLASS,
     BY_VOLUME_NAME,
+    FREE,
     build_claim_ref,
     choose_volume,
     find_mismatch,
@@ -49,6 +50,7 @@ from orchestrator.controllers.volumes.matching import (
     get_storage_class_name,
     has_storage_class,
     index_by_claim_ref,
+    index_by_reservation,
     index_by_volume_name,
     index_pending_by_class,
     is_reserved_for,
@@ -79,6 +81,7 @@ class ClaimSnapshot(msgspec.Struct, frozen=True):
     """What the next step of a claim is decided from."""
 
     volumes: Iterable[View]
+    """The volumes that are free or reserved for the claim."""
     named_volume: View | None
     """The volume in the claim's ``volumeName``."""
     storage_class: View | None
@@ -312,7 +315,7 @@ class VolumeBinder(Controller, kind=PERSISTENTVOLUMECLAIMS):
                 _keys_for_claim,
                 {BY_PENDING_CLASS: index_pending_by_class, BY_VOLUME_NAME: index_by_volume_name},
             ),
-            WatchedKind(PERSISTENTVOLUMES, self._keys_for_volume, {BY_CLAIM_REF: index_by_claim_ref}),
+            WatchedKind(PERSISTENTVOLUMES, self._keys_for_volume, {BY_CLAIM_REF: index_by_reservation}),
             WatchedKind(STORAGECLASSES, self._keys_for_storage_class),
             WatchedKind(
                 PODS, IdleFilteredKeys(self._has_no_claims, self._keys_for_pod), {BY_CLAIM: list_pod_claim_keys}
@@ -367,8 +370,9 @@ class VolumeBinder(Controller, kind=PERSISTENTVOLUMECLAIMS):
 
     def _take_snapshot(self, claim: View, named_volume: View | None) -> ClaimSnapshot:
         classes, users = self.cache(STORAGECLASSES), self.cache(PODS).by_index(BY_CLAIM, claim.key)
+        volumes = self.cache(PERSISTENTVOLUMES)
         return ClaimSnapshot(
-            self.cache(PERSISTENTVOLUMES).list(),
+            [*volumes.by_index(BY_CLAIM_REF, claim.key), *volumes.by_index(BY_CLAIM_REF, FREE)],
             named_volume,
             classes.get_key(get_storage_class_name(claim)),
             self._find_consumer_node(claim),

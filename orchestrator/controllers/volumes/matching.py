@@ -20,7 +20,8 @@ MAX_CACHED_SPECS = 2048
 BY_CLAIM = "claims"
 """Index of pods: the keys of the claims that they use."""
 BY_CLAIM_REF = "claimRef"
-"""Index of volumes: the key of the claim in ``claimRef``."""
+"""Index of volumes: the key of the claim in ``claimRef``, or ``FREE``."""
+FREE = "free"
 BY_PENDING_CLASS = "pending"
 """Index of unbound claims: their StorageClass."""
 BY_VOLUME_NAME = "volumeName"
@@ -63,6 +64,10 @@ def _iter_claim_names(pod: View) -> Iterable[str]:
 def index_by_claim_ref(volume: View) -> tuple[str, ...]:
     reference = volume.spec.get("claimRef")
     return (f"{reference.get('namespace', '')}/{reference.get('name', '')}",) if reference else ()
+
+
+def index_by_reservation(volume: View) -> tuple[str, ...]:
+    return index_by_claim_ref(volume) or (FREE,)
 
 
 def index_pending_by_class(claim: View) -> tuple[str, ...]:
