@@ -5,8 +5,8 @@ from __future__ import annotations
 import ssl
 from contextlib import suppress
 
-from orchestrator.client.credentials import load_client_certificate
 from orchestrator.pki.certificates import CertKeyPair
+from orchestrator.pki.loading import load_certificate_and_key
 
 
 def connect(
@@ -15,11 +15,11 @@ def connect(
     """Verify ``server`` by ``authorities``, and return its certificate (DER). Raises ``ssl.SSLError``."""
     if isinstance(server, CertKeyPair):
         pair, server = server, ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
-        load_client_certificate(server, *pair)
+        load_certificate_and_key(server, b"\n".join(pair))
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
     context.load_verify_locations(cadata=authorities)
     if client is not None:
-        load_client_certificate(context, *client)
+        load_certificate_and_key(context, b"\n".join(client))
     upstream, downstream = ssl.MemoryBIO(), ssl.MemoryBIO()
     client_end = context.wrap_bio(downstream, upstream, server_hostname=host)
     server_end = server.wrap_bio(upstream, downstream, server_side=True)
