@@ -80,9 +80,9 @@ def compile_paths(paths: Sequence[Sequence[str]]) -> tuple[PathStep, ...]:
 
 def extract_placeholders(value: Any, steps: tuple[PathStep, ...], placeholders: list[str]) -> bool:
     """Move the strings that ``steps`` lead to into ``placeholders``, and leave "" in their places. An absent one counts
-    as "".
+    as "". An empty string leaves None, because its write differs from a write with a text, for example in its owners.
 
-    Returns False if it finds an empty string or a value of the wrong type; ``value`` may then be partly changed.
+    Returns False if it finds a null or a value of the wrong type; ``value`` may then be partly changed.
     """
     if value.__class__ is not dict:
         return False
@@ -93,10 +93,10 @@ def extract_placeholders(value: Any, steps: tuple[PathStep, ...], placeholders: 
                 return False
             placeholders.extend(("",) * step.path_count)
         elif not step.children:
-            if child.__class__ is not str or not child:
+            if child.__class__ is not str:
                 return False
             placeholders.append(child)
-            value[step.name] = ""
+            value[step.name] = "" if child else None
         elif not step.in_list:
             if not extract_placeholders(child, step.children, placeholders):
                 return False

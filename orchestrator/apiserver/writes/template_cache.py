@@ -1,7 +1,7 @@
 """Computes the result of equal writes only once.
 
 The pods of a ReplicaSet are created, bound and reported by requests that differ only in a few per-object strings,
-which a template has as placeholders: name, uid and address. The Events about the pods differ in the same way. The first
+which a template has as placeholders: name, uid and address. Their Events also differ in the node. The first
 two equal writes pass through all stages, and the result of the second is kept as a template. (Most writes have no
 equal, so a template for the first would usually be wasted.) Each later equal write gets a copy of the template with its
 own placeholder values filled in. ``TEMPLATE_SPECS`` declares the placeholders by their field paths.
@@ -20,6 +20,7 @@ from collections.abc import Hashable
 
 import msgspec
 
+from orchestrator.api.groups.core.events import MAX_FIELD_BYTES, MAX_NOTE_BYTES
 from orchestrator.apimachinery.encoded import EncodedObject, Object, decode_part
 from orchestrator.apimachinery.meta import generate_name
 from orchestrator.apimachinery.metadata import extract_managed_fields
@@ -99,7 +100,10 @@ def _meets_lease_preconditions(
 def _meets_event_preconditions(
     call: Call, current: Value | None, _metadata: MetadataFields, placeholders: list[str]
 ) -> bool:
-    return not check_path_segment(placeholders[0])
+    """Whether the per-object strings are valid. Their length is limited only in an Event with an ``eventTime``."""
+    name, message, instance, *_ = placeholders
+    is_too_long = len(message.encode()) > MAX_NOTE_BYTES or len(instance.encode()) > MAX_FIELD_BYTES
+    return bool(name) and not check_path_segment(name) and not (is_too_long and b"eventTime" in call.request.body)
 
 
 TEMPLATE_SPECS: dict[tuple[str, str, str, Verb], TemplateSpec] = {
@@ -108,6 +112,9 @@ TEMPLATE_SPECS: dict[tuple[str, str, str, Verb], TemplateSpec] = {
         (
             "metadata.name",
             "message",
+            "reportingInstance",
+            "source.host",
+            "involvedObject.fieldPath",
             "involvedObject.name",
             "involvedObject.uid",
             "involvedObject.resourceVersion",

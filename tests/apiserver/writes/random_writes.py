@@ -155,7 +155,16 @@ class RandomWriter:
     def _generate_event_creates(self) -> list[Request]:
         fields = self.random.choice(({}, {}, {"reason": "Other"}, {"count": "1"}, {"action": "Binding"}))
         names = [self._next_name("Event" if self.random.random() < 0.1 else "event") for _ in range(self._draw_count())]
-        return [request(Verb.CREATE, "events", body=scheduled_event(name, name, **fields)) for name in names]
+        events = [scheduled_event(name, name, **fields) for name in names]
+        if self.random.random() < 0.5:
+            events = list(map(self._report_from_node, events))
+        return [request(Verb.CREATE, "events", body=event) for event in events]
+
+    def _report_from_node(self, event: dict[str, Any]) -> dict[str, Any]:
+        host = self.random.choice(("node-1", "node-2", "node-3", ""))
+        reference = event["involvedObject"] | {"fieldPath": self.random.choice(("spec.a", "spec.b", "spec.c", ""))}
+        source = {"component": "kubelet", "host": host}
+        return event | {"involvedObject": reference, "source": source, "reportingInstance": host}
 
     def _generate_config_map_writes(self) -> list[Request]:
         name = f"map-{self.random.randrange(5)}"

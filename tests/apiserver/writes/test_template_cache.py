@@ -261,3 +261,26 @@ async def test_events_about_several_objects_share_a_template(hits: list[str]) ->
         assert stored_event["message"] == "assigned default/web-300"
         listed = await api.list("events", field_selector="involvedObject.name=web-20")
         assert [item.decode()["metadata"]["name"] for item in listed.items or ()] == ["e20"]
+
+
+@pytest.mark.parametrize(
+    "invalid", [{"message": "x" * 1025}, {"reportingInstance": "x" * 129}, {"reportingInstance": ""}]
+)
+async def test_an_event_with_a_time_is_validated_although_it_has_a_template(hits: list[str], invalid: Any) -> None:
+    async with start_api_server() as api:
+        fields = {"eventTime": "2026-01-01T00:00:00.000000Z", "action": "Binding"}
+        for name in ("a", "b", "c"):
+            event = scheduled_event(name, name, reportingInstance=f"node-{name}", **fields)
+            assert (await api.create("events", event)).code == 201
+        assert hits == ["c"]
+        assert (
+            await api.create("events", event | {"metadata": {"name": "d", "namespace": "default"}} | invalid)
+        ).code == 422
+
+
+@pytest.mark.parametrize("metadata", [{"generateName": "a-"}, {"generateName": "a-", "name": ""}])
+async def test_equal_events_get_different_generated_names(metadata: Any) -> None:
+    async with start_api_server() as api:
+        responses = [await api.create("events", scheduled_event("a", "a", metadata=metadata)) for _ in range(4)]
+        names = {body_of(response)["metadata"]["name"] for response in responses}
+        assert len(names) == len((await api.list("events")).items) == 4
