@@ -13,6 +13,7 @@ from orchestrator.controllers.jobs import indexes as job_indexes
 from orchestrator.controllers.jobs.job import JobController
 from tests.controllers.harness import ControllerHarness, bare_pod, template
 
+HOLD_FINALIZER = "example.com/hold"
 INDEX = "batch.kubernetes.io/job-completion-index"
 
 
@@ -38,6 +39,12 @@ async def finish_pods(harness: ControllerHarness, phase: str, pods: list[Object]
     for pod in pods:
         pod_status = {"phase": phase, "containerStatuses": containers, **status}
         await harness.client.update_status(PODS, {**pod, "status": pod_status})
+
+
+async def hold_pod(harness: ControllerHarness, pod: Object) -> None:
+    """Keep the pod after its deletion, because the fake API server has no grace period."""
+    change = {"metadata": {"finalizers": [*pod["metadata"]["finalizers"], HOLD_FINALIZER]}}
+    await harness.client.patch(PODS, pod["metadata"]["name"], "default", change)
 
 
 async def get_job_status(harness: ControllerHarness) -> Object:
@@ -204,6 +211,7 @@ async def test_a_failure_policy_fails_the_job_on_an_exit_code() -> None:
         await harness.client.create_sub(
             PODS, second["metadata"]["name"], "default", "binding", {"target": {"name": "n0"}}
         )
+        await hold_pod(harness, second)
         await finish_pods(harness, "Failed", [first], 42)
         await harness.settle()
         assert await get_true_conditions(harness) == {"FailureTarget": "PodFailurePolicy"}
@@ -288,12 +296,13 @@ async def test_a_pod_deleted_by_its_kubelet_without_a_final_phase_counts_as_ende
         (pod,) = await list_active_pods(harness)
         name = pod["metadata"]["name"]
         await harness.client.create_sub(PODS, name, "default", "binding", {"target": {"name": "n0"}})
+        await hold_pod(harness, pod)
         await harness.settle(10.0)
         assert await get_true_conditions(harness) == {"FailureTarget": "DeadlineExceeded"}
         await harness.client.patch(PODS, name, "default", {"metadata": {"deletionGracePeriodSeconds": 0}})
         await harness.settle()
         assert (await get_true_conditions(harness))["Failed"] == "DeadlineExceeded"
-        assert await harness.objects(PODS) == []
+        assert [pod["metadata"]["finalizers"] for pod in await harness.objects(PODS)] == [[HOLD_FINALIZER]]
 
 
 async def test_pods_deleted_by_lower_parallelism_are_not_counted() -> None:

@@ -135,7 +135,7 @@ class ScalingTransport(MailboxTransport):
         return await super().batch(requests)
 
 
-async def test_a_scale_up_during_a_status_write_creates_all_pods_at_once() -> None:
+async def test_a_scale_up_during_a_status_write_is_not_slowed_down_like_a_retry() -> None:
     async with ControllerHarness.start() as harness:
         assert isinstance(harness.client.transport, MailboxTransport)
         transport = ScalingTransport(harness.client.transport.server, Identity("test"))
@@ -143,7 +143,7 @@ async def test_a_scale_up_during_a_status_write_creates_all_pods_at_once() -> No
         await harness.start_controller(ReplicaSetController)
         await harness.client.create(REPLICASETS, replicaset(replicas=3))
         await harness.settle()
-        assert transport.bursts == [3, 17]
+        assert transport.bursts == [3, 8, 9]
         status = (await harness.client.get(REPLICASETS, "web", "default"))["status"]
         assert (status["replicas"], status["observedGeneration"]) == (20, 2)
 

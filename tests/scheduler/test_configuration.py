@@ -58,6 +58,7 @@ def test_an_empty_document_is_the_default_profile_of_kube_scheduler() -> None:
         "DynamicResources": 2,
         "NodeResourcesBalancedAllocation": 1,
         "ImageLocality": 1,
+        "VolumeBinding": 1,
     }
     assert profile.preemption == Candidates(10, 100)
     assert profile.gates

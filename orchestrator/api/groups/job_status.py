@@ -29,6 +29,10 @@ def validate_job_status(new: Object, old: Object) -> list[FieldError]:
             if (status.get(key) or 0) > 0:
                 errors.append(invalid(_STATUS.child(key), status[key], f"{key}>0 is invalid for finished job"))
     errors.extend(_validate_status_indexes(status, spec, changed))
+    is_resuming = "Suspended" in old_conditions - new_conditions
+    if "startTime" in changed and before.get("startTime") and not (spec.get("suspend") or is_resuming):
+        text = "field is immutable for unsuspended job once set"
+        errors.append(invalid(_STATUS.child("startTime"), status.get("startTime"), text))
     if changed & {"ready", "active"} and (status.get("ready") or 0) > (status.get("active") or 0):
         errors.append(invalid(_STATUS.child("ready"), status["ready"], "cannot set more ready pods than active"))
     errors.extend(_validate_counters_never_decrease(status, before, spec))

@@ -10,6 +10,8 @@
 | ``freshness`` | delays a key until the caches contain its own writes |
 | ``keys`` | which keys a change triggers |
 | ``ownership`` | owner references, adoption and release |
+| ``adoption`` | writes the adoptions and releases of a workload |
+| ``slow_start`` | creates pods in growing batches |
 | ``pods`` | information about pods |
 | ``standalone`` | runs controllers in a process without the daemon, and finds installed ones |
 """

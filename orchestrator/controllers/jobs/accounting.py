@@ -11,6 +11,7 @@ from collections.abc import Sequence
 
 import msgspec
 
+from orchestrator.apimachinery import conditions
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.client.view import View
 from orchestrator.controllers.jobs import indexes as job_indexes
@@ -58,6 +59,8 @@ class PodTally(msgspec.Struct, frozen=True):
 
 def tally_ended_pods(job: View, job_info: JobInfo, pods: Sequence[View]) -> PodTally:
     status = job.status
+    if conditions.is_true(status.get("conditions") or (), "FailureTarget"):  # Its deleted pods are never replaced.
+        job_info = msgspec.structs.replace(job_info, only_failed=False)
     uncounted = status.get("uncountedTerminatedPods") or {}
     tracked_uids = {view.uid for view in pods if has_tracking_finalizer(view)}
     builder = _TallyBuilder(status, uncounted, tracked_uids, job_info)

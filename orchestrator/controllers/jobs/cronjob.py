@@ -32,7 +32,13 @@ from orchestrator.controllers.jobs.cronjob_plan import (
     plan_cronjob,
     read_last_time,
 )
-from orchestrator.controllers.jobs.schedule import CronSchedule, ScheduleError, parse_schedule
+from orchestrator.controllers.jobs.schedule import (
+    IMPOSSIBLE_DATE_MESSAGE,
+    UNKNOWN_ZONE_MESSAGE,
+    CronSchedule,
+    ScheduleError,
+    parse_schedule,
+)
 
 NAMESPACE_TERMINATING = "being terminated"
 NEW_JOB_FINGERPRINT = (False, True)
@@ -44,8 +50,6 @@ class _CronJobState(msgspec.Struct):
 
     uid: str
     timing: tuple[str, str]
-    schedule_changed_at: float = 0.0
-    """When the controller noticed a change of the schedule."""
     clock_corrected_at: float | None = None
     planned_at: float = 0.0
     reported: frozenset[PlannedEvent] = frozenset()
@@ -76,12 +80,14 @@ class CronJobController(Controller, kind=CRONJOBS):
             self._states.pop(key, None)
             return DONE
         now, jobs = self.now(), self.cache(JOBS)
-        state, owned = self._get_or_create_state(key, cron, now), jobs.by_owner(cron.uid)
+        state, owned = self._get_or_create_state(key, cron), jobs.by_owner(cron.uid)
         fingerprints = {job.uid: job.memoize(fingerprint_job) for job in owned}
         if cron.revision == state.revision and state.planned_at <= now < state.due and fingerprints == state.jobs:
             # The cache shows what the last reconcile wrote, or the timer fired early by the wall clock.
             return DONE if state.due == math.inf else requeue_after(max(state.due - now, DELTA_SECONDS))
-        state.revision, state.jobs, state.planned_at = 0, fingerprints, now
+        timing = read_timing(cron)
+        schedule_changed_at = now if timing != state.timing else 0.0
+        state.revision, state.jobs, state.planned_at, state.timing = 0, fingerprints, now, timing
         if not is_from_wrong_clock(read_last_time(cron, now), now):
             state.clock_corrected_at = None
         elif state.clock_corrected_at is None or is_from_wrong_clock(state.clock_corrected_at, now):
@@ -91,15 +97,13 @@ class CronJobController(Controller, kind=CRONJOBS):
             cron,
             owned,
             lambda name: jobs.get(cron.namespace, name) is not None,
-            state.schedule_changed_at,
+            schedule_changed_at,
             now,
             state.clock_corrected_at,
         )
         planned = plan_cronjob(snapshot, schedule if isinstance(schedule, CronSchedule) else None)
         if not isinstance(schedule, CronSchedule):
-            planned.state_events.append(
-                PlannedEvent("UnparseableSchedule", f"unparseable schedule: {schedule}", warning=True)
-            )
+            planned.state_events.append(_build_schedule_warning(schedule))
         self._record_new_events(cron, planned, state)
         failure = await self._delete_jobs(key, cron, planned.replace) or await self._create_due_job(
             key, cron, planned, schedule
@@ -116,18 +120,10 @@ class CronJobController(Controller, kind=CRONJOBS):
         state.due = now + planned.requeue_seconds
         return requeue_after(planned.requeue_seconds)
 
-    def _handle_clock_jump(self, seconds: float) -> None:
-        for state in self._states.values():
-            state.schedule_changed_at = min(state.schedule_changed_at, self.now())
-        super()._handle_clock_jump(seconds)
-
-    def _get_or_create_state(self, key: str, cron: View, now: float) -> _CronJobState:
-        timing = (cron.spec.get("schedule", ""), cron.spec.get("timeZone") or "")
+    def _get_or_create_state(self, key: str, cron: View) -> _CronJobState:
         state = self._states.get(key)
         if state is None or state.uid != cron.uid:
-            state = self._states[key] = _CronJobState(cron.uid, timing)
-        elif state.timing != timing:
-            state.timing, state.schedule_changed_at = timing, now
+            state = self._states[key] = _CronJobState(cron.uid, read_timing(cron))
         return state
 
     def _record_new_events(self, cron: View, planned: CronJobPlan, state: _CronJobState) -> None:
@@ -192,12 +188,25 @@ class CronJobController(Controller, kind=CRONJOBS):
         return "", get_committed_revision(responses[0])
 
 
+def read_timing(cron: View) -> tuple[str, str]:
+    """The schedule and its time zone."""
+    return cron.spec.get("schedule", ""), cron.spec.get("timeZone") or ""
+
+
 def parse_schedule_or_error(cron: View) -> CronSchedule | str:
     """The parsed schedule, or the error message."""
     try:
-        return parse_schedule(cron.spec.get("schedule", ""), cron.spec.get("timeZone") or "")
+        return parse_schedule(*read_timing(cron))
     except ScheduleError as error:
         return str(error)
+
+
+def _build_schedule_warning(error: str) -> PlannedEvent:
+    if error.startswith(UNKNOWN_ZONE_MESSAGE):
+        return PlannedEvent("UnknownTimeZone", f"invalid timeZone: {error}", warning=True)
+    if error.startswith(IMPOSSIBLE_DATE_MESSAGE):
+        return PlannedEvent("InvalidSchedule", f"invalid schedule: {error}", warning=True)
+    return PlannedEvent("UnparseableSchedule", f"unparseable schedule: {error}", warning=True)
 
 
 def _build_delete_request(job: View) -> Request:

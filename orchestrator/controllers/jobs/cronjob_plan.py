@@ -43,7 +43,11 @@ class CronJobSnapshot(msgspec.Struct, frozen=True):
     is_name_taken: Callable[[str], bool]
     """Whether any Job has this name."""
     schedule_changed_at: float
-    """When the schedule was changed: earlier times of the new schedule do not count as missed."""
+    """``now`` if the schedule has just been changed, otherwise 0.
+
+    As in Kubernetes, the change itself starts no Job. The next change of the CronJob or of its Jobs starts the latest
+    Job that the new schedule has missed.
+    """
     now: float
     clock_corrected_at: float | None = None
     """When the controller noticed that the CronJob's timestamps come from a wrong clock. The schedule resumes here."""
@@ -98,10 +102,10 @@ def plan_cronjob(snapshot: CronJobSnapshot, schedule: CronSchedule | None) -> Cr
     """Decides the CronJob's next step. ``schedule`` is None if the schedule is invalid; then no Job is started."""
     cron = snapshot.cron
     planned = CronJobPlan(None, None, [], [], [], cron.status.get("lastSuccessfulTime", ""), [], [])
-    _update_active_jobs(cron, snapshot.jobs, planned)
+    _trim_history(cron, snapshot.jobs, planned)
+    _update_active_jobs(snapshot, planned)
     if cron.deleting:
         return planned
-    _trim_history(cron, snapshot.jobs, planned)
     if cron.spec.get("suspend"):
         planned.reason = Reason("starts no Jobs: it is suspended", "spec.suspend", remedy="Set spec.suspend to false.")
     if schedule is None or cron.spec.get("suspend"):
@@ -115,15 +119,20 @@ def plan_cronjob(snapshot: CronJobSnapshot, schedule: CronSchedule | None) -> Cr
     return planned
 
 
-def _update_active_jobs(cron: View, jobs: Sequence[View], planned: CronJobPlan) -> None:
+def _update_active_jobs(snapshot: CronJobSnapshot, planned: CronJobPlan) -> None:
     """Update the list of active Jobs."""
+    cron, jobs = snapshot.cron, snapshot.jobs
     by_uid = {job.uid: job for job in jobs}
     for reference in cron.status.get("active") or ():
         job = by_uid.pop(reference.get("uid", ""), None)
-        if job is None:
+        if job is None and cron.deleting and snapshot.is_name_taken(reference.get("name", "")):
+            planned.active.append(reference)  # The Job was orphaned, so it is not missing.
+        elif job is None:
             planned.change_events.append(
                 PlannedEvent("MissingJob", f"Active job went missing: {reference.get('name')}")
             )
+        elif job in planned.expired:
+            continue
         elif final_condition := get_finished_condition(job):
             planned.change_events.append(
                 PlannedEvent("SawCompletedJob", f"Saw completed job: {job.name}, condition: {final_condition}")

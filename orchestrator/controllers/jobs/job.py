@@ -6,6 +6,7 @@ is written in two steps: first the condition that announces it, then, when all p
 
 from __future__ import annotations
 
+import math
 from collections.abc import Iterable
 from typing import Any, ClassVar
 
@@ -29,6 +30,7 @@ from orchestrator.controllers.framework.ownership import (
     owner_still_exists,
 )
 from orchestrator.controllers.framework.pods import ORPHANS, index_orphans
+from orchestrator.controllers.framework.slow_start import create_pods
 from orchestrator.controllers.jobs.accounting import tally_ended_pods
 from orchestrator.controllers.jobs.backoff import JobBackoff, update_backoff
 from orchestrator.controllers.jobs.plan import JobPlan, JobSnapshot, compute_job_status, plan_job, take_snapshot
@@ -155,11 +157,10 @@ class JobController(Controller, kind=JOBS):
         if untracked.retry:
             return untracked.reason
         deleted = [*planned.delete, *planned.discard]
-        writes += [delete(PODS, view.name, view.namespace, uid=view.uid) for view in deleted]
-        if not writes:
-            return ""
-        responses = await self.write(key, PODS, writes)
-        return self._record_pod_events(job, responses, len(planned.create), deleted)
+        deletes = [delete(PODS, view.name, view.namespace, uid=view.uid) for view in deleted]
+        created = await create_pods(self, key, writes)
+        responses = [*created, *await self.write(key, PODS, deletes)] if deletes else created
+        return self._record_pod_events(job, responses, len(created), deleted)
 
     def _record_pod_events(self, job: View, responses: list[Response], created: int, deleted: list[View]) -> str:
         first_error = ""
@@ -183,8 +184,6 @@ class JobController(Controller, kind=JOBS):
         self, key: str, job: View, snapshot: JobSnapshot, planned: JobPlan, *, plan_failed: bool
     ) -> str:
         """Write a changed status. Returns the message if it was refused, or ""."""
-        if job.deleting:
-            return ""
         status = compute_job_status(
             snapshot, JobPlan(result=planned.result, can_finish=planned.can_finish) if plan_failed else planned
         )
@@ -205,6 +204,9 @@ class JobController(Controller, kind=JOBS):
         if result is None or not planned.can_finish:
             return
         if result.type == COMPLETE:
+            if status.get("succeeded", 0) > job.spec.get("completions", math.inf):
+                text = "Too many succeeded pods running after completion count reached"
+                self.event(JOBS, job, "TooManySucceededPods", text, warning=True)
             self.event(JOBS, job, "Completed", "Job completed")
         else:
             self.event(JOBS, job, result.reason, result.message, warning=True)

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
+from itertools import islice
 
 import msgspec
 
@@ -11,7 +12,7 @@ from orchestrator.apimachinery import conditions
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.timestamps import predates_clock_change, rfc3339
 from orchestrator.client.view import View
-from orchestrator.controllers.framework.pods import get_creation_time, get_pod_info
+from orchestrator.controllers.framework.pods import get_pod_info
 from orchestrator.controllers.jobs import indexes as job_indexes
 from orchestrator.controllers.jobs.accounting import PodTally
 from orchestrator.controllers.jobs.backoff import JobBackoff, collect_index_failures
@@ -23,7 +24,7 @@ from orchestrator.controllers.jobs.result import (
     explain_failure,
     seconds_until_deadline,
 )
-from orchestrator.controllers.workloads.victims import choose_pods_to_delete
+from orchestrator.controllers.workloads.victims import sort_by_progress
 
 BURST_PODS = 500
 """The most pods created in one batch; the next batch waits until the cache contains this one."""
@@ -112,7 +113,7 @@ def _plan_pod_changes(snapshot: JobSnapshot, failures: JobBackoff, planned: JobP
         goal = min(job_info.parallelism, job_info.completions - pod_tally.succeeded - len(pod_tally.failed_indexes))
     goal = max(0, goal)
     if len(live) > goal:
-        planned.discard += choose_pods_to_delete(live, live, len(live) - goal, snapshot.now)
+        planned.discard += sort_by_progress(live)[: len(live) - goal]
         return
     count = goal - len(live) - (len(snapshot.terminating) if job_info.only_failed else 0)
     if count <= 0:
@@ -137,10 +138,10 @@ def _explain_no_creation(snapshot: JobSnapshot, *, is_short: bool) -> Reason | N
 
 
 def _find_surplus_indexed_pods(snapshot: JobSnapshot) -> list[View]:
-    """Surplus pods: their index has another pod, is completed or is out of range."""
+    """Surplus pods: their index has a pod with more progress, is completed or is out of range."""
     seen: set[int | None] = set(snapshot.tally.completed) | {None}
     surplus = []
-    for view in sorted(snapshot.live, key=lambda view: (get_creation_time(view), view.name)):
+    for view in reversed(sort_by_progress(snapshot.live)):
         index = get_completion_index(view)
         if index in seen or (index or 0) >= (snapshot.job_info.completions or 0):
             surplus.append(view)
@@ -155,11 +156,7 @@ def _find_missing_indexes(snapshot: JobSnapshot, count: int, planned: JobPlan) -
     taken = {get_completion_index(view) for view in holders} | pod_tally.completed | pod_tally.failed_indexes
     index_failures = collect_index_failures(job_info, snapshot.pods) if job_info.index_limit is not None else {}
     missing: list[MissingPod] = []
-    for index in range(job_info.completions or 0):
-        if len(missing) >= count:
-            break
-        if index in taken:
-            continue
+    for index in islice((index for index in range(job_info.completions or 0) if index not in taken), count):
         failures = index_failures.get(index)
         if failures is None:
             missing.append(MissingPod(index))

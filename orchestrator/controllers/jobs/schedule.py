@@ -26,6 +26,8 @@ DESCRIPTORS = {
     "@hourly": "0 * * * *",
 }
 EVERY_PREFIX = "@every "
+UNKNOWN_ZONE_MESSAGE = "unknown time zone"
+IMPOSSIBLE_DATE_MESSAGE = "no date matches"
 MAX_MISSED_COUNT = 101
 """The most missed start times that are counted: more than 100 cause a warning."""
 MAX_CACHED_INTERVALS = 4
@@ -61,8 +63,11 @@ class CronSchedule:
             self.expression = _normalize_expression(text)
             try:
                 CronSim(self.expression, datetime.fromtimestamp(0, self.zone))
-            except CronSimError as error:
-                raise ScheduleError(f"expected a cron schedule, found {text!r}: {error}") from error
+            except CronSimError as error:  # Each field is valid, so the day must be beyond the end of the month.
+                fields = self.expression.split()
+                if fields[-1] == "*":
+                    raise ScheduleError(f"{IMPOSSIBLE_DATE_MESSAGE} {text!r}") from error
+                self.expression = " ".join([*fields[:3], "*", *fields[4:]])  # Only the weekdays can match.
 
     def find_next_time(self, timestamp: float) -> float | None:
         """The first scheduled time after ``timestamp``; None if there is none."""
@@ -120,7 +125,7 @@ def _load_time_zone(name: str) -> tzinfo:
     try:
         return ZoneInfo(name) if name else UTC
     except (ZoneInfoNotFoundError, ValueError, OSError) as error:
-        raise ScheduleError(f"unknown time zone {name}") from error
+        raise ScheduleError(f"{UNKNOWN_ZONE_MESSAGE} {name}") from error
 
 
 def _parse_period(text: str) -> float:

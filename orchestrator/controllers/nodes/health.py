@@ -88,15 +88,9 @@ def compute_desired_taints(node: View, status: str, now: float, *, evict: bool) 
         if (taint["key"], taint.get("effect")) not in _MANAGED_TAINTS or (taint["key"], taint.get("effect")) in desired
     ]
     present = {(taint["key"], taint.get("effect")) for taint in retained}
-    added = [_build_taint(key, effect, now) for key, effect in desired if (key, effect) not in present]
+    missing = [pair for pair in desired if pair not in present]
+    added = [{"key": key, "effect": effect, "timeAdded": rfc3339(now)} for key, effect in missing]
     return [*retained, *added] if added or len(retained) != len(current) else None
-
-
-def _build_taint(key: str, effect: str, now: float) -> Object:
-    taint: Object = {"key": key, "effect": effect}
-    if key != UNSCHEDULABLE:
-        taint["timeAdded"] = rfc3339(now)
-    return taint
 
 
 def find_pods_still_ready(pods: Sequence[View]) -> list[View]:

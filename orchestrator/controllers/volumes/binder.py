@@ -235,9 +235,8 @@ def _plan_provisioning(claim: View, storage_class: View | None) -> BindingStep:
         return BindingStep(event=PlannedEvent("FailedBinding", text))
     provisioner = storage_class.rest.get("provisioner", "")
     if provisioner == NO_PROVISIONER:
-        return BindingStep(
-            event=PlannedEvent("FailedBinding", "no persistent volumes available for this claim", warning=True)
-        )
+        text = f"no persistent volumes available for this claim, and {provisioner} creates none"
+        return BindingStep(event=PlannedEvent("ProvisioningFailed", text, warning=True))
     if claim.annotations.get(PROVISIONER) == provisioner:
         text = f'Waiting for a volume to be created by the provisioner "{provisioner}"'
         return BindingStep(event=PlannedEvent("ExternalProvisioning", text))

@@ -6,13 +6,13 @@ a rollback it gets the highest number again.
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Sequence
+from collections.abc import Iterable
 from typing import Any
 
 import msgspec
 
 from orchestrator.apimachinery.encoded import Object
-from orchestrator.client.kinds import CONTROLLERREVISIONS
+from orchestrator.client.kinds import CONTROLLERREVISIONS, DAEMONSETS
 from orchestrator.client.protocol import Request, ResponseDetail
 from orchestrator.client.requests import create, delete, patch
 from orchestrator.client.view import View
@@ -86,7 +86,7 @@ def _build_revision(owner: View, reference: Object, data: Object, suffix: str, r
     metadata: Object = {
         "name": f"{owner.name}-{suffix}",
         "namespace": owner.namespace,
-        "labels": {**labels, HASH_LABEL: suffix, HISTORY_LABEL: suffix},
+        "labels": {**labels, HASH_LABEL if _is_daemonset(owner) else HISTORY_LABEL: suffix},
         "ownerReferences": [reference],
     }
     if owner.annotations:
@@ -98,6 +98,10 @@ def _build_revision(owner: View, reference: Object, data: Object, suffix: str, r
         "data": _sort_keys(data),
         "revision": revision,
     }
+
+
+def _is_daemonset(owner: View) -> bool:
+    return owner.rest.get("kind") == DAEMONSETS.kind
 
 
 def _sort_keys(value: Any) -> Any:
@@ -112,13 +116,14 @@ def is_same_revision(existing: Object, manifest: Object) -> bool:
     return existing.get("data") == manifest["data"] and manifest["metadata"]["ownerReferences"][0]["uid"] in owners
 
 
-def plan_history_truncation(revisions: Sequence[View], in_use: Iterable[str], limit: int) -> list[Request]:
-    """Requests that delete the oldest unused revisions beyond ``limit``. ``in_use`` has the names or hashes in use."""
+def plan_history_truncation(owner: View, history: RevisionHistory, in_use: Iterable[str]) -> list[Request]:
+    """Requests that delete the oldest unused revisions beyond the limit. ``in_use`` has the names or hashes in use.
+
+    The old revisions of a DaemonSet count against its limit while they are in use, but those of a StatefulSet do not.
+    """
     used = set(in_use)
-    unused = [
-        view
-        for view in revisions
-        if view.name not in used and get_revision_hash(view) not in used and not view.deleting
-    ]
-    excess = len(unused) - max(0, limit)
+    old = [view for view in history.existing if view.name != history.name and not view.deleting]
+    unused = [view for view in old if view.name not in used and get_revision_hash(view) not in used]
+    limit: int = owner.spec.get("revisionHistoryLimit", DEFAULT_LIMIT)
+    excess = len(old if _is_daemonset(owner) else unused) - limit if limit >= 0 else 0
     return [delete(CONTROLLERREVISIONS, view.name, view.namespace, uid=view.uid) for view in unused[: max(0, excess)]]

@@ -15,18 +15,16 @@ from orchestrator.client.kinds import CONTROLLERREVISIONS, DAEMONSETS, NODES, PO
 from orchestrator.client.protocol import Response
 from orchestrator.client.requests import create, delete, update_status
 from orchestrator.client.view import View
+from orchestrator.controllers.framework.adoption import change_owners
 from orchestrator.controllers.framework.controller import Controller
 from orchestrator.controllers.framework.keys import WatchedKind, own_keys, owner_keys, workload_keys
 from orchestrator.controllers.framework.outcome import DONE, Outcome, list_failed_writes, requeue_after, retry
 from orchestrator.controllers.framework.ownership import (
-    OwnershipClaim,
-    build_adopt_request,
     build_controller_reference,
-    build_release_request,
     claim_objects,
-    owner_still_exists,
 )
-from orchestrator.controllers.framework.pods import ORPHANS, index_orphans
+from orchestrator.controllers.framework.pods import ORPHANS, SUCCEEDED, get_pod_info, index_orphans
+from orchestrator.controllers.framework.slow_start import create_pods
 from orchestrator.controllers.workloads.controller_revisions import HASH_LABEL
 from orchestrator.controllers.workloads.daemonset_plan import (
     DaemonSetPlan,
@@ -60,8 +58,8 @@ class DaemonSetController(Controller, kind=DAEMONSETS):
 
     def __init__(self, *args: Any, **options: Any) -> None:
         super().__init__(*args, **options)
-        self._backoffs: dict[tuple[str, str], NodeBackoff] = {}
-        """The back-off of each DaemonSet on each node, by the DaemonSet's uid and the node's name."""
+        self._backoffs: dict[tuple[tuple[str, int], str], NodeBackoff] = {}
+        """The back-off of each DaemonSet on each node, by the DaemonSet's uid and generation and the node's name."""
 
     workers: ClassVar[int] = 8
 
@@ -92,14 +90,14 @@ class DaemonSetController(Controller, kind=DAEMONSETS):
         claimed = claim_objects(
             owner, daemon_info.selector, pods.by_owner(owner.uid), pods.by_index(ORPHANS, owner.namespace)
         )
-        if claimed.adopt and not await owner_still_exists(self.client, DAEMONSETS, owner):
-            return retry(f"{key} is being deleted: nothing is adopted")
+        if claimed.adopt or claimed.release:
+            return await change_owners(self, key, PODS, owner, claimed)
         synced = await sync_history(self, key, owner, daemon_info.selector)
-        owned_pods = [*claimed.owned, *claimed.adopt]
+        owned_pods = claimed.owned
         now = self.now()
         snapshot = take_snapshot(daemon_info, self.cache(NODES).list(), owned_pods, synced.history.hash, now)
         planned = plan_daemon_pods(snapshot, self._compute_backoff_remaining(owner))
-        failure = await self._perform_plan(key, owner, planned, claimed, snapshot.hash)
+        failure = await self._perform_plan(key, owner, planned, snapshot.hash)
         await truncate_history(self, key, owner, synced, [view.labels.get(HASH_LABEL, "") for view in owned_pods])
         status = compute_daemonset_status(owner, snapshot, synced.collisions)
         if status != owner.status:
@@ -111,32 +109,32 @@ class DaemonSetController(Controller, kind=DAEMONSETS):
         return requeue_after(planned.requeue_seconds) if planned.requeue_seconds is not None else DONE
 
     def _compute_backoff_remaining(self, owner: View) -> dict[str, float]:
-        now = self.context.clock.monotonic()
-        return {node: backoff.until - now for (uid, node), backoff in self._backoffs.items() if uid == owner.uid}
+        now, current = self.context.clock.monotonic(), (owner.uid, owner.generation)
+        return {node: backoff.until - now for (version, node), backoff in self._backoffs.items() if version == current}
 
-    async def _perform_plan(
-        self, key: str, owner: View, planned: DaemonSetPlan, claimed: OwnershipClaim, suffix: str
-    ) -> str:
+    async def _perform_plan(self, key: str, owner: View, planned: DaemonSetPlan, suffix: str) -> str:
         """Write the next batch of the plan. Returns the message of the first refused create or delete, or ""."""
         reference = build_controller_reference(owner)
         nodes, deleted = planned.create[:BURST_PODS], planned.delete[:BURST_PODS]
-        writes = [create(PODS, build_daemon_pod(owner, suffix, node, reference), owner.namespace) for node in nodes]
-        writes += [delete(PODS, view.name, view.namespace, uid=view.uid) for view in deleted]
-        writes += [build_adopt_request(PODS, view, reference) for view in claimed.adopt]
-        writes += [build_release_request(PODS, view, owner.uid) for view in claimed.release]
-        if not writes:
-            return ""
+        creates = [create(PODS, build_daemon_pod(owner, suffix, node, reference), owner.namespace) for node in nodes]
+        deletes = [delete(PODS, view.name, view.namespace, uid=view.uid) for view in deleted]
         for view in planned.failed:
             self._record_pod_failure(owner, view)
-        responses = await self.write(key, PODS, writes)
-        return self._record_events(owner, len(nodes), deleted, responses)
+        for view in deleted:
+            if get_pod_info(view).phase == SUCCEEDED:
+                text = f"Found succeeded daemon pod {view.key} on node {get_target_node(view)}, will try to delete it"
+                self.event(DAEMONSETS, owner, "SucceededDaemonPod", text)
+        created = await create_pods(self, key, creates)
+        changed = await self.write(key, PODS, deletes) if deletes else []
+        return self._record_events(owner, len(created), deleted, [*created, *changed])
 
     def _record_pod_failure(self, owner: View, view: View) -> None:
         node, now = get_target_node(view), self.context.clock.monotonic()
-        previous = self._backoffs.pop((owner.uid, node), None)
+        backoff_key = (owner.uid, owner.generation), node
+        previous = self._backoffs.pop(backoff_key, None)
         fresh = previous is None or now > previous.until + MAX_BACKOFF_SECONDS
         delay = BACKOFF_SECONDS if fresh or previous is None else min(previous.delay * 2, MAX_BACKOFF_SECONDS)
-        self._backoffs[owner.uid, node] = NodeBackoff(delay, now + delay)
+        self._backoffs[backoff_key] = NodeBackoff(delay, now + delay)
         while len(self._backoffs) > MAX_BACKOFFS:
             del self._backoffs[next(iter(self._backoffs))]
         text = f"Found failed daemon pod {view.key} on node {node}, will try to kill it"

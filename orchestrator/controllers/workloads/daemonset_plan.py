@@ -12,7 +12,12 @@ from orchestrator.client.view import View
 from orchestrator.controllers.framework.pods import FAILED, get_creation_time, get_pod_info, is_pod_available
 from orchestrator.controllers.nodes.fit import NodeFit, check_node_fit
 from orchestrator.controllers.workloads.controller_revisions import HASH_LABEL
-from orchestrator.controllers.workloads.daemonset_pod import DaemonSetInfo, get_target_node, resolve_int_or_percent
+from orchestrator.controllers.workloads.daemonset_pod import (
+    GENERATION_LABEL,
+    DaemonSetInfo,
+    get_target_node,
+    resolve_int_or_percent,
+)
 
 
 class DaemonSetPlan(msgspec.Struct):
@@ -45,7 +50,9 @@ class DaemonSetSnapshot(msgspec.Struct, frozen=True):
         return not view.deleting and is_pod_available(get_pod_info(view), self.daemon_info.min_ready_seconds, self.now)
 
     def is_updated(self, view: View) -> bool:
-        return view.labels.get(HASH_LABEL) == self.hash
+        generation = self.daemon_info.template_generation
+        has_generation = bool(generation) and view.labels.get(GENERATION_LABEL) == generation
+        return has_generation or view.labels.get(HASH_LABEL) == self.hash
 
 
 def take_snapshot(
@@ -65,8 +72,8 @@ def plan_daemon_pods(snapshot: DaemonSetSnapshot, backing_off: Mapping[str, floa
     """One pod for each suitable node. ``backing_off``: seconds that a node still has to wait after failures."""
     planned = DaemonSetPlan([], [], [])
     for name, node_pods in snapshot.pods.items():
-        if name not in snapshot.nodes:
-            planned.delete += _exclude_deleting(node_pods)
+        if name and name not in snapshot.nodes:  # The pod garbage collector deletes the bound pods of a missing node.
+            planned.delete += [view for view in _exclude_deleting(node_pods) if not get_pod_info(view).node]
     for name, node_fit in snapshot.nodes.items():
         node_pods = snapshot.pods.get(name, [])
         if node_fit.may_start and not node_pods:

@@ -44,6 +44,8 @@ class DaemonSetInfo(msgspec.Struct, frozen=True):
     max_unavailable: int | str
     max_surge: int | str
     min_ready_seconds: int
+    template_generation: str
+    """The API server increases this number with each change of the template."""
 
 
 def read_daemonset_info(view: View) -> DaemonSetInfo:
@@ -59,6 +61,7 @@ def read_daemonset_info(view: View) -> DaemonSetInfo:
         rolling.get("maxUnavailable", 1),
         rolling.get("maxSurge", 0),
         spec.get("minReadySeconds", 0),
+        view.annotations.get(GENERATION_ANNOTATION, ""),
     )
 
 
@@ -90,9 +93,8 @@ def build_daemon_pod(owner: View, suffix: str, node: str, reference: Object) -> 
         owner.spec.get("template") or {}, owner.namespace, reference, generate_name=f"{owner.name}-"
     )
     labels = {**manifest["metadata"].get("labels", {}), HASH_LABEL: suffix}
-    generation = owner.annotations.get(GENERATION_ANNOTATION)
-    if generation:
-        labels[GENERATION_LABEL] = generation
+    if daemon_info.template_generation:
+        labels[GENERATION_LABEL] = daemon_info.template_generation
     manifest["metadata"]["labels"] = labels
     spec = {
         **daemon_info.spec,

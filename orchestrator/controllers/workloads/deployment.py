@@ -14,15 +14,13 @@ from orchestrator.client.kinds import DEPLOYMENTS, PODS, REPLICASETS
 from orchestrator.client.protocol import PatchType, Request, Response, ResponseDetail
 from orchestrator.client.requests import create, delete, patch, update_status
 from orchestrator.client.view import View
+from orchestrator.controllers.framework.adoption import change_owners
 from orchestrator.controllers.framework.controller import Controller
 from orchestrator.controllers.framework.keys import WatchedKind, own_keys, owner_key, workload_keys
 from orchestrator.controllers.framework.outcome import DONE, Outcome, list_failed_writes, requeue_after, retry
 from orchestrator.controllers.framework.ownership import (
-    build_adopt_request,
     build_controller_reference,
-    build_release_request,
     claim_objects,
-    owner_still_exists,
 )
 from orchestrator.controllers.framework.pods import ORPHANS, get_pod_info, index_orphans
 from orchestrator.controllers.workloads import deployment_revisions as revisions
@@ -82,7 +80,9 @@ class DeploymentController(Controller, kind=DEPLOYMENTS):
             orphaned,
         )
         if claimed.adopt or claimed.release:
-            return await self._adopt_and_release(key, deployment, claimed.adopt, claimed.release)
+            return await change_owners(self, key, REPLICASETS, deployment, claimed)
+        if rollback := revisions.plan_rollback(deployment, claimed.owned):
+            return await self._roll_back(key, deployment, rollback)
         now = self.now()
         planned = plan_deployment(
             deployment, claimed.owned, old_pods_run=self._has_running_old_pods(deployment, claimed.owned), now=now
@@ -95,14 +95,18 @@ class DeploymentController(Controller, kind=DEPLOYMENTS):
         old = [view for view in replicasets if view is not new]
         return any(not get_pod_info(old_pod).finished for view in old for old_pod in pods.by_owner(view.uid))
 
-    async def _adopt_and_release(self, key: str, deployment: View, adopt: list[View], release: list[View]) -> Outcome:
-        if not await owner_still_exists(self.client, self.kind, deployment):
-            return retry("it is being deleted: nothing is adopted")
-        reference = build_controller_reference(deployment)
-        requests = [build_adopt_request(REPLICASETS, view, reference) for view in adopt]
-        requests += [build_release_request(REPLICASETS, view, deployment.uid) for view in release]
-        failures = list_failed_writes(await self.write(key, REPLICASETS, requests))
-        return retry(failures[0][2]) if failures else requeue_after(0.0)
+    async def _roll_back(self, key: str, deployment: View, rollback: revisions.Rollback) -> Outcome:
+        operations: list[Object] = [
+            {"op": "test", "path": "/metadata/generation", "value": deployment.generation},
+            {"op": "replace", "path": "/metadata/annotations", "value": rollback.annotations},
+            {"op": "replace", "path": "/spec/template", "value": rollback.template},
+        ]
+        request = patch(self.kind, deployment.name, deployment.namespace, operations, patch_type=PatchType.JSON)
+        if failures := list_failed_writes(await self.write(key, self.kind, [request])):
+            return retry(failures[0][2])
+        has_failed = rollback.reason != revisions.ROLLED_BACK
+        self.event(self.kind, deployment, rollback.reason, rollback.message, warning=has_failed)
+        return DONE
 
     async def _execute_plan(self, key: str, deployment: View, planned: DeploymentPlan, now: float) -> Outcome:
         writes = self._build_replica_set_writes(deployment, planned)

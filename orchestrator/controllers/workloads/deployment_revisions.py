@@ -1,8 +1,9 @@
-"""The revision history of a Deployment, stored in its ReplicaSets: template hashes and annotations. Pure."""
+"""The revision history of a Deployment, stored in its ReplicaSets: hashes, annotations and rollbacks. Pure."""
 
 from __future__ import annotations
 
 import hashlib
+import re
 from collections.abc import Iterable, Mapping, Sequence
 
 import msgspec
@@ -19,6 +20,8 @@ LAST_APPLIED = "kubectl.kubernetes.io/last-applied-configuration"
 ROLLBACK_TO = "deprecated.deployment.rollback.to"
 _UNCOPIED_ANNOTATIONS = frozenset((REVISION, REVISION_HISTORY, DESIRED, MAXIMUM, LAST_APPLIED, ROLLBACK_TO))
 """Annotations that are not copied from the Deployment to its ReplicaSets."""
+ROLLED_BACK = "DeploymentRollback"
+"""The reason of the Event about a successful rollback."""
 MAX_HISTORY_CHARACTERS = 2000
 MAX_FNV_BYTES = 128 * 1024
 """A longer template is first reduced to a digest, because FNV in Python takes 0.15 s for each MB. Existing revisions
@@ -108,3 +111,35 @@ def _append_to_history(history: str, revision: str) -> str:
     while len(",".join(entries)) > MAX_HISTORY_CHARACTERS:
         del entries[0]
     return ",".join(entries)
+
+
+class Rollback(msgspec.Struct, frozen=True):
+    """The Deployment's next annotations and template, and the Event that explains them."""
+
+    annotations: dict[str, str]
+    template: Object
+    reason: str
+    message: str
+
+
+def plan_rollback(deployment: View, replicasets: Sequence[View]) -> Rollback | None:
+    """The rollback that the deprecated annotation requests, if any. The revision 0 stands for the previous revision."""
+    requested = deployment.annotations.get(ROLLBACK_TO, "")
+    if not re.fullmatch(r"[+-]?[0-9]{1,18}", requested) or deployment.spec.get("paused") or deployment.deleting:
+        return None
+    annotations = {name: value for name, value in deployment.annotations.items() if name != ROLLBACK_TO}
+    template = deployment.spec.get("template") or {}
+    new = find_new_replicaset(deployment, replicasets)
+    old = [view for view in replicasets if view is not new]
+    number = int(requested) or newest_revision(old)
+    if number == max(newest_revision(old) + 1, revision_of(new) if new else 0):
+        text = f'The rollback revision contains the same template as current deployment "{deployment.name}"'
+        return Rollback(annotations, template, "DeploymentRollbackTemplateUnchanged", text)
+    target = next((view for view in old if number and revision_of(view) == number), None)
+    if target is None:
+        text = "Unable to find the revision to rollback to." if number else "Unable to find last revision."
+        return Rollback(annotations, template, "DeploymentRollbackRevisionNotFound", text)
+    annotations = {name: value for name, value in annotations.items() if name in _UNCOPIED_ANNOTATIONS}
+    annotations |= {name: value for name, value in target.annotations.items() if name not in _UNCOPIED_ANNOTATIONS}
+    text = f'Rolled back deployment "{deployment.name}" to revision {number}'
+    return Rollback(annotations, strip_hash_label(target.spec["template"]), ROLLED_BACK, text)

@@ -32,7 +32,8 @@ def compute_status(
     enough = counts["availableReplicas"] >= bounds.min_available
     condition_list = set_condition(condition_list, _build_available_condition(enough, now))
     condition_list = _update_progressing(deployment, new, condition_list, counts, now)
-    condition_list = _update_replica_failure(condition_list, new, old, now)
+    if not (deployment.spec.get("paused") or deployment.deleting):
+        condition_list = _update_replica_failure(condition_list, new, old, now)
     new_status["conditions"] = condition_list
     return new_status
 
@@ -128,6 +129,8 @@ def _build_available_condition(enough: bool, now: float) -> Object:
 def _update_progressing(
     deployment: View, new: View | None, existing: list[Object], counts: dict[str, int], now: float
 ) -> list[Object]:
+    if deployment.deleting:
+        return existing
     if not has_deadline(deployment):
         return conditions.drop(existing, "Progressing")
     change = build_pause_condition(deployment, now)
@@ -148,7 +151,11 @@ def _update_progressing(
             existing,
             make_condition("Progressing", "True", NEW_AVAILABLE, f"{subject} has successfully progressed.", now),
         )
-    if current is None or _has_progressed(deployment.status, counts):
+    has_progressed = _has_progressed(deployment.status, counts)
+    if current is None and new is not None and not has_progressed:
+        text = f'Found new replica set "{new.name}"'
+        return set_condition(existing, make_condition("Progressing", "True", "FoundNewReplicaSet", text, now))
+    if current is None or has_progressed:
         return renew_condition(
             existing, make_condition("Progressing", "True", "ReplicaSetUpdated", f"{subject} is progressing.", now)
         )

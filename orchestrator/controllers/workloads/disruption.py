@@ -126,10 +126,11 @@ def _prune_disrupted_pods(budget: View, pods: Sequence[View], now: float) -> tup
 
 def _build_sync_failed_status(budget: View, message: str, now: float) -> Object:
     condition = conditions.make("DisruptionAllowed", False, "SyncFailed", message, now)
-    condition["observedGeneration"] = budget.generation
+    if "observedGeneration" in budget.status:
+        condition["observedGeneration"] = budget.status["observedGeneration"]
     status = {"currentHealthy": 0, "desiredHealthy": 0, "expectedPods": 0, **budget.status}
     new_conditions = conditions.put(budget.status.get("conditions") or [], condition)
-    return {**status, "disruptionsAllowed": 0, "observedGeneration": budget.generation, "conditions": new_conditions}
+    return {**status, "disruptionsAllowed": 0, "conditions": new_conditions}
 
 
 class DisruptionController(Controller, kind=PODDISRUPTIONBUDGETS):
@@ -201,7 +202,7 @@ class DisruptionController(Controller, kind=PODDISRUPTIONBUDGETS):
         return plan_budget_status(budget, pods, replicas, self.now())
 
     def _record_events(self, budget: View, pods: Sequence[View], status: Object) -> None:
-        """Record the Events that explain a new status."""
+        """Record the Events that explain a status."""
         condition = conditions.find(status["conditions"], "DisruptionAllowed") or {}
         if not pods:
             self.event(self.kind, budget, "NoPods", "No matching pods found")
@@ -215,14 +216,28 @@ class DisruptionController(Controller, kind=PODDISRUPTIONBUDGETS):
             )
             self.event(self.kind, budget, "UnmanagedPods", text, warning=True)
 
+    def _record_pod_events(self, budget: View, pods: Sequence[View], status: Object) -> None:
+        """Warn about evicted pods that still run, and about pods that cannot be evicted because budgets overlap."""
+        expired = (budget.status.get("disruptedPods") or {}).keys() - (status.get("disruptedPods") or {}).keys()
+        budgets = self.cache(PODDISRUPTIONBUDGETS).by_index("namespace", budget.namespace)
+        later_budgets = [other for other in budgets if other.name > budget.name]
+        for pod in pods if expired or later_budgets else ():
+            if pod.name in expired and not pod.deleting:
+                text = f"Pod was expected by PDB {budget.key} to be deleted but it wasn't"
+                self.event(PODS, pod, "NotDeleted", text, warning=True)
+            if any(other.memoize(selector_of).matches(pod.labels) for other in later_budgets):
+                text = f'Pod "{pod.namespace}"/"{pod.name}" matches multiple PodDisruptionBudgets'
+                self.event(PODS, pod, "MultiplePodDisruptionBudgets", text, warning=True)
+
     async def reconcile(self, key: str) -> Outcome:
         budget = self.cache(PODDISRUPTIONBUDGETS).get_key(key)
         if budget is None:
             return DONE
         pods = self.cache(PODS).select(budget.memoize(selector_of), budget.namespace)
         planned = await self._plan_status(budget, pods)
+        self._record_events(budget, pods, planned.status)
         if planned.status != budget.status:
-            self._record_events(budget, pods, planned.status)
+            self._record_pod_events(budget, pods, planned.status)
             writes = [update_status(PODDISRUPTIONBUDGETS, budget, planned.status)]
             errors = list_failed_writes(await self.write(key, PODDISRUPTIONBUDGETS, writes))
             if errors and errors[0][1] != "NotFound":

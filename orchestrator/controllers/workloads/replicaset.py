@@ -37,6 +37,7 @@ from orchestrator.controllers.framework.pods import (
     is_pod_active,
     is_pod_available,
 )
+from orchestrator.controllers.framework.slow_start import create_pods
 from orchestrator.controllers.workloads.template import encode_replica
 from orchestrator.controllers.workloads.victims import choose_pods_to_delete
 
@@ -108,11 +109,11 @@ def plan_replicaset(
     adopting = [view for view in claimed.adopt if not get_pod_info(view).finished]
     difference = len(alive) + len(adopting) - wanted.replicas
     to_delete: list[View] = []
-    if difference > 0 and not owner.deleting:
+    if difference > 0 and not (owner.deleting or adopting):  # Adopted pods are candidates in the next reconcile.
         to_delete = choose_pods_to_delete(alive, related(), min(difference, BURST_REPLICAS), now)
     missing = min(-difference, BURST_REPLICAS) if difference < 0 and not owner.deleting else 0
     status, requeue_seconds = _compute_status(owner, wanted, alive, pod_infos, len(terminating), now)
-    final_claim = msgspec.structs.replace(claimed, adopt=adopting)
+    final_claim = OwnershipClaim(claimed.owned, adopting, list(filter(is_pod_active, claimed.release)))
     return ReplicaSetPlan(missing, to_delete, final_claim, status, requeue_seconds)
 
 
@@ -207,9 +208,9 @@ class ReplicaSetController(Controller, kind=REPLICASETS):
         return await self._write_status(key, owner, planned, failure, now)
 
     def _related_pods(self, owner: View) -> list[View]:
-        """The active pods of all ReplicaSets with the same controller."""
+        """The active pods of all ReplicaSets with the same controller. Without a controller, there are none."""
         parent = owner.owner
-        siblings = self.cache(self.kind).by_owner(parent.uid) if parent is not None else [owner]
+        siblings = self.cache(self.kind).by_owner(parent.uid) if parent is not None else []
         return [view for sibling in siblings for view in self.cache(PODS).by_owner(sibling.uid) if is_pod_active(view)]
 
     async def _manage_replicas(self, key: str, owner: View, planned: ReplicaSetPlan) -> tuple[str, str] | None:
@@ -227,8 +228,9 @@ class ReplicaSetController(Controller, kind=REPLICASETS):
         claims += [build_release_request(PODS, view, owner.uid) for view in planned.claim.release]
         if not (creates or deletes or claims):
             return None
-        responses = await self.write(key, PODS, [*creates, *deletes, *claims])
-        return self._record_events(owner, planned, responses, len(creates))
+        created = await create_pods(self, key, creates)
+        changed = await self.write(key, PODS, [*deletes, *claims]) if deletes or claims else []
+        return self._record_events(owner, planned, [*created, *changed], len(created))
 
     def _record_events(
         self, owner: View, planned: ReplicaSetPlan, responses: list[Response], created: int

@@ -48,7 +48,7 @@ async def sync_history(controller: Controller, key: str, owner: View, selector: 
     for _ in range(MAX_COLLISIONS_PER_RECONCILE):
         planned = histories.plan_history(owner, revisions, reference, collisions)
         requests = planned.build_requests(owner.namespace)
-        if not requests:
+        if not requests or owner.deleting:  # The garbage collector would delete a new revision again and again.
             return SyncedHistory(planned, collisions)
         errors = list_failed_writes(await controller.write(key, CONTROLLERREVISIONS, requests))
         if not errors:
@@ -67,7 +67,6 @@ async def truncate_history(
     controller: Controller, key: str, owner: View, synced: SyncedHistory, live_revisions: Iterable[str]
 ) -> None:
     """Delete the oldest revisions that no pod has, beyond the owner's ``revisionHistoryLimit``."""
-    limit: int = owner.spec.get("revisionHistoryLimit", histories.DEFAULT_LIMIT)
-    requests = histories.plan_history_truncation(synced.history.existing, [*live_revisions, synced.history.name], limit)
+    requests = histories.plan_history_truncation(owner, synced.history, live_revisions)
     if requests:
         await controller.write(key, CONTROLLERREVISIONS, requests)

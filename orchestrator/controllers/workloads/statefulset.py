@@ -15,16 +15,14 @@ from orchestrator.client.kinds import CONTROLLERREVISIONS, PERSISTENTVOLUMECLAIM
 from orchestrator.client.protocol import Request, Response, ResponseDetail
 from orchestrator.client.requests import create, delete, patch, update_status
 from orchestrator.client.view import View
+from orchestrator.controllers.framework.adoption import change_owners
 from orchestrator.controllers.framework.controller import Controller
 from orchestrator.controllers.framework.keys import WatchedKind, own_keys, owner_keys, workload_keys
 from orchestrator.controllers.framework.outcome import DONE, Outcome, list_failed_writes, requeue_after, retry
 from orchestrator.controllers.framework.ownership import (
     OwnershipClaim,
-    build_adopt_request,
     build_controller_reference,
-    build_release_request,
     claim_objects,
-    owner_still_exists,
 )
 from orchestrator.controllers.framework.pods import ORPHANS, PENDING, get_pod_info, index_orphans
 from orchestrator.controllers.workloads.controller_revisions import HASH_LABEL, extract_template
@@ -40,6 +38,7 @@ from orchestrator.controllers.workloads.statefulset_pod import (
     NAME_LABEL,
     format_claim_name,
     get_claim_templates,
+    has_conflicting_controller,
     make_claim,
     make_pod,
     merge_claim_owners,
@@ -102,32 +101,36 @@ class StatefulSetController(Controller, kind=STATEFULSETS):
             return DONE
         wanted = owner.memoize(read_statefulset_info)
         claimed = self._claim_pods(owner)
-        if claimed.adopt and not await owner_still_exists(self.client, STATEFULSETS, owner):
-            return retry(f"{key} is being deleted: nothing is adopted")
+        if claimed.adopt or claimed.release:
+            return await change_owners(self, key, PODS, owner, claimed)
         synced = await sync_history(self, key, owner, wanted.selector)
         update = synced.history.name
         current = owner.status.get("currentRevision") or update
         if synced.find_revision(current) is None:
             current = update
-        owned_pods = [*claimed.owned, *claimed.adopt]
+        owned_pods = claimed.owned
         snapshot = StatefulSetSnapshot(wanted, index_by_ordinal(owner.name, owned_pods), current, update, self.now())
         planned = StatefulSetPlan() if owner.deleting else plan_statefulset(snapshot)
         # A pod that is scaled away must own its claims before it is deleted.
         if not owner.deleting and (failure := await self._update_claim_owners(key, owner, snapshot)):
             return await self._write_status(key, owner, planned, failure, snapshot, synced.collisions)
-        failure = await self._execute_plan(key, owner, planned, claimed, synced, snapshot)
+        failure = await self._execute_plan(key, owner, planned, synced, snapshot)
         await truncate_history(
             self, key, owner, synced, [current, *(view.labels.get(HASH_LABEL, "") for view in owned_pods)]
         )
         return await self._write_status(key, owner, planned, failure, snapshot, synced.collisions)
 
     def _claim_pods(self, owner: View) -> OwnershipClaim:
-        """The pods that the set owns, adopts and releases. It adopts only orphans named ``<name>-<ordinal>``."""
+        """The pods that the set owns, adopts and releases. Only pods named ``<name>-<ordinal>`` can belong to it."""
+
+        def is_member(view: View) -> bool:
+            return parse_ordinal(owner.name, view.name) is not None
+
         pods = self.cache(PODS)
-        orphaned = [
-            view for view in pods.by_index(ORPHANS, owner.namespace) if parse_ordinal(owner.name, view.name) is not None
-        ]
-        return claim_objects(owner, owner.memoize(read_statefulset_info).selector, pods.by_owner(owner.uid), orphaned)
+        owned, orphaned = pods.by_owner(owner.uid), pods.by_index(ORPHANS, owner.namespace)
+        claimed = claim_objects(owner, read_selector(owner), filter(is_member, owned), filter(is_member, orphaned))
+        foreign = [view for view in owned if not (is_member(view) or view.deleting or owner.deleting)]
+        return OwnershipClaim(claimed.owned, claimed.adopt, [*claimed.release, *foreign])
 
     # -- pods -----------------------------------------------------------------------------------------------------
 
@@ -136,7 +139,6 @@ class StatefulSetController(Controller, kind=STATEFULSETS):
         key: str,
         owner: View,
         planned: StatefulSetPlan,
-        claimed: OwnershipClaim,
         synced: SyncedHistory,
         snapshot: StatefulSetSnapshot,
     ) -> str:
@@ -151,9 +153,9 @@ class StatefulSetController(Controller, kind=STATEFULSETS):
             return failure
         writes = [create(PODS, new_pod, owner.namespace, want=ResponseDetail.REVISION) for new_pod in new_pods]
         writes += [delete(PODS, view.name, view.namespace, uid=view.uid) for view in planned.delete]
-        writes += [build_adopt_request(PODS, view, reference) for view in claimed.adopt]
-        writes += [build_release_request(PODS, view, owner.uid) for view in claimed.release]
-        writes += [] if owner.deleting else _build_identity_patches(snapshot)
+        for number, view in [] if owner.deleting else _list_pods_without_identity(snapshot):
+            writes.append(_build_identity_patch(view, number))
+            self._record_pod_update(owner, view)
         if not writes:
             return ""
         responses = await self.write(key, PODS, writes)
@@ -174,11 +176,7 @@ class StatefulSetController(Controller, kind=STATEFULSETS):
         first_error = ""
         errors = {position: (reason, message) for position, reason, message in list_failed_writes(responses)}
         steps = [("create", "Create", name) for name in created]
-        for view in deleted:
-            if get_pod_info(view).finished:
-                text = f"StatefulSet {owner.key} is recreating failed Pod {view.name}"
-                self.event(STATEFULSETS, owner, "RecreatingFailedPod", text, warning=True)
-            steps.append(("delete", "Delete", view.name))
+        steps += [("delete", "Delete", view.name) for view in deleted]
         for position, (verb, noun, name) in enumerate(steps):
             reason, message = errors.get(position, ("", ""))
             text = f"{noun} Pod {name} in StatefulSet {owner.name} "
@@ -190,6 +188,10 @@ class StatefulSetController(Controller, kind=STATEFULSETS):
             elif verb == "create":
                 first_error = first_error or message
         return first_error
+
+    def _record_pod_update(self, owner: View, view: View) -> None:
+        text = f"Update Pod {view.name} in StatefulSet {owner.name} successful"
+        self.event(STATEFULSETS, owner, "SuccessfulUpdate", text)
 
     # -- claims ---------------------------------------------------------------------------------------------------
 
@@ -211,6 +213,10 @@ class StatefulSetController(Controller, kind=STATEFULSETS):
                     "Pod",
                     f"{owner.name}-{number}",
                 )
+                if volume_claim.deleting:
+                    text = f"Create Pod {owner.name}-{number} in StatefulSet {owner.name} failed error: "
+                    text += f"pvc {volume_claim.name} is being deleted"
+                    self.event(STATEFULSETS, owner, "FailedCreate", text, warning=True)
                 if volume_claim.deleting or (delete_when_scaled and owned_by_pod):
                     return f"claim {volume_claim.name} is being deleted"
         return ""
@@ -220,7 +226,7 @@ class StatefulSetController(Controller, kind=STATEFULSETS):
         references = retention_owner_references(wanted, owner, None, condemned=False)
         cache = self.cache(PERSISTENTVOLUMECLAIMS)
         missing = [
-            make_claim(owner, template, number, references)
+            (f"{owner.name}-{number}", make_claim(owner, template, number, references))
             for number in numbers
             for template in get_claim_templates(owner)
             if cache.get(owner.namespace, format_claim_name(template, owner.name, number)) is None
@@ -229,7 +235,7 @@ class StatefulSetController(Controller, kind=STATEFULSETS):
             return ""
         writes = [
             create(PERSISTENTVOLUMECLAIMS, new_claim, owner.namespace, want=ResponseDetail.REVISION)
-            for new_claim in missing
+            for _, new_claim in missing
         ]
         responses = await self.write(key, PERSISTENTVOLUMECLAIMS, writes)
         errors = {
@@ -237,9 +243,10 @@ class StatefulSetController(Controller, kind=STATEFULSETS):
             for position, reason, message in list_failed_writes(responses)
             if reason != "AlreadyExists"
         }
-        for position, new_claim in enumerate(missing):
+        for position, (pod_name, new_claim) in enumerate(missing):
             name, failed = new_claim["metadata"]["name"], errors.get(position)
-            text = f"create Claim {name} for StatefulSet {owner.name} " + (f"failed: {failed}" if failed else "success")
+            place = f"Pod {pod_name} in StatefulSet {owner.name}"
+            text = f"Create Claim {name} " + (f"for {place} failed error: {failed}" if failed else f"{place} success")
             reason = "FailedCreate" if failed else "SuccessfulCreate"
             self.event(STATEFULSETS, owner, reason, text, warning=bool(failed))
         return next(iter(errors.values()), "")
@@ -254,8 +261,17 @@ class StatefulSetController(Controller, kind=STATEFULSETS):
                 volume_claim = self.cache(PERSISTENTVOLUMECLAIMS).get(
                     owner.namespace, format_claim_name(template, owner.name, number)
                 )
-                if volume_claim is not None:
-                    writes += _build_claim_owner_patches(volume_claim, references, owner, view)
+                if volume_claim is None:
+                    continue
+                patches = _build_claim_owner_patches(volume_claim, references, owner, view)
+                writes += patches
+                if patches and not condemned and get_pod_info(view).ready:
+                    self._record_pod_update(owner, view)
+                if has_conflicting_controller(volume_claim, owner, view):
+                    text = (
+                        f"The retention policy is ignored for claim {volume_claim.name}, which has another controller"
+                    )
+                    self.event(STATEFULSETS, owner, "ConflictingController", text, warning=True)
         errors = list_failed_writes(await self.write(key, PERSISTENTVOLUMECLAIMS, writes)) if writes else []
         return next((message for _, reason, message in errors if reason != "NotFound"), "")
 
@@ -294,19 +310,18 @@ def _list_pending_ordinals(snapshot: StatefulSetSnapshot, planned: StatefulSetPl
     ]
 
 
-def _build_identity_patches(snapshot: StatefulSetSnapshot) -> list[Request]:
-    """The writes that restore the labels by which a Service selects a single pod."""
+def _list_pods_without_identity(snapshot: StatefulSetSnapshot) -> list[tuple[int, View]]:
     return [
-        patch(
-            PODS,
-            view.name,
-            view.namespace,
-            {"metadata": {"uid": view.uid, "labels": {NAME_LABEL: view.name, INDEX_LABEL: str(number)}}},
-            want=ResponseDetail.REVISION,
-        )
+        (number, view)
         for number, view in snapshot.pods.items()
-        if view.labels.get(NAME_LABEL) != view.name and not view.deleting
+        if number in snapshot.set_info.ordinals and view.labels.get(NAME_LABEL) != view.name and not view.deleting
     ]
+
+
+def _build_identity_patch(view: View, number: int) -> Request:
+    """The write that restores the labels by which a Service selects a single pod."""
+    change = {"metadata": {"uid": view.uid, "labels": {NAME_LABEL: view.name, INDEX_LABEL: str(number)}}}
+    return patch(PODS, view.name, view.namespace, change, want=ResponseDetail.REVISION)
 
 
 def _match_claim_templates(owner: View, name: str) -> Iterable[bool]:

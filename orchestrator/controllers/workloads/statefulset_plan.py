@@ -122,11 +122,7 @@ def _plan_scale_down(snapshot: StatefulSetSnapshot, unhealthy: View | None) -> S
     view = condemned[0]
     if view.deleting:
         return _wait_in_order(view)
-    if (
-        not is_available(view, snapshot.set_info, snapshot.now)
-        and view is not unhealthy
-        and not get_pod_info(view).finished
-    ):
+    if not is_available(view, snapshot.set_info, snapshot.now) and view is not unhealthy:
         return _wait_in_order(unhealthy or view)
     return StatefulSetPlan(delete=[view])
 

@@ -86,6 +86,7 @@ def make_pod(owner: View, template: Object, revision: str, number: int, referenc
     """The pod of one ordinal, from the template of ``revision``."""
     name = f"{owner.name}-{number}"
     new_pod = pod_from_template(template, owner.namespace, reference, name=name)
+    new_pod["metadata"]["generateName"] = f"{owner.name}-"
     new_pod["metadata"]["labels"] = {
         **new_pod["metadata"].get("labels", {}),
         NAME_LABEL: name,
@@ -139,6 +140,13 @@ def retention_owner_references(
     if wanted.delete_when_deleted:
         return [build_controller_reference(owner)]
     return []
+
+
+def has_conflicting_controller(claim: View, owner: View, pod: View) -> bool:
+    """Whether the retention policy cannot apply to a claim, because the claim belongs to another object."""
+    set_info = owner.memoize(read_statefulset_info)
+    is_foreign = claim.owner is not None and claim.owner.uid not in (owner.uid, pod.uid)
+    return is_foreign and (set_info.delete_when_deleted or set_info.delete_when_scaled)
 
 
 def merge_claim_owners(current: list[Object], references: list[Object], owner: View, pod: View) -> list[Object]:

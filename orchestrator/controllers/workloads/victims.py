@@ -8,10 +8,19 @@ from collections.abc import Callable, Iterable, Mapping, Sequence
 from functools import cache, partial
 
 from orchestrator.client.view import View
-from orchestrator.controllers.framework.pods import PENDING, UNKNOWN, get_creation_time, get_deletion_cost, get_pod_info
+from orchestrator.controllers.framework.pods import (
+    PENDING,
+    UNKNOWN,
+    PodInfo,
+    get_creation_time,
+    get_deletion_cost,
+    get_pod_info,
+)
 
 DeletionOrder = tuple[int, ...]
 _PHASE_RANKS = {PENDING: 0, UNKNOWN: 1}
+_INIT_STATUSES_KEY = b"initContainerStatuses"
+"""Only an encoded status that contains this name needs to be decoded."""
 
 
 def choose_pods_to_delete(candidates: Sequence[View], related: Iterable[View], count: int, now: float) -> list[View]:
@@ -30,17 +39,40 @@ def choose_pods_to_delete(candidates: Sequence[View], related: Iterable[View], c
     return chosen[:count]
 
 
+def sort_by_progress(pods: Iterable[View]) -> list[View]:
+    """The pods of a Job, beginning with the pod whose deletion loses the least work. Costs and nodes do not count."""
+
+    def build_sort_key(view: View) -> tuple[float, ...]:
+        pod_info = get_pod_info(view)
+        ready_since = (pod_info.ready_since or math.inf) if pod_info.ready else 0.0
+        return (*_rank_state(pod_info), -ready_since, *_rank_restarts(view), -get_creation_time(view))
+
+    return sorted(sorted(pods, key=_name_sort_key), key=build_sort_key)
+
+
+def _rank_state(pod_info: PodInfo) -> tuple[int, int, int]:
+    return 1 if pod_info.node else 0, _PHASE_RANKS.get(pod_info.phase, 2), 1 if pod_info.ready else 0
+
+
+def _rank_restarts(view: View) -> tuple[int, int]:
+    """The restarts of regular containers count first, then those of sidecars."""
+    sidecar_restarts = 0
+    if _INIT_STATUSES_KEY in view.encoded.status:
+        init_containers = view.spec.get("initContainers") or ()
+        sidecars = {container["name"] for container in init_containers if container.get("restartPolicy") == "Always"}
+        statuses = [status for status in view.status.get("initContainerStatuses") or () if status["name"] in sidecars]
+        sidecar_restarts = max((status.get("restartCount", 0) for status in statuses), default=0)
+    return -get_pod_info(view).restarts, -sidecar_restarts
+
+
 def _deletion_sort_key(view: View, ranks: Mapping[str, int], age: Callable[[float], int]) -> DeletionOrder:
     pod_info = get_pod_info(view)
-    node = pod_info.node
     return (
-        1 if node else 0,
-        _PHASE_RANKS.get(pod_info.phase, 2),
-        1 if pod_info.ready else 0,
+        *_rank_state(pod_info),
         get_deletion_cost(view),
-        -ranks[node],
+        -ranks[pod_info.node],
         age(pod_info.ready_since) if pod_info.ready else 0,
-        -pod_info.restarts,
+        *_rank_restarts(view),
         age(get_creation_time(view)),
     )
 

@@ -2,16 +2,17 @@
 
 from __future__ import annotations
 
+from collections import Counter
 from collections.abc import Callable, Sequence
 
 import numpy as np
 
 from orchestrator.api.reason import Reason, format_names
 from orchestrator.scheduler.constraints.node_selector import format_node_terms
-from orchestrator.scheduler.framework import Block, Filter, Nodes
+from orchestrator.scheduler.framework import MAX_SCORE, Block, Filter, Nodes, Score
 from orchestrator.scheduler.plugins.node_affinity import match_any_term
 from orchestrator.scheduler.shape import Shape
-from orchestrator.scheduler.snapshot import Mask, Snapshot
+from orchestrator.scheduler.snapshot import Ints, Mask, Snapshot
 from orchestrator.scheduler.volumes.info import ClaimInfo, StorageClassInfo, VolumeInfo
 from orchestrator.scheduler.volumes.state import PodClaims, VolumePlan, match_volumes
 
@@ -64,6 +65,51 @@ class VolumeBinding(Filter):
         else:
             reasons = [_explain_delayed_claim(claim, nodes) for claim in claims.delayed]
         return list(filter(None, reasons)) or super().explain(shape, nodes, reason)
+
+
+class StorageCapacityScore(Score):
+    """Prefers the nodes on which the unbound claims of the pod use the smallest share of their storage."""
+
+    name = "VolumeBinding"
+
+    def applies(self, shape: Shape, snapshot: Snapshot) -> bool:
+        claims = snapshot.volumes.pod_claims(shape) if shape.claims else ""
+        return not isinstance(claims, str) and bool(claims.delayed)
+
+    def score(self, shape: Shape, nodes: Nodes) -> Ints:
+        volumes = nodes.snapshot.volumes
+        claims = volumes.pod_claims(shape)
+        assert isinstance(claims, PodClaims), "a pod whose claims are not ready is rejected before nodes are scored"
+        undecided, _ = _split_by_selected_node(claims.delayed)
+        usable = _nodes_by_candidate_volume(undecided, nodes)
+        reported = {claim.storage_class: _find_reported_capacity(claim, nodes) for claim in undecided}
+        scores = np.zeros(len(nodes.none()), np.int64)
+        for index in np.flatnonzero(np.any([nodes.none(), *usable.values(), *reported.values()], axis=0)).tolist():
+            matched, unmatched = match_volumes(undecided, volumes, {name: mask[index] for name, mask in usable.items()})
+            requested: Counter[str] = Counter()
+            capacity: Counter[str] = Counter()
+            for volume, claim in matched:
+                requested[claim.storage_class] += claim.size
+                capacity[claim.storage_class] += volume.size
+            for claim in () if matched else unmatched:  # Free volumes take precedence over new volumes.
+                requested[claim.storage_class] += claim.size
+                capacity[claim.storage_class] = int(reported[claim.storage_class][index])
+            free = [max(0, MAX_SCORE - requested[name] * MAX_SCORE // size) for name, size in capacity.items() if size]
+            scores[index] = int(sum(free) / len(free) + 0.5) if free else 0
+        return scores
+
+
+def _find_reported_capacity(claim: ClaimInfo, nodes: Nodes) -> Ints:
+    """For each node, the most free storage that the driver of the claim's class reports; 0 without a report."""
+    volumes = nodes.snapshot.volumes
+    storage_class = volumes.classes.get(claim.storage_class)
+    sizes = np.zeros(len(nodes.none()), np.int64)
+    if storage_class is not None and storage_class.provisioner in volumes.reporting:
+        for capacity in volumes.capacities.values():
+            if capacity.storage_class == claim.storage_class:
+                reached = nodes.every() if capacity.terms is None else match_any_term(capacity.terms, nodes)
+                sizes[reached] = np.maximum(sizes[reached], min(capacity.size, np.iinfo(np.int64).max))
+    return sizes
 
 
 def plan_volumes(shape: Shape, snapshot: Snapshot, column: int) -> VolumePlan:

@@ -23,7 +23,7 @@ from orchestrator.scheduler.plugins.node_ports import NodePorts
 from orchestrator.scheduler.plugins.node_unschedulable import NodeUnschedulable
 from orchestrator.scheduler.plugins.taint_toleration import TaintScore, TaintToleration
 from orchestrator.scheduler.plugins.topology_spread import SpreadScore, TopologySpread
-from orchestrator.scheduler.plugins.volume_binding import VolumeBinding
+from orchestrator.scheduler.plugins.volume_binding import StorageCapacityScore, VolumeBinding
 from orchestrator.scheduler.plugins.volume_limits import NodeVolumeLimits
 from orchestrator.scheduler.plugins.volume_restrictions import VolumeRestrictions
 from orchestrator.scheduler.plugins.volume_zone import VolumeZone
@@ -203,6 +203,7 @@ SCORE_FACTORIES: dict[str, Callable[[ArgsByName], Score]] = {
     "TaintToleration": lambda _: TaintScore(),
     "NodeAffinity": _build_node_affinity_score,
     "NodeResourcesFit": _build_fit_score,
+    "VolumeBinding": lambda _: StorageCapacityScore(),
     "PodTopologySpread": lambda _: SpreadScore(),
     "InterPodAffinity": _build_pod_affinity_score,
     "DynamicResources": lambda _: PreferredDevices(),

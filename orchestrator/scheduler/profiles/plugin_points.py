@@ -27,7 +27,7 @@ DEFAULT_PLUGINS: tuple[tuple[str, int, frozenset[str]], ...] = (
     ("NodeResourcesFit", 1, frozenset({FILTER, SCORE})),
     ("VolumeRestrictions", 0, frozenset({FILTER})),
     ("NodeVolumeLimits", 0, frozenset({FILTER})),
-    ("VolumeBinding", 0, frozenset({FILTER})),
+    ("VolumeBinding", 1, frozenset({FILTER, SCORE})),
     ("VolumeZone", 0, frozenset({FILTER})),
     ("PodTopologySpread", 2, frozenset({FILTER, SCORE})),
     ("InterPodAffinity", 2, frozenset({FILTER, SCORE})),
