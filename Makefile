@@ -6,7 +6,7 @@ RUNTIME := $(VENV)/.installed
 DEV := $(VENV)/.installed-dev
 
 .DEFAULT_GOAL := help
-.PHONY: up down test check format test-slow test-e2e test-examples test-full coverage mutants simulate-store simulate-cluster conformance conformance-gateway test-operators test-charts test-envtest test-kr8s test-kubespawner oracle oracle-versions oracle-compare schema cri docs docs-serve ui lock wheels install install-dev clean help
+.PHONY: up down test check format test-slow test-e2e test-examples test-full coverage mutants simulate-store simulate-cluster conformance conformance-gateway test-operators test-charts test-envtest test-kr8s test-kubespawner oracle oracle-versions oracle-compare differential differential-compare schema cri docs docs-serve ui lock wheels install install-dev clean help
 
 ##@ Everyday
 
@@ -101,6 +101,15 @@ oracle-versions: $(DEV) ## record a real kube-apiserver under other versions and
 
 oracle-compare: $(DEV) ## send generated requests to a real kube-apiserver and to Podium: KUBE_APISERVER=path ETCD=path SEED=N REQUESTS=N VERSION=1.N
 	@$(BIN)/python -m tests.oracle.generated.compare .cache/oracle-$(or $(SEED),1).jsonl.gz --apiserver "$(KUBE_APISERVER)" --etcd "$(ETCD)" --seed $(or $(SEED),1) --requests $(or $(REQUESTS),5000) --version "$(VERSION)"
+
+RECORD := $(BIN)/python -m tests.differential.record --binaries "$(KUBE_BINARIES)" --etcd "$(ETCD)"
+
+differential: $(DEV) ## record 100 scenarios of a real control plane for the tests: KUBE_BINARIES=directory ETCD=path FIRST=N
+	@$(RECORD) --first $(or $(FIRST),0) tests/differential/recordings/from-$(or $(FIRST),0).jsonl.xz
+
+differential-compare: $(DEV) ## play new scenarios on a real control plane and on Podium: KUBE_BINARIES=directory ETCD=path FIRST=N SEEDS=N
+	@$(RECORD) --first $(or $(FIRST),2000) --seeds $(or $(SEEDS),100) .cache/differential.jsonl.xz
+	@$(BIN)/python -m tests.differential.explore .cache/differential.jsonl.xz
 
 ##@ Generated files
 

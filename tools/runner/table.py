@@ -106,6 +106,7 @@ STEPS = [
     Step("explore-kills", "ci", "python -m tests.powercut.kill --kills 30"),
     Step("explore-members", "ci", "python -m tests.store.members --runs 3"),
     Step("explore-repeat", "ci", "python -m tests.actors.repeat --runs 2 --jobs 1"),
+    Step("more-differential", "full", "python -m tests.differential.explore --first 60"),
     Step("more-cluster", "full", "python -m tests.cluster.explore --first 60 --seeds 540"),
     Step("more-store", "full", "python -m tests.store.explore --first 1000 --seeds 9000"),
     Step("more-actors", "full", "python -m tests.actors.explore --first 300 --seeds 9700"),
@@ -123,7 +124,7 @@ STEPS = [
     Step("mutants-powercut", "ci", f"{MUTANTS} powercut --only marked_before_durable synchronous_normal"),
     *(
         Step(f"all-mutants-{explorer}", "full", f"{MUTANTS} {explorer}")
-        for explorer in ("cluster", "store", "actors", "nodes", "powercut")
+        for explorer in ("cluster", "store", "actors", "nodes", "powercut", "differential")
     ),
     # Other versions of runtimes, tools and Python.
     *split_tests(

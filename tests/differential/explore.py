@@ -1,0 +1,42 @@
+"""Replays recordings on Podium and prints the differences that ``known.txt`` does not list."""
+
+from __future__ import annotations
+
+import argparse
+import sys
+from collections import Counter
+from pathlib import Path
+
+from actors.testing.loop import run
+from orchestrator.testing.swarm.exploring import prepare_process
+from tests.differential.differences import compare_recording
+from tests.differential.recording import RECORDINGS, read_recordings
+
+
+def main() -> int:
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("recordings", type=Path, nargs="?", default=RECORDINGS, help="a file or a folder")
+    parser.add_argument("--first", type=int, default=0)
+    parser.add_argument("--seeds", type=int, default=sys.maxsize)
+    options = parser.parse_args()
+    prepare_process()
+    agreeing = differing = 0
+    known: Counter[str] = Counter()
+    for recording in read_recordings(options.recordings):
+        if not options.first <= recording.scenario.seed < options.first + options.seeds:
+            continue
+        comparison = run(compare_recording(recording))
+        known.update(comparison.known)
+        if comparison.unlisted:
+            print(comparison, flush=True)
+            differing += 1
+        else:
+            agreeing += 1
+    for pattern, count in known.most_common():
+        print(f"known difference in {count} scenarios: {pattern}")
+    print(f"{agreeing} scenarios agree, {differing} have unlisted differences")
+    return 1 if differing or not agreeing else 0
+
+
+if __name__ == "__main__":
+    sys.exit(main())

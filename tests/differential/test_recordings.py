@@ -1,0 +1,29 @@
+"""Podium reaches the states that Kubernetes reached. CI replays the first scenarios; ``explore`` replays all."""
+
+from itertools import islice
+
+import pytest
+
+from tests.differential.differences import compare_recording
+from tests.differential.generator import WORKLOADS
+from tests.differential.recording import RECORDINGS, read_recordings
+
+pytestmark = pytest.mark.slow
+SCENARIOS_IN_CI = 60
+
+
+@pytest.fixture(scope="module")
+def recordings():
+    return list(islice(read_recordings(RECORDINGS), SCENARIOS_IN_CI))
+
+
+@pytest.mark.parametrize("seed", range(SCENARIOS_IN_CI))
+async def test_podium_agrees_with_kubernetes(recordings, seed):
+    comparison = await compare_recording(recordings[seed])
+    assert not comparison.unlisted, str(comparison)
+
+
+def test_the_replayed_scenarios_cover_every_kind(recordings):
+    kinds = {key.split()[0] for recording in recordings for change in recording.changes for key in change}
+    surroundings = {"PodDisruptionBudget", "ResourceQuota", "PersistentVolume", "PersistentVolumeClaim", "ConfigMap"}
+    assert kinds >= {workload.kind for workload in WORKLOADS} | surroundings
