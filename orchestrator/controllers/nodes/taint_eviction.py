@@ -10,6 +10,7 @@ from collections.abc import Iterable
 from typing import Any, ClassVar
 
 from orchestrator.client.kinds import NODES, PODS
+from orchestrator.client.recorder import NORMAL, InvolvedObject
 from orchestrator.client.requests import delete
 from orchestrator.client.view import View
 from orchestrator.controllers.framework.controller import Controller
@@ -59,7 +60,11 @@ class TaintEvictionController(Controller, kind=PODS):
     async def reconcile(self, key: str) -> Outcome:
         view = self.cache(PODS).get_key(key)
         if view is None or view.deleting:
-            self._deadlines.pop(key, None)
+            uid, deadline = self._deadlines.pop(key, ("", 0.0))
+            if deadline > self.context.clock.monotonic():
+                namespace, _, name = key.partition("/")
+                about = InvolvedObject(PODS.api_version, PODS.kind, namespace, name, uid)
+                self.recorder.event(about, NORMAL, "TaintManagerEviction", f"Cancelling deletion of Pod {key}")
             return DONE
         node = self.cache(NODES).get("", get_pod_info(view).node)
         taints = node.memoize(list_no_execute_taints) if node is not None else ()
