@@ -136,7 +136,7 @@ def made(assets: Path, tmp_path: Path) -> Iterator[EnvtestEnvironment]:
 
 
 def test_an_environment_has_an_api_server_alone(made: EnvtestEnvironment) -> None:
-    etcd, server = made.start_etcd(), made.start_server("--feature-gates=A=true")
+    etcd, server = made.start_etcd(), made.start_server("--profiling=false")
     assert made.ask("/healthz") == b"ok"
     made.ask("/apis/apiextensions.k8s.io/v1/customresourcedefinitions", DEFINITION)
     sites = made.ask("/apis/example.com/v1/sites")
@@ -146,7 +146,7 @@ def test_an_environment_has_an_api_server_alone(made: EnvtestEnvironment) -> Non
     made.ask("/apis/apps/v1/namespaces/default/deployments", {"metadata": {"name": "web"}, "spec": spec})
     assert made.ask("/apis/apps/v1/replicasets")["items"] == []
     assert made.ask("/api/v1/nodes")["items"] == []
-    assert terminate(server) == (0, "kube-apiserver: --feature-gates has no effect in Podium\n")
+    assert terminate(server) == (0, "kube-apiserver: --profiling has no effect in Podium\n")
 
     server = made.start_server()  # on the same port
     assert [deployment["metadata"]["name"] for deployment in made.ask("/apis/apps/v1/deployments")["items"]] == ["web"]
