@@ -337,8 +337,10 @@ class HttpServer(Actor):
     async def call_api_server(self, request: web.BaseRequest, call: ApiRequest, seconds: float) -> Response:
         """Let the API server perform ``call``, the decoded ``request``."""
         reader = self._local_reads.reader
-        response = None if reader is None else reader.serve_nowait(call)
-        return response or await self._api.ask(call, seconds)
+        if reader is not None and (local_response := reader.serve_nowait(call)) is not None:
+            return local_response
+        response: Response = await self._api.ask(call, seconds)
+        return response
 
     async def _encode_response(
         self,
