@@ -23,6 +23,7 @@ from orchestrator.client.errors import TransportError
 from orchestrator.client.kinds import PODS
 from orchestrator.client.recorder import WARNING, EventRecorder, InvolvedObject
 from orchestrator.client.reflector import OpenWatch, Reflector, ReflectorMessage, WatchQuery
+from orchestrator.keepalive import get_keep_alives
 from orchestrator.kubelet.admission import check_admission
 from orchestrator.kubelet.eviction.pressure import find_pressure_rejection
 from orchestrator.kubelet.garbage.collector import ImageCollector, create_image_provider
@@ -353,6 +354,8 @@ class Kubelet(Reflector):
 
     async def _handle_heartbeat(self) -> None:
         self._wall_time()  # This reports a jump of a clock that the monitor does not poll.
+        if skipped := self._node.skip_pause(get_keep_alives(self.context.system).resumed_at):
+            self._heartbeat_count = min(self._heartbeat_count % STATUS_HEARTBEATS + skipped, STATUS_HEARTBEATS - 1)
         if not self._can_requests_hang():
             await self._after_heartbeat(regained=await self._node.heartbeat())
             self._heartbeats.record_heartbeat(self.context.ref, self._config.name if self._is_idle() else "")

@@ -55,6 +55,8 @@ def test_an_idle_day_takes_few_messages_and_ends_with_current_leases(run_program
             assert count_messages(cluster) - before < 500
             leases, now = await cluster.list("leases", namespace=LEASE_NAMESPACE), cluster.system.clock.time()
             assert [now - parse_time(lease.spec.renewTime) < HEARTBEAT_SECONDS for lease in leases] == [True] * 3
+            ready = find_condition(await cluster.get("node/node-1"), "Ready")
+            assert now - parse_time(ready["lastHeartbeatTime"]) < HEARTBEAT_SECONDS
             await cluster.advance(minutes=10)
             assert await read_readiness(cluster, "node-1") == "True"
             assert not [event for event in await cluster.list("events") if event.reason == "NodeNotReady"]

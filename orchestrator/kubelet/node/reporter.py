@@ -151,6 +151,12 @@ class NodeReporter:
             await self.report_status()
         return regained
 
+    def skip_pause(self, resumed_at: float) -> int:
+        """Do not count a pause of the heartbeats as silence. Returns the number of heartbeats that were left out."""
+        paused_seconds = max(0.0, resumed_at - self._renewed_at)
+        self._renewed_at += paused_seconds
+        return int(paused_seconds // HEARTBEAT_SECONDS)
+
     async def _renew_lease(self) -> None:
         change = lease_renewal_patch(self._clock.time())
         request = requests.patch(LEASES, self.config.name, LEASE_NAMESPACE, change, want=ResponseDetail.REVISION)
