@@ -6,7 +6,7 @@ RUNTIME := $(VENV)/.installed
 DEV := $(VENV)/.installed-dev
 
 .DEFAULT_GOAL := help
-.PHONY: up down test check format test-slow test-e2e test-examples test-full coverage mutants simulate-store simulate-cluster conformance conformance-gateway test-operators test-charts test-envtest test-kr8s test-kubespawner oracle oracle-versions oracle-compare differential differential-compare schema cri docs docs-serve ui lock wheels install install-dev clean help
+.PHONY: up down test check format test-slow test-e2e test-examples test-full coverage mutants simulate-store simulate-cluster bench-kubernetes conformance conformance-gateway test-operators test-charts test-envtest test-kr8s test-kubespawner oracle oracle-versions oracle-compare differential differential-compare schema cri docs docs-serve ui lock wheels install install-dev clean help
 
 ##@ Everyday
 
@@ -66,6 +66,9 @@ fuzz-%: $(DEV) ## fuzz a parser for ten minutes: bodies, protobuf, patches, cel,
 
 prove-%: $(DEV) ## run and record a long randomized test: actors, powercut, members, scheduler, chaos, placement
 	@$(BIN)/python tools/prove.py $*
+
+bench-kubernetes: $(DEV) ## run the same workloads against Kubernetes and Podium: PEERS=folder SCALE=N
+	@$(BIN)/python -m bench.kubernetes --peers "$(PEERS)" --scale $(or $(SCALE),1) $(ARGS)
 
 bench-%: $(DEV) ## run a benchmark: reconcile, scheduler, store, api, etcd, containers, actors, start, embedding, rules, endpoints, router, soak, idle, stalls
 	@$(BIN)/python -m bench.$*

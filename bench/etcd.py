@@ -17,7 +17,7 @@ from orchestrator.cluster.host.loop import create_event_loop
 from orchestrator.daemon.process import configure_logging, tune_process
 from tests.store import etcd
 
-CELL = BenchmarkCell(nodes=100, pods=500, rounds=6)
+CELL = BenchmarkCell(nodes=100, pods=500, rounds=6, normal_events=False)
 
 
 def measure_and_print(name: str, folder: Path, store: str = "") -> None:

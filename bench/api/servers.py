@@ -18,7 +18,7 @@ from typing import Any
 
 import yaml
 
-from bench.store.servers import cpu_seconds
+from orchestrator.bench.burner.processes import read_cpu_seconds
 from tests.oracle.record import TOKEN, apiserver_command, free_port, run_process
 
 START_SECONDS = 240.0
@@ -38,8 +38,8 @@ class ApiServerUnderLoad:
     token: str = ""
 
     def cpu_seconds(self) -> float:
-        """CPU time of all processes since their start."""
-        return sum(map(cpu_seconds, self.pids))
+        """CPU time of all processes and their descendants since their start."""
+        return sum(read_cpu_seconds({str(pid): pid for pid in self.pids}).values())
 
     def post(self, path: str, body: dict[str, Any]) -> dict[str, Any]:
         headers = {"Content-Type": "application/json", **self.headers}
@@ -47,6 +47,18 @@ class ApiServerUnderLoad:
         with urllib.request.urlopen(request, context=self.context, timeout=30) as response:
             created: dict[str, Any] = json.load(response)
         return created
+
+    def get(self, path: str) -> dict[str, Any]:
+        request = urllib.request.Request(self.url + path, headers=self.headers)
+        with urllib.request.urlopen(request, context=self.context, timeout=30) as response:
+            return dict(json.load(response))
+
+
+def create_unverified_context() -> ssl.SSLContext:
+    """The TLS context for a server on this machine that signs its own certificate."""
+    context = ssl.create_default_context()
+    context.check_hostname, context.verify_mode = False, ssl.CERT_NONE
+    return context
 
 
 def prepare(server: ApiServerUnderLoad) -> None:
@@ -133,8 +145,7 @@ def run_kubernetes(folder: Path, apiserver: str, etcd: str) -> Iterator[ApiServe
     etcd_command += [f"--initial-cluster=default=http://127.0.0.1:{peer}"]
     admission = "--disable-admission-plugins=ServiceAccount"  # there is no controller that makes the accounts
     api_command = [*apiserver_command(apiserver, folder, secure, client), admission]
-    context = ssl.create_default_context()
-    context.check_hostname, context.verify_mode = False, ssl.CERT_NONE  # it signs its own certificate
+    context = create_unverified_context()
     with ExitStack() as stack:
         pids = tuple(
             stack.enter_context(run_process(command, folder / name))

@@ -32,7 +32,7 @@ def main() -> int:
         print(f"== {name}", flush=True)
         path = RESULTS / f"reconcile-{name}.json"
         command = [sys.executable, "-m", "orchestrator.cli.main", "bench", "reconcile", "--cell", name]
-        command += ["--json", str(path), "--profile"]
+        command += ["--json", str(path), "--profile", "--kubelet-events", "warnings"]
         if CELLS[name].scenario == "churn":
             command += ["--seconds", str(churn)]
         code = subprocess.run(command, check=False).returncode or code

@@ -24,6 +24,8 @@ class BenchmarkCell:
     services: int = 5000
     share: float = 0.1
     """The share of nodes that fail."""
+    normal_events: bool = True
+    """Whether the kubelets record normal Events besides warnings."""
 
 
 CELLS: dict[str, BenchmarkCell] = {

@@ -3,7 +3,7 @@
 ``python -m orchestrator.bench.client_process`` reads one line of JSON with the path of the kubeconfig and the cell. It
 then writes one JSON document a line when a phase begins and when it ends, and waits for a line in reply: meanwhile the
 cluster's process reads its counters. A document with ``need`` asks for what only that process can do, such as making
-nodes fail.
+nodes fail. A document with ``error`` ends the benchmark.
 """
 
 from __future__ import annotations
@@ -13,10 +13,15 @@ import gc
 import json
 import sys
 
+import aiohttp
+
+from orchestrator.apimachinery.status_error import StatusError
 from orchestrator.bench.cell import BenchmarkCell
+from orchestrator.bench.failure import BenchmarkError
 from orchestrator.bench.scenarios import run_rounds
 from orchestrator.bench.session import BenchmarkSession
 from orchestrator.client.client import Client
+from orchestrator.client.errors import TransportError
 from orchestrator.client.https import HttpTransport
 from orchestrator.client.kubeconfig import load_kubeconfig
 from orchestrator.cluster.host.loop import create_event_loop
@@ -28,7 +33,8 @@ async def run_client(kubeconfig: str, cell: BenchmarkCell) -> None:
     tasks: list[asyncio.Task[None]] = []
     try:
         await session.wait_for_cluster()
-        tasks = [asyncio.create_task(session.watch_pods()), asyncio.create_task(session.probe_api_latency())]
+        monitors = (session.watch_pods(), session.probe_api_latency(), session.detect_unschedulable_pods())
+        tasks = [asyncio.create_task(monitor) for monitor in monitors]
         rounds_task = asyncio.create_task(run_rounds(session))
         tasks.append(rounds_task)
         await asyncio.wait(tasks, return_when=asyncio.FIRST_COMPLETED)
@@ -46,8 +52,12 @@ def main() -> int:
     gc.disable()
     # With 30,000 pods a garbage collection took up to 1.3 s, which would count as latency of the server.
     config = json.loads(sys.stdin.readline())
-    with asyncio.Runner(loop_factory=create_event_loop) as runner:
-        runner.run(run_client(config["kubeconfig"], BenchmarkCell(**config["cell"])))
+    try:
+        with asyncio.Runner(loop_factory=create_event_loop) as runner:
+            runner.run(run_client(config["kubeconfig"], BenchmarkCell(**config["cell"])))
+    except (BenchmarkError, StatusError, TransportError, aiohttp.ClientError) as error:
+        print(json.dumps({"error": str(error)}), flush=True)
+        return 1
     return 0
 
 

@@ -10,6 +10,7 @@ import asyncio
 import json
 import os
 import resource
+import signal
 import sys
 import time
 from collections import Counter
@@ -23,17 +24,14 @@ import msgspec
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.bench.cell import BenchmarkCell
 from orchestrator.bench.cpu_profile import CpuProfiler
+from orchestrator.bench.failure import BenchmarkError
 from orchestrator.bench.memory_census import measure_actor_memory
+from orchestrator.bench.served_cluster import serve_cluster
 from orchestrator.client.kinds import PODS
 from orchestrator.cluster.config import ClusterConfig
-from orchestrator.cluster.host.ports import find_free_port
-from orchestrator.cluster.keys import load_or_create_pki
 from orchestrator.cluster.runtime import ClusterRuntime
-from orchestrator.cluster.specs import build_component_spec
-from orchestrator.daemon.memory.housekeeper import MemoryHousekeeper
 from orchestrator.daemon.memory.large_pages import resident_bytes
 from orchestrator.daemon.memory.policy import DEDICATED
-from orchestrator.pki.certificates import write_private_file
 from orchestrator.store.protocol import Range, StatusReply, StoreStatus
 
 MAX_LINE_BYTES = 64 << 20
@@ -81,35 +79,25 @@ async def measure_cell(
     store: str = "",
 ) -> list[Object]:
     """Run the benchmark of one cell and return the metrics of each phase of each round. ``place`` and ``store`` are
-    those of ``ClusterConfig``."""
+    those of ``ClusterConfig``. Raises ``BenchmarkError``."""
     began = time.perf_counter()
-    config = ClusterConfig(
-        data_dir=directory,
-        listen=("127.0.0.1", find_free_port()),
-        nodes=cell.nodes,
-        runtime="simulated",
-        place=place or {},
-        store=store,
-        kubelet={"normalEvents": False},
-    )
-    assert config.listen is not None
-    pki = load_or_create_pki(config, f"https://127.0.0.1:{config.listen[1]}", time.time())
+    kubelet = {"normalEvents": cell.normal_events}
+    config = ClusterConfig(nodes=cell.nodes, runtime="simulated", place=place or {}, store=store, kubelet=kubelet)
     kubeconfig = directory / "kubeconfig"
-    async with ClusterRuntime(
-        config, pki=pki, opening=lambda: write_private_file(kubeconfig, pki.kubeconfig.encode())
-    ) as cluster:
-        await cluster.system.spawn(build_component_spec(MemoryHousekeeper, "housekeeper"))
+    async with serve_cluster(config, directory) as cluster:
         start_seconds = time.perf_counter() - began
         client = await asyncio.create_subprocess_exec(
             *(sys.executable, "-m", "orchestrator.bench.client_process"),
             stdin=asyncio.subprocess.PIPE,
             stdout=asyncio.subprocess.PIPE,
             limit=MAX_LINE_BYTES,
+            start_new_session=True,  # Ctrl-C reaches only this process, which then ends the client.
         )
         try:
             send_to_client(client, {"kubeconfig": str(kubeconfig), "cell": asdict(cell)})
             records = await _serve_client_process(cluster, cell, client, profile)
         finally:
+            signal.setitimer(signal.ITIMER_PROF, 0)  # An interrupted phase leaves its profiler running.
             if client.returncode is None:
                 client.kill()
             await client.wait()
@@ -132,12 +120,14 @@ async def _serve_client_process(
     while line := await client.stdout.readline():
         message = json.loads(line)
         reply: Object = {}
+        if "error" in message:
+            raise BenchmarkError(message["error"])
         if "begin" in message:
             phase = await _begin_phase(cluster)
         elif "end" in message:
             assert phase is not None
             cost = await _measure_phase_cost(cluster, phase, message["figures"]["pods"], client.pid)
-            if profile is not None and (message["round"] or cell.rounds == 1):
+            if profile is not None and message["figures"]["pods"] and (message["round"] or cell.rounds == 1):
                 profile.add_samples(message["end"], message["figures"]["pods"], phase.profiler)
         elif "recounted" in message:
             metrics = message["figures"]
@@ -151,7 +141,7 @@ async def _serve_client_process(
             reply = {"nodes": await _fail_nodes(cluster, cell)}
         send_to_client(client, reply)
     if await client.wait():
-        raise RuntimeError(f"the client's process ended with {client.returncode}")
+        raise BenchmarkError(f"the client's process exited with status {client.returncode}")
     return records
 
 
@@ -175,13 +165,16 @@ async def _measure_phase_cost(cluster: ClusterRuntime, phase: PhaseBaseline, pod
     client_cpu = child_cpu.pop(client_pid, 0.0)
     before, after = phase.status, await cluster.store.ask(StoreStatus())
     busy = _sum_busy_seconds(cluster)
+    cpu_by_part = {"cpu": cpu, "main_thread": thread, "client": client_cpu}
+    if cluster.config.place:
+        cpu_by_part["workers"] = sum(child_cpu.values())
+    cost_per_pod: Object = {}
+    if pods:
+        cost_per_pod = {f"{part}_microseconds_per_pod": round(cpu / pods * 1e6, 1) for part, cpu in cpu_by_part.items()}
+        cost_per_pod["cpu_microseconds_per_pod_by_hop"] = phase.profiler.compute_microseconds_by_component(pods)
     return {
         "share_of_a_core": round((cpu + sum(child_cpu.values())) / seconds, 4),
-        "cpu_microseconds_per_pod": round(cpu / pods * 1e6, 1),
-        "main_thread_microseconds_per_pod": round(thread / pods * 1e6, 1),
-        "workers_microseconds_per_pod": round(sum(child_cpu.values()) / pods * 1e6, 1),
-        "client_microseconds_per_pod": round(client_cpu / pods * 1e6, 1),
-        "cpu_microseconds_per_pod_by_hop": phase.profiler.compute_microseconds_by_component(pods),
+        **cost_per_pod,
         "busy_seconds_by_actor": {
             kind: round(seconds - phase.busy_seconds.get(kind, 0.0), 4)
             for kind, seconds in sorted(busy.items())
@@ -189,7 +182,8 @@ async def _measure_phase_cost(cluster: ClusterRuntime, phase: PhaseBaseline, pod
         },
         "revisions": after.revision - before.revision,
         "transactions": after.commits - before.commits,
-        "log_bytes_written": max(after.log_bytes - before.log_bytes, 0),
+        # A snapshot shortens the log, and the difference then says nothing about the bytes written.
+        "log_bytes_written": after.log_bytes - before.log_bytes if after.log_bytes > before.log_bytes else None,
         "rss_before_mb": round(phase.rss_mb, 1),
         "rss_mb": round(_read_rss_mb(), 1),
         "rss_max_mb": round(resource.getrusage(resource.RUSAGE_SELF).ru_maxrss / 1024, 1),

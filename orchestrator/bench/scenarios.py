@@ -9,6 +9,7 @@ from functools import partial
 from typing import Any
 
 from orchestrator.apimachinery.encoded import Object, encode_part
+from orchestrator.bench.failure import open_task_group
 from orchestrator.bench.objects import build_deployment, build_pod, build_service
 from orchestrator.bench.recount import check_final_state
 from orchestrator.bench.session import TICK_SECONDS, BenchmarkSession, ask_cluster_process
@@ -49,7 +50,9 @@ async def run_phase(session: BenchmarkSession, number: int, name: str, step: Pha
     metrics = await step()
     seconds = time.perf_counter() - began
     metrics["seconds"] = round(metrics.get("seconds", seconds), 4)
-    metrics["pods_per_second"] = round(metrics["pods"] / metrics["seconds"], 1)
+    if metrics["pods"] and name != "idle":
+        unit = "services" if name.startswith("services") else "pods"
+        metrics[f"{unit}_per_second"] = round(metrics["pods"] / metrics["seconds"], 1)
     metrics["created_to_ready_seconds"] = session.take_startup_latencies()
     metrics["api_seconds"] = session.take_latencies()
     await ask_cluster_process({"end": name, "round": number, "figures": metrics})
@@ -201,33 +204,34 @@ def _build_churn_phases(session: BenchmarkSession, names: list[str]) -> list[tup
 
 
 async def _churn_pods(session: BenchmarkSession) -> Object:
-    """Create pods at a steady rate, and delete each some time after it is Ready."""
+    """Create pods at a steady rate, and delete each some time after it is Ready. The phase's ``seconds`` end when the
+    last pod is Ready, and ``late_seconds`` is the longest delay of the client behind its schedule."""
     cell, client = session.cell, session.client
-    tasks: set[asyncio.Task[None]] = set()
-    began, created = time.perf_counter(), 0
-    max_lag = 0.0
+    count, began = round(cell.seconds * cell.rate), time.perf_counter()
+    max_lag, last_ready_at = 0.0, began
 
     async def was_ready(uid: str) -> bool:
         tracked = session.tracker.pods.get(uid)
         return tracked is not None and bool(tracked.ready)
 
     async def run_pod_lifecycle(name: str) -> None:
+        nonlocal last_ready_at
         uid = (await session.time_request("create", client.create(PODS, build_pod(name), "default")))["metadata"]["uid"]
         await poll_until(partial(was_ready, uid), POLL_SECONDS)
+        last_ready_at = max(last_ready_at, session.tracker.pods[uid].ready_at)
         await asyncio.sleep(ALIVE_SECONDS)
         await session.time_request("delete", client.delete(PODS, name, "default"))
 
-    while (elapsed := time.perf_counter() - began) < cell.seconds:
-        while created < elapsed * cell.rate:
-            created += 1
-            task = asyncio.create_task(run_pod_lifecycle(f"churn-{created}"))
-            tasks.add(task)
-            task.add_done_callback(tasks.discard)
-        max_lag = max(max_lag, elapsed - created / cell.rate)
-        await asyncio.sleep(1 / cell.rate)
-    await asyncio.gather(*tasks)
+    async with open_task_group() as group:
+        for number in range(1, count + 1):
+            due_at = began + number / cell.rate
+            if (delay := due_at - time.perf_counter()) > 0:
+                await asyncio.sleep(delay)
+            max_lag = max(max_lag, time.perf_counter() - due_at)
+            group.create_task(run_pod_lifecycle(f"churn-{number}"))
     curve = await session.wait_until(lambda: len(session.tracker.pods) == cell.pods, "the churn ends")
-    return {"pods": created, "rate": cell.rate, "late_seconds": round(max_lag, 3), "curve": curve}
+    seconds = last_ready_at - began
+    return {"pods": count, "seconds": seconds, "rate": cell.rate, "late_seconds": round(max_lag, 3), "curve": curve}
 
 
 def _build_service_phases(session: BenchmarkSession, names: list[str]) -> list[tuple[str, PhaseStep]]:

@@ -12,7 +12,9 @@ from dataclasses import dataclass, field
 from typing import Any, TypeVar
 
 from orchestrator.apimachinery.encoded import Object, encode_part
+from orchestrator.bench.burner.readiness import describe_unschedulable_pods
 from orchestrator.bench.cell import BenchmarkCell
+from orchestrator.bench.failure import BenchmarkError
 from orchestrator.bench.pod_tracker import PodTracker, compute_percentiles, decode_watch_event
 from orchestrator.client.client import Client
 from orchestrator.client.https import HttpTransport
@@ -28,6 +30,8 @@ SAMPLE_SECONDS = 0.1
 """The interval between two samples of the number of Ready pods."""
 STUCK_SECONDS = 300.0
 """A phase fails when nothing has changed for this long."""
+UNSCHEDULABLE_SECONDS = 5.0
+"""The benchmark fails when pods fit on no node and nothing has changed for this long."""
 PAGE_SIZE = 500
 R = TypeVar("R")
 
@@ -49,6 +53,8 @@ class BenchmarkSession:
         while True:
             accounts = await self.client.list(SERVICEACCOUNTS, "default")
             nodes = await self.client.list(NODES)
+            if len(nodes.items) > self.cell.nodes:
+                raise BenchmarkError(f"the data directory has {len(nodes.items)} nodes, which is more than --nodes")
             if accounts.items and len(nodes.items) == self.cell.nodes:
                 return
             await asyncio.sleep(SAMPLE_SECONDS)
@@ -60,7 +66,18 @@ class BenchmarkSession:
             now = time.perf_counter()
             for line in lines:
                 self.tracker.record_event(decode_watch_event(line), now)
-        raise RuntimeError("the watch of pods ended")
+        raise BenchmarkError("the watch of pods ended")
+
+    async def detect_unschedulable_pods(self) -> None:
+        """Run until cancelled. Raises ``BenchmarkError`` with the scheduler's reason if pods stay without a node."""
+        while True:
+            event_count = self.tracker.events
+            await asyncio.sleep(UNSCHEDULABLE_SECONDS)
+            if self.tracker.events == event_count and not all(pod.node for pod in self.tracker.pods.values()):
+                pods = await self.client.request(list_(PODS, "", Options(field_selector="spec.nodeName=")))
+                reason = describe_unschedulable_pods([item.decode() for item in pods.items or ()])
+                if reason and self.tracker.events == event_count:
+                    raise BenchmarkError(reason)
 
     async def probe_api_latency(self) -> None:
         """Send small requests all the time and measure their latencies."""
@@ -102,7 +119,10 @@ class BenchmarkSession:
             if self.tracker.events != event_count:
                 event_count, last_event_at = self.tracker.events, time.perf_counter()
             if time.perf_counter() - last_event_at > STUCK_SECONDS:
-                raise TimeoutError(f"{description}: {self.tracker.ready} pods Ready of {len(self.tracker.pods)}")
+                state = f"{self.tracker.ready} of {len(self.tracker.pods)} pods are Ready"
+                raise BenchmarkError(
+                    f"no pod has changed for {STUCK_SECONDS:g} s while waiting until {description}; {state}"
+                )
             await asyncio.sleep(TICK_SECONDS)
         curve.append((round(time.perf_counter() - began, 3), self.tracker.ready))
         return curve

@@ -41,7 +41,7 @@ COMMANDS: tuple[Command, ...] = (
     Command("fault", "verb.fault", "make parts of a cluster under test fail", CLUSTER_GROUP),
     Command("simulate", "simulate", "test many seeded clusters in virtual time under faults", CLUSTER_GROUP),
     Command("controller", "controller", "run your own controllers against any cluster", CLUSTER_GROUP),
-    Command("bench", "bench", "measure reconciliation", CLUSTER_GROUP),
+    Command("bench", "bench", "measure a workload, or compare two configurations", CLUSTER_GROUP),
 )
 
 VERBS: tuple[Command, ...] = (

@@ -10,7 +10,9 @@ from orchestrator.bench.charts import choose_ticks, render_bar_chart, render_lin
 @pytest.mark.parametrize("maximum", [0.0004, 0.3, 1, 6, 7, 599, 600, 150_000])
 def test_the_axis_covers_the_largest_value_with_few_ticks(maximum):
     ticks = choose_ticks(maximum)
-    assert ticks[0] == 0 and ticks[-2] < maximum <= ticks[-1] * (1 + 1e-9) and len(ticks) <= 7
+    assert ticks[0] == 0
+    assert ticks[-2] < maximum <= ticks[-1] * (1 + 1e-9)
+    assert len(ticks) <= 7
 
 
 def test_bars_are_proportional_and_names_are_escaped():

@@ -1,0 +1,111 @@
+"""``make bench-kubernetes``: the same workloads against Kubernetes with KWOK and against Podium, as one table.
+
+Every measurement gets a new cluster with 100 nodes, and only one system runs at a time. The system ``podium`` records
+only warning Events of kubelets, because KWOK records no normal ones. The system ``podium-events`` records all Events.
+"""
+
+from __future__ import annotations
+
+import argparse
+import json
+import statistics
+import sys
+import tempfile
+from collections import defaultdict
+from collections.abc import Callable
+from contextlib import AbstractContextManager
+from dataclasses import asdict
+from functools import partial
+from pathlib import Path
+
+from bench.api.servers import ApiServerUnderLoad
+from bench.kubernetes.systems import NODES, find_peers, run_kubernetes, run_podium
+from bench.kubernetes.workloads import WORKLOADS, Sample
+from orchestrator.bench.failure import BenchmarkError
+from orchestrator.bench.machine import describe_machine
+from orchestrator.cli.bench.options import parse_count, parse_positive_number
+
+SYSTEM_TITLES = {"kubernetes": "Kubernetes", "podium": "Podium", "podium-events": "Podium with all Events"}
+Samples = dict[str, dict[str, list[Sample]]]
+"""The samples by row and system."""
+
+
+def parse_options() -> argparse.Namespace:
+    parser = argparse.ArgumentParser(prog="bench.kubernetes", description=__doc__)
+    parser.add_argument("--peers", help="a folder that contains etcd, the three programs of Kubernetes, and kwok")
+    parser.add_argument("--stages", type=Path, help="the folder kustomize/stage of KWOK (default: Go's module cache)")
+    parser.add_argument("--scale", type=parse_positive_number, default=1.0, help="the factor for all counts")
+    parser.add_argument("--rounds", type=parse_count, default=1, help="the table shows the medians of these rounds")
+    parser.add_argument("--workloads", nargs="+", choices=WORKLOADS, default=list(WORKLOADS))
+    parser.add_argument("--systems", nargs="+", choices=SYSTEM_TITLES, default=list(SYSTEM_TITLES))
+    parser.add_argument("--place", default="", help="Podium's components in worker processes, as for `podium up`")
+    parser.add_argument("--json", type=Path, help="write every sample to this file")
+    options = parser.parse_args()
+    if "kubernetes" in options.systems and not options.peers:
+        parser.error("set PEERS to the folder with the programs of Kubernetes, or pass --systems podium")
+    return options
+
+
+def measure_workloads(options: argparse.Namespace, samples: Samples) -> None:
+    starters: dict[str, Callable[[Path], AbstractContextManager[ApiServerUnderLoad]]] = {
+        "podium": partial(run_podium, normal_events=False, place=options.place),
+        "podium-events": partial(run_podium, normal_events=True, place=options.place),
+    }
+    if "kubernetes" in options.systems:
+        starters["kubernetes"] = partial(run_kubernetes, peers=find_peers(Path(options.peers), options.stages))
+    for workload in options.workloads:
+        for system in options.systems * options.rounds:
+            with (
+                tempfile.TemporaryDirectory(prefix="podium-bench-") as folder,
+                starters[system](Path(folder)) as server,
+            ):
+                for title, sample in WORKLOADS[workload].measure(server, Path(folder), options.scale).items():
+                    samples[title][system].append(sample)
+                    figures = f"{sample.per_second:,.1f} per second, {sample.cpu_ms_per_object:.3f} ms of CPU each"
+                    print(f"{title}, {SYSTEM_TITLES[system]}: {figures}", file=sys.stderr, flush=True)
+
+
+def format_table(samples: Samples, systems: list[str]) -> str:
+    """Markdown with objects per second, and in parentheses the servers' milliseconds of CPU time per object."""
+    has_ratio = {"kubernetes", "podium"} <= set(systems)
+    header = [
+        "workload",
+        *(f"{SYSTEM_TITLES[system]}, per s (CPU ms each)" for system in systems),
+        *["ratio"] * has_ratio,
+    ]
+    rows = [header, ["---"] * len(header)]
+    for title, samples_by_system in samples.items():
+        rates, cells = {}, dict.fromkeys(systems, "-")
+        for system, values in samples_by_system.items():
+            rates[system] = statistics.median(sample.per_second for sample in values)
+            cells[system] = (
+                f"{rates[system]:,.1f} ({statistics.median(sample.cpu_ms_per_object for sample in values):.3f})"
+            )
+        ratio = f"{rates['podium'] / rates['kubernetes']:.1f}" if {"kubernetes", "podium"} <= rates.keys() else "-"
+        rows.append([title, *cells.values(), *[ratio] * has_ratio])
+    return "\n".join(f"| {' | '.join(row)} |" for row in rows)
+
+
+def main() -> int:
+    options, machine = parse_options(), describe_machine()
+    samples: Samples = defaultdict(lambda: defaultdict(list))
+    try:
+        measure_workloads(options, samples)
+    except BenchmarkError as error:
+        sys.exit(f"bench.kubernetes: {error}")
+    finally:
+        print(format_table(samples, options.systems))
+        if options.json:
+            report = {
+                "machine": machine,
+                "nodes": NODES,
+                "scale": options.scale,
+                "place": options.place,
+                "rows": samples,
+            }
+            options.json.write_text(json.dumps(report, default=asdict, indent=1) + "\n")
+    return 0
+
+
+if __name__ == "__main__":
+    sys.exit(main())

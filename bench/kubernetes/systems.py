@@ -1,0 +1,163 @@
+"""Starts the two compared systems, each with the same number of nodes and the same token for its administrator."""
+
+from __future__ import annotations
+
+import json
+import os
+import subprocess
+import sys
+import time
+from collections.abc import Callable, Iterator
+from contextlib import ExitStack, contextmanager, suppress
+from dataclasses import dataclass
+from pathlib import Path
+from typing import Any
+
+from bench.api.servers import START_SECONDS, ApiServerUnderLoad, create_unverified_context
+from orchestrator.bench.burner.readiness import list_stages
+from orchestrator.bench.failure import BenchmarkError
+from tests.oracle.record import TOKEN, apiserver_command, free_port
+
+NODES = 100
+CLIENT_QPS = 5000
+"""The limit of the controller manager's and the scheduler's requests, which is high enough never to apply."""
+PROGRAMS = ("etcd", "kube-apiserver", "kube-controller-manager", "kube-scheduler", "kwok")
+STAGE_PATTERNS = ("node/fast/*initialize.yaml", "node/heartbeat-with-lease/node-*.yaml", "pod/fast/pod-*.yaml")
+
+
+@dataclass(frozen=True)
+class Peers:
+    """The paths of the programs of Kubernetes, and of KWOK's stages."""
+
+    programs: dict[str, str]
+    stages: list[Path]
+
+
+def find_peers(folder: Path, stages: Path | None) -> Peers:
+    programs = {}
+    for name in PROGRAMS:
+        path = next((path for path in folder.rglob(name) if path.is_file()), None)
+        if path is None:
+            raise BenchmarkError(f"there is no program {name} in {folder}")
+        programs[name] = str(path.absolute())
+    if stages is None:
+        modules = Path(os.environ.get("GOMODCACHE") or Path.home() / "go/pkg/mod")
+        stages = max(modules.glob("sigs.k8s.io/kwok@*/kustomize/stage"), default=folder)
+    if not all(files := [sorted(stages.absolute().glob(pattern)) for pattern in STAGE_PATTERNS]):
+        raise BenchmarkError("KWOK's stages are missing; pass --stages with the folder kustomize/stage of its source")
+    return Peers(programs, [path for paths in files for path in paths])
+
+
+@contextmanager
+def run_program(command: list[str], log: Path) -> Iterator[int]:
+    """Run a program whose home is the folder of ``log``. Its state is discarded, so it is killed at the end."""
+    environment = {**os.environ, "HOME": str(log.parent), "KUBECONFIG": str(log.parent / "user-kubeconfig")}
+    with log.open("wb") as output, subprocess.Popen(command, stdout=output, stderr=output, env=environment) as process:
+        try:
+            yield process.pid
+        finally:
+            process.kill()
+
+
+def _describe_server(folder: Path, port: int) -> ApiServerUnderLoad:
+    """Also writes the file ``admin.json``, a kubeconfig."""
+    url = f"https://127.0.0.1:{port}"
+    kubeconfig = {
+        "apiVersion": "v1",
+        "kind": "Config",
+        "current-context": "bench",
+        "contexts": [{"name": "bench", "context": {"cluster": "bench", "user": "admin"}}],
+        "clusters": [{"name": "bench", "cluster": {"server": url, "insecure-skip-tls-verify": True}}],
+        "users": [{"name": "admin", "user": {"token": TOKEN}}],
+    }
+    (folder / "admin.json").write_text(json.dumps(kubeconfig))
+    return ApiServerUnderLoad(url, create_unverified_context(), (), {"Authorization": f"Bearer {TOKEN}"}, TOKEN)
+
+
+def _wait_until(condition: Callable[[], Any], folder: Path) -> None:
+    deadline = time.monotonic() + START_SECONDS
+    while time.monotonic() < deadline:
+        with suppress(OSError):
+            if condition():
+                return
+        time.sleep(0.5)
+    endings = "".join(f"\n{log.name}: {log.read_text()[-400:]}" for log in folder.glob("*.log"))
+    raise BenchmarkError(f"the cluster did not start within {START_SECONDS:g} s{endings}")
+
+
+def _are_nodes_ready(server: ApiServerUnderLoad) -> bool:
+    nodes = server.get("/api/v1/nodes")["items"]
+    return sum("Ready" in list_stages(node) and not node["spec"].get("taints") for node in nodes) == NODES
+
+
+@contextmanager
+def run_podium(folder: Path, *, normal_events: bool, place: str) -> Iterator[ApiServerUnderLoad]:
+    port = free_port()
+    server = _describe_server(folder, port)
+    (folder / "tokens.csv").write_text(f'{TOKEN},admin,admin-uid,"system:masters"\n')
+    (folder / "podium.yaml").write_text(json.dumps({"kubelet": {"normalEvents": normal_events}}))
+    command = [sys.executable, "-m", "orchestrator.cli.main", "up", "--runtime=simulated", f"--nodes={NODES}"]
+    command += [f"--listen=127.0.0.1:{port}", f"--data-dir={folder / 'data'}", f"--config={folder / 'podium.yaml'}"]
+    command += [f"--token-auth-file={folder / 'tokens.csv'}", *([f"--place={place}"] if place else [])]
+    with run_program(command, folder / "podium.log") as pid:
+        server.pids = (pid,)
+        _wait_until(lambda: _are_nodes_ready(server), folder)
+        yield server
+
+
+@contextmanager
+def run_kubernetes(folder: Path, peers: Peers) -> Iterator[ApiServerUnderLoad]:
+    port, etcd_port = free_port(), free_port()
+    server = _describe_server(folder, port)
+    with ExitStack() as stack:
+
+        def start_programs(arguments_by_name: dict[str, list[str]]) -> None:
+            for name, arguments in arguments_by_name.items():
+                program = run_program([peers.programs[name], *arguments], folder / f"{name}.log")
+                server.pids += (stack.enter_context(program),)
+
+        start_programs(_build_server_arguments(folder, port, etcd_port))
+        _wait_until(lambda: server.get("/api/v1/namespaces/default"), folder)
+        start_programs(_build_client_arguments(folder, peers))
+        for number in range(NODES):
+            server.post("/api/v1/nodes", _build_node(number))
+        _wait_until(lambda: _are_nodes_ready(server), folder)
+        yield server
+
+
+def _build_server_arguments(folder: Path, port: int, etcd_port: int) -> dict[str, list[str]]:
+    client_url, peer_url = f"http://127.0.0.1:{etcd_port}", f"http://127.0.0.1:{free_port()}"
+    etcd = [f"--data-dir={folder / 'etcd'}", f"--quota-backend-bytes={8 << 30}", "--log-level=error"]
+    etcd += [f"--listen-client-urls={client_url}", f"--advertise-client-urls={client_url}"]
+    etcd += [f"--listen-peer-urls={peer_url}", f"--initial-advertise-peer-urls={peer_url}"]
+    # Kubernetes gets its default storage format, protobuf, and no limits that would slow it down.
+    apiserver = [flag for flag in apiserver_command("", folder, port, etcd_port)[1:] if "media-type" not in flag]
+    apiserver += ["--max-requests-inflight=4000", "--max-mutating-requests-inflight=2000"]
+    apiserver += ["--disable-admission-plugins=ServiceAccount"]
+    return {"etcd": [*etcd, f"--initial-cluster=default={peer_url}"], "kube-apiserver": apiserver}
+
+
+def _build_client_arguments(folder: Path, peers: Peers) -> dict[str, list[str]]:
+    kubeconfig = f"--kubeconfig={folder / 'admin.json'}"
+    common = [kubeconfig, "--leader-elect=false", "--secure-port=0"]
+    common += [f"--kube-api-qps={CLIENT_QPS}", f"--kube-api-burst={CLIENT_QPS}"]
+    manager = [
+        "--node-monitor-grace-period=10m",
+        "--concurrent-deployment-syncs=20",
+        "--concurrent-replicaset-syncs=20",
+    ]
+    parallelism = dict.fromkeys(("podPlayStageParallelism", "nodePlayStageParallelism", "nodeLeaseParallelism"), 16)
+    settings = {"apiVersion": "config.kwok.x-k8s.io/v1alpha1", "kind": "KwokConfiguration", "options": parallelism}
+    (folder / "kwok.yaml").write_text(json.dumps(settings))
+    kwok = [f"--config={path}" for path in (folder / "kwok.yaml", *peers.stages)]
+    return {
+        "kube-controller-manager": [*common, *manager, f"--service-account-private-key-file={folder / 'sa.key'}"],
+        "kube-scheduler": common,
+        "kwok": [*kwok, kubeconfig, "--manage-all-nodes=true", "--node-lease-duration-seconds=200"],
+    }
+
+
+def _build_node(number: int) -> dict[str, Any]:
+    name, capacity = f"node-{number + 1}", {"cpu": "32", "memory": "256Gi", "pods": "110"}
+    metadata = {"name": name, "labels": {"kubernetes.io/hostname": name}, "annotations": {"kwok.x-k8s.io/node": "fake"}}
+    return {"metadata": metadata, "status": {"capacity": capacity, "allocatable": capacity}}

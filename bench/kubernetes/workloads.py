@@ -1,0 +1,117 @@
+"""The rows of the comparison: job files of ``examples/bench``, and requests that ``wrk`` sends."""
+
+from __future__ import annotations
+
+import json
+import time
+from dataclasses import dataclass
+from pathlib import Path
+
+from bench.api.servers import ApiServerUnderLoad
+from bench.wrk import run_wrk
+from orchestrator.bench.burner.job import LoadOptions
+from orchestrator.bench.burner.results import JobResult
+from orchestrator.bench.burner.run import CLIENT, RunOptions
+from orchestrator.bench.failure import BenchmarkError
+from orchestrator.cli.bench.job_file import execute_run
+
+ROOT = Path(__file__).parents[2]
+CONNECTIONS = 16
+WARM_UP_COUNT = 5
+SETTLE_SECONDS = 2.0
+WRK_SECONDS = 8
+CONFIGMAPS = "/api/v1/namespaces/default/configmaps"
+
+
+@dataclass(frozen=True)
+class Sample:
+    """One measurement of one row. An object is a pod in the rows that have pods, and a request in the other rows."""
+
+    per_second: float
+    cpu_ms_per_object: float
+
+
+@dataclass(frozen=True)
+class JobWorkload:
+    """A job file whose fields ``count_fields`` set its size. Its last jobs are the rows ``titles``."""
+
+    file: str
+    count: int
+    objects_per_count: int
+    titles: tuple[str, ...]
+    count_fields: tuple[str, ...] = ("jobs.0.jobIterations",)
+
+    def measure(self, server: ApiServerUnderLoad, folder: Path, scale: float) -> dict[str, Sample]:
+        count = max(1, round(self.count * scale))
+        self._run_jobs(server, folder, WARM_UP_COUNT)
+        jobs = self._run_jobs(server, folder, count)[-len(self.titles) :]
+        objects, samples = count * self.objects_per_count, {}
+        for title, job in zip(self.titles, jobs, strict=True):
+            cpu_seconds = sum(seconds for name, seconds in job.cpu_seconds_by_process.items() if name != CLIENT)
+            samples[title.format(count)] = Sample(objects / job.seconds, cpu_seconds * 1000 / objects)
+        return samples
+
+    def _run_jobs(self, server: ApiServerUnderLoad, folder: Path, count: int) -> list[JobResult]:
+        options = RunOptions(
+            ROOT / "examples" / "bench" / self.file,
+            folder / "admin.json",
+            load=LoadOptions(CONNECTIONS, watch_pods=False),
+            overrides=[f"{name}={count}" for name in self.count_fields],
+            server_pids={str(pid): pid for pid in server.pids},
+        )
+        time.sleep(SETTLE_SECONDS)
+        report = execute_run(options)
+        if report.errors:
+            raise BenchmarkError(f"{self.file}: {report.errors[0]}")
+        return report.jobs
+
+
+class RequestWorkload:
+    """GET and POST of ConfigMaps. The scale multiplies the duration."""
+
+    def measure(self, server: ApiServerUnderLoad, folder: Path, scale: float) -> dict[str, Sample]:
+        server.post(CONFIGMAPS, {"metadata": {"name": "one"}, "data": {"a": "b"}})
+        configmap = {
+            "apiVersion": "v1",
+            "kind": "ConfigMap",
+            "metadata": {"name": "c-@number@"},
+            "data": {"k": "x" * 256},
+        }
+        requests = {
+            "GET of one object, 64 connections": ["GET", f"{CONFIGMAPS}/one", "", ""],
+            "durable POST, 64 connections": ["POST", CONFIGMAPS, json.dumps(configmap), "application/json"],
+        }
+        options = ["-c64", f"-d{max(2, round(WRK_SECONDS * scale))}s", "--timeout=60s"]
+        options += ["-H", f"Authorization: Bearer {server.token}"]
+        samples = {}
+        for title, arguments in requests.items():
+            time.sleep(SETTLE_SECONDS)
+            figures = run_wrk(server, ROOT / "bench" / "api" / "load.lua", options, arguments)
+            if not figures["per_second"]:
+                raise BenchmarkError(f"{title}: no request has finished; use a larger --scale")
+            samples[title] = Sample(figures["per_second"], figures["cpu_us"] / 1000)
+        return samples
+
+
+WORKLOADS: dict[str, JobWorkload | RequestWorkload] = {
+    "identical-pods": JobWorkload(
+        "identical-pods.yaml",
+        1000,
+        1,
+        ("one Deployment of {:,} identical pods",),
+        ("jobs.0.objects.0.inputVars.replicas",),
+    ),
+    "deployments": JobWorkload(
+        "deployments.yaml", 300, 2, ("{:,} different Deployments of 2 pods, each with a Service",)
+    ),
+    "jobs": JobWorkload("jobs.yaml", 300, 1, ("{:,} different Jobs",)),
+    "statefulsets": JobWorkload("statefulsets.yaml", 100, 3, ("{:,} different StatefulSets of 3 pods",)),
+    "custom-objects": JobWorkload(
+        "custom-objects.yaml",
+        900,
+        1,
+        ("{:,} custom objects by server-side apply", "the same apply again, which changes nothing"),
+        ("jobs.1.jobIterations", "jobs.2.jobIterations"),
+    ),
+    "requests": RequestWorkload(),
+}

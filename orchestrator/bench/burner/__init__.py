@@ -1,0 +1,11 @@
+"""Runs kube-burner job files against any cluster, for ``podium bench run`` and ``podium bench compare``.
+
+In reading order:
+
+- ``job_file`` (reads and checks a file), ``templates`` (Go templates), ``plan`` (renders every object before the run)
+- ``api`` (requests and discovery), ``readiness`` (when an object is ready), ``watcher`` (when each change arrived)
+- ``job`` (sends the requests of one job and waits), ``cleanup`` (deletes what a job has created)
+- ``latency`` (percentiles and thresholds), ``results`` (the records of the JSON report), ``report`` (text and HTML)
+- ``processes`` (operators and their CPU time), ``own_cluster`` and ``cluster_process`` (the temporary cluster)
+- ``run`` (one whole run)
+"""

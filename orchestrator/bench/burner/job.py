@@ -1,0 +1,311 @@
+"""Runs one job: sends its requests at the job's rate, and waits for the objects."""
+
+from __future__ import annotations
+
+import asyncio
+import time
+from collections.abc import Callable
+from dataclasses import dataclass
+
+from orchestrator.apimachinery.encoded import Object, encode_part
+from orchestrator.bench.burner.api import CONFLICT, NOT_FOUND, ClusterApi, decode_response, find_target
+from orchestrator.bench.burner.job_file import Measurement
+from orchestrator.bench.burner.plan import (
+    RUN_LABEL,
+    JobPlan,
+    Step,
+    build_job_labels,
+    format_labels,
+    format_namespace,
+    format_selector,
+)
+from orchestrator.bench.burner.readiness import RULES, Rule, describe_object, describe_unschedulable_pods
+from orchestrator.bench.burner.watcher import KindWatcher, Write
+from orchestrator.bench.failure import BenchmarkError
+from orchestrator.client.kinds import NAMESPACES, PODS, Kind
+from orchestrator.client.protocol import Options, PatchType, Request, Verb
+
+PROGRESS_SECONDS = 0.5
+STALL_CHECK_SECONDS = 5.0
+"""After this long without a change, the job looks for pods that fit on no node."""
+POLL_SECONDS = 0.1
+"""The interval between two lists of the objects that ``waitOptions`` selects."""
+APPLY_OPTIONS = Options(field_manager="kube-controller-manager")
+"""The field manager of kube-burner's apply patches."""
+
+
+@dataclass(frozen=True, slots=True)
+class LoadOptions:
+    connections: int = 64
+    """The most requests in flight."""
+    watch_pods: bool = True
+    stall_seconds: float = 300.0
+    """A job fails if pods fit on no node and nothing has changed for this long."""
+    show_progress: Callable[[str], object] = lambda text: None
+
+
+class TokenBucket:
+    """Allows ``burst`` requests at once, and ``rate`` requests per second on average."""
+
+    def __init__(self, rate: float, burst: int) -> None:
+        self._interval, self._burst = 1 / rate, burst
+        self._full_at = float("-inf")
+
+    async def acquire(self) -> None:
+        now = asyncio.get_running_loop().time()
+        self._full_at = max(self._full_at, now) + self._interval
+        if (delay := self._full_at - self._burst * self._interval - now) > 1e-6:
+            await asyncio.sleep(delay)
+
+
+class JobRun:
+    """Call ``prepare``, ``execute`` and ``close``. The tasks in ``group`` and all methods raise ``BenchmarkError``."""
+
+    def __init__(
+        self,
+        api: ClusterApi,
+        plan: JobPlan,
+        measurements: list[Measurement],
+        options: LoadOptions,
+        group: asyncio.TaskGroup,
+    ) -> None:
+        self.writes: list[Write] = []
+        self.refused_requests = 0
+        """Requests for an object that already existed, or that was gone or changed."""
+        self.watchers: dict[tuple[Kind, str], KindWatcher] = {}
+        self.namespaces: set[str] = set()
+        """The namespaces of the written objects. "" stands for objects without a namespace."""
+        self.notes: set[str] = set()
+        self.started_at = self.ended_at = 0.0
+        self._api, self._plan, self._job, self._options, self._group = api, plan, plan.job, options, group
+        self._measured_kinds = {measurement.kind for measurement in measurements}
+        self._bucket = TokenBucket(plan.job.qps, plan.job.burst)
+        self._slots = asyncio.Semaphore(options.connections)
+        self._requests: set[asyncio.Task[None]] = set()
+        self._background_tasks: list[asyncio.Task[None]] = []
+        self._created_namespaces: set[str] = set()
+        self._selections: dict[int, list[Object]] = {}
+
+    async def prepare(self) -> None:
+        """Do everything that is not measured: discovery, the start of the watches, and the first lists."""
+        if self._options.watch_pods and self._job.job_type != "delete":
+            await self._start_watcher(PODS, "")
+        for step in self._plan.list_distinct_steps():
+            if not self._job.creates_objects:
+                kind = await self._api.require_kind(step.api_version, step.kind)
+                await self._find_watcher(step, kind)
+                self._selections[id(step.spec)] = await self._select_objects(step, kind)
+            elif served_kind := await self._api.find_kind(step.api_version, step.kind):
+                await self._find_watcher(step, served_kind)
+        if self._job.creates_objects and self._job.pre_create_namespaces:
+            for iteration in range(self._job.job_iterations):
+                await self._ensure_namespace(iteration)
+
+    async def execute(self) -> None:
+        self.started_at = time.perf_counter()
+        monitor = self._group.create_task(self._monitor_progress())
+        if self._job.creates_objects:
+            await self._create_objects()
+        elif self._job.job_type == "patch" and self._job.execution_mode == "parallel":
+            await self._change_objects_in_parallel()
+        else:
+            await self._change_objects_in_sequence()
+        self.ended_at = time.perf_counter()
+        monitor.cancel()
+
+    def close(self) -> None:
+        for task in self._background_tasks:
+            task.cancel()
+
+    async def _create_objects(self) -> None:
+        job = self._job
+        for iteration, steps in enumerate(self._plan.iterations):
+            for step in steps:
+                kind = await self._api.require_kind(step.api_version, step.kind)
+                namespace = (step.namespace or await self._ensure_namespace(iteration)) if kind.namespaced else ""
+                if job.job_type == "apply":
+                    target = kind.target(namespace, step.name)
+                    request = Request(Verb.PATCH, target, step.body, PatchType.APPLY, APPLY_OPTIONS)
+                else:
+                    request = Request(Verb.CREATE, kind.target(namespace), step.body)
+                await self._start_request(step, kind, request)
+            if job.pod_wait and not job.wait_when_finished:
+                await self._wait_for_objects(steps)
+            if job.job_iteration_delay:
+                await asyncio.sleep(job.job_iteration_delay)
+        await self._wait_for_responses()
+        if job.wait_when_finished:
+            await self._wait_for_objects(self._plan.list_distinct_steps())
+
+    async def _change_objects_in_parallel(self) -> None:
+        for steps in zip(*self._plan.iterations, strict=True):
+            for step in steps:
+                await self._start_changes(step, self._selections[id(step.spec)])
+        await self._wait_for_objects(self._plan.iterations[0])
+
+    async def _change_objects_in_sequence(self) -> None:
+        job = self._job
+        is_deletion = job.job_type == "delete"
+        for steps in self._plan.iterations:
+            for step in steps:
+                kind = await self._api.require_kind(step.api_version, step.kind)
+                objects = await self._select_objects(step, kind) if self.writes else self._selections[id(step.spec)]
+                await self._start_changes(step, objects)
+                await self._wait_for_responses()
+                if job.wait_for_deletion if is_deletion else job.object_wait:
+                    await self._wait_for_objects([] if is_deletion else [step])
+                await asyncio.sleep(job.object_delay)
+            if job.wait_when_finished and not is_deletion:
+                await self._wait_for_objects(steps)
+            await asyncio.sleep(job.job_iteration_delay)
+
+    async def _select_objects(self, step: Step, kind: Kind) -> list[Object]:
+        selector = format_selector(step.spec.label_selector)
+        objects, _ = await self._api.list_objects(kind, selector)
+        if not objects:
+            self.notes.add(f"No {step.kind} has the labels {selector}.")
+        return objects
+
+    async def _start_changes(self, step: Step, objects: list[Object]) -> None:
+        kind = await self._api.require_kind(step.api_version, step.kind)
+        for obj in objects:
+            if self._job.job_type == "delete":
+                request = Request(Verb.DELETE, find_target(kind, obj))
+            else:
+                patch_type = PatchType(step.spec.patch_type.removeprefix("application/"))
+                options = APPLY_OPTIONS if patch_type is PatchType.APPLY else Options()
+                request = Request(Verb.PATCH, find_target(kind, obj), step.body, patch_type, options)
+            await self._start_request(step, kind, request, obj["metadata"]["uid"])
+
+    async def _ensure_namespace(self, iteration: int) -> str:
+        job, name = self._job, format_namespace(self._job, iteration)
+        if not name:
+            raise BenchmarkError("the job needs the field namespace, because a template names no namespace")
+        if name not in self._created_namespaces:
+            labels = build_job_labels(job, self._plan.run_id) | format_labels(job.namespace_labels)
+            metadata = {"name": name, "labels": labels, "annotations": format_labels(job.namespace_annotations)}
+            body = encode_part({"apiVersion": "v1", "kind": "Namespace", "metadata": metadata})
+            await self._api.send_tolerating(Request(Verb.CREATE, NAMESPACES.target(""), body), CONFLICT)
+            self._created_namespaces.add(name)
+        return name
+
+    async def _start_request(self, step: Step, kind: Kind, request: Request, uid: str = "") -> None:
+        watcher = await self._find_watcher(step, kind)
+        await self._slots.acquire()
+        await self._bucket.acquire()
+        self.namespaces.add(request.target.namespace)
+        task = self._group.create_task(self._send_request(step, kind, request, uid, watcher))
+        self._requests.add(task)
+        task.add_done_callback(self._requests.discard)
+
+    async def _send_request(
+        self, step: Step, kind: Kind, request: Request, uid: str, watcher: KindWatcher | None
+    ) -> None:
+        sent_at = time.perf_counter()
+        response = await self._api.send_tolerating(request, *((CONFLICT, NOT_FOUND) if uid else (CONFLICT,)))
+        responded_at = time.perf_counter()
+        self._slots.release()
+        if response is None:
+            self.refused_requests += 1
+            return
+        metadata = decode_response(response).get("metadata") or {}
+        write = Write(kind, metadata.get("uid", uid), metadata.get("generation", 0), sent_at, responded_at)
+        self.writes.append(write)
+        if watcher is not None and request.verb is Verb.DELETE:
+            watcher.expect(write, None)
+        elif watcher is not None and (rule := _find_own_rule(step, kind)):
+            watcher.expect(write, rule)
+
+    async def _find_watcher(self, step: Step, kind: Kind) -> KindWatcher | None:
+        """The watcher of a step's objects, if the job waits for these objects or measures their conditions."""
+        if self._job.job_type == "delete":
+            is_needed = self._job.wait_for_deletion
+        else:
+            is_custom = "." in kind.group and not kind.group.endswith(".k8s.io")
+            is_needed = bool(_find_own_rule(step, kind) or (is_custom and step.spec.wait))
+            is_needed = is_needed or kind.kind in self._measured_kinds
+        if not is_needed:
+            return None
+        # A patch may change the selected labels, and one watch of pods serves both the waits and the latencies.
+        has_run_label = self._job.creates_objects and kind != PODS
+        selector = f"{RUN_LABEL}={self._plan.run_id}" if has_run_label else ""
+        return self.watchers.get((kind, selector)) or await self._start_watcher(kind, selector)
+
+    async def _start_watcher(self, kind: Kind, selector: str) -> KindWatcher:
+        watcher = self.watchers[kind, selector] = KindWatcher(self._api, kind, selector)
+        await watcher.list_objects()
+        self._background_tasks.append(self._group.create_task(watcher.follow_changes()))
+        return watcher
+
+    async def _wait_for_responses(self) -> None:
+        if self._requests:
+            await asyncio.wait(self._requests)
+
+    async def _wait_for_objects(self, steps: list[Step]) -> None:
+        await self._wait_for_responses()
+        try:
+            async with asyncio.timeout(self._job.max_wait_timeout or None):
+                for watcher in self.watchers.values():
+                    await watcher.wait_until_done()
+                for step in steps:
+                    if step.spec.wait and _selects_other_objects(step):
+                        await self._wait_for_other_objects(step)
+        except TimeoutError:
+            reason = await self._explain_pending_pods() or self.describe_pending_objects()
+            raise BenchmarkError(f"maxWaitTimeout ({self._job.max_wait_timeout:g} s) has passed; {reason}") from None
+
+    async def _wait_for_other_objects(self, step: Step) -> None:
+        options = step.spec.wait_options
+        default_version = "v1" if options.kind else step.api_version
+        kind = await self._api.require_kind(options.api_version or default_version, options.kind or step.kind)
+        selector = format_selector({RUN_LABEL: self._plan.run_id, **options.label_selector})
+        rule = step.status_rule or RULES.get((kind.group, kind.kind))
+        while rule is not None:
+            objects, _ = await self._api.list_objects(kind, selector)
+            if not objects:
+                self.notes.add(
+                    f"waitOptions selects no {kind.kind} with the label {RUN_LABEL}, so the job did not wait."
+                )
+            if all(map(rule, objects)):
+                return
+            await asyncio.sleep(POLL_SECONDS)
+
+    def describe_pending_objects(self) -> str:
+        for watcher in self.watchers.values():
+            for uid in watcher.pending.keys() & watcher.histories.keys():
+                example = describe_object(watcher.histories[uid].latest)
+                return f"the job still waits for {len(watcher.pending)} of its objects, such as {example}"
+        return "the job has not finished"
+
+    async def _explain_pending_pods(self) -> str:
+        pods, _ = await self._api.list_objects(PODS, fields="spec.nodeName=")
+        return describe_unschedulable_pods([pod for pod in pods if pod["metadata"]["namespace"] in self.namespaces])
+
+    async def _monitor_progress(self) -> None:
+        checked_at, reason = self.started_at, ""
+        while True:
+            await asyncio.sleep(PROGRESS_SECONDS)
+            now, watchers = time.perf_counter(), self.watchers.values()
+            responded_at = self.writes[-1].responded_at if self.writes else self.started_at
+            idle_seconds = now - max([responded_at, *(watcher.last_event_at for watcher in watchers)])
+            pending = sum(len(watcher.pending) for watcher in watchers)
+            check_seconds = min(STALL_CHECK_SECONDS, self._options.stall_seconds)
+            if idle_seconds < check_seconds:
+                reason = ""
+            elif now - checked_at >= check_seconds and self._job.job_type != "delete":
+                checked_at, reason = now, await self._explain_pending_pods()
+                if reason and idle_seconds >= self._options.stall_seconds:
+                    raise BenchmarkError(reason)
+            state = reason or f"{len(self.writes):,} requests done, waiting for {pending:,} objects"
+            self._options.show_progress(f"{self._job.name}: {now - self.started_at:.0f} s, {state}")
+
+
+def _selects_other_objects(step: Step) -> bool:
+    return bool(step.spec.wait_options.kind or step.spec.wait_options.label_selector)
+
+
+def _find_own_rule(step: Step, kind: Kind) -> Rule | None:
+    """The rule that the written object itself must satisfy."""
+    if not step.spec.wait or _selects_other_objects(step):
+        return None
+    return step.status_rule or RULES.get((kind.group, kind.kind))

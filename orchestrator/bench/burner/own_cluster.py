@@ -1,0 +1,90 @@
+"""Starts a temporary cluster with simulated nodes in a process of its own, so that the client does not slow it down."""
+
+from __future__ import annotations
+
+import asyncio
+import json
+import sys
+from collections.abc import AsyncIterator
+from contextlib import asynccontextmanager, suppress
+from dataclasses import asdict, dataclass
+from pathlib import Path
+from typing import Any
+
+from orchestrator.apimachinery.encoded import encode_part
+from orchestrator.bench.burner.api import ClusterApi, find_target
+from orchestrator.bench.burner.processes import stop_process_group, wait_until_idle
+from orchestrator.bench.burner.readiness import list_stages
+from orchestrator.bench.burner.results import ClusterFacts
+from orchestrator.bench.failure import BenchmarkError
+from orchestrator.bench.objects import build_pod
+from orchestrator.client.kinds import NODES, PODS
+from orchestrator.client.protocol import Options, PatchType, Request, Verb
+
+POLL_SECONDS = 0.1
+WORKER_ROLE = {"metadata": {"labels": {"node-role.kubernetes.io/worker": ""}}}
+"""Many of kube-burner's workloads select nodes by this label."""
+
+
+@dataclass(frozen=True, slots=True)
+class ClusterOptions:
+    """None and "" leave a setting as the file ``config`` has it."""
+
+    config: str = ""
+    nodes: int | None = None
+    place: str = ""
+    normal_events: bool | None = None
+
+
+@dataclass(frozen=True, slots=True)
+class OwnCluster:
+    process: asyncio.subprocess.Process
+    kubeconfig: Path
+    facts: ClusterFacts
+
+    async def read_cpu_seconds_by_actor(self) -> dict[str, float]:
+        return await _exchange_lines(self.process, {})
+
+    async def prepare(self, api: ClusterApi) -> None:
+        """Wait for the nodes and label them. One short-lived pod makes the cluster load its scheduler."""
+        while True:
+            nodes, _ = await api.list_objects(NODES)
+            if sum("Ready" in list_stages(node) for node in nodes) >= (self.facts.nodes or 0):
+                break
+            await asyncio.sleep(POLL_SECONDS)
+        for node in nodes:
+            await api.send(Request(Verb.PATCH, find_target(NODES, node), encode_part(WORKER_ROLE), PatchType.MERGE))
+        pod = build_pod("warm-up")
+        with suppress(BenchmarkError):  # The cluster's admission settings may refuse this pod.
+            await api.send(Request(Verb.CREATE, PODS.target("default"), encode_part(pod)))
+            await wait_until_idle(self.process.pid)
+            await api.send(Request(Verb.DELETE, find_target(PODS, pod), options=Options(grace_period_seconds=0)))
+
+
+@asynccontextmanager
+async def start_own_cluster(options: ClusterOptions, directory: Path) -> AsyncIterator[OwnCluster]:
+    """Raises ``BenchmarkError``."""
+    process = await asyncio.create_subprocess_exec(
+        *(sys.executable, "-m", "orchestrator.bench.burner.cluster_process"),
+        stdin=asyncio.subprocess.PIPE,
+        stdout=asyncio.subprocess.PIPE,
+        start_new_session=True,
+    )
+    try:
+        reply = await _exchange_lines(process, {**asdict(options), "directory": str(directory)})
+        if "error" in reply:
+            raise BenchmarkError(reply["error"])
+        facts = ClusterFacts("", is_temporary=True, config=options.config, **reply)
+        yield OwnCluster(process, directory / "kubeconfig", facts)
+    finally:
+        await stop_process_group(process)
+
+
+async def _exchange_lines(process: asyncio.subprocess.Process, request: dict[str, Any]) -> dict[str, Any]:
+    assert process.stdin is not None
+    assert process.stdout is not None
+    if process.returncode is None:
+        process.stdin.write(json.dumps(request).encode() + b"\n")
+    if not (line := await process.stdout.readline()):
+        raise BenchmarkError(f"the process of the cluster exited with status {await process.wait()}")
+    return dict(json.loads(line))

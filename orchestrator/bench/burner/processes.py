@@ -1,0 +1,91 @@
+"""Runs operators beside a benchmark, and reads the CPU time of processes from /proc."""
+
+from __future__ import annotations
+
+import asyncio
+import os
+import signal
+from collections.abc import AsyncIterator, Mapping, Sequence
+from contextlib import asynccontextmanager, suppress
+from pathlib import Path
+
+from orchestrator.bench.failure import BenchmarkError
+
+STOP_SECONDS = 10.0
+"""How long a process may take to exit before it is killed."""
+IDLE_POLL_SECONDS = 0.05
+IDLE_POLLS = 10
+MAX_START_POLLS = 1200
+"""A process that is still busy after a minute counts as started."""
+
+
+def _read_process_tree(pid: int) -> list[list[str]]:
+    """The fields of ``/proc/PID/stat`` after the name, for a process and its descendants."""
+    tree = []
+    with suppress(OSError):
+        tree.append(Path(f"/proc/{pid}/stat").read_text().rpartition(")")[2].split())
+        for children in Path(f"/proc/{pid}/task").glob("*/children"):
+            with suppress(OSError):
+                tree += [fields for child in children.read_text().split() for fields in _read_process_tree(int(child))]
+    return tree
+
+
+def read_cpu_seconds(pids: Mapping[str, int]) -> dict[str, float]:
+    """The CPU time of each process with its descendants. The result is empty on a system without /proc."""
+    return {
+        name: sum(int(ticks) for fields in tree for ticks in fields[11:15]) / os.sysconf("SC_CLK_TCK")
+        for name, pid in pids.items()
+        if (tree := _read_process_tree(pid))
+    }
+
+
+async def wait_until_idle(pid: int) -> None:
+    """Wait until a process has been asleep for half a second, which is the sign that it has finished starting."""
+    idle_polls = 0
+    for _ in range(MAX_START_POLLS):
+        await asyncio.sleep(IDLE_POLL_SECONDS)
+        idle_polls = 0 if any(fields[0] in "RD" for fields in _read_process_tree(pid)) else idle_polls + 1
+        if idle_polls == IDLE_POLLS:
+            return
+
+
+async def stop_process_group(process: asyncio.subprocess.Process) -> None:
+    """Stop a process that leads its own session, and its descendants."""
+    with suppress(ProcessLookupError, TimeoutError):
+        os.killpg(process.pid, signal.SIGTERM)
+        await asyncio.wait_for(process.wait(), STOP_SECONDS)
+    with suppress(ProcessLookupError):
+        os.killpg(process.pid, signal.SIGKILL)
+    await process.wait()
+
+
+@asynccontextmanager
+async def run_operator(
+    name: str, command: Sequence[str], kubeconfig: str, log: Path, group: asyncio.TaskGroup
+) -> AsyncIterator[int]:
+    """Run a command, and yield its process id once it is idle. A task in ``group`` fails if the command exits."""
+
+    async def report_exit() -> None:
+        code = await process.wait()
+        last_line = (await asyncio.to_thread(log.read_text, errors="replace")).strip().rpartition("\n")[2]
+        raise BenchmarkError(f"{name} exited with status {code}" + (f": {last_line}" if last_line else ""))
+
+    try:
+        with log.open("wb") as output:
+            process = await asyncio.create_subprocess_exec(
+                *command,
+                stdin=asyncio.subprocess.DEVNULL,
+                stdout=output,
+                stderr=output,
+                env={**os.environ, "KUBECONFIG": kubeconfig},
+                start_new_session=True,
+            )
+    except OSError as error:
+        raise BenchmarkError(f"cannot start {command[0]}: {error.strerror}") from error
+    monitor = group.create_task(report_exit())
+    try:
+        await wait_until_idle(process.pid)
+        yield process.pid
+    finally:
+        monitor.cancel()
+        await stop_process_group(process)

@@ -1,0 +1,115 @@
+"""Formats the results of a run as text and as one HTML page."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+from html import escape
+from itertools import groupby
+
+from orchestrator.bench.burner.results import JobResult, RunReport
+from orchestrator.bench.charts import render_bar_chart, render_line_chart, render_page, render_table
+
+TEXT_ACTORS = 5
+"""The number of actors that the text lists. The HTML and JSON reports list all actors."""
+LIMITED_SHARE = 0.9
+"""A job that reaches this share of its ``qps`` has measured the limit, not the cluster."""
+EVENTS_SENTENCES = {
+    True: "Kubelets record all Events.",
+    False: "Kubelets record only warning Events (normalEvents: false).",
+    None: "Which Events the kubelets record depends on that cluster's settings.",
+}
+Table = list[list[str]]
+
+
+def describe_conditions(report: RunReport) -> Iterator[str]:
+    cluster, machine = report.cluster, report.machine
+    if cluster.nodes is not None:
+        subject = "A temporary cluster" if cluster.is_temporary else f"The cluster at {cluster.server}"
+        nodes = f"{cluster.nodes:,} {'simulated ' if cluster.is_temporary else ''}node{'s' * (cluster.nodes != 1)}"
+        yield f"{subject} with {nodes}. {EVENTS_SENTENCES[cluster.normal_events]}"
+    if cluster.config:
+        yield f"The cluster's settings are those of {cluster.config}."
+    if cluster.place:
+        yield f"The worker processes {', '.join(sorted(set(cluster.place.values())))} are not split by actor."
+    yield f"Started at {report.started} on {machine['cores']} cores, load average {machine['load_average'][0]}."
+    yield from report.notes
+
+
+def describe_job(job: JobResult) -> Iterator[str]:
+    rates = f"{job.requests:,} {job.type} requests in {job.seconds:,.2f} s: {job.requests_per_second:,.1f} per second."
+    if job.pods_per_second is not None:
+        rates += f" {job.ready_pods:,} pods ready or succeeded: {job.pods_per_second:,.1f} per second."
+    yield rates
+    if job.requests_per_second >= LIMITED_SHARE * job.qps_limit:
+        yield f"The job's qps ({job.qps_limit:g}) limits these rates."
+    if job.refused_requests:
+        yield f"{job.refused_requests:,} further requests were refused because of a conflict or a missing object."
+    if job.retries:
+        yield f"{job.retries:,} requests were repeated because the server was overloaded or a namespace was not ready."
+    yield from job.notes
+
+
+def build_latency_table(job: JobResult) -> Table:
+    rows = [["ms from the request to", "samples", "P50", "P95", "P99", "Max"]]
+    for row in job.latencies:
+        samples = f"{row.samples:,}" + (f" of {row.objects:,}" if row.samples < row.objects else "")
+        times = [f"{seconds * 1000:,.1f}" for seconds in (row.p50, row.p95, row.p99, row.max)]
+        rows.append([f"{row.kind} {row.stage}", samples, *times])
+    return rows
+
+
+def build_threshold_table(report: RunReport) -> Table:
+    rows = [["threshold", "job", "samples", "ms", "limit", "result"]]
+    for row in report.thresholds:
+        value, result = "-" if row.value is None else f"{row.value * 1000:,.1f}", "passed" if row.passed else "FAILED"
+        name = f"{row.kind} {row.stage} {row.metric}"
+        rows.append([name, row.job, f"{row.samples:,}", value, f"{row.limit * 1000:,.1f}", result])
+    return rows
+
+
+def format_table(rows: Sequence[Sequence[str]]) -> list[str]:
+    widths = [max(map(len, column)) for column in zip(*rows, strict=True)]
+    return ["  ".join([row[0].ljust(widths[0]), *map(str.rjust, row[1:], widths[1:])]) for row in rows]
+
+
+def format_text(report: RunReport) -> str:
+    lines = list(describe_conditions(report))
+    for job in report.jobs:
+        details = [*describe_job(job), *(format_table(build_latency_table(job)) if job.latencies else ())]
+        actors = list(job.cpu_seconds_by_actor.items())[:TEXT_ACTORS]
+        for title, costs in (("CPU seconds", list(job.cpu_seconds_by_process.items())), ("Busiest actors", actors)):
+            if costs:
+                details.append(f"{title}: {', '.join(f'{name} {seconds:.2f}' for name, seconds in costs)}")
+        lines += ["", f"Job {job.name}", *(f"  {line}" for line in details)]
+    if report.thresholds:
+        lines += ["", *format_table(build_threshold_table(report))]
+    return "\n".join(lines)
+
+
+def render_html(report: RunReport) -> str:
+    sections = [f'<p class="error">The run failed: {escape(error)}</p>' for error in report.errors]
+    if not all(threshold.passed for threshold in report.thresholds):
+        sections.append('<p class="error">The run has failed a threshold.</p>')
+    sections.append(f"<p>{escape(' '.join(describe_conditions(report)))}</p>")
+    if report.thresholds:
+        sections.append(render_table(build_threshold_table(report)))
+    sections += [section for job in report.jobs for section in _render_job(job)]
+    return render_page(f"Benchmark of {report.file}", sections)
+
+
+def _render_job(job: JobResult) -> Iterator[str]:
+    yield f"<h2>Job {escape(job.name)}</h2><p>{escape(' '.join(describe_job(job)))}</p>"
+    if job.latencies:
+        yield render_line_chart("Progress", job.timeline, x_label="seconds since the first request", y_label="count")
+        yield render_table(build_latency_table(job))
+    for kind, rows in groupby(job.latencies, lambda row: row.kind):
+        curves = {
+            f"{row.stage} ({row.samples:,})": [(value * 1000, rank) for rank, value in enumerate(row.percentiles)]
+            for row in rows
+        }
+        if len(curves) > 1:
+            yield render_line_chart(f"{kind} latencies", curves, x_label="ms from the request", y_label="% of samples")
+    yield render_bar_chart("CPU seconds by process", job.cpu_seconds_by_process)
+    if job.cpu_seconds_by_actor:
+        title = "CPU seconds of the cluster by class of actor (sampled)"
+        yield render_bar_chart(title, job.cpu_seconds_by_actor, number_format="{:,.3f}")

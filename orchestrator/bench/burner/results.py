@@ -1,0 +1,83 @@
+"""The results of a run. The JSON report has these fields. Times are in seconds, and None means "not measured"."""
+
+from __future__ import annotations
+
+from typing import Any
+
+from msgspec import Struct
+
+
+class Latency(Struct):
+    """The times from a request until objects of ``kind`` reached ``stage``."""
+
+    kind: str
+    stage: str
+    samples: int
+    objects: int
+    """The number of objects or requests that could have reached the stage."""
+    min: float
+    avg: float
+    p50: float
+    p95: float
+    p99: float
+    max: float
+    percentiles: list[float]
+    """The percentiles 0 to 100."""
+
+
+class JobResult(Struct):
+    name: str
+    type: str
+    qps_limit: float
+    seconds: float
+    """From the first request until the job's waits have ended, without ``jobPause``."""
+    requests: int
+    """The accepted requests, without those for namespaces."""
+    refused_requests: int
+    retries: int
+    requests_per_second: float
+    ready_pods: int | None
+    """The job's pods that became ready or succeeded within ``seconds``."""
+    pods_per_second: float | None
+    latencies: list[Latency]
+    timeline: dict[str, list[tuple[float, int]]]
+    """Cumulative counts over the time since the job's start."""
+    notes: list[str]
+    cpu_seconds_by_process: dict[str, float] = {}
+    cpu_seconds_by_actor: dict[str, float] = {}
+
+
+class ThresholdResult(Struct):
+    job: str
+    kind: str
+    stage: str
+    metric: str
+    limit: float
+    value: float | None
+    samples: int
+    passed: bool
+
+
+class ClusterFacts(Struct):
+    server: str
+    nodes: int | None = None
+    is_temporary: bool = False
+    normal_events: bool | None = None
+    """Whether the kubelets record normal Events. The API of another cluster does not tell."""
+    config: str = ""
+    place: dict[str, str] = {}
+
+
+class RunReport(Struct):
+    file: str
+    started: str
+    cluster: ClusterFacts
+    machine: dict[str, Any]
+    jobs: list[JobResult] = []
+    thresholds: list[ThresholdResult] = []
+    notes: list[str] = []
+    errors: list[str] = []
+
+    @property
+    def has_passed(self) -> bool:
+        return not self.errors and all(threshold.passed for threshold in self.thresholds)

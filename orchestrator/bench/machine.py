@@ -1,0 +1,16 @@
+"""The facts about this machine that every report includes."""
+
+from __future__ import annotations
+
+import os
+import platform
+from typing import Any
+
+
+def describe_machine() -> dict[str, Any]:
+    return {
+        "cores": os.cpu_count(),
+        "load_average": [round(load, 1) for load in os.getloadavg()],
+        "python": platform.python_version(),
+        "system": platform.platform(),
+    }

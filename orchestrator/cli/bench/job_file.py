@@ -1,0 +1,105 @@
+"""``podium bench run``: runs a kube-burner job file, and reports rates, latencies and CPU time."""
+
+from __future__ import annotations
+
+import argparse
+import asyncio
+import shlex
+import shutil
+import sys
+import time
+from collections.abc import Callable
+from pathlib import Path
+
+import msgspec
+
+from orchestrator.bench.burner.job import LoadOptions
+from orchestrator.bench.burner.own_cluster import ClusterOptions
+from orchestrator.bench.burner.report import format_text, render_html
+from orchestrator.bench.burner.results import RunReport
+from orchestrator.bench.burner.run import DEFAULT_TIMEOUT_SECONDS, BenchmarkRun, RunOptions
+from orchestrator.cli.bench.options import refuse_options
+from orchestrator.cli.errors import CommandError
+from orchestrator.cluster.host.loop import create_event_loop
+
+OWN_CLUSTER_STALL_SECONDS = 10.0
+"""Nothing adds nodes to a temporary cluster, so it is pointless to wait long for pods that do not fit."""
+LOG_SECONDS = 5.0
+"""The interval between two lines of progress in a log."""
+
+
+class ProgressLine:
+    """Shows progress on standard error: one changing line on a terminal, and a line every few seconds elsewhere."""
+
+    def __init__(self) -> None:
+        self._logged_at = float("-inf")
+
+    def show(self, text: str) -> None:
+        if sys.stderr.isatty():
+            print(f"\r\x1b[K{text[: shutil.get_terminal_size().columns - 1]}", end="", file=sys.stderr, flush=True)
+        elif text and time.monotonic() - self._logged_at >= LOG_SECONDS:
+            self._logged_at = time.monotonic()
+            print(text, file=sys.stderr, flush=True)
+
+
+def run_benchmark(options: argparse.Namespace) -> int:
+    report = execute_run(build_run_options(options, Path(options.operands[0]), ProgressLine().show))
+    if options.json:
+        options.json.write_bytes(msgspec.json.encode(report) + b"\n")
+    if options.html:
+        options.html.write_text(render_html(report), encoding="utf-8")
+    if report.jobs:
+        print(format_text(report), flush=True)
+    if report.errors:
+        raise CommandError("\n".join(f"podium bench: {error}" for error in report.errors))
+    return 0 if report.has_passed else 1
+
+
+def execute_run(options: RunOptions) -> RunReport:
+    run = BenchmarkRun(options)
+    try:
+        with asyncio.Runner(loop_factory=create_event_loop) as runner:
+            return runner.run(run.execute())
+    finally:
+        options.load.show_progress("")
+
+
+def build_run_options(options: argparse.Namespace, file: Path, show_progress: Callable[[str], object]) -> RunOptions:
+    """Raises ``CommandError``."""
+    defaults = LoadOptions()
+    if options.kubeconfig is None:
+        refuse_options(options, ["context"], "needs --kubeconfig")
+    else:
+        refuse_options(options, ["nodes", "place", "kubelet_events", "config"], "cannot be used with --kubeconfig")
+    normal_events = None if options.kubelet_events is None else options.kubelet_events == "all"
+    stall_seconds = options.stall_timeout or (
+        defaults.stall_seconds if options.kubeconfig else OWN_CLUSTER_STALL_SECONDS
+    )
+    return RunOptions(
+        file,
+        options.kubeconfig,
+        options.context or "",
+        ClusterOptions(str(options.config or ""), options.nodes, options.place or "", normal_events),
+        LoadOptions(
+            options.connections or defaults.connections, not options.no_pod_watch, stall_seconds, show_progress
+        ),
+        user_data=options.user_data,
+        allow_missing=bool(options.allow_missing),
+        overrides=options.set or (),
+        ignored_names=options.ignore or (),
+        manifests=options.manifest or (),
+        controllers=options.controller or (),
+        operators=[split_words(command) for command in options.operator or ()],
+        timeout_seconds=options.timeout or DEFAULT_TIMEOUT_SECONDS,
+    )
+
+
+def split_words(text: str) -> list[str]:
+    """Split a text as a shell does. Raises ``CommandError``."""
+    try:
+        words = shlex.split(text)
+    except ValueError as error:
+        raise CommandError(f"podium bench: {text!r} has an unclosed quote or ends with a backslash", code=2) from error
+    if not words:
+        raise CommandError("podium bench: a command or configuration is empty", code=2)
+    return words
