@@ -59,6 +59,7 @@ nav:
           - guides/embedding.md
           - guides/faults.md
           - guides/simulation.md
+          - guides/benchmark.md
       - Extend Podium:
           - guides/write-a-controller.md
           - guides/configure-the-scheduler.md

@@ -48,10 +48,10 @@ class ApiServerUnderLoad:
             created: dict[str, Any] = json.load(response)
         return created
 
-    def get(self, path: str) -> dict[str, Any]:
+    def get(self, path: str) -> bytes:
         request = urllib.request.Request(self.url + path, headers=self.headers)
         with urllib.request.urlopen(request, context=self.context, timeout=30) as response:
-            return dict(json.load(response))
+            return bytes(response.read())
 
 
 def create_unverified_context() -> ssl.SSLContext:

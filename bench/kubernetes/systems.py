@@ -74,19 +74,23 @@ def _describe_server(folder: Path, port: int) -> ApiServerUnderLoad:
     return ApiServerUnderLoad(url, create_unverified_context(), (), {"Authorization": f"Bearer {TOKEN}"}, TOKEN)
 
 
-def _wait_until(condition: Callable[[], Any], folder: Path) -> None:
+def _wait_until(condition: Callable[[], Any], server: ApiServerUnderLoad, folder: Path) -> None:
     deadline = time.monotonic() + START_SECONDS
-    while time.monotonic() < deadline:
+    while time.monotonic() < deadline and not any(map(_has_exited, server.pids)):
         with suppress(OSError):
             if condition():
                 return
         time.sleep(0.5)
     endings = "".join(f"\n{log.name}: {log.read_text()[-400:]}" for log in folder.glob("*.log"))
-    raise BenchmarkError(f"the cluster did not start within {START_SECONDS:g} s{endings}")
+    raise BenchmarkError(f"the cluster did not start; its logs end with:{endings}")
+
+
+def _has_exited(pid: int) -> bool:
+    return os.waitid(os.P_PID, pid, os.WEXITED | os.WNOHANG | os.WNOWAIT) is not None
 
 
 def _are_nodes_ready(server: ApiServerUnderLoad) -> bool:
-    nodes = server.get("/api/v1/nodes")["items"]
+    nodes = json.loads(server.get("/api/v1/nodes"))["items"]
     return sum("Ready" in list_stages(node) and not node["spec"].get("taints") for node in nodes) == NODES
 
 
@@ -101,7 +105,7 @@ def run_podium(folder: Path, *, normal_events: bool, place: str) -> Iterator[Api
     command += [f"--token-auth-file={folder / 'tokens.csv'}", *([f"--place={place}"] if place else [])]
     with run_program(command, folder / "podium.log") as pid:
         server.pids = (pid,)
-        _wait_until(lambda: _are_nodes_ready(server), folder)
+        _wait_until(lambda: _are_nodes_ready(server), server, folder)
         yield server
 
 
@@ -117,11 +121,11 @@ def run_kubernetes(folder: Path, peers: Peers) -> Iterator[ApiServerUnderLoad]:
                 server.pids += (stack.enter_context(program),)
 
         start_programs(_build_server_arguments(folder, port, etcd_port))
-        _wait_until(lambda: server.get("/api/v1/namespaces/default"), folder)
+        _wait_until(lambda: server.get("/readyz"), server, folder)
         start_programs(_build_client_arguments(folder, peers))
         for number in range(NODES):
             server.post("/api/v1/nodes", _build_node(number))
-        _wait_until(lambda: _are_nodes_ready(server), folder)
+        _wait_until(lambda: _are_nodes_ready(server), server, folder)
         yield server
 
 
@@ -133,7 +137,7 @@ def _build_server_arguments(folder: Path, port: int, etcd_port: int) -> dict[str
     # Kubernetes gets its default storage format, protobuf, and no limits that would slow it down.
     apiserver = [flag for flag in apiserver_command("", folder, port, etcd_port)[1:] if "media-type" not in flag]
     apiserver += ["--max-requests-inflight=4000", "--max-mutating-requests-inflight=2000"]
-    apiserver += ["--disable-admission-plugins=ServiceAccount"]
+    apiserver += ["--disable-admission-plugins=ServiceAccount", "--advertise-address=127.0.0.1"]
     return {"etcd": [*etcd, f"--initial-cluster=default={peer_url}"], "kube-apiserver": apiserver}
 
 

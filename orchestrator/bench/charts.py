@@ -8,7 +8,7 @@ from html import escape
 
 Point = tuple[float, float]
 
-WIDTH = 760
+WIDTH = 810
 PLOT_LEFT, PLOT_TOP, PLOT_WIDTH, PLOT_HEIGHT = 60, 26, 490, 200
 BAR_LEFT, BAR_WIDTH, BAR_PITCH = 250, 400, 22
 COLOURS = ("#0072b2", "#e69f00", "#009e73", "#cc79a7", "#d55e00", "#56b4e9", "#8c8c8c")

@@ -15,6 +15,7 @@ import random
 import statistics
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass
+from functools import cache
 from itertools import accumulate, combinations_with_replacement
 
 FALSE_ALARM_RATE = 0.01
@@ -70,6 +71,7 @@ def judge_pairs(pairs: Sequence[tuple[float, float]], max_pairs: int) -> Verdict
     return verdict if verdict.is_conclusive or count >= max_pairs else None
 
 
+@cache
 def count_excluded_ranks(count: int, significance: float) -> int:
     """How many of the smallest rank sums of ``count`` pairs are significant in a two-sided test."""
     ways_by_sum = [1]

@@ -14,7 +14,7 @@ In reading order:
 - ``up`` with ``background``, ``last_start``, ``members/`` and ``demo``; ``status`` with ``status_view``; ``down``,
   ``reset``, ``service/``, ``clusters/`` (names of clusters, ``podium list``), ``doctor/``
 - ``token`` with ``joining_roles``, ``join`` with ``join_options``, ``joined_status`` (nodes on other machines)
-- ``kubeconfig``, ``ui``, ``version``, ``controller``, ``test``, ``fork``, ``simulate``, ``bench``, ``image/``,
+- ``kubeconfig``, ``ui``, ``version``, ``controller``, ``test``, ``fork``, ``simulate``, ``bench/``, ``image/``,
   ``completion/``, ``backup/``, ``certificate/``, ``store/``
 - ``verb/``, ``remote/`` (requests to a cluster), ``show/``, ``describe/`` and ``live/`` (output)
 

@@ -19,7 +19,7 @@ from orchestrator.bench.failure import BenchmarkError
 JOB_LABEL = "kube-burner.io/job"
 RUN_LABEL = "kube-burner.io/runid"
 POD_TEMPLATE_LABELS = ("spec", "template", "metadata", "labels")
-INHERITED_LABEL_PATHS = {
+INHERITED_LABEL_PATHS: dict[str, list[tuple[str, ...]]] = {
     "DaemonSet": [POD_TEMPLATE_LABELS],
     "Deployment": [POD_TEMPLATE_LABELS],
     "ReplicaSet": [POD_TEMPLATE_LABELS],

@@ -1,0 +1,145 @@
+"""Whole runs of job files against a cluster that serves HTTPS."""
+
+import asyncio
+import json
+import sys
+from dataclasses import replace
+from pathlib import Path
+
+import pytest
+
+from orchestrator import Behaviour, Cluster, Rule
+from orchestrator.bench.burner.job import LoadOptions
+from orchestrator.bench.burner.report import format_text, render_html
+from orchestrator.bench.burner.run import BenchmarkRun, RunOptions
+from orchestrator.client.kinds import CONFIGMAPS, NAMESPACES, PODS, Kind
+
+pytestmark = [pytest.mark.real_loop, pytest.mark.slow]
+
+EXAMPLES = Path(__file__).parents[3] / "examples" / "bench"
+FAST = {"qps": 1000, "burst": 1000}
+TEMPLATES = {
+    "pod.yaml": "apiVersion: v1\nkind: Pod\nmetadata: {generateName: p-}\nspec:\n"
+    "  containers: [{name: main, image: '{{.image}}', resources: {requests: {cpu: '{{.cpu}}'}}}]",
+    "configmap.yaml": "apiVersion: v1\nkind: ConfigMap\nmetadata: {name: same, namespace: default}",
+    "image.json": '[{"op": "replace", "path": "/spec/template/spec/containers/0/image", "value": "new"}]',
+    "invalid.yaml": "apiVersion: v1\nkind: ConfigMap\nmetadata: {name: Upper_Case}",
+}
+
+
+@pytest.fixture
+async def cluster():
+    async with Cluster(nodes=2, serve=True, behaviours=[Rule(Behaviour(start_seconds=3600), image="slow")]) as cluster:
+        yield cluster
+
+
+@pytest.fixture
+def run_jobs(cluster, tmp_path):
+    (tmp_path / "kubeconfig").write_text(cluster.kubeconfig())
+
+    async def run(*jobs, settings=None, **options):
+        for name, text in TEMPLATES.items():
+            (tmp_path / name).write_text(text)
+        (tmp_path / "jobs.yaml").write_text(json.dumps({"global": settings, "jobs": jobs}, indent=1))
+        defaults = RunOptions(tmp_path / "jobs.yaml", tmp_path / "kubeconfig")
+        return await BenchmarkRun(replace(defaults, **options)).execute()
+
+    return run
+
+
+def build_pod_job(image="web", cpu="1m", **fields):
+    objects = [{"objectTemplate": "pod.yaml", "inputVars": {"image": image, "cpu": cpu}}]
+    return {"name": "pods", "namespace": "pods", "objects": objects, **FAST, **fields}
+
+
+def count_samples(job):
+    return {f"{row.kind} {row.stage}": row.samples for row in job.latencies}
+
+
+async def list_names(cluster, kind):
+    return [obj["metadata"]["name"] for obj in (await cluster.client.list(kind)).objects()]
+
+
+async def test_create_patch_and_delete_jobs_measure_the_pods_that_they_cause(cluster, run_jobs):
+    template = {"objectTemplate": str(EXAMPLES / "templates" / "pause.yaml"), "inputVars": {"replicas": 2}}
+    selection = {"kind": "Deployment", "apiVersion": "apps/v1", "labelSelector": {"kube-burner.io/job": "web"}}
+    patch = {**selection, "objectTemplate": "image.json", "patchType": "application/json-patch+json"}
+    report = await run_jobs(
+        {"name": "web", "namespace": "web", "jobIterations": 2, "objects": [template], **FAST},
+        {"name": "update", "jobType": "patch", "objects": [patch], **FAST},
+        {"name": "remove", "jobType": "delete", "objects": [selection], **FAST},
+    )
+    assert report.errors == []
+    created, updated, removed = report.jobs
+    for job in (created, updated):
+        assert count_samples(job).items() >= {"Deployment Done": 2, "Pod PodScheduled": 4, "Pod Ready": 4}.items()
+    assert count_samples(removed) == {"Deployment Response": 2, "Deployment Done": 2}
+    assert removed.pods_per_second is None
+    assert {"web-0", "web-1"} <= set(await list_names(cluster, NAMESPACES))
+    assert "depends on that cluster's settings" in format_text(report)
+    page = render_html(report)
+    assert "Pod latencies" in page
+    assert "http" not in page.replace(report.cluster.server, "")
+
+
+async def test_the_example_applies_twice_and_the_second_apply_changes_nothing(cluster, run_jobs):
+    overrides = ["jobs.0.jobPause=0", "jobs.1.jobIterations=3", "jobs.2.jobIterations=3"]
+    report = await run_jobs(file=EXAMPLES / "custom-objects.yaml", overrides=overrides)
+    assert ([job.requests for job in report.jobs], report.errors) == ([1, 3, 3], [])
+    routes = (await cluster.client.list(Kind("bench.example.com", "v1", "routes", "Route"))).objects()
+    assert [route["metadata"]["labels"]["kube-burner.io/job"] for route in routes] == ["apply"] * 3
+
+
+async def test_thresholds_fail_when_they_are_exceeded_or_have_no_samples(run_jobs):
+    limits = [{"conditionType": "Ready", "metric": "P99", "threshold": limit} for limit in ("1h", "1ns")]
+    measurements = [
+        {"name": "podLatency", "thresholds": limits},
+        {"name": "conditionLatency", "kind": "Widget", "thresholds": limits[:1]},
+    ]
+    report = await run_jobs(build_pod_job(jobIterations=2), settings={"measurements": measurements})
+    assert [(row.samples, row.passed) for row in report.thresholds] == [(2, True), (2, False), (0, False)]
+    assert (report.errors, report.has_passed) == ([], False)
+
+
+async def test_a_job_that_cannot_finish_ends_with_the_cause(run_jobs):
+    report = await run_jobs(build_pod_job(cpu="9000"), load=LoadOptions(stall_seconds=0.1))
+    assert "Insufficient cpu" in report.errors[0]
+    report = await run_jobs(build_pod_job("slow", name="slow", namespace="slow", maxWaitTimeout="100ms"))
+    assert "maxWaitTimeout" in report.errors[0]
+    assert report.jobs == []
+    report = await run_jobs(
+        {"name": "invalid", "namespace": "invalid", "objects": [{"objectTemplate": "invalid.yaml"}]}
+    )
+    assert '"Upper_Case" is invalid' in report.errors[0]
+    report = await run_jobs(
+        build_pod_job("slow"), operators=[[sys.executable, "-S", "-c", "raise SystemExit('no luck')"]]
+    )
+    assert report.errors[0].endswith("exited with status 1: no luck")
+
+
+async def test_a_taken_name_fails_the_verification_and_gc_deletes_only_the_jobs_objects(cluster, run_jobs):
+    await cluster.client.create(CONFIGMAPS, {"metadata": {"name": "other"}}, "default")
+    job = {"name": "same", "jobIterations": 2, "objects": [{"objectTemplate": "configmap.yaml"}], **FAST}
+    report = await run_jobs(job, build_pod_job(), settings={"gc": True})
+    assert "1 of 2 objects exist" in report.errors[0]
+    assert {"same", "other"} & set(await list_names(cluster, CONFIGMAPS)) == {"other"}
+    assert await list_names(cluster, PODS) == []
+
+
+async def test_compare_runs_each_side_with_its_own_options(run_jobs, tmp_path):
+    await run_jobs({"name": "same", "objects": [{"objectTemplate": "configmap.yaml"}]})
+    selection = {"kind": "ConfigMap", "labelSelector": {"kube-burner.io/job": "same"}}
+    patch = {**selection, "objectTemplate": "configmap.yaml", "patchType": "application/merge-patch+json"}
+    await run_jobs({"name": "patch", "jobType": "patch", "executionMode": "sequential", "objects": [patch]})
+    file, output = tmp_path / "jobs.yaml", tmp_path / "comparison.json"
+    arguments = ["bench", "compare", str(file), f"{file} --set jobs.0.objectDelay=100ms", "--pairs=8"]
+    arguments += [
+        f"--kubeconfig={tmp_path / 'kubeconfig'}",
+        f"--json={output}",
+        f"--html={tmp_path / 'comparison.html'}",
+    ]
+    process = await asyncio.create_subprocess_exec(sys.executable, "-m", "orchestrator.cli.main", *arguments)
+    assert await process.wait() == 0
+    values = json.loads(output.read_text())["values"]
+    assert len(values) == 8
+    assert all(delayed >= 0.09 for _, delayed in values)

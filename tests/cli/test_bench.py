@@ -1,0 +1,38 @@
+"""``podium bench`` refuses what it cannot honour, and prints only what it has measured."""
+
+import pytest
+
+from orchestrator.cli.main import main
+
+
+@pytest.mark.parametrize(
+    ("arguments", "message"),
+    [
+        ("reconcile --deployments 0", "--deployments: expected a whole number"),
+        ("reconcile --pods 0", "--pods: expected a whole number"),
+        ("reconcile --scenario churn --rate nan", "--rate: expected a number above 0"),
+        ("reconcile --rate 5", "--rate needs --scenario churn or standing"),
+        ("reconcile --cell rolling --deployments 7", "multiple of --deployments"),
+        ("reconcile --nodes 3 --scenario failure", "stops 0 of 3 nodes"),
+        ("reconcile --scenario failure --share 1", "stops 100 of 100 nodes"),
+        ("reconcile --scenario failure --rounds 2", "only one round"),
+        ("reconcile --place nothing=worker", "nothing"),
+        ("reconcile --html report.html", "--html is not an option of `podium bench reconcile`"),
+        ("reconcile --json .", "cannot write the file ."),
+        ("run", "takes one job file"),
+        ("run absent.yaml", "cannot read absent.yaml"),
+        ("run jobs.yaml --pods 5", "--pods is not an option of `podium bench run`"),
+        ("run jobs.yaml --kubeconfig config --nodes 5", "--nodes cannot be used with --kubeconfig"),
+        ("run jobs.yaml --context other", "--context needs --kubeconfig"),
+        ("compare a.yaml b.yaml --pairs 3", "--pairs must be between 8 and"),
+        ("compare a.yaml b.yaml --metric cpu --kubeconfig config", "needs --operator or --controller"),
+    ],
+)
+def test_an_option_that_cannot_be_honoured_is_refused(arguments, message, capsys, tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    try:
+        code = main(["bench", *arguments.split()])
+    except SystemExit as stop:
+        code = stop.code
+    assert code
+    assert message in capsys.readouterr().err
