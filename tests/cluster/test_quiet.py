@@ -2,13 +2,20 @@
 
 from __future__ import annotations
 
-from orchestrator import Cluster
-from orchestrator.client.kinds import NODES
+from orchestrator import Cluster, Controller
+from orchestrator.client.kinds import LEASES, NODES
 from orchestrator.kubelet.runtime.behaviour import Behaviour, Rule
 from tests.cluster.test_day import autoscaled_objects
 
-LEASES, STATUSES = 30, 1
+RENEWALS, STATUSES = 30, 1
 """A node renews its lease every ten seconds, and writes its status every five minutes."""
+
+
+class LeaseReader(Controller, kind=LEASES):
+    """Keeps the heartbeats running, as they do in real time."""
+
+    def plan(self, lease, observed, now):
+        return None
 
 
 async def test_five_quiet_minutes_with_autoscalers_write_only_the_heartbeats_of_the_node() -> None:
@@ -18,7 +25,8 @@ async def test_five_quiet_minutes_with_autoscalers_write_only_the_heartbeats_of_
         stopped, scaler = autoscaled_objects(2)
         stopped["spec"]["replicas"] = 0
         await cluster.apply([stopped, scaler])
+        await cluster.run(LeaseReader)
         await cluster.advance(minutes=2)
         before = (await cluster.client.list(NODES)).revision
         await cluster.advance(minutes=5)
-        assert (await cluster.client.list(NODES)).revision - before == LEASES + STATUSES
+        assert (await cluster.client.list(NODES)).revision - before == RENEWALS + STATUSES

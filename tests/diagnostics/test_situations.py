@@ -39,7 +39,8 @@ async def test_a_load_balancer_without_an_address_says_why() -> None:
     async with Cluster(clock="virtual", load_balancer_addresses="192.0.2.7") as cluster:
         await cluster.apply(pod())
         await cluster.apply(kind % ("first", port))
-        await cluster.wait("service/first", lambda balancer: balancer.status.loadBalancer.ingress[0].ip == "192.0.2.7")
+        await cluster.wait("service/first", lambda balancer: balancer.status.loadBalancer.get("ingress"))
+        assert (await cluster.get("service/first")).status.loadBalancer.ingress[0].ip == "192.0.2.7"
         await cluster.apply(kind % ("second", port))
         await cluster.apply(kind % ("asking", f"{port}, loadBalancerIP: 192.0.2.8"))
         await cluster.apply(kind % ("foreign", f"{port}, loadBalancerClass: example.com/lb"))

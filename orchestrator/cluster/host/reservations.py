@@ -6,6 +6,7 @@ namespace, and ends with its process.
 
 from __future__ import annotations
 
+import atexit
 import errno
 import socket
 
@@ -23,4 +24,5 @@ def reserve(resource: str) -> bool:
         reservation.close()
         return error.errno != errno.EADDRINUSE
     _sockets[resource] = reservation
+    atexit.register(reservation.close)
     return True
