@@ -30,7 +30,7 @@ MAX_CACHE_ENTRIES = 4096
 """The size of two LRU caches: of Events, to count repetitions, and of objects, to limit their rate of Events."""
 BURST = 25.0
 REFILL_PER_SECOND = 1.0 / 300.0
-"""Rate limit for one source and object: a burst, then one Event in five minutes (client-go's spam filter)."""
+"""Rate limit for one source, object and type: a burst, then one Event in five minutes (client-go's spam filter)."""
 FLUSH_SECONDS = 0.25
 """Delay before records are written, so that many share a batch."""
 MAX_PENDING_RECORDS = 131_072
@@ -164,7 +164,8 @@ class EventWriter(Actor):
 
     def _enqueue_record(self, record: EventRecord) -> None:
         about = record.about
-        if not self._take_rate_token(intern(about.uid) or f"{about.kind}/{about.namespace}/{about.name}"):
+        subject = intern(about.uid) or f"{about.kind}/{about.namespace}/{about.name}"
+        if not self._take_rate_token(subject if record.type == NORMAL else f"{subject}/{record.type}"):
             return
         self._pending.append(record if record.time else self._stamp_record(record))
         if not self._flush_scheduled:

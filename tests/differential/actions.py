@@ -15,6 +15,7 @@ from tests.differential.state import Normalizer
 if TYPE_CHECKING:
     from tests.differential.play import ControlPlane
 
+SERVER_TIMEOUT_CODES = (500, 504)
 MISSING_OWNER = {"apiVersion": "v1", "kind": "ConfigMap", "name": "gone", "uid": "00000000-0000-0000-0000-000000000000"}
 
 
@@ -39,6 +40,8 @@ class User:
         try:
             await request
         except StatusError as error:
+            if error.code in SERVER_TIMEOUT_CODES:
+                raise
             self.responses.append(f"{error.code} {error.reason}")
         else:
             self.responses.append("OK")

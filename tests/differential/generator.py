@@ -24,7 +24,7 @@ WORKLOADS = (
 RANDOM_STEPS = 5
 NODE_MONITOR_SECONDS = 6.0
 """The node lifecycle controller looks at the nodes every five seconds."""
-POD_GC_SECONDS = 65.0
+POD_GC_SECONDS = 85.0
 """The pod garbage collector runs every 20 seconds, and waits 40 seconds for a missing node."""
 HOLD_FINALIZER = "example.com/hold"
 

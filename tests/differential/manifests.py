@@ -42,6 +42,7 @@ def build_pod_spec(namespace: str, image: str) -> Object:
     ]
     return {
         "containers": [build_container(image)],
+        "terminationGracePeriodSeconds": 3600,  # A quota stops counting a pod after this time.
         "nodeSelector": {SCENARIO_LABEL: namespace, POOL_LABEL: "main"},
         "affinity": {"nodeAffinity": {"preferredDuringSchedulingIgnoredDuringExecution": preferences}},
     }

@@ -13,6 +13,8 @@ from tests.differential.state import State
 
 TURN_SECONDS = 6.0
 """The virtual time that Podium gets for each turn."""
+WAIT_FACTOR = 1.3
+"""A wait on the real control plane lasts longer than requested, because it ends with an idle turn."""
 HEARTBEAT_SECONDS = 30.0
 
 
@@ -40,7 +42,7 @@ class PodiumPlane:
         self.objects.clear()
 
     async def wait(self, seconds: float) -> None:
-        deadline = self.cluster.system.clock.time() + seconds
+        deadline = self.cluster.system.clock.time() + seconds * WAIT_FACTOR
         while self.cluster.system.clock.time() < deadline:
             await self.settle()
 

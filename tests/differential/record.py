@@ -8,6 +8,8 @@ import time
 from functools import partial
 from pathlib import Path
 
+from orchestrator.apimachinery.errors import StatusError
+from orchestrator.client.errors import TransportError
 from tests.differential.generator import generate_scenario
 from tests.differential.kubernetes import Kubernetes, ScenarioPlane, ServerUrls, run_control_plane
 from tests.differential.play import Player
@@ -20,7 +22,11 @@ async def record_scenarios(urls: ServerUrls, scenarios: list[Scenario]) -> list[
 
     async def record_scenario(scenario: Scenario, plane: ScenarioPlane) -> None:
         began = float(int(time.time()))
-        states = [state async for state in Player(scenario, plane, began).play()]
+        try:
+            states = [state async for state in Player(scenario, plane, began).play()]
+        except (StatusError, TransportError) as error:  # An overloaded server must not void the other scenarios.
+            print(f"seed {scenario.seed} was not recorded: {error}", flush=True)
+            return
         recordings.append(Recording.from_states(scenario, began, states))
         print(f"recorded seed {scenario.seed} ({len(recordings)} of {len(scenarios)})", flush=True)
 

@@ -119,7 +119,7 @@ def _plan_creation(
     if statuses.has_deadline(deployment):
         text = f'Created new replica set "{replicaset["metadata"]["name"]}"'
         progressing = statuses.make_condition("Progressing", "True", "NewReplicaSetCreated", text, now)
-        status = {**status, "conditions": statuses.renew_condition(status["conditions"], progressing)}
+        status = {**status, "conditions": statuses.set_condition(status["conditions"], progressing)}
     return DeploymentPlan(
         create=replicaset, revision=_get_revision_if_changed(deployment, str(revision)), status=status
     )
