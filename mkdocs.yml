@@ -60,6 +60,7 @@ nav:
           - guides/faults.md
           - guides/simulation.md
           - guides/benchmark.md
+          - guides/traces.md
       - Extend Podium:
           - guides/write-a-controller.md
           - guides/configure-the-scheduler.md

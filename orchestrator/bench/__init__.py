@@ -7,4 +7,6 @@
 ``cpu_profile`` splits the CPU time by component, ``memory_census`` the memory. ``client_process`` is the client:
 ``scenarios`` apply ``objects`` through its ``session``, ``pod_tracker`` follows each pod, and ``recount`` checks the
 final state independently. Called by ``cli``.
+
+``traces/`` plays a CSV file of pods in virtual time, for ``podium simulate --trace``.
 """

@@ -1,4 +1,4 @@
-"""``podium simulate``: runs seeded clusters in virtual time, injects faults and checks invariants."""
+"""``podium simulate`` without a trace: runs seeded clusters, injects faults and checks invariants."""
 
 from __future__ import annotations
 
@@ -9,7 +9,7 @@ from orchestrator.cli.errors import CommandError
 MAX_SEEDS = 10_000_000
 
 
-def arguments(parser: argparse.ArgumentParser) -> None:
+def add_arguments(parser: argparse._ArgumentGroup) -> None:
     parser.add_argument(
         "--seeds", type=int, default=100, metavar="N", help="number of seeds, one cluster each (default 100)"
     )

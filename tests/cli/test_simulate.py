@@ -1,0 +1,49 @@
+"""The options and exit codes of ``podium simulate``. The examples in ``examples/simulation`` test whole runs."""
+
+import pytest
+import structlog
+
+from orchestrator.cli.main import main
+
+NODES = "--nodes count=1,cpu=1,memory=1Gi"
+
+
+@pytest.fixture(autouse=True)
+def trace_file(tmp_path, monkeypatch):
+    (tmp_path / "t.csv").write_text("name,arrival,duration,cpu,memory,count\n<big>,0,60,64,1Gi,3\n")
+    monkeypatch.chdir(tmp_path)
+    log_configuration = structlog.get_config()
+    yield
+    structlog.configure(**log_configuration)
+
+
+@pytest.mark.parametrize(
+    ("arguments", "message"),
+    [
+        (NODES, "--nodes needs --trace"),
+        (f"--trace t.csv {NODES} --seeds 5", "--seeds cannot be used with --trace"),
+        ("--trace t.csv", "--trace needs nodes"),
+        ("--trace t.csv --nodes 4", "expected the size of a node"),
+        ("--trace t.csv --nodes 4,cpu=8,memory=32", "memory: '32' has no unit"),
+        ("--trace t.csv --nodes 4,cpu=8,ram=32Gi", "found 'ram=32Gi'"),
+        ("--trace t.csv --nodes cpu=8,memory=32Gi", "pass --max-wait"),
+        (f"--trace t.csv {NODES} --max-wait 1m", "expected one --nodes without a count, found 0"),
+        (f"--trace t.csv {NODES} --percentile 95", "--percentile needs --max-wait"),
+        (f"--trace t.csv {NODES} {NODES},price=1", "for all pools or for none"),
+        (f"--trace t.csv {NODES} --scheduler no.yaml", "cannot read no.yaml"),
+        (f"--trace t.csv {NODES} --report no/r.html", "existing folder"),
+    ],
+)
+def test_wrong_options_are_explained_in_one_line(arguments, message, capsys):
+    assert main(["simulate", *arguments.split()]) == 2
+    (line,) = capsys.readouterr().err.splitlines()
+    assert message in line
+
+
+@pytest.mark.parametrize("nodes", [NODES, "--nodes cpu=1,memory=1Gi --max-wait 1m"])
+def test_pods_that_fit_no_node_are_reported(nodes, tmp_path, capsys):
+    assert main(["simulate", "--trace", "t.csv", "--report", "r.html", *nodes.split()]) == 1
+    output = capsys.readouterr()
+    assert "0 of 3" in output.out
+    assert output.err == "row 2 (<big>): 3 pods cannot run: no node is large enough for cpu=64, memory=1Gi\n"
+    assert "row 2 (&lt;big&gt;)" in (tmp_path / "r.html").read_text()
