@@ -7,12 +7,13 @@ because it would otherwise be charged to whatever function allocates at that mom
 from __future__ import annotations
 
 import gc
-import signal
 import time
 from collections import Counter
+from contextlib import ExitStack
 from pathlib import Path
 from types import FrameType, TracebackType
-from typing import Any
+
+from orchestrator.cluster.profiling.sampler import sample_cpu, shorten_filename
 
 SAMPLE_SECONDS = 0.001
 """CPU time between two samples. The kernel rounds it up to its own tick."""
@@ -53,11 +54,10 @@ class CpuProfiler:
         self.seconds = 0.0
         self._started_at = 0.0
         self._gc_started_at = 0.0
-        self._previous_handler: Any = None
+        self._sampling = ExitStack()
 
     def __enter__(self) -> CpuProfiler:
-        self._previous_handler = signal.signal(signal.SIGPROF, self._record_sample)
-        signal.setitimer(signal.ITIMER_PROF, SAMPLE_SECONDS, SAMPLE_SECONDS)
+        self._sampling.enter_context(sample_cpu(self._record_sample, SAMPLE_SECONDS))
         gc.callbacks.append(self._on_gc_phase)
         self._started_at = time.thread_time()
         return self
@@ -66,11 +66,7 @@ class CpuProfiler:
         self, kind: type[BaseException] | None, error: BaseException | None, trace: TracebackType | None
     ) -> None:
         self.seconds += time.thread_time() - self._started_at
-        signal.setitimer(signal.ITIMER_PROF, 0)
-        # With the default handler, a SIGPROF that is still pending would end the process.
-        signal.signal(
-            signal.SIGPROF, signal.SIG_IGN if self._previous_handler is signal.SIG_DFL else self._previous_handler
-        )
+        self._sampling.close()
         gc.callbacks.remove(self._on_gc_phase)
 
     def compute_microseconds_by_component(self, per: int) -> dict[str, float]:
@@ -101,7 +97,7 @@ class CpuProfiler:
         stack: list[str] = []
         while frame is not None and len(stack) < MAX_FRAMES:
             code = frame.f_code
-            stack.append(f"{_shorten_filename(code.co_filename)}:{code.co_qualname}")
+            stack.append(f"{shorten_filename(code.co_filename)}:{code.co_qualname}")
             frame = frame.f_back
         self.stacks[tuple(stack)] += 1
 
@@ -129,11 +125,3 @@ def _find_frame_component(frame: str) -> str:
     if frame.startswith("orchestrator/controllers/"):
         return "controller: " + frame.partition(".py")[0].rpartition("/")[2]
     return next((component for path, component in COMPONENT_BY_PATH if frame.startswith(path)), "")
-
-
-def _shorten_filename(filename: str) -> str:
-    for package in ("orchestrator/", "actors/"):
-        position = filename.rfind(f"/{package}")
-        if position >= 0:
-            return filename[position + 1 :]
-    return filename.rpartition("/")[2]

@@ -14,8 +14,8 @@ In reading order:
 - ``up`` with ``background``, ``last_start``, ``members/`` and ``demo``; ``status`` with ``status_view``; ``down``,
   ``reset``, ``service/``, ``clusters/`` (names of clusters, ``podium list``), ``doctor/``
 - ``token`` with ``joining_roles``, ``join`` with ``join_options``, ``joined_status`` (nodes on other machines)
-- ``kubeconfig``, ``ui``, ``version``, ``controller``, ``test``, ``fork``, ``simulate``, ``bench/``, ``image/``,
-  ``completion/``, ``backup/``, ``certificate/``, ``store/``
+- ``kubeconfig``, ``ui``, ``version``, ``controller``, ``test``, ``fork``, ``simulate/``, ``bench/``, ``image/``,
+  ``completion/``, ``profile/``, ``backup/``, ``certificate/``, ``store/``
 - ``verb/``, ``remote/`` (requests to a cluster), ``show/``, ``describe/`` and ``live/`` (output)
 
 This package may import every other one, but heavy packages only inside functions: ``podium --help`` and ``podium get``

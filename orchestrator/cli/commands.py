@@ -23,6 +23,7 @@ COMMANDS: tuple[Command, ...] = (
     Command("down", "down", "stop Podium", CLUSTER_GROUP),
     Command("list", "clusters.listing", "list the clusters of this machine", CLUSTER_GROUP),
     Command("status", "status", "show the health of each component and actor", CLUSTER_GROUP),
+    Command("profile", "profile", "write a flame graph of the CPU time of each actor", CLUSTER_GROUP),
     Command("doctor", "doctor", "check this machine and a cluster, and suggest remedies", CLUSTER_GROUP),
     Command("service", "service", "install or uninstall a systemd unit that runs Podium", CLUSTER_GROUP),
     Command("token", "token", "create, list and delete the tokens by which machines join", CLUSTER_GROUP),
@@ -39,7 +40,7 @@ COMMANDS: tuple[Command, ...] = (
     Command("test", "test", "run a command with a cluster of its own", CLUSTER_GROUP),
     Command("advance", "verb.advance", "let time pass in a cluster under test", CLUSTER_GROUP),
     Command("fault", "verb.fault", "make parts of a cluster under test fail", CLUSTER_GROUP),
-    Command("simulate", "simulate", "test many seeded clusters in virtual time under faults", CLUSTER_GROUP),
+    Command("simulate", "simulate", "play a trace of pods, or test seeded clusters, in virtual time", CLUSTER_GROUP),
     Command("controller", "controller", "run your own controllers against any cluster", CLUSTER_GROUP),
     Command("bench", "bench", "measure a workload, or compare two configurations", CLUSTER_GROUP),
 )

@@ -12,6 +12,7 @@ In reading order:
 - ``placement`` (assigns components to worker processes), ``membership`` (joins processes to one control
   plane), ``members/`` (members that come, go and move)
 - ``status_report`` (for ``podium status``) with ``degradation``, ``metrics`` (for ``kubectl top``)
+- ``profiling/`` (for ``podium profile``)
 - ``cleanup``, ``owner_labels`` (find and remove what a killed daemon left behind)
 
 Called by ``daemon``, ``embedding`` and ``bench``; may import every component.

@@ -41,6 +41,7 @@ from orchestrator.cluster.network.builder import ClusterNetwork, get_advertise_a
 from orchestrator.cluster.network.dual_stack import get_machine_ipv6_pool
 from orchestrator.cluster.nodes.factory import NodeFactory
 from orchestrator.cluster.placement import CONTROLLERS_BY_PART, KUBELET_PREFIX
+from orchestrator.cluster.profiling.route import build_profile_route
 from orchestrator.cluster.specs import build_component_spec
 from orchestrator.cluster.status_report import ReportMetrics, ReportNow
 from orchestrator.kubelet.node.objects import KUBELET_PORT
@@ -289,6 +290,7 @@ class ComponentFactory:
             local_reads=self.local_reads,
             extra_routes=[
                 *list_ui_routes(self.explain_placement),
+                build_profile_route(self._system.ref("report", self._home)),
                 build_admission_route(self._system.ref(ADMISSION_ACTOR, self._home)),
             ],
         )

@@ -20,6 +20,7 @@ from orchestrator.client.protocol import Options
 from orchestrator.client.requests import list_
 from orchestrator.cluster.degradation import Degradation
 from orchestrator.cluster.membership import format_system_name, is_member_connected
+from orchestrator.cluster.profiling.sampler import ProcessProfile, record_profile
 from orchestrator.cluster.renewal import ReportKeys
 from orchestrator.store.protocol import MemberList, MembershipRequest, StoreRequest, StoreStatus
 from orchestrator.version import __version__
@@ -28,6 +29,8 @@ API_SERVER_PATH = "server/apiserver"
 WORKER_REPORTER = "report"
 WORKER_SECONDS = 3.0
 """How long a report waits for the metrics of a worker process, which are otherwise left out."""
+WORKER_PROFILE_SECONDS = 10.0
+"""How long the profile of a worker process may be late. A process that is worth profiling is often slow to reply."""
 MAX_UNREADY = 10
 """The maximum number of unready nodes, or nodes under pressure, that the report lists."""
 
@@ -40,20 +43,31 @@ class ReportMetrics(Ask[list[ComponentMetrics]], wire_name="orchestrator.cluster
     """Asks for the metrics of the controllers and the scheduler."""
 
 
-class WorkerReporter(Actor):
-    """Reports the metrics of the components in a worker process."""
+class RecordProfile(Ask[list[ProcessProfile]], wire_name="orchestrator.cluster.RecordProfile"):
+    """Asks for a CPU profile of the receiver's process and its worker processes over the next ``seconds``."""
 
-    async def receive(self, message: ReportMetrics) -> list[ComponentMetrics]:
+    seconds: float
+
+
+class WorkerReporter(Actor):
+    """Reports the metrics of the components in a worker process, and the profile of the process."""
+
+    async def receive(self, message: ReportMetrics | RecordProfile) -> Any:
+        if isinstance(message, RecordProfile):
+            profiles = _record_profiles(self.context.system, (), message.seconds)
+            return self.context.later(profiles, "profile", while_asked=True)
         return collect_local_metrics(self.context.system)
 
 
 class StatusReporter(Actor):
-    """Answers the HTTPS server, which may run in another process, with the status report or the metrics."""
+    """Answers the HTTPS server, which may run in another process, with the status report, metrics or a profile."""
 
     def __init__(self, report: StatusReportBuilder) -> None:
         self._report = report
 
-    async def receive(self, message: ReportNow | ReportMetrics) -> Any:
+    async def receive(self, message: ReportNow | ReportMetrics | RecordProfile) -> Any:
+        if isinstance(message, RecordProfile):
+            return self.context.later(self._report.record_profiles(message.seconds), "profile", while_asked=True)
         if isinstance(message, ReportMetrics):
             return self.context.later(self._report.collect_metrics(), "metrics")
         return self.context.later(self._report(), "report")
@@ -120,6 +134,9 @@ class StatusReportBuilder:
             metrics += worker_metrics
         return metrics
 
+    async def record_profiles(self, seconds: float) -> list[ProcessProfile]:
+        return await _record_profiles(self._system, self._workers, seconds)
+
     async def _fetch_worker_metrics(self, worker: str) -> list[ComponentMetrics]:
         reporter: Ref[ReportMetrics] = self._system.ref(WORKER_REPORTER, worker)
         try:
@@ -153,6 +170,24 @@ class StatusReportBuilder:
             **({} if workload is None else {"queue": msgspec.to_builtins(workload)}),
             "children": [self._describe_actor_tree(child, seconds, workloads) for child in node.children],
         }
+
+
+async def _record_profiles(system: System, workers: Sequence[str], seconds: float) -> list[ProcessProfile]:
+    """Profile this process and ``workers`` at the same time. Raises ``Refused`` if this process cannot be sampled."""
+    tasks = [asyncio.create_task(_fetch_worker_profile(system, worker, seconds), name=worker) for worker in workers]
+    try:
+        return [await record_profile(system.name, seconds), *await asyncio.gather(*tasks)]
+    finally:
+        for task in tasks:
+            task.cancel()
+
+
+async def _fetch_worker_profile(system: System, worker: str, seconds: float) -> ProcessProfile:
+    reporter: Ref[RecordProfile] = system.ref(WORKER_REPORTER, worker)
+    try:
+        return (await reporter.ask(RecordProfile(seconds), seconds + WORKER_PROFILE_SECONDS))[0]
+    except ActorError as error:
+        return ProcessProfile(worker, error=str(error))
 
 
 def _flatten_tree(node: Node) -> list[Node]:

@@ -25,6 +25,7 @@ ROUTES = (
     "GET /podium/v1/cluster",
     "GET /podium/v1/faults",
     "GET /podium/v1/history?path={path}",
+    "GET /podium/v1/profile?seconds=0.01",
     "GET /podium/v1/status",
     "GET /podium/v1/timeline",
     "GET /podium/v1/why?path={path}",

@@ -12,6 +12,7 @@ from orchestrator.apiserver.authentication.tokens import TokenSigner
 from orchestrator.apiserver.config import ServerConfig
 from orchestrator.client.protocol import Verb
 from orchestrator.cluster.members.admission_route import build_admission_route
+from orchestrator.cluster.profiling.route import build_profile_route
 from orchestrator.pki.certificates import key_pem, new_key
 from orchestrator.ui.routes import list_ui_routes
 from tests.apiserver.harness import body_of, request, start_api_server
@@ -78,7 +79,11 @@ async def start_secured_server(config=None, server_options=None, **http_options)
     scheme = "https" if "tls" in http_options else "http"
     async with (
         start_api_server(config, clock=clock, tokens=signer, local=True, **(server_options or {})) as api,
-        api.serve_http(config, extra_routes=[*list_ui_routes(), build_admission_route(None)], **http_options) as port,
+        api.serve_http(
+            config,
+            extra_routes=[*list_ui_routes(), build_admission_route(None), build_profile_route(None)],
+            **http_options,
+        ) as port,
         aiohttp.ClientSession(
             f"{scheme}://127.0.0.1:{port}",
             timeout=aiohttp.ClientTimeout(),

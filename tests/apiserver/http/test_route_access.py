@@ -12,6 +12,7 @@ from orchestrator.apiserver.config import ServerConfig
 from orchestrator.apiserver.http.routing import CORE_RESOURCES, GROUP_RESOURCES
 from orchestrator.apiserver.http.server import HttpServer
 from orchestrator.cluster.members.admission_route import build_admission_route
+from orchestrator.cluster.profiling.route import build_profile_route
 from orchestrator.ui.routes import list_ui_routes
 from tests.apiserver.http.secured_server import start_secured_server
 
@@ -43,6 +44,7 @@ RULES = {
     "/podium/v1/links": Rule(CALLERS[4:], method="POST"),
     "/podium/v1/logout": Rule(VALID, method="POST"),
     "/podium/v1/status": Rule(ADMINS),
+    "/podium/v1/profile": Rule(ADMINS, path="/podium/v1/profile?seconds=0"),
     "/podium/v1/members": Rule(ADMINS, method="POST"),
     "/podium/v1/timeline": Rule(AUTHENTICATED),
     "/podium/v1/history": Rule(ADMINS, "secrets", f"/podium/v1/history?path={SECRET}"),
@@ -71,7 +73,10 @@ async def build_report():
 
 
 ROUTES = HttpServer(
-    None, ServerConfig(), report=build_report, extra_routes=[*list_ui_routes(), build_admission_route(None)]
+    None,
+    ServerConfig(),
+    report=build_report,
+    extra_routes=[*list_ui_routes(), build_admission_route(None), build_profile_route(None)],
 ).list_routes()
 
 
