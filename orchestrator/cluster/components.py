@@ -289,7 +289,7 @@ class ComponentFactory:
             metrics=self._request_component_metrics,
             local_reads=self.local_reads,
             extra_routes=[
-                *list_ui_routes(self.explain_placement),
+                *list_ui_routes(self.explain_placement, cluster_name=self._config.name),
                 build_profile_route(self._system.ref("report", self._home)),
                 build_admission_route(self._system.ref(ADMISSION_ACTOR, self._home)),
             ],

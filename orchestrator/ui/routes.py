@@ -34,13 +34,13 @@ MAX_CODE_BYTES = 1024
 REQUEST_SECONDS = 10.0
 
 
-def list_ui_routes(replay: ReplayScheduling | None = None) -> list[Route]:
-    """The routes of the web page. ``replay`` explains why a pod has its node.
+def list_ui_routes(replay: ReplayScheduling | None = None, *, cluster_name: str = "") -> list[Route]:
+    """The routes of the web page. ``replay`` explains why a pod has its node, and the page shows ``cluster_name``.
 
     The authenticated routes need no RBAC permission of their own: each read uses the caller's permissions.
     """
     return [
-        Route(("POST",), SESSION_PATH, _open_session, Access.PUBLIC),
+        Route(("POST",), SESSION_PATH, partial(_open_session, cluster_name), Access.PUBLIC),
         Route(READ_METHODS, ROOT + "/{path...}", serve_page, Access.PUBLIC),
         Route(("POST",), LINKS_PATH, serve_login_link, Access.AUTHENTICATED),
         Route(("POST",), LOGOUT_PATH, _close_session, Access.AUTHENTICATED),
@@ -69,7 +69,7 @@ async def serve_page(exchange: Exchange) -> web.Response:
     return web.Response(body=static_file.body, headers=headers)
 
 
-async def _open_session(exchange: Exchange) -> web.Response:
+async def _open_session(cluster_name: str, exchange: Exchange) -> web.Response:
     body = await read_body(exchange.request, MAX_CODE_BYTES)
     try:
         payload = orjson.loads(body)
@@ -79,7 +79,9 @@ async def _open_session(exchange: Exchange) -> web.Response:
     session = await exchange.server.api.ask(OpenSession(str(code), str(tab)), REQUEST_SECONDS)
     if not session.token:
         raise errors.unauthorized()
-    return json_response({"token": session.token, "user": session.user, "expires": session.expires})
+    return json_response(
+        {"token": session.token, "user": session.user, "expires": session.expires, "cluster": cluster_name}
+    )
 
 
 async def _close_session(exchange: Exchange) -> web.Response:

@@ -4,24 +4,24 @@ from __future__ import annotations
 
 import json
 import re
-import shutil
-import subprocess
-import sys
-import tempfile
 from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
-from axe_playwright_python.sync_playwright import Axe
-from playwright.sync_api import Browser, Error, Page, expect, sync_playwright
+from playwright.sync_api import Browser, Page, expect
 
 from orchestrator import Cluster
-from tests.e2e.binaries import skip_unavailable
+from tests.e2e.browser import (
+    MARKUP,
+    create_login_link,
+    launch_chromium,
+    list_accessibility_violations,
+    open_page,
+    visit,
+)
 from tests.e2e.daemon import CommandFailed, Daemon
 
 pytestmark = pytest.mark.e2e
-WAIT_MS = 60_000
-MARKUP = "<img src=x onerror=document.title=1>"
 
 WEB = f"""
 apiVersion: apps/v1
@@ -44,7 +44,9 @@ spec:
 @pytest.fixture(scope="module")
 def daemon(newest_kubectl: Path, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Daemon]:
     instance = Daemon(tmp_path_factory.mktemp("ui"), "process", newest_kubectl, nodes=2)
-    instance.up()
+    config = instance.data_dir / "named.yaml"
+    config.write_text("name: staging")
+    instance.up("--config", str(config))
     try:
         instance.kubectl("apply", "-f", "-", stdin=WEB)
         instance.kubectl("rollout", "status", "deployment/web", "--timeout=60s")
@@ -58,28 +60,8 @@ def daemon(newest_kubectl: Path, tmp_path_factory: pytest.TempPathFactory) -> It
 
 @pytest.fixture(scope="module")
 def browser() -> Iterator[Browser]:
-    executable = shutil.which("chromium") or shutil.which("google-chrome")
-    if executable is None:
-        skip_unavailable("needs Chromium")
-    with sync_playwright() as playwright:
-        chromium = playwright.chromium.launch(executable_path=executable)
+    with launch_chromium() as chromium:
         yield chromium
-        chromium.close()
-
-
-def visit(page: Page, address: str) -> None:
-    """Chromium aborts its requests when an address of the machine changes, as pods that start or end do.
-
-    It soon loads the address again by itself, which interrupts a second attempt.
-    """
-    while True:
-        try:
-            page.goto(address)
-            return
-        except Error as error:
-            causes = ("ERR_NETWORK_CHANGED", "chrome-error:", f'another navigation to "{address}"')
-            if not any(cause in error.message for cause in causes):
-                raise
 
 
 def are_pods_settled(daemon: Daemon) -> bool:
@@ -90,10 +72,7 @@ def are_pods_settled(daemon: Daemon) -> bool:
 
 def log_in(browser: Browser, daemon: Daemon, *arguments: str, width: int = 1280) -> Page:
     """A page that is logged in by the link of ``podium ui``."""
-    context = browser.new_context(ignore_https_errors=True, viewport={"width": width, "height": 900})
-    page = context.new_page()
-    page.set_default_timeout(WAIT_MS)
-    expect.set_options(timeout=WAIT_MS)
+    page = open_page(browser, width)
     daemon.wait("settled pods", lambda: are_pods_settled(daemon))
     visit(page, daemon.podium("ui", "--print", "--kubeconfig", str(daemon.kubeconfig), *arguments).strip())
     expect(page.get_by_role("navigation", name="Screens")).to_be_visible()
@@ -111,7 +90,12 @@ def open_workload(page: Page, tab: str = "") -> None:
     page.get_by_role("link", name="Workloads", exact=True).click()
     page.get_by_role("link", name="web", exact=True).click()
     if tab:
-        page.get_by_role("link", name=tab, exact=True).click()
+        page.get_by_role("navigation", name="Views of this object").get_by_role("link", name=tab, exact=True).click()
+
+
+def test_the_page_names_the_cluster(page: Page) -> None:
+    expect(page.get_by_test_id("cluster")).to_have_text("Cluster staging")
+    expect(page).to_have_title("Now · staging · Podium")
 
 
 def test_a_deployment_is_scaled_and_rolled_back(page: Page, daemon: Daemon) -> None:
@@ -209,14 +193,9 @@ def test_two_revisions_of_a_namespace_are_compared(page: Page, daemon: Daemon) -
 
 
 def test_a_simulated_node_loses_its_power_and_time_passes(browser: Browser, capsys: pytest.CaptureFixture[str]) -> None:
-    with Cluster.start(nodes=2, serve=True, clock="virtual") as cluster, tempfile.NamedTemporaryFile("w") as file:
-        file.write(cluster.kubeconfig())
-        file.flush()
-        command = [sys.executable, "-m", "orchestrator.cli.main", "ui", "--print", "--kubeconfig", file.name]
-        page = browser.new_context(ignore_https_errors=True).new_page()
-        page.set_default_timeout(WAIT_MS)
-        expect.set_options(timeout=WAIT_MS)
-        visit(page, subprocess.run(command, capture_output=True, text=True, check=True).stdout.strip())
+    with Cluster.start(nodes=2, serve=True, clock="virtual") as cluster:
+        page = open_page(browser)
+        visit(page, create_login_link(cluster))
         page.get_by_role("link", name="Nodes", exact=True).click()
         page.get_by_role("link", name="node-2").click()
         page.get_by_role("button", name="Power off").click()
@@ -256,6 +235,7 @@ def test_a_reader_is_offered_no_changes(browser: Browser, daemon: Daemon) -> Non
     page.wait_for_load_state("networkidle")
     for name in ("Scale", "Restart", "Pause", "Delete"):
         expect(page.get_by_role("button", name=name, exact=True)).to_have_count(0)
+    expect(page.get_by_role("link", name="Create", exact=True)).to_have_count(0)
     with page.expect_response("**/podium/v1/logout") as logout:
         page.get_by_role("button", name="Log out").click()
     expect(page.get_by_label("Or paste a bearer token")).to_be_visible()
@@ -272,9 +252,6 @@ def test_the_screens_are_accessible_and_fit(browser: Browser, daemon: Daemon, wi
         visit(page, page.url.split("/ui/")[0] + f"/ui/{screen}")
         page.get_by_role("heading", level=1).wait_for()
         page.wait_for_timeout(500)
-        violations = Axe().run(page).response["violations"]
-        grave = [violation for violation in violations if violation["impact"] in ("serious", "critical")]
-        serious = [f"{violation['id']}: {violation['nodes'][0]['html']}" for violation in grave]
-        assert serious == [], screen
+        assert list_accessibility_violations(page) == [], screen
         assert page.evaluate("document.documentElement.scrollWidth <= innerWidth"), f"{screen} is wider than the view"
     page.context.close()

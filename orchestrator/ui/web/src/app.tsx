@@ -1,14 +1,16 @@
 /** The frame of the page: navigation, namespace, connection and user. */
 
 import { useEffect, useState } from "preact/hooks";
-import { forgetAccess } from "./api/access";
+import { forgetAccess, useCanCreate } from "./api/access";
 import { closeFeeds, useConnectionLost, useFeed } from "./api/feed";
-import { currentSession, logout, onSession } from "./api/http";
-import { NAMESPACES, forgetKinds, pathOf } from "./api/kinds";
+import { type Session, currentSession, logout, onSession } from "./api/http";
+import { INGRESSES, type Kind, NAMESPACES, PODS, SERVICES, forgetKinds, pathOf } from "./api/kinds";
 import { Link } from "./parts/common";
 import { go, screen, usePlace, withQuery } from "./router";
 import { Actors } from "./screens/actors";
 import { Browse } from "./screens/browse";
+import { Create } from "./screens/create";
+import { EventsScreen } from "./screens/events";
 import { Login } from "./screens/login";
 import { Nodes } from "./screens/nodes";
 import { Now } from "./screens/now";
@@ -16,15 +18,45 @@ import { ObjectScreen } from "./screens/object";
 import { Timeline } from "./screens/timeline";
 import { Workloads } from "./screens/workloads";
 
-const SCREENS = { "": Now, workloads: Workloads, nodes: Nodes, timeline: Timeline, browse: Browse, actors: Actors, object: ObjectScreen };
-const MENU: [string, string][] = [
-  ["Now", ""],
-  ["Workloads", "workloads"],
-  ["Nodes", "nodes"],
-  ["Timeline", "timeline"],
-  ["All kinds", "browse"],
-  ["Actors", "actors"],
+const SCREENS = {
+  "": Now,
+  workloads: Workloads,
+  nodes: Nodes,
+  events: EventsScreen,
+  timeline: Timeline,
+  browse: Browse,
+  actors: Actors,
+  create: Create,
+  object: ObjectScreen,
+};
+
+const buildListPath = ({ group, version, resource }: Kind) => ["browse", group || "-", version, resource];
+
+/** The entries of the navigation, with the parts of their addresses. */
+const MENU: [title: string, path: string[]][] = [
+  ["Now", []],
+  ["Workloads", ["workloads"]],
+  ["Pods", buildListPath(PODS)],
+  ["Services", buildListPath(SERVICES)],
+  ["Ingresses", buildListPath(INGRESSES)],
+  ["Nodes", ["nodes"]],
+  ["Events", ["events"]],
+  ["Timeline", ["timeline"]],
+  ["All kinds", ["browse"]],
+  ["Actors", ["actors"]],
 ];
+
+const WORKLOAD_RESOURCES = ["deployments", "statefulsets", "daemonsets", "replicasets", "cronjobs", "jobs"];
+
+/** The title of the first entry of the navigation that contains the current screen. An object belongs to its list. */
+function findMenuTitle(parts: string[]): string | undefined {
+  const [screenName, group, version = "", resource = ""] = parts;
+  if (screenName === "object") {
+    if (WORKLOAD_RESOURCES.includes(resource)) return "Workloads";
+    return findMenuTitle(group === "-" && ["nodes", "events"].includes(resource) ? [resource] : ["browse", group ?? "", version, resource]);
+  }
+  return MENU.find(([, path]) => (path.length ? path.every((part, index) => part === parts[index]) : !parts.length))?.[0];
+}
 
 export function App({ problem }: { problem: string }) {
   const [session, change] = useState(currentSession());
@@ -38,27 +70,35 @@ export function App({ problem }: { problem: string }) {
       }),
     [],
   );
-  return session ? <Frame key={session.token} user={session.user} /> : <Login problem={problem} />;
+  return session ? <Frame key={session.token} session={session} /> : <Login problem={problem} />;
 }
 
-function Frame({ user }: { user: string }) {
-  const { parts } = usePlace();
-  const name = (parts[0] ?? "") as keyof typeof SCREENS;
-  const Screen = SCREENS[name] ?? Now;
+function Frame({ session: { user, cluster } }: { session: Session }) {
+  const { parts, query } = usePlace();
+  const Screen = SCREENS[(parts[0] ?? "") as keyof typeof SCREENS] ?? Now;
+  const menuTitle = findMenuTitle(parts);
+  const clusterName = cluster || location.host;
+  const canCreate = useCanCreate(query.get("ns") || "default");
+  const title = [parts[0] === "object" ? parts.at(-1) : menuTitle, clusterName, "Podium"].filter(Boolean).join(" · ");
+  useEffect(() => {
+    document.title = title;
+    return () => void (document.title = "Podium");
+  }, [title]);
   return (
     <>
       <header class="frame">
         <Link to={screen()} class="home">
           Podium
         </Link>
-        <nav aria-label="Screens">
-          {MENU.map(([title, part]) => (
-            <Link key={part} to={screen(...(part ? [part] : []))} aria-current={part === name ? "page" : undefined}>
-              {title}
-            </Link>
-          ))}
-        </nav>
+        <span class="cluster" data-testid="cluster">
+          <span class="quiet">Cluster</span> {clusterName}
+        </span>
         <Namespace />
+        {canCreate && (
+          <Link to={screen("create")} class="button">
+            Create
+          </Link>
+        )}
         <span class="user" title={`Logged in as ${user}`}>
           {user}
         </span>
@@ -67,7 +107,17 @@ function Frame({ user }: { user: string }) {
         </button>
       </header>
       <Lost />
-      <Screen />
+      {parts[0] !== "object" && !query.get("ns") && <NamespaceHint />}
+      <div class="body">
+        <nav class="menu" aria-label="Screens">
+          {MENU.map(([entryTitle, path]) => (
+            <Link key={entryTitle} to={screen(...path)} aria-current={entryTitle === menuTitle ? "page" : undefined}>
+              {entryTitle}
+            </Link>
+          ))}
+        </nav>
+        <Screen />
+      </div>
     </>
   );
 }
@@ -78,6 +128,11 @@ function Lost() {
       The server does not answer. What you see may be old; the page tries again by itself.
     </p>
   ) : null;
+}
+
+function NamespaceHint() {
+  const feed = useFeed(pathOf(NAMESPACES));
+  return feed?.forbidden ? <p class="lost">You may not list namespaces. If your permissions apply to one namespace, enter its name above.</p> : null;
 }
 
 function Namespace() {

@@ -31,13 +31,45 @@ export function forgetAccess(): void {
   answers.clear();
 }
 
-/** False until the server has answered. */
-export function useCan(verb: string, kind: Kind, namespace = "", name = "", subresource = ""): boolean {
-  const [allowed, setAllowed] = useState(false);
+/** Undefined until the server has answered. */
+export function useAccess(verb: string, kind: Kind, namespace = "", name = "", subresource = ""): boolean | undefined {
+  const [allowed, setAllowed] = useState<boolean>();
   useEffect(() => {
     let current = true;
     void can(verb, kind, namespace, name, subresource).then((answer) => current && setAllowed(answer));
     return () => void (current = false);
   }, [verb, kind.group, kind.resource, namespace, name, subresource]);
+  return allowed;
+}
+
+/** False until the server has answered. */
+export function useCan(...attributes: Parameters<typeof useAccess>): boolean {
+  return useAccess(...attributes) ?? false;
+}
+
+interface Rules {
+  incomplete: boolean;
+  resourceRules: { verbs: string[]; apiGroups?: string[] }[] | null;
+}
+
+/** Every user may create reviews in these groups, which store nothing. */
+const REVIEW_GROUPS = ["authentication.k8s.io", "authorization.k8s.io"];
+
+function allowsCreation({ incomplete, resourceRules }: Rules): boolean {
+  const creating = (resourceRules ?? []).filter(({ verbs }) => verbs.includes("create") || verbs.includes("*"));
+  return incomplete || creating.some(({ apiGroups }) => apiGroups?.some((group) => !REVIEW_GROUPS.includes(group)));
+}
+
+/** Whether the user may create objects of any kind in a namespace. False until the server has answered. */
+export function useCanCreate(namespace: string): boolean {
+  const [allowed, setAllowed] = useState(false);
+  useEffect(() => {
+    let current = true;
+    const body = { apiVersion: "authorization.k8s.io/v1", kind: "SelfSubjectRulesReview", spec: { namespace } };
+    void request<{ status: Rules }>("/apis/authorization.k8s.io/v1/selfsubjectrulesreviews", { method: "POST", body, repeatable: true })
+      .then(({ status }) => allowsCreation(status), () => true)
+      .then((answer) => current && setAllowed(answer));
+    return () => void (current = false);
+  }, [namespace]);
   return allowed;
 }

@@ -24,6 +24,11 @@ interface WatchEvent {
 export class Feed {
   state: State = "loading";
   error = "";
+  /** Whether the list was refused because the user lacks the permission. */
+  forbidden = false;
+  /** Whether the server has more objects than a feed holds. */
+  truncated = false;
+  private listed = false;
   /** Objects that the server has and this feed does not hold. */
   remaining = 0;
   private readonly objects = new Map<string, Obj>();
@@ -41,7 +46,7 @@ export class Feed {
   private closed = false;
 
   constructor(
-    private readonly path: string,
+    readonly path: string,
     private readonly query: string,
   ) {
     void this.list();
@@ -57,6 +62,11 @@ export class Feed {
   /** Whether there is nothing to show yet. */
   get waiting(): boolean {
     return this.state === "loading" && !this.begun;
+  }
+
+  /** Whether `items` has every object that the server has. */
+  get complete(): boolean {
+    return this.listed && !this.truncated && this.state !== "refused";
   }
 
   listen(listener: () => void): () => void {
@@ -91,12 +101,15 @@ export class Feed {
     } catch (problem) {
       if (this.closed) return;
       const refused = problem instanceof ApiError && (problem.code === 403 || problem.code === 404);
+      this.forbidden = problem instanceof ApiError && problem.code === 403;
       this.error = problem instanceof Error ? problem.message : String(problem);
       this.turn(refused ? "refused" : "lost");
       if (!refused) this.again(() => void this.list());
       return;
     }
     if (this.closed) return;
+    this.listed = true;
+    this.truncated = Boolean(next);
     this.replace(found);
     this.watch();
   }
@@ -141,7 +154,7 @@ export class Feed {
     const known = this.objects.has(key);
     if (event.type === "DELETED") this.objects.delete(key);
     else if (known || this.objects.size < MAX_OBJECTS) this.objects.set(key, event.object);
-    else return;
+    else this.truncated = true;
     if (known === (event.type === "DELETED")) this.keys = null;
     this.changed();
   }

@@ -3,6 +3,8 @@
 export interface Session {
   token: string;
   user: string;
+  /** The name of the cluster, if it has one. */
+  cluster?: string;
   /** Seconds since 1970. */
   expires: number;
 }
@@ -76,6 +78,7 @@ export const MERGE = "application/merge-patch+json";
 export const STRATEGIC = "application/strategic-merge-patch+json";
 export const JSON_PATCH = "application/json-patch+json";
 export const YAML = "application/yaml";
+export const TABLE = "application/json;as=Table;v=v1;g=meta.k8s.io";
 
 /** Browsers abort requests when an address of the machine changes, and pods that start on it change it. */
 const ATTEMPTS = 6;

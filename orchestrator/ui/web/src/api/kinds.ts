@@ -32,6 +32,8 @@ interface Discovery {
 const ACCEPT = "application/json;g=apidiscovery.k8s.io;v=v2;as=APIGroupDiscoveryList,application/json";
 
 let known: Promise<Kind[]> | null = null;
+/** The value of `known`, with which a new component renders at once. */
+let discovered: Kind[] | null = null;
 
 async function discover(): Promise<Kind[]> {
   const found = await Promise.all(["/api", "/apis"].map((path) => request<Discovery>(path, { accept: ACCEPT })));
@@ -57,20 +59,32 @@ async function discover(): Promise<Kind[]> {
   return kinds;
 }
 
-export function useKinds(): Kind[] | null {
-  const [kinds, setKinds] = useState<Kind[] | null>(null);
-  useEffect(() => {
-    known ??= discover().catch((problem: unknown) => {
+export function loadKinds(): Promise<Kind[]> {
+  known ??= discover().then(
+    (kinds) => (discovered = kinds),
+    (problem: unknown) => {
       known = null;
       throw problem;
-    });
-    known.then(setKinds, () => setKinds([]));
-  }, []);
+    },
+  );
+  return known;
+}
+
+export function useKinds(): Kind[] | null {
+  const [kinds, setKinds] = useState(discovered);
+  useEffect(() => void loadKinds().then(setKinds, () => setKinds([])), []);
   return kinds;
 }
 
 export function forgetKinds(): void {
-  known = null;
+  known = discovered = null;
+}
+
+const BUILT_IN_GROUP = /^[a-z]*$|^(apiextensions|discovery|events|networking|rbac\.authorization|storage)\.k8s\.io$/;
+
+/** The name of a kind that the page may know, or "". A custom kind can have the name of a built-in kind, such as Service. */
+export function getBuiltInName(kind: Kind): string {
+  return BUILT_IN_GROUP.test(kind.group) ? kind.kind : "";
 }
 
 export function kindOf(group: string, version: string, resource: string, kind: string, namespaced = true): Kind {
@@ -90,6 +104,20 @@ export const EVENTS = kindOf("", "v1", "events", "Event");
 export const NAMESPACES = kindOf("", "v1", "namespaces", "Namespace", false);
 export const NODES = kindOf("", "v1", "nodes", "Node", false);
 export const CLAIMS = kindOf("", "v1", "persistentvolumeclaims", "PersistentVolumeClaim");
+export const VOLUMES = kindOf("", "v1", "persistentvolumes", "PersistentVolume", false);
+export const SERVICES = kindOf("", "v1", "services", "Service");
+export const CONFIGMAPS = kindOf("", "v1", "configmaps", "ConfigMap");
+export const SERVICEACCOUNTS = kindOf("", "v1", "serviceaccounts", "ServiceAccount");
+export const QUOTAS = kindOf("", "v1", "resourcequotas", "ResourceQuota");
+export const LIMITRANGES = kindOf("", "v1", "limitranges", "LimitRange");
+export const BUDGETS = kindOf("policy", "v1", "poddisruptionbudgets", "PodDisruptionBudget");
+export const ENDPOINTSLICES = kindOf("discovery.k8s.io", "v1", "endpointslices", "EndpointSlice");
+export const INGRESSES = kindOf("networking.k8s.io", "v1", "ingresses", "Ingress");
+export const NETWORKPOLICIES = kindOf("networking.k8s.io", "v1", "networkpolicies", "NetworkPolicy");
+export const ROLEBINDINGS = kindOf("rbac.authorization.k8s.io", "v1", "rolebindings", "RoleBinding");
+export const CLUSTERROLEBINDINGS = kindOf("rbac.authorization.k8s.io", "v1", "clusterrolebindings", "ClusterRoleBinding", false);
+export const POD_METRICS = kindOf("metrics.k8s.io", "v1beta1", "pods", "PodMetrics");
+export const NODE_METRICS = kindOf("metrics.k8s.io", "v1beta1", "nodes", "NodeMetrics", false);
 const FIXED = [DEPLOYMENTS, STATEFULSETS, DAEMONSETS, REPLICASETS, REVISIONS, JOBS, CRONJOBS, AUTOSCALERS, PODS, EVENTS, NAMESPACES, NODES, CLAIMS];
 
 /** The kind with this `kind` and group, for owner references and the objects of events. */

@@ -31,6 +31,9 @@ export interface Condition {
   lastTransitionTime?: string;
 }
 
+/** A part of an object, such as a container or a port. */
+export type Fields = Record<string, any>;
+
 /** An object of any kind. Each screen knows the fields of the kinds that it shows. */
 export interface Obj {
   apiVersion?: string;

@@ -1,7 +1,7 @@
 /** What the buttons do: the requests that kubectl sends for the same command. */
 
 import { ApiError, JSON_PATCH, MERGE, STRATEGIC, request } from "../api/http";
-import { type Kind, NODES, PODS, REPLICASETS, REVISIONS, pathOf } from "../api/kinds";
+import { JOBS, type Kind, NODES, PODS, REPLICASETS, REVISIONS, pathOf } from "../api/kinds";
 import type { ListOf, Obj } from "../api/types";
 
 const MANAGER = "fieldManager=podium-ui";
@@ -27,6 +27,20 @@ export function restart(kind: Kind, item: Obj): Promise<Obj> {
 
 export function setPaused(kind: Kind, item: Obj, paused: boolean): Promise<Obj> {
   return patch(pathOf(kind, item.metadata.namespace, item.metadata.name), { spec: { paused: paused || null } }, MERGE);
+}
+
+/** Start a Job from the template of a CronJob, as `kubectl create job --from=cronjob/NAME` does. */
+export function runCronJob(cronJob: Obj): Promise<Obj> {
+  const { name, namespace, uid } = cronJob.metadata;
+  const template = cronJob.spec.jobTemplate;
+  const metadata = {
+    generateName: `${name}-manual-`,
+    labels: template.metadata?.labels,
+    annotations: { "cronjob.kubernetes.io/instantiate": "manual", ...template.metadata?.annotations },
+    ownerReferences: [{ apiVersion: "batch/v1", kind: "CronJob", name, uid, controller: true }],
+  };
+  const body = { apiVersion: "batch/v1", kind: "Job", metadata, spec: template.spec };
+  return request<Obj>(`${pathOf(JOBS, namespace)}?${MANAGER}`, { method: "POST", body });
 }
 
 export async function remove(kind: Kind, item: Obj): Promise<void> {

@@ -76,6 +76,13 @@ export function podHealth(item: Obj): Health {
   return { level: "busy", word: status.phase === "Running" ? "Not ready" : "Starting", message: condition(item, "Ready")?.message };
 }
 
+/** The health that the Status column of `kubectl get pods` stands for. */
+export function assessPodStatus(word: string, isReady: boolean): Health {
+  if (word === "Completed" || (word === "Running" && isReady)) return { level: "good", word };
+  const isPassing = STARTING.has(word) || /^(Running|Pending|Terminating|SchedulingGated|NotReady|Init:\d+\/\d+)$/.test(word);
+  return { level: isPassing ? "busy" : "bad", word };
+}
+
 export function nodeHealth(item: Obj): Health {
   const ready = condition(item, "Ready");
   if (ready?.status !== "True") return { level: "bad", word: "Not ready", message: ready?.message };
@@ -97,6 +104,7 @@ export function healthOf(kind: string, item: Obj): Health | null {
     case "StatefulSet":
     case "DaemonSet":
     case "ReplicaSet":
+    case "ReplicationController":
       return workloadHealth(item);
     case "Job":
       return jobHealth(item);

@@ -23,18 +23,54 @@ export function quantity(text: string | number | undefined): number {
   return found ? Number(found[1]) * (FACTORS[found[2] ?? ""] ?? 0) : 0;
 }
 
+/** Format an amount of CPU: as in `250 millicores` or `1.5 cores`. */
 export function cores(value: number): string {
-  return value < 10 ? value.toFixed(2) : value.toFixed(0);
+  const millicores = Number((value * 1000).toFixed(value < 0.01 ? 1 : 0));
+  if (millicores < 1000) return plural(millicores, "millicore");
+  return plural(Number(value.toFixed(2)), "core");
 }
 
 export function bytes(value: number): string {
-  const units = ["B", "KiB", "MiB", "GiB", "TiB"];
+  const units = ["B", "KiB", "MiB", "GiB", "TiB", "PiB", "EiB"];
   let at = 0;
   while (value >= 1024 && at < units.length - 1) {
     value /= 1024;
     at += 1;
   }
-  return `${value < 10 && at ? value.toFixed(1) : value.toFixed(0)} ${units[at]}`;
+  return `${Number(value.toFixed(value < 100 ? 1 : 0))} ${units[at]}`;
+}
+
+const BINARY_QUANTITY = /^\d+(\.\d+)?[KMGTPE]i$/;
+
+/** Format a quantity of the resource `resource`, such as `memory` or `requests.cpu`. Other texts stay as they are. */
+export function formatQuantity(resource: string, text: string | undefined): string {
+  if (text === undefined || !quantity(text)) return text ?? "";
+  if (/(^|\.)cpu$/i.test(resource)) return cores(quantity(text));
+  return BINARY_QUANTITY.test(text) || /(memory|storage|hugepages-\w+)$/i.test(resource) ? bytes(quantity(text)) : text;
+}
+
+/** Format a value of any type, such as a cell of a table that the server has printed. */
+export function formatCell(column: string, cell: unknown): string {
+  if (typeof cell !== "string") return cell === null || cell === undefined ? "" : JSON.stringify(cell);
+  if (cell === "<none>" || cell === "<unset>") return "";
+  return /\d[A-Za-z]+$/.test(cell) ? formatQuantity(column, cell) : cell;
+}
+
+export function formatDuration(seconds: number | undefined): string | undefined {
+  if (seconds === undefined) return undefined;
+  const parts = { d: Math.floor(seconds / 86_400), h: Math.floor(seconds / 3600) % 24, min: Math.floor(seconds / 60) % 60, s: Math.floor(seconds) % 60 };
+  const texts = Object.entries(parts).flatMap(([unit, amount]) => (amount > 0 ? `${amount} ${unit}` : []));
+  return texts.slice(0, 2).join(" ") || "0 s";
+}
+
+/** The plural of a kind with its capitals: "NetworkPolicy" and "networkpolicies" give "NetworkPolicies". */
+export function formatPluralKind(kind: string, resource: string): string {
+  const stem = kind.slice(0, -1);
+  return resource.startsWith(stem.toLowerCase()) ? stem + resource.slice(stem.length) : kind;
+}
+
+export function formatTaint({ key, value, effect }: { key: string; value?: string; effect: string }): string {
+  return `${key}${value ? `=${value}` : ""}:${effect}`;
 }
 
 export function count(value: number): string {

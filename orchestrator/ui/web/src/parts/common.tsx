@@ -2,6 +2,7 @@
 
 import type { ComponentChildren, ComponentType } from "preact";
 import { useEffect, useReducer, useRef, useState } from "preact/hooks";
+import type { Feed } from "../api/feed";
 import type { Health } from "../model/health";
 import { age } from "../model/text";
 import { go } from "../router";
@@ -54,6 +55,29 @@ export function Problem({ text }: { text: string }) {
       {text}
     </p>
   ) : null;
+}
+
+const ALTERNATIVES = new Intl.ListFormat("en-GB", { type: "disjunction" });
+
+/** Say that the user may not list the collections at the API paths `paths`. */
+export function describeForbidden(paths: string[]): string {
+  const resources = new Set(paths.map((path) => path.slice(path.lastIndexOf("/") + 1)));
+  const namespaces = new Set(paths.map((path) => /\/namespaces\/([^/]+)\//.exec(path)?.[1]));
+  const [namespace] = namespaces;
+  const scope = namespaces.size > 1 ? "" : namespace ? ` in the namespace ${decodeURIComponent(namespace)}` : " across the cluster";
+  return `You do not have permission to list ${ALTERNATIVES.format(resources)}${scope}.`;
+}
+
+/** Says which of the lists the server has refused, so that a missing permission never looks like an empty list. */
+export function Refusal({ feeds }: { feeds: (Feed | null)[] }) {
+  const refused = feeds.filter((feed): feed is Feed => feed?.state === "refused");
+  const forbiddenPaths = refused.filter((feed) => feed.forbidden).map((feed) => feed.path);
+  return (
+    <>
+      {forbiddenPaths.length > 0 && <p class="refusal">{describeForbidden(forbiddenPaths)}</p>}
+      <Problem text={refused.find((feed) => !feed.forbidden)?.error ?? ""} />
+    </>
+  );
 }
 
 export function messageOf(problem: unknown): string {

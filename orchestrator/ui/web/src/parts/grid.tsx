@@ -2,6 +2,7 @@
 
 import type { ComponentChildren } from "preact";
 import { useEffect, useLayoutEffect, useMemo, useReducer, useRef, useState } from "preact/hooks";
+import { count } from "../model/text";
 
 const ROW_PIXELS = 37;
 /** Rows drawn beyond each edge of the view. */
@@ -24,16 +25,20 @@ export function Grid<T>({
   keyOf,
   label,
   empty,
+  limit = Infinity,
 }: {
   items: T[];
   columns: GridColumn<T>[];
   keyOf: (item: T) => string;
   label: string;
   empty: ComponentChildren;
+  /** The number of rows that are shown until the user asks for all. */
+  limit?: number;
 }) {
   const body = useRef<HTMLTableSectionElement>(null);
-  const [, redraw] = useReducer((count: number) => count + 1, 0);
+  const [, redraw] = useReducer((times: number) => times + 1, 0);
   const [order, setOrder] = useState<{ column: string; down: boolean } | null>(null);
+  const [isExpanded, setExpanded] = useState(false);
   const drawn = useRef(0);
   useEffect(() => {
     const moved = () => {
@@ -52,7 +57,8 @@ export function Grid<T>({
 
   const by = columns.find((column) => column.title === order?.column)?.sort;
   // Scrolling draws the same items again, and must not sort them.
-  const rows = useMemo(() => (by ? sorted(items, by, order?.down ?? false) : items), [items, order, columns]);
+  const allRows = useMemo(() => (by ? sorted(items, by, order?.down ?? false) : items), [items, order, columns]);
+  const rows = isExpanded || allRows.length <= limit ? allRows : allRows.slice(0, limit);
   drawn.current = body.current ? firstRow(body.current) : 0;
   const first = Math.max(0, Math.min(rows.length, drawn.current - MARGIN_ROWS));
   const last = Math.min(rows.length, first + Math.ceil(innerHeight / ROW_PIXELS) + 2 * MARGIN_ROWS);
@@ -98,6 +104,11 @@ export function Grid<T>({
           {last < rows.length && <tr aria-hidden="true" style={{ height: `${(rows.length - last) * ROW_PIXELS}px` }} />}
         </tbody>
       </table>
+      {rows.length < allRows.length && (
+        <button type="button" class="plain" onClick={() => setExpanded(true)}>
+          Show all {count(allRows.length)}
+        </button>
+      )}
     </div>
   );
 }

@@ -4,6 +4,8 @@ import { useEffect, useMemo, useReducer, useRef, useState } from "preact/hooks";
 import { PODS, pathOf } from "../api/kinds";
 import { openSocket } from "../api/socket";
 import type { Obj } from "../api/types";
+import { AnsiParser, type Span } from "../model/ansi";
+import { listContainers } from "../model/pods";
 import { count } from "../model/text";
 
 const MAX_LINES = 20_000;
@@ -16,7 +18,9 @@ const MARGIN_LINES = 30;
 interface Line {
   at: string;
   source: string;
+  /** The text without escape sequences. */
   text: string;
+  spans: Span[];
 }
 
 interface Source {
@@ -33,6 +37,7 @@ class Tail {
   private rest = "";
   private last = "";
   private ended = false;
+  private readonly parser = new AnsiParser();
 
   constructor(
     private readonly namespace: string,
@@ -73,16 +78,12 @@ class Tail {
       const space = line.indexOf(" ");
       const at = line.slice(0, space);
       if (resumed && at <= resumed) continue; // sinceTime is inclusive, and of whole seconds
-      found.push({ at, source: keyOf(this.source), text: line.slice(space + 1) });
+      const spans = this.parser.parseLine(line.slice(space + 1));
+      found.push({ at, source: keyOf(this.source), text: spans.map((span) => span.text).join(""), spans });
       this.last = at;
     }
     if (found.length) this.add(found);
   }
-}
-
-function containersOf(pod: Obj): string[] {
-  const all = [...(pod.spec?.initContainers ?? []), ...(pod.spec?.containers ?? [])];
-  return all.map((one: { name: string }) => one.name);
 }
 
 export function Logs({ pods, namespace }: { pods: Obj[]; namespace: string }) {
@@ -97,7 +98,7 @@ export function Logs({ pods, namespace }: { pods: Obj[]; namespace: string }) {
   const pending = useRef(0);
 
   const sources = useMemo(
-    () => pods.flatMap((pod) => containersOf(pod).map((container) => ({ pod: pod.metadata.name, container }))),
+    () => pods.flatMap((pod) => listContainers(pod.spec).map(({ name }): Source => ({ pod: pod.metadata.name, container: name }))),
     [pods.map((pod) => pod.metadata.uid).join()],
   );
   const chosen = sources.filter((source) => !only || keyOf(source) === only).slice(0, MAX_STREAMS);
@@ -161,7 +162,7 @@ export function Logs({ pods, namespace }: { pods: Obj[]; namespace: string }) {
     URL.revokeObjectURL(anchor.href);
   };
 
-  if (!sources.length) return <p class="quiet">There is no pod.</p>;
+  if (!sources.length) return <p class="quiet">There are no pods.</p>;
   return (
     <section class="logs" aria-label="Logs">
       <div class="row">
@@ -211,7 +212,9 @@ export function Logs({ pods, namespace }: { pods: Obj[]; namespace: string }) {
               <div class="line" key={first + index}>
                 <time dateTime={line.at}>{line.at.slice(11, 19)}</time>
                 {!only && chosen.length > 1 && <span class={`source colour-${colours.get(line.source) ?? 0}`}>{line.source}</span>}
-                <span>{line.text}</span>
+                {line.spans.map((span) => (
+                  <span style={span.style}>{span.text}</span>
+                ))}
               </div>
             ))}
           </div>

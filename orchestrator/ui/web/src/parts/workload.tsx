@@ -1,18 +1,17 @@
 /** Replicas, revisions and autoscaling of a workload. */
 
-import { useEffect, useRef, useState } from "preact/hooks";
+import { useState } from "preact/hooks";
 import { useCan } from "../api/access";
 import { useFeed } from "../api/feed";
-import { AUTOSCALERS, type Kind, pathOf } from "../api/kinds";
-import type { Obj } from "../api/types";
-import { restart, revisionKind, revisions, scale, setPaused } from "../model/actions";
+import { AUTOSCALERS, JOBS, type Kind, pathOf } from "../api/kinds";
+import type { Fields, Obj } from "../api/types";
+import { restart, revisionKind, revisions, runCronJob, scale, setPaused } from "../model/actions";
 import { replicasOf } from "../model/health";
-import { Action, Age, Link, Loading, Problem } from "./common";
-import { objectAddress } from "../router";
+import { formatQuantity } from "../model/text";
+import { Action, Age, Bar, Link, Loading, Refusal } from "./common";
+import { go, objectAddress } from "../router";
 
 const MAX_REPLICAS = 100_000;
-const SAMPLE_MS = 1000;
-const SAMPLES = 180;
 
 export function Replicas({ kind, item }: { kind: Kind; item: Obj }) {
   const { ready, wanted } = replicasOf(item);
@@ -22,12 +21,12 @@ export function Replicas({ kind, item }: { kind: Kind; item: Obj }) {
   const number = Number(typed);
   const valid = typed !== null && /^\d+$/.test(typed) && number <= MAX_REPLICAS;
   return (
-    <section class="card" aria-labelledby="replicas">
+    <section class="panel replicas" aria-labelledby="replicas">
       <h2 id="replicas">Replicas</h2>
       <p class="figure">
         <strong data-testid="ready">{ready}</strong> of {wanted} ready
       </p>
-      <Curve value={ready} limit={wanted} />
+      <Bar share={wanted ? ready / wanted : 0} label={`${ready} of ${wanted} ready`} level={ready < wanted ? "busy" : "good"} />
       {allowed && (
         <form
           class="row"
@@ -55,29 +54,6 @@ export function Replicas({ kind, item }: { kind: Kind; item: Obj }) {
   );
 }
 
-/** A value since this screen was opened, such as the number of ready replicas. */
-function Curve({ value, limit }: { value: number; limit: number }) {
-  const samples = useRef<number[]>([]);
-  const latest = useRef(value);
-  latest.current = value;
-  const [, redraw] = useState(0);
-  useEffect(() => {
-    const timer = setInterval(() => {
-      samples.current = [...samples.current, latest.current].slice(-SAMPLES);
-      redraw((times) => times + 1);
-    }, SAMPLE_MS);
-    return () => clearInterval(timer);
-  }, []);
-  const all = samples.current;
-  const top = Math.max(limit, 1, ...all);
-  const points = all.map((one, index) => `${SAMPLES - all.length + index},${(38 - (36 * one) / top).toFixed(1)}`).join(" ");
-  return (
-    <svg class="curve" viewBox={`0 0 ${SAMPLES} 40`} preserveAspectRatio="none" aria-hidden="true">
-      <polyline points={points} />
-    </svg>
-  );
-}
-
 export function WorkloadActions({ kind, item }: { kind: Kind; item: Obj }) {
   const allowed = useCan("patch", kind, item.metadata.namespace, item.metadata.name);
   if (!allowed || kind.kind === "ReplicaSet") return null;
@@ -92,12 +68,22 @@ export function WorkloadActions({ kind, item }: { kind: Kind; item: Obj }) {
   );
 }
 
+export function RunNow({ cronJob }: { cronJob: Obj }) {
+  const { namespace } = cronJob.metadata;
+  if (!useCan("create", JOBS, namespace)) return null;
+  return (
+    <Action kind="primary" run={() => runCronJob(cronJob).then((job) => go(objectAddress(JOBS, namespace, job.metadata.name)))}>
+      Run now
+    </Action>
+  );
+}
+
 export function Revisions({ kind, item }: { kind: Kind; item: Obj }) {
   const source = revisionKind(kind);
   const feed = useFeed(pathOf(source, item.metadata.namespace));
   const allowed = useCan("patch", kind, item.metadata.namespace, item.metadata.name);
   if (!feed || feed.state === "loading") return <Loading />;
-  if (feed.state === "refused") return <Problem text={feed.error} />;
+  if (feed.state === "refused") return <Refusal feeds={[feed]} />;
   const found = revisions(kind, item, feed.items);
   const paused = Boolean(item.spec?.paused);
   return (
@@ -147,34 +133,44 @@ export function Revisions({ kind, item }: { kind: Kind; item: Obj }) {
   );
 }
 
-interface Metric {
-  type: string;
-  resource?: { name: string; target?: { averageUtilization?: number; averageValue?: string }; current?: { averageUtilization?: number; averageValue?: string } };
+/** The details of a metric are in the field that has the name of its type, such as `containerResource`. */
+function getMetricSource(metric: Fields): Fields {
+  return metric[metric.type.charAt(0).toLowerCase() + metric.type.slice(1)] ?? {};
 }
 
-const amount = (one?: { averageUtilization?: number; averageValue?: string }) =>
-  one?.averageUtilization !== undefined ? `${one.averageUtilization} %` : (one?.averageValue ?? "unknown");
+function formatMetricName(metric: Fields): string {
+  const source = getMetricSource(metric);
+  const owner = source.container ?? source.describedObject?.name;
+  return `${source.name ?? source.metric?.name}${owner ? ` of ${owner}` : ""}`;
+}
+
+/** The metrics of an autoscaler with their current values, in the unit of their targets. */
+export function describeMetrics({ spec, status }: Obj): { name: string; current: string; target: string }[] {
+  return (spec.metrics ?? []).map((metric: Fields) => {
+    const name = formatMetricName(metric);
+    const { name: resource = "", target } = getMetricSource(metric);
+    const measured = status?.currentMetrics?.find((candidate: Fields) => candidate.type === metric.type && formatMetricName(candidate) === name);
+    const field = target.type === "Utilization" ? "averageUtilization" : target.type === "Value" ? "value" : "averageValue";
+    const format = (values?: Fields) => (values?.[field] === undefined ? "unknown" : target.type === "Utilization" ? `${values[field]} %` : formatQuantity(resource, values[field]));
+    return { name, current: format(measured && getMetricSource(measured).current), target: format(target) };
+  });
+}
 
 export function Autoscaler({ kind, item }: { kind: Kind; item: Obj }) {
   const feed = useFeed(pathOf(AUTOSCALERS, item.metadata.namespace));
   const found = feed?.items.find((one) => one.spec.scaleTargetRef.kind === kind.kind && one.spec.scaleTargetRef.name === item.metadata.name);
   if (!found) return null;
-  const current = (found.status?.currentMetrics ?? []) as Metric[];
-  const targets = ((found.spec.metrics ?? []) as Metric[]).map((one) => one.resource?.target?.averageUtilization ?? 0);
-  const load = Math.max(...current.map((one) => one.resource?.current?.averageUtilization ?? 0), 0);
   return (
-    <section class="card" aria-labelledby="autoscaler">
+    <section class="panel" aria-labelledby="autoscaler">
       <h2 id="autoscaler">Autoscaler</h2>
       <p>
         <Link to={objectAddress(AUTOSCALERS, found.metadata.namespace, found.metadata.name)}>{found.metadata.name}</Link> keeps {found.spec.minReplicas ?? 1} to{" "}
         {found.spec.maxReplicas} replicas and wants {found.status?.desiredReplicas ?? "?"} now.
       </p>
-      <Curve value={load} limit={Math.max(...targets, 0)} />
-      <ul>
-        {((found.spec.metrics ?? []) as Metric[]).map((metric) => (
-          <li key={metric.resource?.name ?? metric.type}>
-            {metric.resource?.name ?? metric.type}: {amount(current.find((one) => one.resource?.name === metric.resource?.name)?.resource?.current)}, target{" "}
-            {amount(metric.resource?.target)}
+      <ul class="values lines">
+        {describeMetrics(found).map(({ name, current, target }) => (
+          <li key={name}>
+            {name}: {current}, target {target}
           </li>
         ))}
       </ul>

@@ -1,18 +1,18 @@
 /** The objects of any kind, in the columns that the server defines, page by page. */
 
 import { useEffect, useState } from "preact/hooks";
-import { request } from "../api/http";
-import { type Kind, pathOf, useKinds } from "../api/kinds";
+import { ApiError, TABLE, request } from "../api/http";
+import { type Kind, getBuiltInName, pathOf, useKinds } from "../api/kinds";
 import { openSocket } from "../api/socket";
 import type { Meta, Table } from "../api/types";
-import { count } from "../model/text";
-import { Link, Loading, Problem, messageOf } from "../parts/common";
+import { assessPodStatus } from "../model/health";
+import { count, formatCell, formatPluralKind } from "../model/text";
+import { Age, Badge, Link, Loading, Problem, describeForbidden, messageOf } from "../parts/common";
 import { Grid, type GridColumn } from "../parts/grid";
 import { Search } from "../parts/search";
 import { chosen, listAddress, objectAddress, usePlace } from "../router";
 
 const PAGE = 500;
-const ACCEPT = "application/json;as=Table;v=v1;g=meta.k8s.io";
 /** Between two reads of a list that changes all the time. */
 const REFRESH_MS = 700;
 
@@ -33,7 +33,7 @@ async function read(path: string, pages: number, name: string): Promise<Listing>
   let table: Table;
   let columns: Table["columnDefinitions"] = [];
   do {
-    table = await request<Table>(`${path}?limit=${PAGE}&continue=${encodeURIComponent(next)}${fields}`, { accept: ACCEPT });
+    table = await request<Table>(`${path}?limit=${PAGE}&continue=${encodeURIComponent(next)}${fields}`, { accept: TABLE });
     if (!columns.length) columns = table.columnDefinitions;
     for (const row of table.rows ?? []) rows.push({ cells: row.cells, meta: row.object.metadata });
     next = table.metadata.continue ?? "";
@@ -59,7 +59,7 @@ function useTable(path: string, pages: number, name: string): { listing: Listing
         if (!socket) follow(found.table.metadata.resourceVersion ?? "");
       } catch (problem) {
         if (closed) return;
-        setError(messageOf(problem));
+        setError(problem instanceof ApiError && problem.code === 403 ? describeForbidden([path]) : messageOf(problem));
         timer = window.setTimeout(() => void refresh(), 3000);
         return;
       }
@@ -94,7 +94,14 @@ function columnsOf(kind: Kind, table: Table, everywhere: boolean): GridColumn<Ro
       title: column.name,
       wide: !isName && index > 2,
       sort: column.name === "Age" ? ({ meta }) => -Date.parse(meta.creationTimestamp ?? "") : text,
-      cell: isName ? ({ meta }) => <Link to={objectAddress(kind, meta.namespace, meta.name)}>{meta.name}</Link> : text,
+      cell: ({ meta, cells }) => {
+        if (isName) return <Link to={objectAddress(kind, meta.namespace, meta.name)}>{meta.name}</Link>;
+        if (getBuiltInName(kind) === "Pod" && column.name === "Status") {
+          const [ready, total] = String(cells[1]).split("/");
+          return <Badge health={assessPodStatus(String(cells[index]), ready === total)} />;
+        }
+        return column.name === "Age" ? <Age since={meta.creationTimestamp} /> : formatCell(column.name, cells[index]);
+      },
     });
     if (isName && everywhere) {
       found.push({ title: "Namespace", wide: true, sort: ({ meta }) => meta.namespace ?? "", cell: ({ meta }) => meta.namespace });
@@ -154,7 +161,7 @@ function List({ kind, namespace, search }: { kind: Kind; namespace: string; sear
   const more = Boolean(listing?.table.metadata.continue);
   return (
     <main>
-      <h1>{kind.kind}</h1>
+      <h1>{formatPluralKind(kind.kind, kind.resource)}</h1>
       <Search label={`Search ${kind.resource}`} />
       <Problem text={error} />
       {listing ? (

@@ -1,13 +1,12 @@
 /** Nodes with their room and usage. */
 
-import { useEffect, useState } from "preact/hooks";
 import { useFeed } from "../api/feed";
-import { request } from "../api/http";
-import { NODES, pathOf } from "../api/kinds";
+import { NODES, NODE_METRICS, pathOf } from "../api/kinds";
+import { usePolled } from "../api/poll";
 import type { ListOf, Obj } from "../api/types";
 import { nodeHealth } from "../model/health";
-import { bytes, cores, quantity } from "../model/text";
-import { Age, Badge, Bar, Link, Loading, Problem } from "../parts/common";
+import { bytes, cores, formatTaint, quantity } from "../model/text";
+import { Age, Badge, Bar, Link, Loading, Refusal } from "../parts/common";
 import { Simulation } from "../parts/faults";
 import { Grid, type GridColumn } from "../parts/grid";
 import { Search } from "../parts/search";
@@ -22,27 +21,12 @@ export interface Usage {
 
 /** CPU and memory that nodes use, by name; empty where nothing measures them. */
 export function useUsage(): Map<string, Usage> {
-  const [found, setFound] = useState(new Map<string, Usage>());
-  useEffect(() => {
-    const ask = () =>
-      request<ListOf<Obj>>("/apis/metrics.k8s.io/v1beta1/nodes").then(
-        (list) =>
-          setFound(
-            new Map(
-              (list.items ?? []).map((one) => [one.metadata.name, { cpu: quantity(one["usage"]?.cpu), memory: quantity(one["usage"]?.memory) }]),
-            ),
-          ),
-        () => undefined,
-      );
-    void ask();
-    const timer = setInterval(() => document.hidden || void ask(), USAGE_MS);
-    return () => clearInterval(timer);
-  }, []);
-  return found;
+  const metrics = usePolled<ListOf<Obj>>(pathOf(NODE_METRICS), { intervalMs: USAGE_MS }).value?.items ?? [];
+  return new Map(metrics.map(({ metadata, usage }) => [metadata.name, { cpu: quantity(usage?.cpu), memory: quantity(usage?.memory) }]));
 }
 
 function taintsOf(node: Obj): string {
-  return (node.spec?.taints ?? []).map((one: { key: string; value?: string; effect: string }) => `${one.key}${one.value ? `=${one.value}` : ""}:${one.effect}`).join(", ");
+  return (node.spec?.taints ?? []).map(formatTaint).join(", ");
 }
 
 function room(node: Obj, resource: "cpu" | "memory"): number {
@@ -83,8 +67,7 @@ export function Nodes() {
       <h1>Nodes</h1>
       <Simulation />
       <Search label="Search nodes" />
-      {feed?.state === "refused" && <Problem text={feed.error} />}
-      {feed?.waiting ? <Loading /> : <Grid label="Nodes" items={found} columns={columns} keyOf={(node) => node.metadata.uid ?? ""} empty="No node matches." />}
+      {feed?.state === "refused" ? <Refusal feeds={[feed]} /> : feed?.waiting ? <Loading /> : <Grid label="Nodes" items={found} columns={columns} keyOf={(node) => node.metadata.uid ?? ""} empty="No node matches." />}
     </main>
   );
 }

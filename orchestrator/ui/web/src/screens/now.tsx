@@ -1,14 +1,15 @@
 /** What is broken, with the reason of each; and the cluster in figures. */
 
-import { useEffect, useState } from "preact/hooks";
+import { useBackends } from "../api/backends";
 import { type Feed, useFeed } from "../api/feed";
-import { request } from "../api/http";
-import { CLAIMS, DAEMONSETS, DEPLOYMENTS, JOBS, type Kind, NODES, PODS, STATEFULSETS, pathOf } from "../api/kinds";
+import { CLAIMS, DAEMONSETS, DEPLOYMENTS, INGRESSES, JOBS, type Kind, NODES, PODS, SERVICES, STATEFULSETS, pathOf } from "../api/kinds";
+import { usePolled } from "../api/poll";
 import type { ListOf, Obj } from "../api/types";
 import { useWhy } from "../api/why";
 import { type Health, healthOf } from "../model/health";
+import { assessIngress, assessService } from "../model/network";
 import { count } from "../model/text";
-import { Age, Badge, Link, Loading, Problem } from "../parts/common";
+import { Age, Badge, Link, Loading, Refusal } from "../parts/common";
 import { listAddress, objectAddress, screen, usePlace } from "../router";
 
 const SHOWN = 50;
@@ -21,10 +22,10 @@ interface Trouble {
   health: Health;
 }
 
-function troubles(kind: Kind, feed: Feed | null): Trouble[] {
+function troubles(kind: Kind, feed: Feed | null, assess = (item: Obj) => healthOf(kind.kind, item)): Trouble[] {
   const found: Trouble[] = [];
   for (const item of feed?.items ?? []) {
-    const health = healthOf(kind.kind, item);
+    const health = assess(item);
     if (health?.level === "bad" || (health?.level === "busy" && kind.kind !== "Job")) found.push({ kind, item, health });
   }
   return found;
@@ -45,14 +46,23 @@ export function Now() {
   const nodes = useFeed(pathOf(NODES));
   const unsettled = useFeed(pathOf(PODS, namespace), `&fieldSelector=${encodeURIComponent("status.phase!=Running,status.phase!=Succeeded")}`);
   const claims = useFeed(pathOf(CLAIMS, namespace));
+  const ingresses = useFeed(pathOf(INGRESSES, namespace));
+  const { backends, services, slices } = useBackends(namespace);
   const pods = useCount(pathOf(PODS, namespace));
-  const status = useStatus();
+  const status = usePolled<Status>("/podium/v1/status", { intervalMs: COUNT_MS }).value;
 
   const broken = workloads.flatMap(({ kind, feed }) => troubles(kind, feed));
-  const all = [...troubles(NODES, nodes), ...broken, ...withoutOwned(troubles(PODS, unsettled), broken), ...troubles(CLAIMS, claims)];
+  const all = [
+    ...troubles(NODES, nodes),
+    ...broken,
+    ...withoutOwned(troubles(PODS, unsettled), broken),
+    ...troubles(CLAIMS, claims),
+    ...troubles(SERVICES, services, (service) => assessService(service, backends)),
+    ...troubles(INGRESSES, ingresses, (ingress) => assessIngress(ingress, backends)),
+  ];
   all.sort((a, b) => Number(b.health.level === "bad") - Number(a.health.level === "bad"));
-  const feeds = [...workloads.map((one) => one.feed), nodes];
-  const refused = feeds.find((feed) => feed?.state === "refused");
+  const feeds = [...workloads.map((one) => one.feed), unsettled, claims, services, slices, ingresses, nodes];
+  const isRestricted = feeds.some((feed) => feed?.state === "refused");
   const total = workloads.reduce((sum, { feed }) => sum + (feed?.items.length ?? 0), 0);
   const loading = feeds.some((feed) => feed?.state === "loading");
   const ready = (nodes?.items ?? []).filter((node) => healthOf("Node", node)?.level !== "bad").length;
@@ -62,13 +72,13 @@ export function Now() {
       <h1>Now</h1>
       <dl class="figures">
         <Figure name="Nodes ready" to={screen("nodes")} text={nodes?.state === "refused" ? "–" : `${nodes?.state === "loading" ? "…" : count(ready)} of ${count((nodes?.items.length ?? 0) + (nodes?.remaining ?? 0))}`} />
-        <Figure name="Workloads settled" to={screen("workloads")} text={`${count(total - broken.length)} of ${count(total)}`} />
+        <Figure name="Workloads settled" to={screen("workloads")} text={workloads.every(({ feed }) => feed?.state === "refused") ? "–" : `${count(total - broken.length)} of ${count(total)}`} />
         <Figure name="Pods" to={listAddress(PODS)} text={pods === null ? "–" : count(pods)} />
         {status && <Figure name="Requests per second" to={screen("actors")} text={count(status.requestsPerSecond)} />}
         {status && <Figure name="Revision" to={screen("actors")} text={count(status.revision)} />}
       </dl>
       <h2>Needs attention</h2>
-      {refused && <Problem text={refused.error} />}
+      <Refusal feeds={feeds} />
       {all.length ? (
         <ul class="troubles">
           {all.slice(0, SHOWN).map((trouble) => (
@@ -78,7 +88,7 @@ export function Now() {
       ) : loading ? (
         <Loading />
       ) : (
-        <p class="settled">Everything is as it should be.</p>
+        <p class={isRestricted ? "quiet" : "settled"}>{isRestricted ? "None of the objects that you may list needs attention." : "Everything is as it should be."}</p>
       )}
       {all.length > SHOWN && <p class="quiet">and {count(all.length - SHOWN)} more</p>}
     </main>
@@ -98,7 +108,7 @@ function Figure({ name, text, to }: { name: string; text: string; to: string }) 
 
 function Row({ kind, item, health }: Trouble) {
   const { name, namespace, resourceVersion, creationTimestamp } = item.metadata;
-  const why = useWhy(pathOf(kind, namespace, name), resourceVersion);
+  const why = useWhy(pathOf(kind, namespace, name), `${resourceVersion} ${health.message}`);
   return (
     <li>
       <Badge health={health} />
@@ -117,32 +127,11 @@ function Row({ kind, item, health }: Trouble) {
 
 /** How many objects a collection has, without reading them. */
 function useCount(path: string): number | null {
-  const [found, setFound] = useState<number | null>(null);
-  useEffect(() => {
-    const ask = () =>
-      request<ListOf<Obj>>(`${path}?limit=1`).then(
-        (page) => setFound((page.items?.length ?? 0) + (page.metadata.remainingItemCount ?? 0)),
-        () => setFound(null),
-      );
-    void ask();
-    const timer = setInterval(() => document.hidden || void ask(), COUNT_MS);
-    return () => clearInterval(timer);
-  }, [path]);
-  return found;
+  const page = usePolled<ListOf<Obj>>(`${path}?limit=1`, { intervalMs: COUNT_MS }).value;
+  return page ? (page.items?.length ?? 0) + (page.metadata.remainingItemCount ?? 0) : null;
 }
 
 interface Status {
   revision: number;
   requestsPerSecond: number;
-}
-
-function useStatus(): Status | null {
-  const [found, setFound] = useState<Status | null>(null);
-  useEffect(() => {
-    const ask = () => request<Status>("/podium/v1/status").then(setFound, () => setFound(null));
-    void ask();
-    const timer = setInterval(() => document.hidden || void ask(), COUNT_MS);
-    return () => clearInterval(timer);
-  }, []);
-  return found;
 }

@@ -4,7 +4,7 @@ import { useFeed } from "../api/feed";
 import { CRONJOBS, DAEMONSETS, DEPLOYMENTS, JOBS, type Kind, STATEFULSETS, pathOf } from "../api/kinds";
 import type { Obj } from "../api/types";
 import { healthOf, replicasOf } from "../model/health";
-import { Age, Badge, Link, Loading, Problem } from "../parts/common";
+import { Age, Badge, Link, Loading, Refusal } from "../parts/common";
 import { Grid, type GridColumn } from "../parts/grid";
 import { Search } from "../parts/search";
 import { objectAddress, usePlace } from "../router";
@@ -53,7 +53,7 @@ export function Workloads() {
   const { query } = usePlace();
   const namespace = query.get("ns") ?? "";
   const feeds = KINDS.map((kind) => ({ kind, feed: useFeed(pathOf(kind, namespace)) }));
-  const refused = feeds.find(({ feed }) => feed?.state === "refused");
+  const isRestricted = feeds.some(({ feed }) => feed?.state === "refused");
   const words = (query.get("q") ?? "").toLowerCase().split(/\s+/).filter(Boolean);
   const rows = feeds.flatMap(({ kind, feed }) =>
     (feed?.items ?? [])
@@ -70,7 +70,7 @@ export function Workloads() {
     <main>
       <h1>Workloads</h1>
       <Search label="Search workloads" />
-      {refused && <Problem text={refused.feed?.error ?? ""} />}
+      <Refusal feeds={feeds.map(({ feed }) => feed)} />
       {loading ? (
         <Loading />
       ) : (
@@ -79,7 +79,7 @@ export function Workloads() {
           items={found}
           columns={COLUMNS}
           keyOf={({ item }) => item.metadata.uid ?? ""}
-          empty={words.length ? "No workload matches the search." : "There is no workload yet. `kubectl apply -f FILE` creates one."}
+          empty={words.length ? "No workload matches the search." : isRestricted ? "" : "There are no workloads yet. Choose Create, or apply a manifest with kubectl."}
         />
       )}
     </main>

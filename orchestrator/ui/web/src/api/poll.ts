@@ -1,0 +1,44 @@
+/** Reads the parts of the API that cannot be watched. */
+
+import { useEffect, useState } from "preact/hooks";
+import { type ApiError, request } from "./http";
+
+export interface Polled<T> {
+  /** The latest response. It is undefined before the first response and after a failed request. */
+  value?: T;
+  error?: ApiError;
+}
+
+interface Options {
+  /** Without an interval, the path is read again only when `version` changes. */
+  intervalMs?: number;
+  version?: string;
+  accept?: string;
+}
+
+/** Get `path` now, and then at each interval while the page is visible. An empty path sends no request. */
+export function usePolled<T>(path: string, { intervalMs, version, accept }: Options = {}): Polled<T> {
+  const [latest, setLatest] = useState<Polled<T> & { path?: string }>({});
+  useEffect(() => {
+    if (!path) return;
+    let isCurrent = true;
+    let timer = 0;
+    const poll = async (isFirst: boolean) => {
+      if (isFirst || !document.hidden) {
+        const result = await request<T>(path, { accept }).then(
+          (value) => ({ value }),
+          (error: ApiError) => ({ error }),
+        );
+        if (!isCurrent) return;
+        setLatest({ path, ...result });
+      }
+      if (intervalMs) timer = window.setTimeout(() => void poll(false), intervalMs);
+    };
+    void poll(true);
+    return () => {
+      isCurrent = false;
+      clearTimeout(timer);
+    };
+  }, [path, version]);
+  return latest.path === path ? latest : {};
+}
