@@ -224,8 +224,8 @@ def test_a_node_is_drained(page: Page, daemon: Daemon) -> None:
 def test_a_reader_is_offered_no_changes(browser: Browser, daemon: Daemon) -> None:
     daemon.kubectl("create", "serviceaccount", "reader")
     daemon.kubectl("create", "clusterrolebinding", "reader", "--clusterrole=view", "--serviceaccount=default:reader")
-    context = browser.new_context(ignore_https_errors=True)
-    page = context.new_page()
+    page = open_page(browser)
+    context = page.context
     daemon.wait("settled pods", lambda: are_pods_settled(daemon))
     visit(page, f"https://127.0.0.1:{daemon.port}/ui/object/apps/v1/deployments/default/web")
     page.get_by_label("Or paste a bearer token").fill(daemon.kubectl("create", "token", "reader").strip())
