@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 import os
 import signal
+import time
 from collections.abc import AsyncIterator, Mapping, Sequence
 from contextlib import asynccontextmanager, suppress
 from pathlib import Path
@@ -19,24 +20,36 @@ MAX_START_POLLS = 1200
 """A process that is still busy after a minute counts as started."""
 
 
-def _read_process_tree(pid: int) -> list[list[str]]:
+def _read_process_tree(pid: int) -> dict[int, list[str]]:
     """The fields of ``/proc/PID/stat`` after the name, for a process and its descendants."""
-    tree = []
+    tree = {}
     with suppress(OSError):
-        tree.append(Path(f"/proc/{pid}/stat").read_text().rpartition(")")[2].split())
+        tree[pid] = Path(f"/proc/{pid}/stat").read_text().rpartition(")")[2].split()
         for children in Path(f"/proc/{pid}/task").glob("*/children"):
             with suppress(OSError):
-                tree += [fields for child in children.read_text().split() for fields in _read_process_tree(int(child))]
+                for child in children.read_text().split():
+                    tree |= _read_process_tree(int(child))
     return tree
+
+
+def _read_own_cpu_seconds(pid: int) -> float:
+    """Read the clock that ``clock_getcpuclockid`` names on Linux. /proc counts only in steps of 10 ms."""
+    try:
+        return time.clock_gettime(~pid << 3 | 2)
+    except OSError:  # The process has just exited.
+        return 0.0
 
 
 def read_cpu_seconds(pids: Mapping[str, int]) -> dict[str, float]:
     """The CPU time of each process with its descendants. The result is empty on a system without /proc."""
-    return {
-        name: sum(int(ticks) for fields in tree for ticks in fields[11:15]) / os.sysconf("SC_CLK_TCK")
-        for name, pid in pids.items()
-        if (tree := _read_process_tree(pid))
-    }
+    seconds_by_name = {}
+    for name, pid in pids.items():
+        if tree := _read_process_tree(pid):
+            exited_child_ticks = sum(int(ticks) for fields in tree.values() for ticks in fields[13:15])
+            seconds_by_name[name] = sum(map(_read_own_cpu_seconds, tree)) + exited_child_ticks / os.sysconf(
+                "SC_CLK_TCK"
+            )
+    return seconds_by_name
 
 
 async def wait_until_idle(pid: int) -> None:
@@ -44,7 +57,7 @@ async def wait_until_idle(pid: int) -> None:
     idle_polls = 0
     for _ in range(MAX_START_POLLS):
         await asyncio.sleep(IDLE_POLL_SECONDS)
-        idle_polls = 0 if any(fields[0] in "RD" for fields in _read_process_tree(pid)) else idle_polls + 1
+        idle_polls = 0 if any(fields[0] in "RD" for fields in _read_process_tree(pid).values()) else idle_polls + 1
         if idle_polls == IDLE_POLLS:
             return
 
