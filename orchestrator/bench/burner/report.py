@@ -11,8 +11,8 @@ from orchestrator.bench.charts import render_bar_chart, render_line_chart, rende
 
 TEXT_ACTORS = 5
 """The number of actors that the text lists. The HTML and JSON reports list all actors."""
-LIMITED_SHARE = 0.9
-"""A job that reaches this share of its ``qps`` has measured the limit, not the cluster."""
+MIN_LIMITED_SHARE, MAX_LIMITED_SHARE = 0.9, 2.0
+"""A job between these shares of its ``qps`` has measured the limit. A faster job has fitted into its ``burst``."""
 EVENTS_SENTENCES = {
     True: "Kubelets record all Events.",
     False: "Kubelets record only warning Events (normalEvents: false).",
@@ -40,7 +40,7 @@ def describe_job(job: JobResult) -> Iterator[str]:
     if job.pods_per_second is not None:
         rates += f" {job.ready_pods:,} pods ready or succeeded: {job.pods_per_second:,.1f} per second."
     yield rates
-    if job.requests_per_second >= LIMITED_SHARE * job.qps_limit:
+    if MIN_LIMITED_SHARE <= job.requests_per_second / job.qps_limit <= MAX_LIMITED_SHARE:
         yield f"The job's qps ({job.qps_limit:g}) limits these rates."
     if job.refused_requests:
         yield f"{job.refused_requests:,} further requests were refused because of a conflict or a missing object."
