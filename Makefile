@@ -6,7 +6,7 @@ RUNTIME := $(VENV)/.installed
 DEV := $(VENV)/.installed-dev
 
 .DEFAULT_GOAL := help
-.PHONY: up down test check format test-slow test-e2e test-examples test-full coverage mutants simulate-store simulate-cluster bench-kubernetes conformance conformance-gateway test-operators test-charts test-envtest test-kr8s test-kubespawner oracle oracle-versions oracle-compare differential differential-compare schema cri docs docs-serve ui lock wheels install install-dev clean help
+.PHONY: up down test check format test-slow test-e2e test-examples test-full coverage mutants simulate-store simulate-cluster bench-kubernetes conformance conformance-gateway test-operators test-charts test-envtest test-kr8s test-kubespawner oracle oracle-versions oracle-compare differential differential-compare schema cri docs docs-serve ui lock wheels image install install-dev clean help
 
 ##@ Everyday
 
@@ -144,6 +144,9 @@ lock: $(DEV) ## update the locked dependencies
 
 wheels: install ## build wheels of podium and podium-actors into dist/
 	@$(BIN)/python -m pip wheel --quiet --no-deps --wheel-dir dist . ./actors
+
+image: install ## build the OCI image of Podium on the current Docker engine: BASE_IMAGE=name TAG=name
+	@$(BIN)/python -m orchestrator.cli.container.image $(if $(BASE_IMAGE),--base "$(BASE_IMAGE)") $(if $(TAG),--tag "$(TAG)")
 
 ##@ Environment
 

@@ -46,6 +46,7 @@ nav:
           - guides/expose-services.md
           - guides/storage.md
           - guides/rootless.md
+          - guides/docker-desktop.md
       - Inspect a cluster:
           - guides/web-page.md
           - guides/diagnose.md

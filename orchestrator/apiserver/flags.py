@@ -59,8 +59,10 @@ FLAGS = {
     "max-mutating-requests-inflight": Flag(int),
     "max-requests-inflight": Flag(int),
     "runtime-config": Flag(str),
+    "service-node-port-range": Flag(str),
     "token-auth-file": Flag(str, path=True),
 }
+NODE_PORT_FLAG = "service-node-port-range"
 FEATURE_FLAGS = ("emulated-version", "feature-gates", "runtime-config")
 
 
@@ -87,7 +89,18 @@ def build_server_settings(flags: Mapping[str, Any]) -> dict[str, Any]:
         value = read(flags)
         if value is not None:
             settings[setting] = value
+    if NODE_PORT_FLAG in flags:
+        ports = parse_node_port_range(flags[NODE_PORT_FLAG])
+        settings |= {"node_port_first": ports[0], "node_port_last": ports[-1]}
     return settings
+
+
+def parse_node_port_range(text: str) -> range:
+    """Parse ``FIRST-LAST``. Raises FlagError."""
+    first, _, last = text.partition("-")
+    if not (first.isdecimal() and last.isdecimal() and 0 < int(first) <= int(last) < 2**16):
+        raise FlagError(NODE_PORT_FLAG, f"expected 30000-32767, found {text}")
+    return range(int(first), int(last) + 1)
 
 
 def check_cluster_flags(flags: Mapping[str, Any], folder: Path) -> dict[str, Any]:

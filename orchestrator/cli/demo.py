@@ -6,6 +6,7 @@ import asyncio
 import time
 import urllib.error
 import urllib.request
+from collections.abc import Callable
 from pathlib import Path
 from typing import Any
 
@@ -25,17 +26,24 @@ READY_SECONDS = 60.0
 RESPONSE_SECONDS = 10.0
 POLL_SECONDS = 0.02
 
+UrlFormatter = Callable[[int], str]
 
-def run_demo(manifest: Path, kubeconfig: Path, *, is_named: bool = False) -> None:
+
+def run_demo(
+    manifest: Path, kubeconfig: Path, *, is_named: bool = False, format_url: UrlFormatter | None = None
+) -> None:
     """Print one line with the Deployments and the URLs. Raises ``CommandError`` when something does not get ready.
 
     Only one cluster can have a NodePort at 127.0.0.1, so the URLs of a named cluster have the address of a node.
+    ``format_url`` gives the URL of a NodePort that is published elsewhere.
     """
     documents = [entry.object for entry in read_manifests([str(manifest)])]
-    print(asyncio.run(_apply_and_wait(manifest, documents, kubeconfig, is_named=is_named)))
+    print(asyncio.run(_apply_and_wait(manifest, documents, kubeconfig, is_named=is_named, format_url=format_url)))
 
 
-async def _apply_and_wait(manifest: Path, documents: list[Object], kubeconfig: Path, *, is_named: bool) -> str:
+async def _apply_and_wait(
+    manifest: Path, documents: list[Object], kubeconfig: Path, *, is_named: bool, format_url: UrlFormatter | None
+) -> str:
     transport = HttpTransport(load_kubeconfig(kubeconfig))
     try:
         client = Client(transport)
@@ -51,7 +59,8 @@ async def _apply_and_wait(manifest: Path, documents: list[Object], kubeconfig: P
             if document["kind"] == "Deployment":
                 summary_parts.append(await _wait_for_deployment(client, document, began))
         host = LOOPBACK if is_loopback_free else await _find_node_address(client)
-        summary_parts += [await _wait_for_node_port(f"http://{host}:{port}") for port in ports]
+        urls = [format_url(port) if format_url else f"http://{host}:{port}" for port in ports]
+        summary_parts += [await _wait_for_node_port(url) for url in urls]
         return " · ".join(summary_parts)
     except StatusError as error:
         raise CommandError(f"{manifest}: {error}") from error

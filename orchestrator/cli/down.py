@@ -11,6 +11,7 @@ from contextlib import suppress
 from pathlib import Path
 
 from orchestrator.cli.clusters.arguments import add_data_dir_arguments
+from orchestrator.cli.container.detection import is_container_cluster
 from orchestrator.cli.errors import CommandError
 from orchestrator.cli.hints import format_podium_command
 from orchestrator.cluster.host import shutdown_request
@@ -55,6 +56,10 @@ def parse_grace_period(text: str) -> int:
 
 
 def run(options: argparse.Namespace) -> int:
+    if is_container_cluster(options.data_dir):
+        from orchestrator.cli.container.commands import run_down
+
+        return run_down(options)
     daemon_dirs = datadir.inspect_data_dir(options.data_dir).daemon_dirs or (options.data_dir,)
     if len(daemon_dirs) == 1:
         return stop_daemon(options, daemon_dirs[0])

@@ -4,9 +4,11 @@ from __future__ import annotations
 
 import argparse
 import os
+from contextlib import suppress
 from pathlib import Path
 
 from orchestrator.cli.clusters.arguments import add_data_dir_arguments
+from orchestrator.cli.container.detection import is_container_cluster
 from orchestrator.cli.errors import CommandError
 from orchestrator.cli.hints import format_podium_command
 from orchestrator.daemon import datadir
@@ -24,6 +26,11 @@ def arguments(parser: argparse.ArgumentParser) -> None:
 
 
 def run(options: argparse.Namespace) -> int:
+    if is_container_cluster(options.data_dir):
+        from orchestrator.cli.container.commands import require_running_container
+
+        with suppress(CommandError):  # A stopped cluster has the credentials of its last start.
+            require_running_container(options.data_dir)
     source: Path = options.data_dir / "kubeconfig"
     if not source.exists():
         raise CommandError(

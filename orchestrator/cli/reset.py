@@ -11,6 +11,8 @@ from pathlib import Path
 
 from orchestrator.cli import last_start
 from orchestrator.cli.clusters.arguments import add_data_dir_arguments
+from orchestrator.cli.container.commands import delete_container_and_volume, find_stopped_container
+from orchestrator.cli.container.detection import is_container_cluster
 from orchestrator.cli.errors import CommandError
 from orchestrator.cli.hints import format_podium_command
 from orchestrator.cluster.membership import NODE_NAMES_FILE
@@ -29,6 +31,8 @@ CLUSTER_FILES = (
     "network",  # Deleted last: after a failed reset, this entry tells the next one that Docker can delete the rest.
 )
 """The files and folders that a cluster creates in its data directory."""
+CONTAINER_FILES = (datadir.CONTAINER_LOCK_FILE, datadir.CONTAINER_FILE)
+"""The further files of a cluster whose daemon runs in a container."""
 TEMPORARY_FILES = (
     "daemon.tmp",
     "kubeconfig.part",
@@ -36,6 +40,7 @@ TEMPORARY_FILES = (
     "service-range.part",
     "admin.kubeconfig.part",
     "port.part",
+    "container.json.part",
 )
 """The half-written files that a crash can leave."""
 RESET_MARKER = "reset.incomplete"
@@ -43,7 +48,7 @@ RESET_MARKER = "reset.incomplete"
 IDENTIFYING_FILES = (
     *(datadir.LOG_FILE, datadir.NODE_FILE, datadir.REMOVED_STORE, "joined/node.key", "pki/tokens.key"),
     *(datadir.RESTORE_MARKER, datadir.RESTORE_STAGING, RESET_MARKER, "service-range", "network/service-range"),
-    *(datadir.MEMBER_FILE, datadir.JOIN_FILE),
+    *(datadir.MEMBER_FILE, datadir.JOIN_FILE, datadir.CONTAINER_FILE),
 )
 """One of these files must exist, because any directory can have entries such as ``volumes`` or ``history``."""
 
@@ -51,6 +56,9 @@ IDENTIFYING_FILES = (
 def arguments(parser: argparse.ArgumentParser) -> None:
     add_data_dir_arguments(parser, default=datadir.default_data_dir(), positional=True)
     parser.add_argument("--yes", "-y", action="store_true", help="do not ask for confirmation")
+    parser.add_argument(
+        "--force", action="store_true", help="forget a cluster in a container even if its engine does not answer"
+    )
 
 
 def run(options: argparse.Namespace) -> int:
@@ -61,7 +69,8 @@ def run(options: argparse.Namespace) -> int:
             raise CommandError(
                 f"podium reset: Podium runs in {data_dir}; `{format_podium_command('down', directory)}` first"
             )
-    names = (*TEMPORARY_FILES, *CLUSTER_FILES)
+    container = find_stopped_container(directory, force=options.force) if is_container_cluster(directory) else None
+    names = (*TEMPORARY_FILES, *CLUSTER_FILES, *CONTAINER_FILES)
     paths = [data_dir / name for data_dir in directories for name in names if (data_dir / name).exists()]
     if not any((data_dir / name).exists() for data_dir in directories for name in IDENTIFYING_FILES):
         _remove_named_directory(directory, paths)
@@ -69,10 +78,15 @@ def run(options: argparse.Namespace) -> int:
         return 0
     if not options.yes and not _ask_for_confirmation(directory):
         return 1
+    if container is not None:
+        delete_container_and_volume(container)
     with suppress(OSError):  # A full disk must not prevent the reset.
         (directory / RESET_MARKER).touch()
     _remove_kubeconfig_entries(directory)
-    containers = asyncio.run(_delete_cluster_data(directories, _expand_mount_points(paths)))
+    paths = _expand_mount_points(paths)
+    containers = 0 if is_container_cluster(directory) else asyncio.run(_delete_pods_and_folders(directories, paths))
+    for path in paths:
+        path.unlink(missing_ok=True)
     (directory / RESET_MARKER).unlink(missing_ok=True)
     for member in directories[:-1]:
         if not any(member.iterdir()):
@@ -121,8 +135,8 @@ def _ask_for_confirmation(directory: Path) -> bool:
     return answer.strip().lower() in ("y", "yes")
 
 
-async def _delete_cluster_data(directories: list[Path], paths: list[Path]) -> int:
-    """End the pods of killed daemons, then delete the files. Returns the number of removed containers."""
+async def _delete_pods_and_folders(directories: list[Path], paths: list[Path]) -> int:
+    """End the pods of killed daemons, then delete the folders. Returns the number of removed containers."""
     from orchestrator.cluster.cleanup import delete_trees, find_docker_engine, remove_orphaned_pods
     from orchestrator.kubelet.runtime.errors import RuntimeFailure
 
@@ -135,6 +149,4 @@ async def _delete_cluster_data(directories: list[Path], paths: list[Path]) -> in
         raise CommandError(
             f"podium reset: {failure.message}; repeat it when Docker answers, or as the user who owns the files"
         ) from failure
-    for path in paths:
-        path.unlink(missing_ok=True)
     return removed

@@ -7,6 +7,7 @@ import shutil
 from pathlib import Path
 
 from orchestrator.cli.clusters.arguments import add_data_dir_arguments
+from orchestrator.cli.container.detection import is_container_cluster
 from orchestrator.cli.errors import CommandError
 from orchestrator.cli.hints import format_podium_command
 from orchestrator.cli.remote.connection import ApiConnection, ApiError
@@ -25,7 +26,13 @@ def arguments(parser: argparse.ArgumentParser) -> None:
 
 def run(options: argparse.Namespace) -> int:
     daemon_dir = options.data_dir
-    if not options.kubeconfig:
+    if not options.kubeconfig and is_container_cluster(daemon_dir):
+        from orchestrator.cli.container.commands import require_running_container
+
+        container = require_running_container(daemon_dir)
+        if not options.output:
+            print(f"{container.describe()} · {container.record.ports.describe()}")
+    elif not options.kubeconfig:
         contents = datadir.inspect_data_dir(options.data_dir)
         daemon_dir, running = find_running_daemon(contents)
         if contents.kind is datadir.DataDirKind.NODE:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import argparse
 import os
+import sys
 import webbrowser
 from pathlib import Path
 
@@ -12,7 +13,7 @@ from orchestrator.cli.errors import CommandError
 
 LINKS_PATH = "/podium/v1/links"
 DISPLAY_VARIABLES = ("BROWSER", "DISPLAY", "WAYLAND_DISPLAY")
-"""A browser is opened only if one of these environment variables is set: a text browser cannot show the page."""
+"""Except on macOS, a browser is opened only if one of these variables is set: a text browser cannot show the page."""
 
 
 def arguments(parser: argparse.ArgumentParser) -> None:
@@ -39,7 +40,8 @@ def run(options: argparse.Namespace) -> int:
     if options.only_print:
         print(link)
         return 0
-    if any(os.environ.get(name) for name in DISPLAY_VARIABLES) and webbrowser.open(link):
+    has_display = sys.platform == "darwin" or any(os.environ.get(name) for name in DISPLAY_VARIABLES)
+    if has_display and webbrowser.open(link):
         print(f"opened {link.partition('#')[0]} as {login['user']}")
     else:
         print(f"open this link within a minute:\n{link}")

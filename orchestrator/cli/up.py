@@ -18,6 +18,7 @@ from orchestrator.cli.background import MemberNotReady, start_detached_daemon, w
 from orchestrator.cli.clusters import feature_options
 from orchestrator.cli.clusters.arguments import add_data_dir_arguments
 from orchestrator.cli.clusters.contexts import connect_kubectl
+from orchestrator.cli.container.detection import needs_container
 from orchestrator.cli.errors import CommandError
 from orchestrator.cli.hints import format_podium_command
 from orchestrator.cluster.config import (
@@ -118,6 +119,11 @@ def start_cluster(options: argparse.Namespace) -> int:
         raise CommandError(f"podium up: {error}", code=2) from error
     for warning in feature_options.list_feature_warnings(config.apiserver):
         print(f"podium up: {warning}", file=sys.stderr)
+    assert config.data_dir is not None
+    if needs_container(config.data_dir, config.runtime):
+        from orchestrator.cli.container.start import start_in_container
+
+        return start_in_container(options, config)
     if options.join:
         from orchestrator.cli import members
 

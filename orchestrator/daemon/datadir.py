@@ -34,6 +34,9 @@ MEMBER_FILE = "member.json"
 """The file in which a member remembers its group (``cluster.members.state_file``)."""
 PROCESS_FILE = "process.json"
 """The file that identifies a daemon's process from its first moment, long before ``daemon.json`` is written."""
+CONTAINER_FILE = "container.json"
+"""The file that names the container in which the daemon runs (``cli.container.record``)."""
+CONTAINER_LOCK_FILE = "container.lock"
 ADMIN_KUBECONFIG = "admin.kubeconfig"
 """The kubeconfig as the daemon has generated it. The user may edit the file ``kubeconfig``, but not this file."""
 
@@ -171,6 +174,7 @@ class DataDirKind(Enum):
     """Several members of one control plane, each in a subdirectory ``member-N``."""
     NODE = "a node of another machine's cluster"
     RESTORING = "an incomplete restore"
+    CONTAINER = "a cluster whose daemon runs in a container"
 
 
 @dataclass(frozen=True, slots=True)
@@ -204,6 +208,8 @@ def _classify_data_dir(data_dir: Path, *, has_member_dirs: bool) -> DataDirKind:
     # os.path.exists, unlike Path.exists, does not raise for a directory that this user may not enter.
     if os.path.exists(data_dir / RESTORE_MARKER):
         return DataDirKind.RESTORING
+    if os.path.exists(data_dir / CONTAINER_FILE):
+        return DataDirKind.CONTAINER
     if os.path.exists(data_dir / NODE_FILE):
         return DataDirKind.NODE
     if os.path.exists(data_dir / MEMBER_FILE) or os.path.exists(data_dir / JOIN_FILE):

@@ -18,6 +18,7 @@ from pathlib import Path
 
 from orchestrator.cli.backup.errors import BackupError
 from orchestrator.cli.clusters.arguments import add_data_dir_arguments
+from orchestrator.cli.container.detection import require_local_files
 from orchestrator.cli.errors import CommandError
 from orchestrator.cli.hints import format_podium_command
 from orchestrator.cluster.backup_policy import BackupPolicy
@@ -48,6 +49,7 @@ def arguments(parser: argparse.ArgumentParser) -> None:
 
 
 def run(options: argparse.Namespace) -> int:
+    require_local_files("backup", options.data_dir)
     options.data_dir = (options.data_dir or datadir.default_data_dir()).expanduser().absolute()
     try:
         {"create": run_create, "list": run_list, "restore": run_restore}[options.action](options)

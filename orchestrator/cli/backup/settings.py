@@ -62,7 +62,7 @@ class ClusterSettings:
             document["encryptionKeys"] = str(self.store_key_file.absolute())
         if token_file := self.options.get("token_auth_file"):
             document["apiserver"] = document.get("apiserver", {}) | {"token-auth-file": token_file}
-        for number, (section, name) in enumerate(_list_path_settings(document), 1):
+        for number, (section, name) in enumerate(list_path_settings(document), 1):
             path = self.folder / Path(section[name]).expanduser()
             if path.exists():
                 section[name] = f"{number}-{path.name}"
@@ -128,7 +128,7 @@ def read_tree(name: str, path: Path) -> FileContents:
         return {}
 
 
-def _list_path_settings(document: Document) -> list[tuple[Document, str]]:
+def list_path_settings(document: Document) -> list[tuple[Document, str]]:
     """Each setting that names a file or directory that the daemon reads, as its section and its name."""
     kubelet = _get_section(document, "kubelet")
     nodes = _get_section(kubelet, "nodes")

@@ -12,6 +12,7 @@ import argparse
 from pathlib import Path
 
 from orchestrator.cli.clusters.arguments import add_data_dir_arguments
+from orchestrator.cli.container.detection import require_local_files
 from orchestrator.cli.errors import CommandError
 from orchestrator.daemon import datadir
 from orchestrator.pki.errors import PkiError
@@ -38,6 +39,7 @@ def arguments(parser: argparse.ArgumentParser) -> None:
 
 
 def run(options: argparse.Namespace) -> int:
+    require_local_files("certificate", options.data_dir)
     contents = datadir.inspect_data_dir(options.data_dir)
     try:
         if options.action == "check":

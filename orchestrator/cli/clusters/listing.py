@@ -41,7 +41,7 @@ def describe_cluster(name: str, data_dir: Path) -> dict[str, Any]:
     contents = datadir.inspect_data_dir(data_dir)
     records = list(contents.find_running_daemons().values())
     server, context = _find_server_and_context(data_dir)
-    return {
+    description = {
         "name": name,
         "status": _describe_status(contents, records),
         "runtime": records[0].runtime
@@ -52,6 +52,11 @@ def describe_cluster(name: str, data_dir: Path) -> dict[str, Any]:
         "context": context,
         "dataDir": str(data_dir),
     }
+    if contents.kind is datadir.DataDirKind.CONTAINER:
+        from orchestrator.cli.container.commands import describe_container_cluster
+
+        return description | describe_container_cluster(data_dir)
+    return description
 
 
 def _describe_status(contents: datadir.DataDirContents, records: list[datadir.DaemonRecord]) -> str:

@@ -1,6 +1,7 @@
 """``podium doctor``: checks this machine and a cluster, and prints a remedy for each finding.
 
-``findings`` defines the result of a check. ``machine`` and ``cluster`` have the checks, which change nothing.
+``findings`` defines the result of a check. ``machine``, ``cluster`` and ``container`` have the checks, which change
+nothing.
 """
 
 from __future__ import annotations
@@ -10,9 +11,11 @@ import json
 from collections import Counter
 
 from orchestrator.cli.clusters.arguments import add_data_dir_arguments
+from orchestrator.cli.container.detection import needs_container
 from orchestrator.cli.doctor.cluster import check_cluster
+from orchestrator.cli.doctor.container import check_container_cluster
 from orchestrator.cli.doctor.findings import Severity
-from orchestrator.cli.doctor.machine import check_machine
+from orchestrator.cli.doctor.machine import check_client, check_machine
 from orchestrator.cli.status_view import format_count
 from orchestrator.daemon import datadir
 
@@ -27,7 +30,10 @@ def arguments(parser: argparse.ArgumentParser) -> None:
 
 def run(options: argparse.Namespace) -> int:
     data_dir = options.data_dir.expanduser().absolute()
-    findings = [*check_machine(data_dir), *check_cluster(data_dir)]
+    if needs_container(data_dir):
+        findings = [*check_client(data_dir), *check_container_cluster(data_dir)]
+    else:
+        findings = [*check_machine(data_dir), *check_cluster(data_dir)]
     counts = Counter(finding.severity for finding in findings)
     if options.output == "json":
         print(json.dumps([finding._asdict() for finding in findings], indent=2))

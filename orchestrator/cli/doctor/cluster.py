@@ -40,8 +40,8 @@ def check_cluster(data_dir: Path) -> Iterator[Finding]:
     if records and contents.kind is DataDirKind.NODE:
         yield from _report_degradations(records[data_dir].degradations)
     elif records:
-        yield from _check_api(next(iter(records)))
-        yield _check_kubeconfig(data_dir)
+        yield from check_api(next(iter(records)))
+        yield check_kubeconfig(data_dir)
 
 
 def _check_stopped_daemon(data_dir: Path) -> Iterator[Finding]:
@@ -69,7 +69,7 @@ def _check_daemon(record: DaemonRecord, data_dir: Path) -> Iterator[Finding]:
         yield report_warning("runtime", message, "for real containers, run `podium up NAME --runtime docker`")
 
 
-def _check_api(daemon_dir: Path) -> Iterator[Finding]:
+def check_api(daemon_dir: Path) -> Iterator[Finding]:
     from orchestrator.cli.remote.access import load_access
     from orchestrator.cli.remote.connection import ApiConnection
 
@@ -119,7 +119,7 @@ def _check_certificates(certificates: Object, data_dir: Path) -> Finding:
     return report_ok("certificates", message)
 
 
-def _check_kubeconfig(data_dir: Path) -> Finding:
+def check_kubeconfig(data_dir: Path) -> Finding:
     """Check that the current context of kubectl leads to this cluster."""
     entries, merge_command = (
         kubeconfig_files.load_entries(data_dir),

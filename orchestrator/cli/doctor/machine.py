@@ -23,7 +23,8 @@ MIN_OPEN_FILES = 4096
 """Each connection and each pod needs a file descriptor."""
 
 
-def check_machine(data_dir: Path) -> Iterator[Finding]:
+def check_client(data_dir: Path) -> Iterator[Finding]:
+    """The checks that apply wherever the daemon runs."""
     yield from _check_data_dir(data_dir)
     if shutil.which("kubectl"):
         yield report_ok("kubectl", str(shutil.which("kubectl")))
@@ -31,6 +32,10 @@ def check_machine(data_dir: Path) -> Iterator[Finding]:
         yield report_warning(
             "kubectl", "it is not installed", "install kubectl, or use `podium get` and `podium apply`"
         )
+
+
+def check_machine(data_dir: Path) -> Iterator[Finding]:
+    yield from check_client(data_dir)
     if sys.platform != "linux":
         yield report_warning("system", "pods run only on Linux", "use `--runtime simulated`, or a Linux machine")
         return

@@ -11,6 +11,7 @@ from pathlib import Path
 
 from orchestrator.cli import down, up
 from orchestrator.cli.clusters.arguments import add_data_dir_arguments
+from orchestrator.cli.container.detection import needs_container
 from orchestrator.cli.errors import CommandError
 from orchestrator.cli.hints import format_kubeconfig_export, format_podium_command
 from orchestrator.cli.service.unit import HEADER, format_unit
@@ -74,10 +75,14 @@ def build_daemon_arguments(data_dir: Path | None, up_arguments: list[str]) -> tu
     if options.detach or options.members != 1 or options.demo or options.join:
         raise CommandError("podium service: a unit cannot use --detach, --members, --join or --demo", code=2)
     try:
-        data_dir = up.build_cluster_config(options).data_dir
+        config = up.build_cluster_config(options)
     except ConfigError as error:
         raise CommandError(f"podium service: {error}", code=2) from error
+    data_dir = config.data_dir
     assert data_dir is not None
+    if needs_container(data_dir, config.runtime):
+        reason = "needs no unit, because the engine restarts the container that `podium up --detach` creates"
+        raise CommandError(f"podium service: a daemon in a container {reason}", code=2)
     kind = datadir.inspect_data_dir(data_dir).kind
     if kind is DataDirKind.GROUP or (kind is DataDirKind.NODE and up_arguments):
         remedy = "give no options" if kind is DataDirKind.NODE else "install a unit for each directory member-N"

@@ -12,6 +12,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING
 
 from orchestrator.cli.clusters.arguments import add_data_dir_arguments
+from orchestrator.cli.container.detection import require_local_files
 from orchestrator.cli.errors import CommandError
 from orchestrator.daemon import datadir
 
@@ -70,6 +71,7 @@ def module(name: str):  # type: ignore[no-untyped-def]
 
 
 def run(options: argparse.Namespace) -> int:
+    require_local_files("store", options.data_dir)
     options.data_dir = (options.data_dir or datadir.default_data_dir()).expanduser().absolute()
     code: int = module(options.word).run(options)
     return code

@@ -41,11 +41,11 @@ def query_used_ranges(config: ClusterConfig) -> UsedRanges | None:
         address = find_address()
         if config.runtime not in ("auto", "docker") or not address.is_usable():
             return None
-        info, machine = _get_engine_json(str(address.socket), "/info"), os.uname()
+        info, machine = get_engine_json(str(address.socket), "/info"), os.uname()
         if (info["Name"], info["KernelVersion"]) != (machine.nodename, machine.release):
             return None
         return parse_used_ranges(
-            _get_engine_json(str(address.socket), "/networks"),
+            get_engine_json(str(address.socket), "/networks"),
             ROUTES_PATH.read_text(),
             compute_owner_hash(config.data_dir),
         )
@@ -70,7 +70,8 @@ def parse_used_ranges(networks: list[Any], routes: str, cluster: str) -> UsedRan
     return UsedRanges(used, own)
 
 
-def _get_engine_json(path: str, target: str) -> Any:
+def get_engine_json(path: str, target: str) -> Any:
+    """Send a GET request to the engine at the socket ``path``."""
     connection = http.client.HTTPConnection("localhost")
     connection.sock = socket.socket(socket.AF_UNIX)
     try:

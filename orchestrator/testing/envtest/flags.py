@@ -8,13 +8,17 @@ from pathlib import Path
 from typing import Any
 
 from orchestrator.apimachinery.durations import parse_go_duration
-from orchestrator.apiserver.flags import FLAGS, FlagError, resolve_flags
+from orchestrator.apiserver.flags import FLAGS, NODE_PORT_FLAG, FlagError, parse_node_port_range, resolve_flags
 from orchestrator.cluster.config import ClusterConfig
 from orchestrator.cluster.errors import ConfigError
 
 SUPPORTED_FLAGS = (
     *("bind-address", "cert-dir", "client-ca-file", "event-ttl", "secure-port", "service-account-issuer"),
-    *("api-audiences", "service-account-signing-key-file", "service-cluster-ip-range", "service-node-port-range"),
+    *(
+        "api-audiences",
+        "service-account-signing-key-file",
+        "service-cluster-ip-range",
+    ),
     *("tls-cert-file", "tls-private-key-file"),
 )
 """The flags of kube-apiserver that are used here, besides those in ``apiserver.flags``."""
@@ -132,11 +136,9 @@ def _build_server_fields(flags: Mapping[str, str]) -> dict[str, Any]:
             fields["event_ttl_seconds"] = parse_go_duration(flags["event-ttl"])
         except ValueError as error:
             raise FlagError("event-ttl", str(error)) from error
-    if "service-node-port-range" in flags:
-        first, _, last = flags["service-node-port-range"].partition("-")
-        if not (first.isdigit() and last.isdigit()):
-            raise FlagError("service-node-port-range", f"expected 30000-32767, found {first}-{last}")
-        fields |= {"node_port_first": int(first), "node_port_last": int(last)}
+    if NODE_PORT_FLAG in flags:
+        ports = parse_node_port_range(flags[NODE_PORT_FLAG])
+        fields |= {"node_port_first": ports[0], "node_port_last": ports[-1]}
     return fields
 
 

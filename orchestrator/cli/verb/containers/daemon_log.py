@@ -11,6 +11,7 @@ from contextlib import suppress
 from datetime import datetime
 from pathlib import Path
 
+from orchestrator.cli.container.detection import is_container_cluster
 from orchestrator.cli.errors import CommandError
 from orchestrator.daemon import datadir, named_clusters
 from orchestrator.daemon.log_file import LOG_FILES, is_open_at
@@ -26,6 +27,11 @@ def print_daemon_log(options: argparse.Namespace) -> int:
     data_dir = (
         options.data_dir or named_clusters.get_data_dir(options.cluster or named_clusters.DEFAULT_NAME)
     ).expanduser()
+    if is_container_cluster(data_dir):
+        from orchestrator.cli.container.commands import print_container_log
+
+        parse_start_time(options)
+        return print_container_log(options, data_dir)
     if datadir.inspect_data_dir(data_dir).kind is datadir.DataDirKind.GROUP:
         raise CommandError(f"podium logs: each member has its own log; use --data-dir {data_dir / 'member-1'}", code=2)
     if not (data_dir / LOG_FILES[0]).exists():

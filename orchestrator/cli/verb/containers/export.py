@@ -19,6 +19,8 @@ from pathlib import Path
 from typing import IO, Any
 from urllib.parse import quote
 
+from orchestrator.cli.container.daemon import DaemonContainer
+from orchestrator.cli.container.detection import is_container_cluster
 from orchestrator.cli.errors import CommandError, print_error
 from orchestrator.cli.remote import access
 from orchestrator.cli.remote.connection import ApiError
@@ -102,6 +104,10 @@ def fill_archive(archive: LogArchive, options: argparse.Namespace) -> LogArchive
         add_objects(archive, session, options)
         session.connection.warnings.clear()  # They concern deprecated resources that the user has not asked for.
     for data_dir in list_daemon_dirs(options):
+        if is_container_cluster(data_dir):
+            with archive.record_errors("the daemon's container", CommandError):
+                lines = DaemonContainer.load(data_dir).stream_log()
+                archive.add_text(f"daemon/{LOG_FILES[0]}", "".join(f"{line}\n" for line in lines))
         for path in filter(os.path.exists, (data_dir / name for name in LOG_FILES)):
             member = f"{data_dir.name}/" if data_dir.name.startswith("member-") else ""
             with archive.record_errors(str(path), PermissionError), path.open("rb") as file:

@@ -1,0 +1,66 @@
+# The entry point of Podium's image. `up` runs a Docker engine and the daemon, and ends when either of them ends.
+# All other arguments go to the podium command.
+set -eu
+[ "${1:-}" = up ] || exec podium "$@"
+shift
+
+# Process IDs start again in a restarted container, so these files could name unrelated processes.
+rm -rf "$PODIUM_DATA_DIR"/{daemon,process}.json /run/docker /run/docker.pid /run/containerd
+
+ENGINE_DIR=/var/lib/podium/engine
+ENGINE_LOG=/var/log/dockerd.log
+
+fail() {
+    echo "podium up: $1" >&2
+    exit 1
+}
+
+# With cgroup v2, a group that has processes cannot pass its controllers on to child groups.
+delegate_cgroups() {
+    local root=/sys/fs/cgroup
+    [ -e $root/cgroup.controllers ] || return 0
+    [ -e $root/cgroup.type ] || fail "the container needs its own cgroup namespace; run it with --cgroupns private"
+    mkdir -p $root/init
+    for _ in {1..50}; do # A health check or `docker exec` can add a process at any time.
+        for pid in $(<$root/cgroup.procs); do
+            echo "$pid" 2>/dev/null >$root/init/cgroup.procs || true
+        done
+        sed -E 's/[a-z_]+/+&/g' $root/cgroup.controllers 2>/dev/null >$root/cgroup.subtree_control && return
+        sleep 0.1
+    done
+    fail "the container cannot enable the cgroup controllers for its pods"
+}
+
+start_engine() {
+    iptables --list --numeric &>/dev/null || update-alternatives --quiet --set iptables /usr/sbin/iptables-legacy
+    dockerd --data-root $ENGINE_DIR --bridge none --log-level warn &>$ENGINE_LOG &
+    engine=$!
+    until curl --silent --fail --noproxy '*' --unix-socket /run/docker.sock http://localhost/_ping >/dev/null; do
+        kill -0 $engine 2>/dev/null || fail "the engine in the container did not start: $(tail -n 1 $ENGINE_LOG)"
+        sleep 0.1
+    done
+}
+
+# The volume of a pod can be mounted with propagation only below a shared mount.
+mount --make-rshared / 2>/dev/null || fail "the container must be privileged; run it with --privileged"
+# The engine mounts these read-only if it grants capabilities one by one.
+for path in $(findmnt --raw --noheadings --output TARGET --types sysfs,cgroup,cgroup2 --options ro); do
+    mount --options remount,bind,rw "$path"
+done
+delegate_cgroups
+set -m # Without job control, background programs and all pods would ignore SIGINT.
+start_engine
+podium up --runtime docker --listen 0.0.0.0:6443 "$@" &
+daemon=$!
+set +m
+
+trap 'podium down || true' TERM INT
+wait -n $engine $daemon || true
+trap '' TERM INT
+kill -0 $engine 2>/dev/null && has_engine=true || has_engine=false
+kill $daemon 2>/dev/null || true
+wait $daemon && code=0 || code=$?
+$has_engine || fail "the engine in the container has ended: $(tail -n 1 $ENGINE_LOG)"
+kill $engine
+wait $engine || true
+exit $code
