@@ -7,6 +7,7 @@ import pytest
 from orchestrator.api.pod.projected_validation import validate_projected
 from orchestrator.apimachinery.field import Path
 
+NAME_FILE = {"path": "name", "fieldRef": {"apiVersion": "v1", "fieldPath": "metadata.name"}}
 TOKEN = {"path": "token", "expirationSeconds": 3600}
 BUNDLE = {"signerName": "example.com/one", "path": "ca.crt"}
 CERTIFICATE = {"signerName": "example.com/one", "keyType": "ED25519", "credentialBundlePath": "all.pem"}
@@ -18,7 +19,7 @@ def projected_errors(*sources: dict[str, Any]) -> list[str]:
 
 def test_every_kind_of_source_is_accepted() -> None:
     items = [{"key": "a", "path": "a/b"}]
-    downward = {"items": [{"path": "name", "fieldRef": {"fieldPath": "metadata.name"}}]}
+    downward = {"items": [NAME_FILE]}
     plain = ({"secret": {"name": "s", "items": items}}, {"configMap": {"name": "c"}}, {"downwardAPI": downward})
     more = ({"serviceAccountToken": TOKEN}, {"clusterTrustBundle": BUNDLE}, {"podCertificate": CERTIFICATE})
     assert projected_errors(*plain, *more) == []
@@ -27,6 +28,10 @@ def test_every_kind_of_source_is_accepted() -> None:
 @pytest.mark.parametrize(
     ("source", "where", "why"),
     [
+        ({"secret": {"name": "s", "items": [{"key": "a", "path": "a", "mode": 777}]}}, "items[0].mode", "0 and 0777"),
+        ({"configMap": {"name": "c", "items": [{"key": "a", "path": "a", "mode": -1}]}}, "items[0].mode", "0 and 0777"),
+        ({"downwardAPI": {"items": [NAME_FILE | {"mode": 512}]}}, "downwardAPI.mode", "0 and 0777"),
+        ({"downwardAPI": {"items": [{"path": "a"}]}}, "downwardAPI", "one of fieldRef and resourceFieldRef"),
         ({"configMap": {}}, "configMap.name", "Required value"),
         ({"secret": {"name": "s", "items": [{"key": "a", "path": "../a"}]}}, "items[0].path", "must not contain '..'"),
         ({"serviceAccountToken": TOKEN | {"expirationSeconds": 599}}, "expirationSeconds", "less than 10 minutes"),

@@ -7,7 +7,7 @@ Called by ``api.groups``. In reading order:
   ``security_validation``, ``sysctl_validation``, ``part_validation`` (DNS and resource claims), ``size_limits``.
 - Containers: ``container_validation``, ``environment_validation``, ``field_references``, ``resource_validation``,
   ``restart_validation``.
-- Volumes: ``volume_validation``, ``projected_validation``, ``claim_templates``, ``local_paths``.
+- Volumes: ``volume_validation``, ``projected_validation``, ``volume_files``, ``claim_templates``.
 - Later writes: ``update_validation``, ``status_validation``.
 - Warnings: ``deprecations``, ``volume_warnings``.
 """

@@ -5,7 +5,7 @@ from __future__ import annotations
 import re
 
 from orchestrator.api.pod.deprecations import APP_ARMOR, CONTAINER_SECCOMP, POD_SECCOMP
-from orchestrator.api.pod.local_paths import validate_descending_path
+from orchestrator.api.pod.volume_files import validate_descending_path
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.field import FieldError, Path, forbidden, invalid
 from orchestrator.apimachinery.quoting import quote

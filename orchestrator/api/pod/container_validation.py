@@ -6,10 +6,10 @@ from collections.abc import Collection
 from typing import Any, NamedTuple
 
 from orchestrator.api.pod.environment_validation import validate_env, validate_env_from
-from orchestrator.api.pod.local_paths import validate_descending_path
 from orchestrator.api.pod.resource_validation import validate_resize_policy, validate_resources
 from orchestrator.api.pod.restart_validation import validate_restart, validate_stop_signal
 from orchestrator.api.pod.security_validation import validate_container_security
+from orchestrator.api.pod.volume_files import validate_descending_path
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.errors import MAX_CAUSES
 from orchestrator.apimachinery.field import (

@@ -10,7 +10,7 @@ from orchestrator.api.groups.certificates import (
     MIN_POD_SECONDS,
     validate_signer_name,
 )
-from orchestrator.api.pod.local_paths import validate_volume_file_path
+from orchestrator.api.pod.volume_files import validate_file_items, validate_required_file_path
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.field import FieldError, Path, forbidden, invalid, not_supported, required
 from orchestrator.apimachinery.selectors import validate_label_selector
@@ -52,9 +52,9 @@ def _validate_projection_source(kind: str, body: Object, volume: Path, path: Pat
     match kind:
         case "secret" | "configMap":
             missing = [] if body.get("name") else [required(path.child("name"))]
-            return missing + _validate_items(body, path, keyed=True)
+            return missing + validate_file_items(kind, body, path)
         case "downwardAPI":
-            return _validate_items(body, path, keyed=False)
+            return validate_file_items(kind, body, path)
         case "serviceAccountToken":
             return _validate_token_projection(body, volume, path)
         case "clusterTrustBundle":
@@ -62,22 +62,6 @@ def _validate_projection_source(kind: str, body: Object, volume: Path, path: Pat
         case "podCertificate":
             return _validate_pod_certificate(body, path)
     return []
-
-
-def _validate_items(body: Object, path: Path, *, keyed: bool) -> list[FieldError]:
-    errors: list[FieldError] = []
-    for position, item in enumerate(body.get("items") or ()):
-        place = path.child("items").index(position)
-        if keyed and not item.get("key"):
-            errors.append(required(place.child("key")))
-        errors += _validate_required_file_path(item.get("path"), place.child("path"))
-    return errors
-
-
-def _validate_required_file_path(target: str | None, path: Path) -> list[FieldError]:
-    if not target:
-        return [required(path)]
-    return validate_volume_file_path(target, path)
 
 
 def _validate_token_projection(body: Object, volume: Path, path: Path) -> list[FieldError]:
@@ -90,7 +74,7 @@ def _validate_token_projection(body: Object, volume: Path, path: Path) -> list[F
     elif seconds > MAX_TOKEN_SECONDS:
         text = "may not specify a duration larger than 2^32 seconds"
         errors.append(invalid(path.child("expirationSeconds"), seconds, text))
-    return errors + _validate_required_file_path(body.get("path"), volume.child("path"))
+    return errors + validate_required_file_path(body.get("path"), volume.child("path"))
 
 
 def _validate_trust_bundle(body: Object, path: Path) -> list[FieldError]:
@@ -109,7 +93,7 @@ def _validate_trust_bundle(body: Object, path: Path) -> list[FieldError]:
         errors += validate_label_selector(body.get("labelSelector"), path.child("labelSelector"))
     else:
         errors.append(required(path, "either name or signerName must be specified"))
-    return errors + _validate_required_file_path(body.get("path"), path.child("path"))
+    return errors + validate_required_file_path(body.get("path"), path.child("path"))
 
 
 def _validate_pod_certificate(body: Object, path: Path) -> list[FieldError]:
@@ -129,5 +113,5 @@ def _validate_pod_certificate(body: Object, path: Path) -> list[FieldError]:
     if not present_keys:
         errors.append(required(path, "specify at least one of credentialBundlePath, keyPath, and certificateChainPath"))
     for name in present_keys:
-        errors += _validate_required_file_path(body[name], path.child(name))
+        errors += validate_required_file_path(body[name], path.child(name))
     return errors

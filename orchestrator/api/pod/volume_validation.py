@@ -4,9 +4,8 @@ from __future__ import annotations
 
 from orchestrator.api.groups.core.persistent_sources import validate_inline_source
 from orchestrator.api.pod.claim_templates import check_ephemeral_template
-from orchestrator.api.pod.field_references import validate_field_reference, validate_resource_reference
-from orchestrator.api.pod.local_paths import validate_no_backsteps, validate_volume_file_path
 from orchestrator.api.pod.projected_validation import validate_projected
+from orchestrator.api.pod.volume_files import validate_file_items, validate_mode, validate_no_backsteps
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.field import (
     FieldError,
@@ -21,8 +20,6 @@ from orchestrator.apimachinery.field import (
 from orchestrator.apimachinery.names import check_dns_label, check_dns_subdomain
 from orchestrator.apimachinery.quantity import QuantityError, compare_quantities
 
-MAX_MODE = 0o777
-_MODE_TEXT = "must be a number between 0 and 0777 (octal), both inclusive"
 _PLAIN = ("emptyDir", "projected")
 _PERSISTENT_SOURCES = frozenset(
     (
@@ -32,8 +29,6 @@ _PERSISTENT_SOURCES = frozenset(
     )
 )
 """The sources that have the same rules as in a PersistentVolume."""
-FILE_FIELDS = ("metadata.annotations", "metadata.labels", "metadata.name", "metadata.namespace", "metadata.uid")
-"""The pod fields that a file in a downward API volume can expose."""
 MAX_DRIVER = 63
 _PULL_POLICIES = ("Always", "IfNotPresent", "Never")
 SOURCES = (
@@ -136,41 +131,8 @@ def _validate_file_source(kind: str, source: Object, path: Path, errors: list[Fi
         errors.append(required(path.child("name")))
     if kind == "secret" and not source.get("secretName"):
         errors.append(required(path.child("secretName")))
-    mode = source.get("defaultMode")
-    if mode is not None and not 0 <= mode <= MAX_MODE:
-        errors.append(invalid(path.child("defaultMode"), mode, _MODE_TEXT))
-    for position, item in enumerate(source.get("items") or ()):
-        if kind == "downwardAPI":
-            errors.extend(validate_downward_api_file(item, path))
-            continue
-        place = path.child("items").index(position)
-        if not item.get("key"):
-            errors.append(required(place.child("key")))
-        errors.extend(_validate_path_and_mode(item, place))
-
-
-def _validate_path_and_mode(item: Object, path: Path) -> list[FieldError]:
-    target, mode = item.get("path") or "", item.get("mode")
-    errors = validate_volume_file_path(target, path.child("path")) if target else [required(path.child("path"))]
-    if mode is not None and not 0 <= mode <= MAX_MODE:
-        errors.append(invalid(path.child("mode"), mode, _MODE_TEXT))
-    return errors
-
-
-def validate_downward_api_file(item: Object, path: Path) -> list[FieldError]:
-    """Validates a file of the downward API. As upstream, its errors have the path of the volume."""
-    errors = _validate_path_and_mode(item, path)
-    field, resource = item.get("fieldRef"), item.get("resourceFieldRef")
-    if field is not None:
-        errors.extend(validate_field_reference(field, path.child("fieldRef"), FILE_FIELDS))
-        if resource is not None:
-            text = "fieldRef and resourceFieldRef can not be specified simultaneously"
-            errors.append(invalid(path, "resource", text))
-    elif resource is not None:
-        errors.extend(validate_resource_reference(resource, path.child("resourceFieldRef"), in_volume=True))
-    else:
-        errors.append(required(path, "one of fieldRef and resourceFieldRef is required"))
-    return errors
+    errors.extend(validate_mode(source, "defaultMode", path))
+    errors.extend(validate_file_items(kind, source, path))
 
 
 def _validate_host_path(source: Object, path: Path, errors: list[FieldError]) -> None:

@@ -5,7 +5,7 @@ from __future__ import annotations
 import re
 from collections.abc import Callable, Iterator
 
-from orchestrator.api.pod.local_paths import validate_no_backsteps
+from orchestrator.api.pod.volume_files import validate_no_backsteps
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.field import FieldError, Path, forbidden, invalid, not_supported, required, too_long
 from orchestrator.apimachinery.names import check_dns_label, check_dns_subdomain
