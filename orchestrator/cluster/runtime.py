@@ -274,7 +274,7 @@ class ClusterRuntime:
                     self.components.server_config,
                     tokens=self.pki.tokens if self.pki else None,
                     nodes=self._kubelet_ref_lookup,
-                    client_ca=(self.pki.client_authorities or self.pki.ca_certificate) if self.pki else "",
+                    client_ca=self.pki.client_authorities if self.pki else "",
                     measure=self.components.usage_reader,
                     recorder=self.system.ref("server/recorder") if self.config.history else None,
                     plugins=self.plugins,

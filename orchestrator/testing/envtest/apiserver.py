@@ -9,11 +9,15 @@ import asyncio
 import socket
 import ssl
 from collections.abc import Iterator
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from dataclasses import replace
 from datetime import UTC, datetime
 from pathlib import Path
 from typing import Any
+
+from cryptography import x509
+from cryptography.exceptions import InvalidSignature
+from cryptography.hazmat.primitives.serialization import Encoding
 
 from actors import Supervisor, one_for_one
 from orchestrator.api.schema import Resource
@@ -28,7 +32,7 @@ from orchestrator.cluster.placement import format_controller_part
 from orchestrator.cluster.runtime import ClusterRuntime
 from orchestrator.cluster.specs import RESTARTS, build_supervisor
 from orchestrator.controllers.registry import CONTROLLERS
-from orchestrator.pki.certificates import key_pem, make_ca, make_serving_cert, new_key
+from orchestrator.pki.certificates import CertKeyPair, key_pem, make_ca, make_serving_cert, new_key
 from orchestrator.store.log.memory_log import MemoryLog
 from orchestrator.testing.envtest.flags import ApiServerFlags
 
@@ -87,6 +91,9 @@ class EnvtestApiServer(ClusterRuntime):
         self.memory = memory
         self._listener = listener
         self._controller_names = CONTROLLER_SETS[controllers]
+        if self.pki is not None and not _is_authority(self.pki.ca_certificate):
+            # A ClusterTrustBundle can hold only the certificates of authorities.
+            self._controller_names = tuple(name for name in self._controller_names if name != "trust-bundle")
         self._server_fields = flags.server if flags else {}
 
     async def _start_components(self) -> None:
@@ -110,9 +117,30 @@ class EnvtestApiServer(ClusterRuntime):
 
 
 def _create_serving_certificate(folder: Path, host: str) -> None:
-    """A certificate for these names, signed by an authority that nobody keeps."""
+    """Write a certificate for the host, followed by the certificate of its authority, whose key is discarded."""
     now = datetime.now(UTC)
-    make_serving_cert(make_ca(now), now, [host or "127.0.0.1", "localhost"]).save(folder, "apiserver")
+    authority = make_ca(now)
+    serving = make_serving_cert(authority, now, [host or "127.0.0.1", "localhost"])
+    CertKeyPair(serving.certificate + authority.certificate, serving.key).save(folder, "apiserver")
+
+
+def _find_trust_anchor(chain: bytes, client_ca: str) -> str:
+    """The certificate (PEM) by which clients verify the server.
+
+    envtest does not pass the serving authority. Unless the client authority signed the chain too, the chain's last
+    certificate is therefore the anchor, even if it is the server's own certificate.
+    """
+    anchor = x509.load_pem_x509_certificates(chain)[-1]
+    for authority in x509.load_pem_x509_certificates(client_ca.encode()) if client_ca else ():
+        with suppress(ValueError, TypeError, InvalidSignature):
+            anchor.verify_directly_issued_by(authority)
+            return authority.public_bytes(Encoding.PEM).decode()
+    return anchor.public_bytes(Encoding.PEM).decode()
+
+
+def _is_authority(certificate: str) -> bool:
+    extensions = x509.load_pem_x509_certificate(certificate.encode()).extensions
+    return any(isinstance(extension.value, x509.BasicConstraints) and extension.value.ca for extension in extensions)
 
 
 def load_pki(flags: ApiServerFlags) -> Pki:
@@ -127,6 +155,7 @@ def load_pki(flags: ApiServerFlags) -> Pki:
                 flags.certificate.parent, flags.cluster.listen[0] if flags.cluster.listen else ""
             )
         context.load_cert_chain(flags.certificate, flags.key)
+        chain = flags.certificate.read_bytes()
     if flags.client_ca is not None:
         with _flag_errors("client-ca-file"):
             client_ca = flags.client_ca.read_text()
@@ -135,7 +164,8 @@ def load_pki(flags: ApiServerFlags) -> Pki:
     with _flag_errors("service-account-signing-key-file"):
         signing = flags.signing_key.read_bytes() if flags.signing_key else key_pem(new_key())
     issuer = flags.server.get("issuer", "https://kubernetes.default.svc.cluster.local")
-    return Pki(client_ca, context, TokenSigner(signing, issuer), kubeconfig="", authority=None, front_proxy=None)
+    anchor, tokens = _find_trust_anchor(chain, client_ca), TokenSigner(signing, issuer)
+    return Pki(anchor, context, tokens, kubeconfig="", authority=None, front_proxy=None, client_authorities=client_ca)
 
 
 @contextmanager
