@@ -2,11 +2,13 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Mapping, Sequence
 
 from orchestrator.apimachinery.encoded import Object
 
 NAME_FIELD = "metadata.name"
+_INTEGER = re.compile(r"[+-]?[0-9]{1,63}")
 
 
 def get_required_node_terms(spec: Object) -> Sequence[Object] | None:
@@ -44,13 +46,15 @@ def _matches_requirement(requirement: Object, values: Mapping[str, str]) -> bool
         case "DoesNotExist":
             return actual is None
         case "Gt" | "Lt" as operator:
-            return _compare_integers(actual, required_values, greater=operator == "Gt")
+            return compare_integers(actual, required_values, greater=operator == "Gt")
     return False
 
 
-def _compare_integers(actual: str | None, required_values: Sequence[str], *, greater: bool) -> bool:
-    try:
-        number, bound = int(actual or ""), int(required_values[0])
-    except (ValueError, IndexError):
+def compare_integers(actual: str | None, required_values: Sequence[str], *, greater: bool) -> bool:
+    """Evaluate ``Gt`` or ``Lt``. Only decimal 64-bit integers match, so a label such as ``22_04`` is not a number."""
+    if actual is None or len(required_values) != 1 or not all(map(_INTEGER.fullmatch, (actual, *required_values))):
+        return False
+    number, bound = int(actual), int(required_values[0])
+    if min(number, bound) < -(2**63) or max(number, bound) >= 2**63:
         return False
     return number > bound if greater else number < bound

@@ -244,7 +244,6 @@ class Scheduler(Actor):
             read_claim_info,
             read_class_info,
             read_volume_info,
-            read_volume_limits,
         )
 
         for kind in WATCHED_KINDS:
@@ -278,9 +277,7 @@ class Scheduler(Actor):
                             key, read_capacity_info(view.object) if view is not None else None, now
                         )
                     case "csinodes.storage.k8s.io":
-                        engine.update_volume_limits(
-                            key, read_volume_limits(view.object) if view is not None else None, now
-                        )
+                        engine.update_csi_node(key, view.object if view is not None else None, now)
                     case _:
                         self._on_budget_changed(engine, key, view)
 
@@ -297,10 +294,8 @@ class Scheduler(Actor):
         return self._devices.ready
 
     def _on_csi_driver_changed(self, engine: SchedulingEngine, name: str, view: View | None, now: float) -> None:
-        from orchestrator.scheduler.volumes.info import reports_capacity
-
-        reports = view is not None and reports_capacity(view.object)
-        engine.update_storage_driver(name, reports, now)
+        engine.update_csi_driver(name, view.object if view is not None else None, now)
+        reports = name in engine.snapshot.volumes.reporting
         if reports and LAZILY_WATCHED_KIND.label not in self._caches and not self._watching_capacities:
             self._watching_capacities = True
             self.context.task(self._watch_storage_capacities(), "storage capacities")

@@ -124,17 +124,13 @@ class SchedulingEngine:
             classes[name] = info
             self._requeue_on_event(ClusterEvent(ChangeKind.STORAGE_CLASS), now)
 
-    def update_volume_limits(self, node: str, limits: dict[str, int] | None, now: float) -> None:
-        limits_by_node = self.snapshot.volumes.limits
-        if limits:
-            limits_by_node[node] = limits
-        else:
-            limits_by_node.pop(node, None)
+    def update_csi_node(self, node: str, csi_node: Object | None, now: float) -> None:
+        self.snapshot.volumes.set_csi_node(node, csi_node)
         self._requeue_on_event(ClusterEvent(ChangeKind.VOLUME_LIMITS), now)
 
-    def update_storage_driver(self, name: str, reports: bool, now: float) -> None:
-        """Records whether a CSI driver reports its free storage."""
-        (self.snapshot.volumes.reporting.add if reports else self.snapshot.volumes.reporting.discard)(name)
+    def update_csi_driver(self, name: str, csi_driver: Object | None, now: float) -> None:
+        self.snapshot.volumes.set_csi_driver(name, csi_driver)
+        self._requeue_on_event(ClusterEvent(ChangeKind.VOLUME_LIMITS), now)
         self._requeue_on_event(ClusterEvent(ChangeKind.STORAGE_CAPACITY), now)
 
     def update_storage_capacity(self, key: str, info: StorageCapacityInfo | None, now: float) -> None:

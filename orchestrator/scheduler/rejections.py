@@ -22,7 +22,7 @@ from orchestrator.scheduler.replay import build_sibling_index, build_snapshot
 from orchestrator.scheduler.shape import DEFAULT_SCHEDULER, Shape
 from orchestrator.scheduler.shapes import ShapeCache
 from orchestrator.scheduler.snapshot import Mask, Placed, Snapshot
-from orchestrator.scheduler.volumes.info import read_capacity_info, reports_capacity
+from orchestrator.scheduler.volumes.info import read_capacity_info
 
 Views = Mapping[str, Sequence[View]]
 """The cluster's objects by resource name, such as ``pods``."""
@@ -69,7 +69,8 @@ def explain_pending_pod(pod: View, views: Views) -> SchedulingExplanation:
 
 
 def _add_storage_capacities(snapshot: Snapshot, views: Views) -> None:
-    snapshot.volumes.reporting.update(view.key for view in views["csidrivers"] if reports_capacity(view.object))
+    for view in views["csidrivers"]:
+        snapshot.volumes.set_csi_driver(view.key, view.object)
     for view in views["csistoragecapacities"]:
         if (capacity := read_capacity_info(view.object)) is not None:
             snapshot.volumes.capacities[view.key] = capacity

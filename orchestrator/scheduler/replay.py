@@ -23,7 +23,7 @@ from orchestrator.scheduler.profiles.builder import build_profiles
 from orchestrator.scheduler.shape import DEFAULT_SCHEDULER, Shape
 from orchestrator.scheduler.shapes import ShapeCache
 from orchestrator.scheduler.snapshot import Ints, Mask, Placed, Snapshot
-from orchestrator.scheduler.volumes.info import read_claim_info, read_class_info, read_volume_info, read_volume_limits
+from orchestrator.scheduler.volumes.info import read_claim_info, read_class_info, read_volume_info
 
 MAX_RANKED_NODES = 3
 """The number of best nodes whose scores are shown beside those of the chosen node."""
@@ -102,9 +102,8 @@ def build_snapshot(views: Mapping[str, Sequence[View]], shapes: ShapeCache) -> S
     for view in views["nodes"]:
         snapshot.set_node(node_info_from_view(view))
     volumes.classes.update({view.key: read_class_info(view.object) for view in views["storageclasses"]})
-    volumes.limits.update(
-        {view.key: limits for view in views["csinodes"] if (limits := read_volume_limits(view.object))}
-    )
+    for view in views["csinodes"]:
+        volumes.set_csi_node(view.key, view.object)
     for view in views["persistentvolumes"]:
         volumes.set_volume(view.key, read_volume_info(view.object))
     for view in views["persistentvolumeclaims"]:

@@ -125,6 +125,12 @@ class TranscriptRunner:
         volume = {"metadata": {"name": name}, "spec": spec, "status": {"phase": "Available"}}
         self._engine.update_volume(name, read_volume_info(volume), self._now)
 
+    def do_driver(self, name: str, arguments: Object) -> None:
+        self._engine.update_csi_driver(name, {"spec": arguments}, self._now)
+
+    def do_csinode(self, name: str, arguments: Object) -> None:
+        self._engine.update_csi_node(name, {"spec": arguments}, self._now)
+
     def do_advance(self, seconds: str, arguments: Object) -> None:
         self._now += float(seconds)
 

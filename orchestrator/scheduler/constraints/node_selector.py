@@ -7,6 +7,7 @@ from collections.abc import Iterable, Mapping
 import msgspec
 
 from orchestrator.apimachinery.encoded import Object
+from orchestrator.apimachinery.node_terms import compare_integers
 
 NAME_FIELD = "metadata.name"
 
@@ -28,15 +29,8 @@ class NodeRequirement(msgspec.Struct, frozen=True, array_like=True):
             case "DoesNotExist":
                 return value is None
             case "Gt" | "Lt":
-                return value is not None and self._matches_numerically(value)
+                return compare_integers(value, self.values, greater=self.operator == "Gt")
         return False
-
-    def _matches_numerically(self, value: str) -> bool:
-        try:
-            actual, bound = int(value), int(self.values[0])
-        except (ValueError, IndexError):
-            return False
-        return actual > bound if self.operator == "Gt" else actual < bound
 
 
 class NodeTerm(msgspec.Struct, frozen=True, array_like=True):

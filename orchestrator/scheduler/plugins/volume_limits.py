@@ -1,4 +1,4 @@
-"""The number of volumes of a CSI driver that can be attached to a node (``CSINode``)."""
+"""Whether a node has the CSI drivers of a pod's volumes, and how many volumes they can attach (``CSINode``)."""
 
 from __future__ import annotations
 
@@ -11,24 +11,36 @@ from orchestrator.scheduler.shape import Shape
 from orchestrator.scheduler.snapshot import Snapshot
 
 REASON = "node(s) exceed max volume count"
+REASON_MISSING_DRIVER = " CSI driver is not installed on the node"
+"""The reason that follows the name of the driver."""
 
 
 class NodeVolumeLimits(Filter):
     name = "NodeVolumeLimits"
 
     def applies(self, shape: Shape, snapshot: Snapshot) -> bool:
-        return bool(shape.claims and snapshot.volumes.limits)
+        return bool(shape.claims and (snapshot.volumes.limits or snapshot.volumes.required_drivers))
 
     def blocks(self, shape: Shape, nodes: Nodes) -> Sequence[Block]:
         requested = dict(_iter_attachable_volumes(shape, nodes.snapshot))
+        volumes, blocks, rejected = nodes.snapshot.volumes, [], nodes.none()
+        for driver in sorted(volumes.required_drivers.intersection(requested.values())):
+            lacking = nodes.none()
+            lacking[:] = [driver not in volumes.installed_drivers.get(name, ()) for name in nodes.names()]
+            blocks.append(Block(lacking & ~rejected, driver + REASON_MISSING_DRIVER))
+            rejected |= lacking
         full = nodes.none()
         for index, name in enumerate(nodes.names()):
-            limits = nodes.snapshot.volumes.limits.get(name)
+            limits = volumes.limits.get(name)
             if limits:
                 full[index] = _exceeds_volume_limit(requested, limits, nodes.snapshot, nodes.snapshot.columns[name])
-        return [Block(full, REASON)]
+        return [*blocks, Block(full & ~rejected, REASON)]
 
     def explain(self, shape: Shape, nodes: Nodes, reason: str) -> Sequence[Reason]:
+        if reason != REASON:
+            driver = reason.removesuffix(REASON_MISSING_DRIVER)
+            text, remedy = f"the CSI driver {driver} is not installed there", "Start the driver's node plugin."
+            return [Reason(text, "spec.preventPodSchedulingIfMissing", f"csidriver/{driver}", remedy)]
         owner = format_names(f"csinode/{name}" for name in nodes.names())
         text, remedy = "no more volumes can be attached", "Add a node, or use fewer volumes."
         return [Reason(text, "spec.drivers.allocatable.count", owner, remedy)]

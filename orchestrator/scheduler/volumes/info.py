@@ -191,6 +191,15 @@ def reports_capacity(csi_driver: Object) -> bool:
     return bool((csi_driver.get("spec") or {}).get("storageCapacity"))
 
 
+def is_driver_required(csi_driver: Object) -> bool:
+    """Whether pods with volumes of the driver may only be placed on nodes where the driver has registered."""
+    return bool((csi_driver.get("spec") or {}).get("preventPodSchedulingIfMissing"))
+
+
+def read_installed_drivers(csi_node: Object) -> frozenset[str]:
+    return frozenset(driver["name"] for driver in (csi_node.get("spec") or {}).get("drivers") or ())
+
+
 def read_volume_limits(csi_node: Object) -> dict[str, int]:
     """The number of volumes of each driver that can be attached to the node. Drivers without a limit are left out."""
     drivers = (csi_node.get("spec") or {}).get("drivers") or ()

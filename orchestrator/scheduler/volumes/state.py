@@ -8,8 +8,18 @@ from __future__ import annotations
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, field, replace
 
+from orchestrator.apimachinery.encoded import Object
 from orchestrator.scheduler.shape import Shape
-from orchestrator.scheduler.volumes.info import ClaimInfo, StorageCapacityInfo, StorageClassInfo, VolumeInfo
+from orchestrator.scheduler.volumes.info import (
+    ClaimInfo,
+    StorageCapacityInfo,
+    StorageClassInfo,
+    VolumeInfo,
+    is_driver_required,
+    read_installed_drivers,
+    read_volume_limits,
+    reports_capacity,
+)
 
 
 @dataclass(frozen=True, slots=True)
@@ -44,6 +54,10 @@ class VolumeState:
     classes: dict[str, StorageClassInfo] = field(default_factory=dict)
     limits: dict[str, dict[str, int]] = field(default_factory=dict)
     """The number of attachable volumes, by node and driver."""
+    installed_drivers: dict[str, frozenset[str]] = field(default_factory=dict)
+    """The CSI drivers of each node."""
+    required_drivers: set[str] = field(default_factory=set)
+    """The drivers that a node must have before pods with their volumes are placed on it."""
     reporting: set[str] = field(default_factory=set)
     """The drivers that report how much storage they have left."""
     capacities: dict[str, StorageCapacityInfo] = field(default_factory=dict)
@@ -80,6 +94,18 @@ class VolumeState:
         self.by_class_and_claim.setdefault((volume.storage_class, volume.claim), {})[name] = None
         if volume.claim:
             self.assumed_volumes.pop(name, None)
+
+    def set_csi_node(self, node: str, csi_node: Object | None) -> None:
+        self.limits.pop(node, None)
+        self.installed_drivers.pop(node, None)
+        if csi_node is not None:
+            self.installed_drivers[node] = read_installed_drivers(csi_node)
+            if limits := read_volume_limits(csi_node):
+                self.limits[node] = limits
+
+    def set_csi_driver(self, name: str, csi_driver: Object | None) -> None:
+        (self.reporting.add if reports_capacity(csi_driver or {}) else self.reporting.discard)(name)
+        (self.required_drivers.add if is_driver_required(csi_driver or {}) else self.required_drivers.discard)(name)
 
     # decisions
 
