@@ -84,7 +84,7 @@ def build_builtin_plugins(
 
     ResourceQuota is a stage of its own: it looks at all the writes of a turn.
     """
-    security = PodSecurity(mirror, config.pod_security)
+    security = PodSecurity(mirror, config.pod_security, audited=config.audit is not None)
     rows: tuple[tuple[str, Callable[[Write], None], RequestFilter, bool], ...] = (
         ("NamespaceLifecycle", partial(check_namespace, mirror), _needs_namespace, True),
         ("LimitRanger", partial(apply_limit_range_defaults, mirror), make_write_filter("Pod"), True),

@@ -177,3 +177,19 @@ async def test_the_items_of_a_list_are_recorded_without_managed_fields(tmp_path:
         await server.api.list("configmaps")
     [item] = read_events(tmp_path, verb="list")[0]["responseObject"]["items"]
     assert (item["kind"], item["data"], "managedFields" in item["metadata"]) == ("ConfigMap", {"x": "1"}, False)
+
+
+async def test_pod_security_records_violations_of_the_audit_level(tmp_path: Path) -> None:
+    prefix, path = "pod-security.kubernetes.io/", "/api/v1/namespaces/default/pods"
+    labels = {f"{prefix}audit": "restricted", f"{prefix}enforce": "baseline"}
+    async with start_audited_server(tmp_path) as server:
+        await server.api.patch("namespaces", "default", {"metadata": {"labels": labels}})
+        await server.session.post("/api/v1/namespaces/default/serviceaccounts", json={"metadata": {"name": "default"}})
+        for name, code in (("a", 201), ("b", 201), ("c", 201), ("d", 403)):
+            spec = {"containers": [{"name": "app", "image": "app"}], "hostPID": code == 403}
+            async with server.session.post(path, json={"metadata": {"name": name}, "spec": spec}) as response:
+                assert response.status == code
+    annotations = [event["annotations"] for event in read_events(tmp_path, requestURI=path)]
+    assert [entry[f"{prefix}enforce-policy"] for entry in annotations] == ["baseline:latest"] * 4
+    for entry in annotations:
+        assert entry[f"{prefix}audit-violations"].startswith('would violate PodSecurity "restricted:latest": ')

@@ -10,6 +10,7 @@ from orchestrator.apimachinery.encoded import Object, decode_parts
 from orchestrator.apiserver.admission.pod_security.evaluation import find_violations, warn_of_existing_violations
 from orchestrator.apiserver.admission.pod_security.policy import (
     LABELS,
+    PREFIX,
     Level,
     PodSecuritySettings,
     SecurityPolicy,
@@ -57,9 +58,10 @@ def _is_namespace(resource: Resource) -> bool:
 
 
 class PodSecurity:
-    """The PodSecurity admission plugin of one API server."""
+    """The PodSecurity admission plugin of one API server. ``audited`` says whether the server keeps an audit log."""
 
-    def __init__(self, mirror: ObjectMirror, settings: PodSecuritySettings) -> None:
+    def __init__(self, mirror: ObjectMirror, settings: PodSecuritySettings, *, audited: bool) -> None:
+        self._audited = audited
         self._mirror = mirror
         self._settings = settings
 
@@ -73,6 +75,7 @@ class PodSecurity:
             return
         settings, namespace = self._settings, write.call.namespace
         if namespace in settings.exempt_namespaces or write.call.identity.user in settings.exempt_users:
+            self._annotate(write, "exempt", "namespace" if namespace in settings.exempt_namespaces else "user")
             return
         namespace_object = self._mirror.get(object_key("", "namespaces", "", namespace))
         policy, _ = parse_namespace_policy(
@@ -96,8 +99,13 @@ class PodSecurity:
     def _evaluate_pod(self, write: Write, policy: SecurityPolicy, pod: Object, *, enforce: bool) -> None:
         metadata, spec = pod.get("metadata") or {}, pod.get("spec") or {}
         if spec.get("runtimeClassName") in self._settings.exempt_runtime_classes:
+            self._annotate(write, "exempt", "runtimeClass")
             return
+        if self._audited and (violations := find_violations(policy.audit, metadata, spec)):
+            text = f'would violate PodSecurity "{policy.audit}": {", ".join(map(str, violations))}'
+            self._annotate(write, "audit-violations", text)
         if enforce:
+            self._annotate(write, "enforce-policy", str(policy.enforce))
             pod_violations = find_violations(policy.enforce, metadata, spec)
             if pod_violations:
                 write.record_reason(_explain_enforcement(write.call.namespace))
@@ -107,6 +115,11 @@ class PodSecurity:
             write.call.warnings.append(
                 f'would violate PodSecurity "{policy.warn}": {", ".join(map(str, pod_violations))}'
             )
+
+    def _annotate(self, write: Write, key: str, value: str) -> None:
+        if self._audited:
+            write.annotate(PREFIX + key, value)
+            write.cache_key = None  # ``writes.template_cache`` would omit the annotation for equal writes
 
     def _check_labels(self, write: Write) -> None:
         assert write.new is not None
