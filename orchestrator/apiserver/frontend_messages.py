@@ -9,6 +9,7 @@ import msgspec
 from actors import Ask, Ref, Tell
 from orchestrator.api.custom.catalog import DefinitionChanges
 from orchestrator.apiserver.aggregation.definition import AggregatedApi, AggregatedServer
+from orchestrator.apiserver.authorization.rbac import RequestAttributes
 from orchestrator.client.node_requests import NodeRequest
 from orchestrator.client.protocol import ClientRequest, Identity, Request, RequestOrigin, Target
 
@@ -40,6 +41,8 @@ class Authenticate(Ask[Authenticated], wire_name="orchestrator.apiserver.door_me
     as_extra: dict[str, list[str]] = msgspec.field(default_factory=dict)
     path: str = ""
     """The path of the URL: callers without credentials may be served on some paths only."""
+    action: RequestAttributes | None = None
+    """What the request does. Without an action, constrained impersonation permits nothing."""
 
 
 class PastVersion(msgspec.Struct, frozen=True, array_like=True):

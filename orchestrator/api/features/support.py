@@ -22,6 +22,8 @@ SWITCHED_GATES = frozenset(
         *GATED_RESOURCES.values(),
         *GATED_PLUGINS.values(),
         "AuthorizePodWebsocketUpgradeCreatePermission",  # read by ``apiserver.streaming.locate``
+        "ComponentStatusz",  # read by ``apiserver.http.nonresource``
+        "ConstrainedImpersonation",  # read by ``apiserver.http.identity``
     )
 )
 """The gates whose value the API server follows. For every other gate Podium has one fixed behaviour."""

@@ -4,6 +4,7 @@
 |---|---|
 | ``credentials`` | reads credentials and impersonation from the headers |
 | ``request_authenticator`` | tries the methods below for a request, and checks impersonation |
+| ``impersonation`` | the permissions that impersonation needs, with and without constraints |
 | ``authenticator`` | client certificates, ServiceAccount tokens and anonymous access |
 | ``tokens`` | signs and verifies the tokens of ServiceAccounts |
 | ``node_recovery`` | lets a node whose certificate has expired request a new certificate |

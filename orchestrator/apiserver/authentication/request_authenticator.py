@@ -12,9 +12,13 @@ from orchestrator.apiserver.authentication.authenticator import (
     ANONYMOUS,
     TokenAuthenticator,
     Unauthenticated,
-    impersonated_groups,
 )
 from orchestrator.apiserver.authentication.bootstrap_tokens import GROUP as BOOTSTRAPPERS
+from orchestrator.apiserver.authentication.impersonation import (
+    Impersonation,
+    iter_constrained_impersonations,
+    plan_unconstrained_impersonation,
+)
 from orchestrator.apiserver.authentication.node_recovery import NodeRecoveryAuthenticator
 from orchestrator.apiserver.authentication.sessions import (
     LINK_SECONDS,
@@ -79,11 +83,22 @@ class RequestAuthenticator:
             return caller
         identity = msgspec.structs.replace(caller.identity, remote=True)
         impersonator = caller.impersonator or identity
-        for attributes in _list_impersonation_attributes(message):
-            if await self._authorizer.prefetch_and_decide(identity, attributes) is None:
-                return Authenticated(None, self._authorizer.forbidden(identity, attributes).status, impersonator)
-        groups = impersonated_groups(message.as_user, message.as_groups)
-        return Authenticated(Identity(message.as_user, groups, message.as_uid, message.as_extra), None, impersonator)
+        unconstrained = plan_unconstrained_impersonation(message)
+        missing_permission = await self._find_missing_permission(identity, unconstrained)
+        if missing_permission is None:
+            return Authenticated(unconstrained.identity, None, impersonator)
+        for constrained in iter_constrained_impersonations(identity, message):
+            if await self._find_missing_permission(identity, constrained) is None:
+                return Authenticated(constrained.identity, None, impersonator)
+        return Authenticated(None, self._authorizer.forbidden(identity, missing_permission).status, impersonator)
+
+    async def _find_missing_permission(
+        self, caller: Identity, impersonation: Impersonation
+    ) -> RequestAttributes | None:
+        for permission in impersonation.permissions:
+            if await self._authorizer.prefetch_and_decide(caller, permission) is None:
+                return permission
+        return None
 
     async def _identify_caller(self, message: Authenticate) -> Authenticated:
         if message.certificate is not None:
@@ -141,22 +156,3 @@ class RequestAuthenticator:
         if await self._authorizer.prefetch_and_decide(message.identity, attributes) is not None:
             return Authorized(None)
         return Authorized(self._authorizer.forbidden(message.identity, attributes).status)
-
-
-def _list_impersonation_attributes(message: Authenticate) -> list[RequestAttributes]:
-    """What an impersonation needs permission for: the user, each group, the uid and each extra value."""
-    user = message.as_user
-    if user.startswith("system:serviceaccount:") and user.count(":") == 3:
-        _, _, namespace, name = user.split(":")
-        attributes = [RequestAttributes("impersonate", "", "v1", "serviceaccounts", "", namespace, name)]
-    else:
-        attributes = [RequestAttributes("impersonate", "", "v1", "users", name=user)]
-    attributes.extend(RequestAttributes("impersonate", "", "v1", "groups", name=group) for group in message.as_groups)
-    group = "authentication.k8s.io"
-    for key, values in message.as_extra.items():
-        attributes.extend(
-            RequestAttributes("impersonate", group, "v1", "userextras", key, name=value) for value in values
-        )
-    if message.as_uid:
-        attributes.append(RequestAttributes("impersonate", group, "v1", "uids", name=message.as_uid))
-    return attributes

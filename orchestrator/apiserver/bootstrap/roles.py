@@ -78,7 +78,7 @@ COMPONENTS: dict[str, tuple[RuleRow, ...]] = {
     "system:discovery": (("get", "url", DISCOVERY_PATHS),),
     "system:public-info-viewer": (("get", "url", PUBLIC_PATHS),),
     "system:monitoring": (
-        ("get", "url", "/healthz /healthz/* /livez /livez/* /metrics /metrics/slis /readyz /readyz/*"),
+        ("get", "url", "/healthz /healthz/* /livez /livez/* /metrics /metrics/slis /readyz /readyz/* /statusz"),
     ),
     "system:basic-user": (REVIEWS, ("create", "authentication.k8s.io", "selfsubjectreviews")),
     "system:auth-delegator": (

@@ -13,10 +13,13 @@ from orchestrator.apimachinery import errors
 from orchestrator.apiserver.authentication.authenticator import get_certificate_seconds_left, read_certificate_identity
 from orchestrator.apiserver.authentication.credentials import read_impersonated_extra, read_websocket_token
 from orchestrator.apiserver.authentication.sessions import SESSION_TOKEN_PREFIX
+from orchestrator.apiserver.authorization.authorizer import COLLECTIONS, add_field_selector, attributes_of_target
+from orchestrator.apiserver.authorization.rbac import RequestAttributes
 from orchestrator.apiserver.config import ServerKeys
 from orchestrator.apiserver.frontend_messages import Authenticate, ServerRequest
 from orchestrator.apiserver.http.audit import CURRENT
 from orchestrator.apiserver.http.routing import Exchange
+from orchestrator.apiserver.http.verbs import derive_verb
 from orchestrator.client.protocol import Identity
 
 MAX_TOKENS = 4096
@@ -41,6 +44,8 @@ class CallerAuthenticator:
             if self._has_retired_certificate(request):
                 raise errors.unauthorized()
             credential = read_credential(request)
+            if credential.as_user:
+                credential = msgspec.structs.replace(credential, action=_describe_constrained_action(exchange))
             if credential.token.startswith(SESSION_TOKEN_PREFIX):
                 exchange.session_token = credential.token
             reply = await self._api.ask(credential, seconds)
@@ -101,6 +106,24 @@ def read_credential(request: web.BaseRequest) -> Authenticate:
         headers.get("Impersonate-Uid", ""),
         read_impersonated_extra(headers),
         request.path,
+    )
+
+
+def _describe_constrained_action(exchange: Exchange) -> RequestAttributes | None:
+    """The action for constrained impersonation; None if that kind of impersonation is not available.
+
+    It is not available on Podium's own paths, which read resources and open sessions that the path does not name.
+    """
+    request, path = exchange.request, exchange.resource_path
+    if "ConstrainedImpersonation" not in exchange.server.config.features.gates or request.path.startswith("/podium/"):
+        return None
+    if path is None:
+        return RequestAttributes("get" if request.method == "HEAD" else request.method.lower(), path=request.path)
+    attributes = attributes_of_target(derive_verb(request, path), path.target)
+    return (
+        add_field_selector(attributes, request.query.get("fieldSelector", ""))
+        if attributes.verb in COLLECTIONS
+        else attributes
     )
 
 

@@ -11,6 +11,8 @@ from aiohttp import web
 from actors import ActorError
 from orchestrator.apimachinery import errors
 from orchestrator.apimachinery.encoded import Object
+from orchestrator.apimachinery.timestamps import rfc3339
+from orchestrator.apiserver.config import GIT_VERSION
 from orchestrator.apiserver.exposition import encode_metrics
 from orchestrator.apiserver.frontend_messages import FetchServerInfo
 from orchestrator.apiserver.http.aggregated import forward_if_aggregated
@@ -44,6 +46,15 @@ if TYPE_CHECKING:
 
 BROWSERS = ("curl", "Wget", "Mozilla")
 """The prefixes of the user agents that get indented JSON by default."""
+DIAGNOSTIC_PATHS = ("/healthz", "/livez", "/metrics", "/readyz", "/statusz", "/version")
+STATUS_TEXT = """apiserver statusz
+
+Started: {startTime}
+Up: {uptimeSeconds} s
+Binary version: {binaryVersion}
+Emulation version: {emulationVersion}
+Paths: {paths}
+"""
 
 
 async def serve_health(exchange: Exchange) -> web.Response:
@@ -75,6 +86,28 @@ async def serve_metrics(
     ]
     body = await context.blocking(encode_metrics, families)  # thousands of samples would block the event loop
     return _respond_with_document(exchange.request, Document(collect_process_metrics() + body, METRICS_TEXT))
+
+
+async def serve_component_status(started_at: float, exchange: Exchange) -> web.Response:
+    """Serve ``/statusz`` as text, or as JSON if the caller accepts the kind ``Statusz``."""
+    config, accept = exchange.server.config, exchange.request.headers.get("Accept", "")
+    if "ComponentStatusz" not in config.features.gates:
+        return make_not_found_response()
+    status: Object = {
+        "startTime": rfc3339(started_at),
+        "uptimeSeconds": max(0, int(exchange.server.actor.context.clock.time() - started_at)),
+        "binaryVersion": GIT_VERSION.removeprefix("v"),
+        "emulationVersion": f"1.{config.features.minor}",
+        "paths": DIAGNOSTIC_PATHS,
+    }
+    for media_range in accept.replace(" ", "").split(","):
+        media_type, *parameters = media_range.split(";")
+        if media_type == JSON and {"as=Statusz", "g=config.k8s.io", "v=v1beta1"} <= set(parameters):
+            header = {"kind": "Statusz", "apiVersion": "config.k8s.io/v1beta1", "metadata": {"name": "apiserver"}}
+            return _respond_with_document(exchange.request, Document(orjson.dumps(header | status)))
+        if media_type in ("", "*/*", "text/*", "text/plain"):
+            return web.Response(text=STATUS_TEXT.format_map(status | {"paths": " ".join(DIAGNOSTIC_PATHS)}))
+    raise errors.not_acceptable(("text/plain", f"{JSON};as=Statusz;g=config.k8s.io;v=v1beta1"))
 
 
 async def serve_status_report(make_report: Callable[[], Awaitable[Object]], exchange: Exchange) -> web.Response:

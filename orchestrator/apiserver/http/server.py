@@ -60,6 +60,7 @@ from orchestrator.apiserver.http.middleware import (
 from orchestrator.apiserver.http.nonresource import (
     ApiDocuments,
     make_not_found_response,
+    serve_component_status,
     serve_health,
     serve_health_metrics,
     serve_key_set,
@@ -155,6 +156,7 @@ class HttpServer(Actor):
         self._host = host
         self._port = port
         self._tls = tls
+        self._started_at = 0.0
         self._cache = JsonCache()
         self._lists = ListCache()
         self._request_metrics = RequestMetrics()
@@ -166,6 +168,7 @@ class HttpServer(Actor):
         return self._port
 
     async def start(self) -> None:
+        self._started_at = self.context.clock.time()
         self._authenticator = CallerAuthenticator(self._api, self.context.clock, self._config.keys)
         schema = self._config.features.served_schema
         self._definitions = CatalogReplica(self.context, self._api, self._local_reads, schema)
@@ -226,6 +229,7 @@ class HttpServer(Actor):
             Route(ANY_METHOD, "/healthz/{check...}", serve_health, authorized, ignores_leading_slashes=True),
             Route(ANY_METHOD, "/livez/{check...}", serve_health, authorized, ignores_leading_slashes=True),
             Route(ANY_METHOD, "/readyz/{check...}", serve_health, authorized, ignores_leading_slashes=True),
+            Route(READ_METHODS, "/statusz", partial(serve_component_status, self._started_at), authorized),
             Route(ANY_METHOD, "/metrics", serve_all_metrics, authorized),
             Route(ANY_METHOD, "/metrics/slis", serve_health_metrics, authorized),
             Route(ANY_METHOD, "/openid/v1/jwks", serve_key_set, authorized, ignores_trailing_slashes=True),

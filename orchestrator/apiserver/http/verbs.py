@@ -40,14 +40,27 @@ def verb_of(request: web.BaseRequest, path: ResourcePath, resource: Resource) ->
         raise errors.method_not_served()
     if request.method == "POST" and target.name and not target.subresource:
         raise errors.method_not_served()
-    if request.method == "GET" and not target.subresource:
-        watch_parameter = request.query.get("watch")
-        if path.watch or (watch_parameter is not None and parse_boolean(watch_parameter)):
-            return Verb.WATCH
+    if _is_watch(request, path):
+        return Verb.WATCH
     verb = verbs[bool(target.name)]
     if verb is Verb.DELETECOLLECTION and verb not in resource.verbs:
         raise errors.method_not_served()
     return verb
+
+
+def derive_verb(request: web.BaseRequest, path: ResourcePath) -> str:
+    """The verb to authorize before the resource is known; "" for an HTTP method without a verb."""
+    if _is_watch(request, path):
+        return Verb.WATCH.value
+    verbs = METHODS.get("GET" if request.method == "HEAD" else request.method)
+    return "" if verbs is None else verbs[bool(path.target.name)].value
+
+
+def _is_watch(request: web.BaseRequest, path: ResourcePath) -> bool:
+    if request.method != "GET" or path.target.subresource:
+        return False
+    watch_parameter = request.query.get("watch")
+    return path.watch or (watch_parameter is not None and parse_boolean(watch_parameter))
 
 
 def body_kind(method: str, path: ResourcePath, resource: Resource) -> str:
