@@ -28,6 +28,7 @@ from orchestrator.kubelet.settings import (
 
 Section = dict[str, Any]
 PER_NODE_KEY = "nodes"
+MAX_RESTART_KEY = "maxContainerRestartPeriod"
 TAINT_EFFECTS = ("NoSchedule", "PreferNoSchedule", "NoExecute")
 RESERVABLE = ("cpu", "memory", "ephemeral-storage")
 NAMESPACED_SYSCTLS = ("kernel.shm", "kernel.msg", "kernel.sem", "fs.mqueue.", "net.")
@@ -99,6 +100,9 @@ def read_node_settings(section: Section, node: str = "") -> NodeSettings:
         shutdown=_read_shutdown_stages(values, path),
         eviction_soft=_read_soft_eviction(values, path),
         strict_confinement=values.get("strictConfinement", False),
+        max_restart_seconds=values.get("crashLoopBackOff", {}).get(
+            MAX_RESTART_KEY, DEFAULT_SETTINGS.max_restart_seconds
+        ),
         normal_events=values.get("normalEvents", True),
     )
 
@@ -215,6 +219,13 @@ def _parse_grace_periods(value: Any) -> dict[str, float]:
     return {signal: _parse_duration(text) for signal, text in _parse_mapping(value, tuple(SIGNALS)).items()}
 
 
+def _parse_crash_loop_back_off(value: Any) -> dict[str, float]:
+    periods = {name: _parse_duration(text) for name, text in _parse_mapping(value, (MAX_RESTART_KEY,)).items()}
+    if not 1 <= periods.get(MAX_RESTART_KEY, 1) <= DEFAULT_SETTINGS.max_restart_seconds:
+        raise ValueError(f"expected a {MAX_RESTART_KEY} from 1s to 5m, found {value[MAX_RESTART_KEY]!r}")
+    return periods
+
+
 def _parse_threshold(text: str) -> Threshold:
     if not text.endswith("%"):
         return Threshold(_parse_quantity(text).value())
@@ -284,6 +295,7 @@ SETTING_PARSERS: dict[str, Callable[[Any], Any]] = {
     "evictionMaxPodGracePeriod": lambda value: _parse_integer(value, low=-1),
     "evictionPressureTransitionPeriod": _parse_duration,
     "allowedUnsafeSysctls": _parse_sysctls,
+    "crashLoopBackOff": _parse_crash_loop_back_off,
     "staticPodPath": _parse_string,
     "strictConfinement": _parse_boolean,
     "normalEvents": _parse_boolean,

@@ -196,6 +196,7 @@ class Kubelet(Reflector):
             spawn=spawn,
             request_sync=request_sync,
             images=create_image_provider(self._runtime, self._images),
+            max_restart_seconds=self._config.settings.max_restart_seconds,
         )
         pod_worker = PodWorker(self._runtime, executor, probes, writer, clock)
         placement = NodeFitChecker(self._client, self._config.name, clock)

@@ -80,6 +80,8 @@ class NodeSettings(msgspec.Struct, frozen=True):
     normal_events: bool = True
     """Whether to record Events such as Pulled, Created and Started, in addition to warnings, and to write the last
     status of every simulated pod that is deleted."""
+    max_restart_seconds: float = 300.0
+    """The longest delay before a container is restarted."""
 
 
 DEFAULT_SETTINGS = NodeSettings()

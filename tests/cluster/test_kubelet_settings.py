@@ -89,6 +89,7 @@ def test_a_relative_path_begins_at_the_file(tmp_path: Path) -> None:
         ("allowedUnsafeSysctls: [vm.swappiness]", "each pod has for itself"),
         ("imageGCLowThresholdPercent: 90", "at most the high one, 85"),
         ("memory: 4", "an amount with a unit, such as 4Gi, found 4 bytes"),
+        ("crashLoopBackOff: {maxContainerRestartPeriod: 6m}", "from 1s to 5m"),
         ("imageMaximumGCAge: 1m", "more than imageMinimumGCAge"),
         ("shutdownGracePeriod: 30", "expected a duration"),
         ("shutdownGracePeriod: 1h", "at most 600s"),
@@ -99,3 +100,21 @@ def test_a_relative_path_begins_at_the_file(tmp_path: Path) -> None:
 def test_a_wrong_setting_is_named(tmp_path: Path, text: str, message: str) -> None:
     with pytest.raises(ConfigError, match=message):
         load_config_text(tmp_path, f"kubelet: {{{text}}}")
+
+
+@pytest.mark.slow
+async def test_a_node_limits_the_delay_between_restarts() -> None:
+    kubelet = {"nodes": {"node-2": {"crashLoopBackOff": {"maxContainerRestartPeriod": "4s"}}}}
+    config = ClusterConfig(nodes=2, runtime="simulated", behaviours=[{"image": "*", "runSeconds": 1}], kubelet=kubelet)
+    async with ClusterRuntime(config, seed=1) as cluster:
+        await asyncio.sleep(2)
+        for node in ("node-1", "node-2"):
+            spec = {"nodeName": node, "containers": [{"name": "app", "image": "app"}]}
+            pod = {"apiVersion": "v1", "kind": "Pod", "metadata": {"name": node}, "spec": spec}
+            await cluster.client.create(PODS, pod, "default")
+        await asyncio.sleep(60)
+        pods = [await cluster.client.get(PODS, node, "default") for node in ("node-1", "node-2")]
+    cluster.node_factory.world.close()
+    default_restarts, limited_restarts = (pod["status"]["containerStatuses"][0]["restartCount"] for pod in pods)
+    assert default_restarts == 3
+    assert 9 <= limited_restarts <= 13

@@ -9,7 +9,7 @@ from collections.abc import Callable
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.errors import StatusError
 from orchestrator.client.client import Client
-from orchestrator.client.kinds import CSINODES, NODES
+from orchestrator.client.kinds import CSIDRIVERS, CSINODES, NODES
 from orchestrator.kubelet.runtime.errors import RuntimeFailure
 
 NODE_ID_ANNOTATION = "csi.volume.kubernetes.io/nodeid"
@@ -45,6 +45,24 @@ class CsiNodeWriter:
                         csi_node, others
                     )  # The entry of a driver cannot be changed, only replaced.
                 await self._write_drivers(csi_node, [*others, entry])
+
+    async def fetch_limit_update_seconds(self, driver: str) -> int:
+        """The period in which the driver wants its volume limit refreshed; 0 means never."""
+        try:
+            csi_driver = await self._client.get(CSIDRIVERS, driver)
+        except StatusError as error:
+            if error.code != 404:
+                raise
+            return 0
+        return int(csi_driver["spec"].get("nodeAllocatableUpdatePeriodSeconds") or 0)
+
+    async def set_volume_limit(self, driver: str, limit: int) -> None:
+        async with self._lock:
+            csi_node = await self._client.get(CSINODES, self._node)
+            drivers = csi_node["spec"].get("drivers") or []
+            updated = [_replace_limit(entry, limit) if entry["name"] == driver else entry for entry in drivers]
+            if updated != drivers:
+                await self._write_drivers(csi_node, updated)
 
     async def remove_driver(self, driver: str) -> None:
         async with self._lock:
@@ -86,9 +104,12 @@ class CsiNodeWriter:
 def build_driver_entry(driver: str, node_id: str, topology: dict[str, str], limit: int) -> Object:
     """The driver in ``CSINode.spec.drivers``. A ``limit`` of 0 means none."""
     entry: Object = {"name": driver, "nodeID": node_id, "topologyKeys": sorted(topology) or None}
-    if limit > 0:
-        entry["allocatable"] = {"count": min(limit, MAX_VOLUMES)}
-    return {key: value for key, value in entry.items() if value is not None}
+    return _replace_limit(entry, limit)
+
+
+def _replace_limit(entry: Object, limit: int) -> Object:
+    allocatable = {"count": min(limit, MAX_VOLUMES)} if limit > 0 else None
+    return {key: value for key, value in (entry | {"allocatable": allocatable}).items() if value is not None}
 
 
 def build_node_id_patch(node: Object, change: Callable[[dict[str, str]], dict[str, str]]) -> Object:

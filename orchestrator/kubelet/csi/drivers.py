@@ -22,6 +22,8 @@ if TYPE_CHECKING:
     from orchestrator.kubelet.csi import api_pb2
 
 SCAN_SECONDS = 1.0
+LIMIT_CHECK_SECONDS = 60
+"""The longest time until a change of a driver's ``nodeAllocatableUpdatePeriodSeconds`` is noticed."""
 PLUGIN_TYPE = "CSIPlugin"
 REGISTRATION_SERVICE = "/pluginregistration.Registration"
 
@@ -43,6 +45,10 @@ class CsiDriverRegistry:
         """The registered sockets, with the names of their drivers."""
         self._watch: asyncio.Task[None] | None = None
         self._registering: dict[Path, asyncio.Task[None]] = {}
+        self._limit_checks: dict[str, float] = {}
+        """For each driver, the time at which its update period is read next."""
+        self._limit_updates: dict[str, float] = {}
+        """For each driver, the time at which its volume limit was read last."""
 
     def get(self, name: str) -> CsiDriver:
         """Return the driver of this name. Raises ``RuntimeFailure`` if it is not registered."""
@@ -67,6 +73,7 @@ class CsiDriverRegistry:
     async def _scan_periodically(self) -> None:
         while True:
             await self.scan()
+            await self.refresh_volume_limits(self._clock.monotonic())
             await self._clock.sleep(SCAN_SECONDS)
 
     async def scan(self) -> None:
@@ -82,6 +89,29 @@ class CsiDriverRegistry:
                 self._registering[path] = asyncio.create_task(
                     self._try_register(path, identity), name=f"CSI driver {path.name}"
                 )
+
+    async def refresh_volume_limits(self, now: float) -> None:
+        """Ask the drivers whose update period has passed how many volumes they can attach."""
+        for name, driver in list(self._drivers.items()):
+            if now < self._limit_checks.get(name, now):
+                continue
+            self._limit_checks[name] = now + LIMIT_CHECK_SECONDS
+            try:
+                await self._refresh_volume_limit(name, driver, now)
+            except (RuntimeFailure, StatusError, TransportError) as failure:
+                log.warning("the volume limit of a CSI driver was not refreshed", driver=name, reason=str(failure))
+
+    async def _refresh_volume_limit(self, name: str, driver: CsiDriver, now: float) -> None:
+        from orchestrator.kubelet.csi import api_pb2 as api
+
+        period = await self._node_writer.fetch_limit_update_seconds(name)
+        if not period:
+            return
+        if name not in self._limit_updates or now >= self._limit_updates[name] + period:
+            node_info = await driver.call_node_service("NodeGetInfo", api.Empty(), api.NodeInfo, QUICK_CALL_SECONDS)
+            await self._node_writer.set_volume_limit(name, node_info.max_volumes_per_node)
+            self._limit_updates[name] = now
+        self._limit_checks[name] = min(self._limit_checks[name], self._limit_updates[name] + period)
 
     async def _try_register(self, path: Path, identity: SocketIdentity) -> None:
         """Register the plugin behind a socket. The next scan tries a failed one again."""

@@ -19,11 +19,11 @@ class Backoff(msgspec.Struct, frozen=True, gc=False):
     updated: float = 0.0
 
 
-def increase_backoff(backoff: Backoff, now: float) -> Backoff:
+def increase_backoff(backoff: Backoff, now: float, max_seconds: float = MAX_SECONDS) -> Backoff:
     """The back-off after one more failure or restart."""
     if backoff.seconds == 0.0 or now - backoff.updated > RESET_SECONDS:
-        return Backoff(INITIAL_SECONDS, now)
-    return Backoff(min(backoff.seconds * 2, MAX_SECONDS), now)
+        return Backoff(min(INITIAL_SECONDS, max_seconds), now)
+    return Backoff(min(backoff.seconds * 2, max_seconds), now)
 
 
 def next_attempt_time(backoff: Backoff, failed_at: float) -> float:

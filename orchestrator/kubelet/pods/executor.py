@@ -84,6 +84,7 @@ class ActionExecutor:
         "_hooks",
         "_host",
         "_images",
+        "_max_restart_seconds",
         "_reporter",
         "_request_sync",
         "_resizer",
@@ -106,7 +107,9 @@ class ActionExecutor:
         spawn: SpawnTask,
         request_sync: RequestSync,
         images: ImageProvider,
+        max_restart_seconds: float,
     ) -> None:
+        self._max_restart_seconds = max_restart_seconds
         self._images = images
         self._runtime = runtime
         self._sandboxes = asyncio.Semaphore(MAX_SANDBOXES) if runtime.starts else UNBOUNDED
@@ -323,7 +326,7 @@ class ActionExecutor:
             return None
         local_state = pod_state.observed.container_state(container.name)
         if attempt > 0:
-            local_state.backoff = increase_backoff(local_state.backoff, self._clock.time())
+            local_state.backoff = increase_backoff(local_state.backoff, self._clock.time(), self._max_restart_seconds)
         local_state.failure, local_state.stopping, local_state.probing, local_state.restart_reason = (
             None,
             None,
@@ -418,7 +421,7 @@ class ActionExecutor:
         for name, container in pod_state.observed.containers.items():
             local_state = pod_state.observed.container_state(name)
             local_state.next_attempt = container.attempt + 1
-            local_state.backoff = increase_backoff(local_state.backoff, self._clock.time())
+            local_state.backoff = increase_backoff(local_state.backoff, self._clock.time(), self._max_restart_seconds)
         for container_id in action.container_ids:
             await self._runtime.remove_container(container_id)
 

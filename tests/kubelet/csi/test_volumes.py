@@ -291,3 +291,19 @@ async def test_a_failing_unmount_is_repeated_until_the_driver_answers() -> None:
         machine.driver.failing.clear()
         await ending
         assert not machine.target().exists()
+
+
+@pytest.mark.parametrize(("period", "expected_count"), [(None, 3), (10, 10)])
+async def test_the_volume_limit_is_refreshed_if_the_driver_has_an_update_period(period, expected_count) -> None:
+    async with start_node(nodeAllocatableUpdatePeriodSeconds=period) as machine:
+
+        async def is_confirmed() -> bool:
+            return bool(machine.asked("NotifyRegistrationStatus"))
+
+        await wait_until(is_confirmed)
+        [entry] = (await machine.client.get(CSINODES, NODE))["spec"]["drivers"]
+        outdated = entry | {"allocatable": {"count": 3}}
+        await machine.client.patch(CSINODES, NODE, document={"spec": {"drivers": [outdated]}})
+        await machine.csi.drivers.refresh_volume_limits(machine.clock.monotonic() + 61)
+        [refreshed] = (await machine.client.get(CSINODES, NODE))["spec"]["drivers"]
+        assert refreshed == entry | {"allocatable": {"count": expected_count}}
