@@ -112,11 +112,15 @@ def _decode_patch(response: _Response, *, strict: bool) -> Any:
         raise CallFailed(f"{INVALID}webhook returned response.patchType but not response.patch")
     if strict and kind == "":
         raise CallFailed(f'{INVALID}webhook returned invalid response.patchType of ""')
-    if not patch:
+    if not patch or not response.allowed:  # An unusable patch must not turn a denial into an ignorable failure.
         return None
     if kind not in (None, "JSONPatch"):
         raise CallFailed(f"unsupported patch type {quote(kind)}")
     try:
-        return orjson.loads(base64.b64decode(patch, validate=True))
+        operations = orjson.loads(base64.b64decode(patch, validate=True))
     except (binascii.Error, orjson.JSONDecodeError) as error:
         raise CallFailed(f"{INVALID}response.patch is no JSON in base64: {error}") from error
+    is_list = isinstance(operations, list) and all(isinstance(operation, dict) for operation in operations)
+    if operations is not None and not is_list:
+        raise CallFailed("received undecodable patch in webhook response: expected a list of operations")
+    return operations

@@ -35,6 +35,7 @@ def encode_review(version: str = "v1", **response: Any) -> bytes:
         (encode_review(patch=PATCH), True, "webhook returned response.patch but not response.patchType"),
         (encode_review(patchType="JSONPatch"), True, "webhook returned response.patchType but not response.patch"),
         (encode_review(patch=PATCH, patchType=""), True, 'webhook returned invalid response.patchType of ""'),
+        (encode_review(patch="e30=", patchType="JSONPatch"), True, "expected a list of operations"),  # {}
         (encode_review(patch=PATCH, patchType="Merge"), True, 'unsupported patch type "Merge"'),
         (encode_review(patch=PATCH, patchType="JSONPatch"), False, "validating webhook may not return response.patch"),
     ],
@@ -48,6 +49,11 @@ def test_an_invalid_answer_is_a_failed_call(body: bytes, mutating: bool, fault: 
 def test_a_patch_is_decoded() -> None:
     response = parse_review_response(encode_review(patch=PATCH, patchType="JSONPatch"), "v1", "1", mutating=True)
     assert (response.allowed, response.patch) == (True, [{"op": "remove", "path": "/a"}])
+
+
+def test_a_denial_holds_even_if_its_patch_is_unusable() -> None:
+    body = encode_review(allowed=False, patch="bm8=", patchType="JSONPatch")
+    assert not parse_review_response(body, "v1", "1", mutating=True).allowed
 
 
 def test_the_first_version_of_the_protocol_asks_for_less() -> None:
