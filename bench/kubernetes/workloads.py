@@ -81,7 +81,7 @@ class RequestWorkload:
             "GET of one object, 64 connections": ["GET", f"{CONFIGMAPS}/one", "", ""],
             "durable POST, 64 connections": ["POST", CONFIGMAPS, json.dumps(configmap), "application/json"],
         }
-        options = ["-c64", f"-d{max(2, round(WRK_SECONDS * scale))}s", "--timeout=60s"]
+        options = ["-c64", f"-d{max(4, round(WRK_SECONDS * scale))}s", "--timeout=60s"]
         options += ["-H", f"Authorization: Bearer {server.token}"]
         samples = {}
         for title, arguments in requests.items():

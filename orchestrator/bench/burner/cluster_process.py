@@ -1,14 +1,13 @@
 """The process of the temporary cluster. It runs until its standard input ends.
 
-The process reads one line of JSON with its settings, and writes one line with its ``ClusterFacts`` or an ``error``. It
-then replies to every line with the CPU seconds that each class of actor has used so far.
+The process reads one line of JSON with its settings, and writes one line with facts about the cluster or an ``error``.
+It then replies to every line with the CPU seconds that each class of actor has used so far.
 """
 
 from __future__ import annotations
 
 import asyncio
 import json
-import signal
 import sys
 import time
 from collections import defaultdict
@@ -24,6 +23,7 @@ from orchestrator.cluster.config import ClusterConfig, load, placement
 from orchestrator.cluster.errors import ConfigError, StartError
 from orchestrator.cluster.host.loop import create_event_loop
 from orchestrator.cluster.kubelet_settings import read_node_settings
+from orchestrator.cluster.profiling.sampler import sample_cpu
 from orchestrator.daemon.process import configure_logging, tune_process
 
 BASE_CONFIG = ClusterConfig(nodes=100, runtime="simulated")
@@ -38,18 +38,10 @@ class ActorCpuSampler:
         self._seconds: dict[str, float] = defaultdict(float)
         self._sampled_at = 0.0
 
-    def start(self) -> None:
-        signal.signal(signal.SIGPROF, self._record_sample)
-        signal.setitimer(signal.ITIMER_PROF, SAMPLE_SECONDS, SAMPLE_SECONDS)
-
-    def stop(self) -> None:
-        signal.setitimer(signal.ITIMER_PROF, 0)
-        signal.signal(signal.SIGPROF, signal.SIG_IGN)
-
     def read_seconds(self) -> dict[str, float]:
         return self._seconds.copy() | {"other threads": time.process_time() - time.thread_time()}
 
-    def _record_sample(self, _signal_number: int, _frame: FrameType | None) -> None:
+    def record_sample(self, _signal_number: int, _frame: FrameType | None) -> None:
         cell, now = current.actor.get(), time.thread_time()
         self._seconds[cell.kind if cell is not None else "event loop"] += now - self._sampled_at
         self._sampled_at = now
@@ -73,12 +65,9 @@ async def serve_benchmark(settings: dict[str, Any]) -> None:
     async with serve_cluster(config, Path(settings["directory"])):
         normal_events = read_node_settings(config.kubelet).normal_events
         print(json.dumps({"nodes": config.nodes, "normal_events": normal_events, "place": config.place}), flush=True)
-        sampler.start()
-        try:
+        with sample_cpu(sampler.record_sample, SAMPLE_SECONDS):
             while await asyncio.to_thread(sys.stdin.readline):
                 print(json.dumps(sampler.read_seconds()), flush=True)
-        finally:
-            sampler.stop()
 
 
 def main() -> None:
