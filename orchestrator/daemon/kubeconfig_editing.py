@@ -70,7 +70,9 @@ def _write_document(path: Path, document: Object, *, has_new_user: bool) -> None
     else:
         import yaml
 
-        text = yaml.safe_dump(document, sort_keys=False, allow_unicode=True)
+        from orchestrator.api.codec.yamlwriter import KubernetesDumper
+
+        text = yaml.dump(document, Dumper=KubernetesDumper, sort_keys=False, allow_unicode=True)
     mode = path.stat().st_mode & 0o777 if path.exists() and not has_new_user else 0o600
     write_private_file(path, text.encode(), mode=mode)
 
@@ -78,16 +80,12 @@ def _write_document(path: Path, document: Object, *, has_new_user: bool) -> None
 def _parse_document(text: str) -> Any:
     with suppress(ValueError):
         return json.loads(text)
-    import yaml
+    from orchestrator.api.files.manifests import parse_documents
 
-    class Loader(yaml.SafeLoader):
-        """Keeps timestamps as text, because PyYAML would write them back in a format that kubectl does not accept."""
-
-    Loader.add_constructor("tag:yaml.org,2002:timestamp", lambda loader, node: node.value)
-    try:
-        return yaml.load(text, Loader) or {}
-    except yaml.YAMLError as error:
-        raise ValueError(str(error)) from error
+    documents = [document for document in parse_documents(text) if document is not None]
+    if len(documents) > 1:
+        raise ValueError("it has several YAML documents, and kubectl reads only the first")
+    return documents[0] if documents else {}
 
 
 def _is_valid_section(document: Object, section: str) -> bool:

@@ -100,6 +100,36 @@ def test_kubectl_and_podium_remove_the_fields_that_the_other_has_applied(podium,
         assert read_config_map(podium, file.stem)["data"] == {"a": "3"}
 
 
+def write_manifest(path, api_version, kind, spec):
+    path.write_text(
+        json.dumps({"apiVersion": api_version, "kind": kind, "metadata": {"name": path.stem}, "spec": spec})
+    )
+    return path
+
+
+def test_apply_replaces_a_port_that_kubectl_has_applied(podium, tmp_path):
+    file = write_manifest(tmp_path / "moved.json", "v1", "Service", {"ports": [{"port": 80}]})
+    podium("apply", "-f", file, "--field-manager=kubectl")
+    podium("apply", "-f", write_manifest(file, "v1", "Service", {"ports": [{"port": 81}]}))
+    assert podium("get", "service/moved", "-o", "jsonpath={.spec.ports[*].port}").split() == ["81"]
+
+
+@pytest.mark.parametrize(
+    ("kind", "field", "new_type"),
+    [("Deployment", "strategy", "Recreate"), ("StatefulSet", "updateStrategy", "OnDelete")],
+)
+def test_apply_changes_the_default_strategy(podium, tmp_path, kind, field, new_type):
+    template = {"metadata": {"labels": {"a": "b"}}, "spec": {"containers": [{"name": "web", "image": "web"}]}}
+    spec = {"replicas": 0, "selector": {"matchLabels": {"a": "b"}}, "template": template}
+    file = write_manifest(tmp_path / "strategy.json", "apps/v1", kind, spec)
+    podium("apply", "-f", file)
+    write_manifest(file, "apps/v1", kind, spec | {field: {"type": new_type}, "replicas": -1})
+    assert "spec.replicas" in podium("apply", "-f", file, code=1)
+    assert json.loads(podium("get", "-f", file, "-o", "json"))["spec"][field]["type"] == "RollingUpdate"
+    podium("apply", "-f", write_manifest(file, "apps/v1", kind, spec | {field: {"type": new_type}}))
+    assert json.loads(podium("get", "-f", file, "-o", "json"))["spec"][field] == {"type": new_type}
+
+
 @pytest.mark.e2e
 def test_a_kustomization_is_applied_and_deleted(podium, kubectl, tmp_path, monkeypatch):
     (tmp_path / "kubectl").symlink_to(kubectl)
@@ -139,6 +169,7 @@ def test_an_export_has_the_log_of_a_daemon_that_is_down(podium, tmp_path):
 @pytest.mark.parametrize(
     ("line", "expected"),
     [
+        ("podium test --kubernetes-version 1.35", "1.35"),
         ("podium desc", "describe"),
         ("podium -n kube-public get cm kube-r", "kube-root-ca.crt"),
         ("podium delete pod/", "pod/web"),

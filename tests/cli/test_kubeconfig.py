@@ -8,6 +8,7 @@ from concurrent.futures import ThreadPoolExecutor
 import pytest
 import yaml
 
+from orchestrator.api.codec import yamltext
 from orchestrator.cli.main import main
 from orchestrator.cluster.config import ClusterConfig
 from orchestrator.cluster.keys import load_or_create_pki
@@ -172,3 +173,17 @@ def test_a_damaged_kubeconfig_is_refused_and_left_alone(tmp_path, user_file, cap
     assert f"{user_file} is not a kubeconfig" in capsys.readouterr().err
     reset(tmp_path / "a")
     assert user_file.read_text() == text
+
+
+def test_names_that_kubectl_would_read_as_numbers_or_booleans_keep_their_quotes(tmp_path, user_file):
+    user_file.write_text('contexts: [{name: "y", context: {namespace: "1234e56"}}]')
+    merge(start(tmp_path / "a"))
+    assert {"name": "y", "context": {"namespace": "1234e56"}} in yamltext.parse(user_file.read_text())["contexts"]
+
+
+def test_a_syntax_error_names_the_line_without_quoting_credentials(tmp_path, user_file, capsys):
+    user_file.write_text("users:\n- name: a\n  user:\n\ttoken: hunter2\n")
+    assert main(["kubeconfig", "--merge", "--data-dir", str(start(tmp_path / "a"))]) == 1
+    message = capsys.readouterr().err
+    assert "line 4 is indented with a tab" in message
+    assert "hunter2" not in message

@@ -63,6 +63,11 @@ def parse_documents(body: bytes | str, *, empty: bool = False) -> Iterator[Any]:
     return (value for value in _YamlReader(body).read_documents() if empty or value is not None)
 
 
+def is_read_as_string(text: str) -> bool:
+    """Whether ``text`` is still a string when it is written without quotes."""
+    return text not in _CONSTANTS and isinstance(_resolve_plain_scalar(text), str)
+
+
 class _YamlReader:
     """Builds values from the parser's events, one document at a time."""
 

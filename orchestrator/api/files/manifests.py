@@ -18,6 +18,8 @@ from orchestrator.api.files.syntax import FileSyntaxError, describe_value
 Object = dict[str, Any]
 SUFFIXES = (".yaml", ".yml", ".json")
 _KIND_LINE = re.compile(r"^kind:", re.MULTILINE)
+_KUSTOMIZATION_FILE = re.compile(r"(.*/)?kustomization\.ya?ml")
+_KUSTOMIZATION_PROBLEM = "this is a kustomization; give its folder to -k, as in `podium apply -k`"
 _NOT_SPACE = re.compile(r"\S")
 
 
@@ -63,6 +65,8 @@ def parse_manifests(source: str, content: str | bytes, *, require_name: bool = T
     ]
     for manifest in manifests:
         if problem := describe_missing_identity(manifest.object, require_name=require_name):
+            if _KUSTOMIZATION_FILE.fullmatch(source):  # Such a file needs no apiVersion or kind.
+                problem = _KUSTOMIZATION_PROBLEM
             raise InvalidManifest(source, f"line {manifest.locate_field().line}: {problem}")
     return manifests
 
@@ -92,7 +96,7 @@ def describe_missing_identity(document: Any, *, require_name: bool = True) -> st
             return f"{expectation}, but {field} is not set" + (f"; is {similar!r} misspelled?" if similar else "")
     metadata, kind = document.get("metadata"), document["kind"]
     if kind == "Kustomization" and document["apiVersion"].startswith("kustomize.config.k8s.io/"):
-        return "this is a kustomization; give its folder to -k instead of -f"
+        return _KUSTOMIZATION_PROBLEM
     if not isinstance(metadata, dict) or (require_name and not (metadata.get("name") or metadata.get("generateName"))):
         return f"expected metadata with a name in the {kind}"
     for field in ("name", "namespace"):

@@ -37,6 +37,18 @@ _TYPES: dict[str, tuple[str, tuple[type, ...]]] = {
 }
 """The names of types in Go's messages, each with its name for users and its Python types."""
 _UNQUOTED_FORMS = {"a number": r"-?\d+", "true or false": "true|false"}
+_BASE64 = r"(?:[A-Za-z0-9+/]{4})*(?:[A-Za-z0-9+/]{2}==|[A-Za-z0-9+/]{3}=)?"
+_FORMATS = {
+    "quantities must match|unable to parse quantity's suffix": (
+        r"spec\.(.*\.)?((limits|requests|hard|capacity|overhead|min|max|default|defaultRequest)\.[^\[]+"
+        r"|sizeLimit|divisor|averageValue)",
+        r"\s*[+-]?(\d+\.?\d*|\.\d+)([KMGTPE]i|[numkMGTPE]|[eE][+-]?\d+)?\s*",
+        "a quantity such as 512Mi, 2Gi, 250m or 1.5",
+    ),
+    "Secret.*illegal base64": (r"data\..+", _BASE64, "encoded in base64; put plain text under stringData instead"),
+    "illegal base64": (r"binaryData\..+|.*\.caBundle|spec\.request", _BASE64, "encoded in base64"),
+}
+"""Patterns of errors, each with the fields that can cause the error, their valid form and its description."""
 _SELECTOR_KEY = re.compile(r'(\w*)=("(?:[^"\\]|\\.)*"|[^,\]]*)')
 
 
@@ -62,6 +74,25 @@ def _iter_problems(manifest: Manifest, error: StatusError) -> Iterator[str]:
                 for entry_path, entry in (blames_entry and _list_entries(path, value)) or [(path, value)]:
                     if problem := _describe_wrong_type(manifest, entry_path, entry, go_type):
                         yield problem
+    yield from _iter_malformed_values(manifest, error)
+
+
+def _iter_malformed_values(manifest: Manifest, error: StatusError) -> Iterator[str]:
+    """The values that Go's decoders refuse without naming the field."""
+    for message, (fields, valid_form, requirement) in _FORMATS.items():
+        if not re.search(message, error.message):
+            continue
+        for path, text in _iter_strings(manifest.object, ()):
+            field = _format_path(path)
+            if re.fullmatch(fields, field) and not re.fullmatch(valid_form, re.sub(r"[\r\n]", "", text)):
+                yield f"line {manifest.locate_field(path).line}: {field} must be {requirement}"
+
+
+def _iter_strings(value: Any, path: FieldPath) -> Iterator[tuple[FieldPath, str]]:
+    if isinstance(value, str):
+        yield path, value
+    for entry_path, entry in _list_entries(path, value):
+        yield from _iter_strings(entry, entry_path)
 
 
 def _list_entries(path: FieldPath, value: Any) -> list[tuple[FieldPath, Any]]:
@@ -81,12 +112,15 @@ def _describe_wrong_type(manifest: Manifest, path: FieldPath, value: Any, go_typ
     if not expectation or value is None or type(value) in python_types:
         return ""
     line, spelling = manifest.locate_field(path)
+    is_secret = manifest.object["kind"] == "Secret" and path[0] != "metadata"  # Messages end up in logs and Events.
     if expectation == "text" and not isinstance(value, dict | list):
-        remedy = f"put {spelling or json.dumps(value)} in quotes"
+        remedy = f"put {'the value' if is_secret else spelling or json.dumps(value)} in quotes"
     elif isinstance(value, str) and re.fullmatch(_UNQUOTED_FORMS.get(expectation, "(?!)"), value):
         remedy = f"remove the quotes around {value}"
     elif expectation == "a list" and isinstance(value, dict):
         remedy = "begin each item with '- '"
+    elif is_secret and not isinstance(value, dict | list):
+        remedy = "it is another kind of value"
     else:
         remedy = f"it is {describe_value(value)}"
     return f"line {line}: {_format_path(path)} must be {expectation}; {remedy}"

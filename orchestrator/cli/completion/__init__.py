@@ -13,6 +13,7 @@ from collections.abc import Callable, Mapping
 import argcomplete
 from argcomplete.completers import ChoicesCompleter, DirectoriesCompleter, FilesCompleter
 
+from orchestrator.api.features.gates import LATEST_MINOR, OLDEST_MINOR
 from orchestrator.cli.clusters.arguments import add_cluster_name_argument
 from orchestrator.cli.commands import Command
 from orchestrator.cli.completion import names
@@ -67,6 +68,8 @@ def _choose_completer(action: argparse.Action) -> object:
     destination = action.dest.removeprefix("leading_")
     if destination in names.COMPLETERS:
         return names.COMPLETERS[destination]
+    if destination == "kubernetes_version":
+        return ChoicesCompleter([f"1.{minor}" for minor in range(OLDEST_MINOR, LATEST_MINOR + 1)])
     if action.metavar == "DIR" or destination == "data_dir":
         return DirectoriesCompleter()
     is_path = getattr(action.type, "__name__", "") == "Path" or action.metavar in ("FILE", "PATH")

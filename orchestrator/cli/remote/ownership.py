@@ -50,6 +50,20 @@ def build_adoption_patch(current: Object) -> list[Object]:
     ]
 
 
+def build_strategy_patch(obj: Object, error: ApiError) -> Object:
+    """A merge patch that changes the type of a workload's strategy, if only the old type's options prevent an apply.
+
+    The server has filled in ``rollingUpdate`` as a default, and server-side apply cannot remove a default.
+    """
+    fields = [cause.get("field") for cause in (error.status.get("details") or {}).get("causes") or ()]
+    for name in ("strategy", "updateStrategy"):
+        if error.reason == "Invalid" and fields == [f"spec.{name}.rollingUpdate"]:
+            strategy = (obj.get("spec") or {}).get(name) or {}
+            if strategy.get("type") and not strategy.get("rollingUpdate"):
+                return {"spec": {name: {"type": strategy["type"], "rollingUpdate": None}}}
+    return {}
+
+
 def update_last_applied(obj: Object, current: Object) -> Object:
     """``obj`` with kubectl's record of the applied manifest if ``current`` has one, so that a later ``kubectl apply``
     removes the right fields."""

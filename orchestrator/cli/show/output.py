@@ -90,7 +90,9 @@ def format_yaml(document: Any) -> str:
     """YAML in kubectl's style: keys in alphabetical order, multi-line strings as block scalars."""
     import yaml
 
-    class Dumper(getattr(yaml, "CSafeDumper", yaml.SafeDumper)):  # type: ignore[misc]
+    from orchestrator.api.codec.yamlwriter import KubernetesDumper
+
+    class Dumper(KubernetesDumper):
         def ignore_aliases(self, _: Any) -> bool:
             return True
 

@@ -11,7 +11,7 @@ from orchestrator.api.files.refusals import explain_refusal
 from orchestrator.cli.errors import CommandError, print_error
 from orchestrator.cli.remote import manifests, ownership
 from orchestrator.cli.remote import session as sessions
-from orchestrator.cli.remote.connection import APPLY, JSON_PATCH, ApiError
+from orchestrator.cli.remote.connection import APPLY, JSON_PATCH, MERGE, ApiError
 from orchestrator.cli.remote.manifests import Manifest
 from orchestrator.cli.remote.resource import DiscoveredResource
 from orchestrator.cli.remote.session import FIELD_MANAGER, CommandSession
@@ -86,9 +86,16 @@ def apply_manifest(
         obj = ownership.update_last_applied(obj, current)
     query = {"fieldManager": options.field_manager, "fieldValidation": "Strict", "dryRun": "All" if dry else ""}
     if current is not None and is_default_manager and not dry and ownership.build_adoption_patch(current):
-        send_apply(session, path, obj, query | {"dryRun": "All"}, force=options.force_conflicts)
+        check_before_adoption(session, path, obj, query, force=options.force_conflicts)
         obj = adopt_kubectl_fields(session, path, obj)
-    code, after = send_apply(session, path, obj, query, force=options.force_conflicts)
+    try:
+        code, after = send_apply(session, path, obj, query, force=options.force_conflicts)
+    except ApiError as error:
+        if dry or not is_default_manager or not (patch := ownership.build_strategy_patch(obj, error)):
+            raise
+        _, patched = session.connection.request("PATCH", path, {"fieldManager": FIELD_MANAGER}, patch, content=MERGE)
+        obj = refresh_resource_version(obj, patched)
+        code, after = send_apply(session, path, obj, query, force=options.force_conflicts)
     before = current["metadata"].get("resourceVersion") if current else None
     return resource, after, describe_outcome(code, before, after["metadata"].get("resourceVersion"), dry=dry)
 
@@ -106,6 +113,17 @@ def send_apply(
     return send_apply(session, path, obj, query, force=True)
 
 
+def check_before_adoption(
+    session: CommandSession, path: str, obj: Object, query: dict[str, str], *, force: bool
+) -> None:
+    """Raise the error of a dry run, unless the error may come from fields that the adoption lets the apply remove."""
+    try:
+        send_apply(session, path, obj, query | {"dryRun": "All"}, force=force)
+    except ApiError as error:
+        if error.reason != "Invalid":
+            raise
+
+
 def adopt_kubectl_fields(session: CommandSession, path: str, obj: Object) -> Object:
     """Take over the fields of ``kubectl apply``. Returns ``obj``, with the new resourceVersion if it has one."""
     for remaining_attempts in reversed(range(MAX_ADOPTION_ATTEMPTS)):
@@ -116,6 +134,10 @@ def adopt_kubectl_fields(session: CommandSession, path: str, obj: Object) -> Obj
         except ApiError as error:
             if error.code != 409 or not remaining_attempts:
                 raise
+    return refresh_resource_version(obj, patched)
+
+
+def refresh_resource_version(obj: Object, patched: Object) -> Object:
     if "resourceVersion" not in obj["metadata"]:
         return obj
     return {**obj, "metadata": {**obj["metadata"], "resourceVersion": patched["metadata"]["resourceVersion"]}}

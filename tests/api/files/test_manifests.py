@@ -56,3 +56,8 @@ def test_json_values_may_follow_each_other():
 def test_an_error_in_a_json_file_is_described_as_json():
     with pytest.raises(InvalidManifest, match="line 2 is not valid JSON at column 1: expecting ','"):
         parse_manifests("a.json", '{"kind": "Pod"\n"apiVersion": "v1"}')
+
+
+def test_a_kustomization_without_a_kind_is_recognized_by_its_file_name():
+    with pytest.raises(InvalidManifest, match="this is a kustomization"):
+        parse_manifests("deploy/kustomization.yaml", "resources: [web.yaml]")

@@ -64,4 +64,6 @@ def _decode_lazily(body: bytes | SlicedList) -> Object:
 def _dump_yaml(value: Any) -> bytes:
     import yaml  # deferred: the import takes 30 ms
 
-    return yaml.dump(value, Dumper=yaml.CSafeDumper, sort_keys=True).encode()
+    from orchestrator.api.codec.yamlwriter import KubernetesDumper
+
+    return yaml.dump(value, Dumper=KubernetesDumper, sort_keys=True).encode()
