@@ -141,6 +141,7 @@ class DockerRuntime:
 
     async def start(self, notify: Notify) -> None:
         self._notify = notify
+        await self.machine()  # The kind of engine determines how containers are created and removed.
         await images.ensure_pause_image(self._docker_client)
         await self._remove_unstarted_containers()
         if not self._tasks:
@@ -326,6 +327,10 @@ class DockerRuntime:
                 await self.kill_container(inspected["Id"])
 
     async def _remove_sandbox_or_container(self, inspected: parsing.InspectResult) -> None:
+        if self._is_podman and inspected["State"]["Running"]:
+            # A forced removal on Podman sends SIGTERM and waits ten seconds, even for a sandbox, which ignores SIGTERM.
+            with contextlib.suppress(RuntimeFailure):
+                await self.kill_container(inspected["Id"])
         if parsing.is_sandbox(inspected["Config"]["Labels"]):
             await self._engine.remove_sandbox(
                 self._docker_client, inspected["Id"], parsing.network_names(inspected["NetworkSettings"])
@@ -480,7 +485,7 @@ class DockerRuntime:
         return await open_attach(self._docker_client, container_id, fetch_exit_code, stdin=stdin)
 
     def logs(self, container_id: str, options: LogOptions) -> AsyncIterator[bytes]:
-        return read_log(self._docker_client, container_id, options)
+        return read_log(self._docker_client, container_id, options, tail_counts_lines=self._is_podman)
 
     async def disk_bytes(self, container_id: str) -> int:
         with translate_engine_errors("StatsFailed"):
@@ -524,6 +529,7 @@ class DockerRuntime:
             with contextlib.suppress(RuntimeFailure), translate_engine_errors("StatsFailed"):
                 path = f"containers/{container.id}/stats"
                 params = {"stream": "false", "one-shot": "true"}
-                stats = await request_json(self._docker_client, path, params=params)
+                async with open_request(self._docker_client, path, params=params) as response:
+                    stats = await response.json(content_type=None)  # Podman sends no Content-Type here.
                 return parsing.parse_stats(container.name, stats, container.started_at)
         return None

@@ -35,13 +35,18 @@ class ResponseCloser:
         self._response.close()
 
 
-async def read_log(docker: aiodocker.Docker, container_id: str, options: LogOptions) -> AsyncIterator[bytes]:
-    """Yield the log by ``options``. Raises ``RuntimeFailure``."""
+async def read_log(
+    docker: aiodocker.Docker, container_id: str, options: LogOptions, *, tail_counts_lines: bool = False
+) -> AsyncIterator[bytes]:
+    """Yield the log by ``options``. Raises ``RuntimeFailure``.
+
+    ``tail_counts_lines`` says that the engine's ``tail`` parameter counts whole lines (Podman), not entries (Docker).
+    """
     with translate_engine_errors("LogFailed"):
         inspected = await docker.containers.container(container_id).show()
         log = _LogReader(docker, container_id, options, tty=bool(inspected["Config"]["Tty"]))
         lines, remaining = LineJoiner(), options.limit_bytes
-        async with contextlib.aclosing(log.read_batches()) as batches:
+        async with contextlib.aclosing(log.read_batches(tail_counts_lines=tail_counts_lines)) as batches:
             async for batch in batches:
                 if not (data := b"".join(map(lines.format_entry, batch))):
                     continue
@@ -59,13 +64,12 @@ class _LogReader:
         self._options = options
         self._tty = tty
 
-    async def read_batches(self) -> AsyncGenerator[list[LogEntry], None]:
+    async def read_batches(self, *, tail_counts_lines: bool) -> AsyncGenerator[list[LogEntry], None]:
         options = self._options
         tail_entries = None if options.tail_lines is None else await self._fetch_tail(options.tail_lines)
         if options.follow:
-            async with contextlib.aclosing(
-                self._follow_entries("all" if tail_entries is None else str(len(tail_entries)))
-            ) as batches:
+            tail = options.tail_lines if tail_counts_lines or tail_entries is None else len(tail_entries)
+            async with contextlib.aclosing(self._follow_entries("all" if tail is None else str(tail))) as batches:
                 async for batch in batches:
                     yield [
                         entry if options.timestamps else LogEntry(entry.stream, b"", entry.text)
