@@ -29,14 +29,19 @@ def cgroup_path(uid: str) -> str:
     return f"/{FOLDER}/pod{uid}"
 
 
+def is_unified(root: Path = CGROUP_ROOT) -> bool:
+    """Whether the machine uses cgroup v2."""
+    return (root / UNIFIED_MARKER).exists()
+
+
 def is_available(root: Path = CGROUP_ROOT) -> bool:
-    directories = (root,) if (root / UNIFIED_MARKER).exists() else tuple(root / name for name in CONTROLLERS)
+    directories = (root,) if is_unified(root) else tuple(root / name for name in CONTROLLERS)
     return all(os.access(directory, os.W_OK) for directory in directories)
 
 
 def create_cgroup(uid: str, size: ContainerSize, root: Path = CGROUP_ROOT) -> None:
     """Create the group of a pod with its limits. Raises ``RuntimeFailure``."""
-    unified = (root / UNIFIED_MARKER).exists()
+    unified = is_unified(root)
     name = cgroup_path(uid).lstrip("/")
     try:
         for hierarchy in (root,) if unified else (root / controller for controller in CONTROLLERS):
@@ -65,7 +70,7 @@ def resize_cgroup(uid: str, size: ContainerSize, root: Path = CGROUP_ROOT) -> No
 
 
 def _write_limits(uid: str, size: ContainerSize, root: Path) -> None:
-    unified, name = (root / UNIFIED_MARKER).exists(), cgroup_path(uid).lstrip("/")
+    unified, name = is_unified(root), cgroup_path(uid).lstrip("/")
     for file, value in cgroup_file_values(size, unified=unified).items():
         directory = root / name if unified else root / file.partition(".")[0] / name
         (directory / file).write_text(value)

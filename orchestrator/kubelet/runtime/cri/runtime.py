@@ -112,6 +112,7 @@ class CriRuntime:
         self.image_folder = ""
         self._importing = asyncio.Lock()
         self._limits_pods = False
+        self._has_cgroup_v2 = False
         self._connection: tuple[CriClient, RuntimeView] | None = None
         self._watcher: RuntimeWatcher | None = None
         self._tasks: set[asyncio.Task[None]] = set()
@@ -137,6 +138,7 @@ class CriRuntime:
         status = await self._fetch_runtime_status()
         await self._prepare_network_and_image(status)
         self._limits_pods = containerd.manages_cgroups(status.info) and await asyncio.to_thread(pod_cgroup.is_available)
+        self._has_cgroup_v2 = await asyncio.to_thread(pod_cgroup.is_unified)
         policy = status.features.supplemental_groups_policy
         self.support = support_for_features(groups_policy=policy, pod_limits=self._limits_pods)
         await self._remove_unstarted_containers()
@@ -357,6 +359,9 @@ class CriRuntime:
                 (container.id for container in reversed(pod.containers) if container.name == config.target), ""
             ),
         )
+        if self._has_cgroup_v2:
+            # As with the kubelet, an OOM kill ends all processes of the container, which can then be restarted.
+            request.linux.resources.unified["memory.oom.group"] = "1"
         if config.user is None and (config.non_root or config.group is not None):
             await self._set_image_user(request, config)
         created = await self._connected_client.call(
