@@ -6,7 +6,7 @@ RUNTIME := $(VENV)/.installed
 DEV := $(VENV)/.installed-dev
 
 .DEFAULT_GOAL := help
-.PHONY: up down test check format test-slow test-e2e test-examples test-full coverage mutants simulate-store simulate-cluster bench-kubernetes conformance conformance-gateway test-operators test-charts test-envtest test-kr8s test-kubespawner oracle oracle-versions oracle-compare differential differential-compare schema cri docs docs-serve ui lock wheels image install install-dev clean help
+.PHONY: up down test check format test-slow test-e2e test-examples test-engines test-vm test-full coverage mutants simulate-store simulate-cluster bench-kubernetes conformance conformance-gateway test-operators test-charts test-envtest test-kr8s test-kubespawner oracle oracle-versions oracle-compare differential differential-compare schema cri docs docs-serve ui lock wheels image install install-dev clean help
 
 ##@ Everyday
 
@@ -39,6 +39,12 @@ test-e2e: $(DEV) ## run the tests with kubectl, helm and Docker, where installed
 
 test-examples: $(DEV) ## run the tests of the examples: embedding, and operators with kopf, kr8s, lightkube and kubernetes
 	@$(BIN)/python -m pytest -q -m "" -p tests.timeouts -p no:hypothesispytest -W ignore::ResourceWarning -W ignore::pytest.PytestUnraisableExceptionWarning $(ARGS) examples
+
+test-engines: $(DEV) ## run the pod tests on the Docker, containerd and Podman of Debian unstable; needs root and mmdebstrap
+	@$(BIN)/python -m tests.engines $(ARGS)
+
+test-vm: $(DEV) ## test systemd, cgroup v2 and a reboot in a virtual machine; needs root and mmdebstrap
+	@$(BIN)/python -m pytest -q -m vm tests/engines/test_vm.py $(ARGS)
 
 test-full: $(DEV) ## run what CI leaves out; resumes after an interruption; ARGS=--list or names of steps
 	@$(BIN)/python -m tools.runner full $(ARGS)

@@ -26,6 +26,8 @@ version = 2
   [plugins."io.containerd.grpc.v1.cri".cni]
     bin_dir = "{plugins}"
     conf_dir = "{folder}/cni"
+  [plugins."io.containerd.grpc.v1.cri".registry]
+    config_path = "{folder}/registries"
 [plugins."io.containerd.internal.v1.opt"]
   path = "{folder}/opt"
 """
@@ -112,6 +114,13 @@ def start_containerd(folder: Path) -> Iterator[Containerd]:
             subprocess.run(["ip", "link", "delete", bridge], check=True)
         remove_egress(bridge, "10.0.0.0/8")
         shutil.rmtree(f"/var/lib/cni/networks/podium-{bridge}", ignore_errors=True)
+
+
+def allow_plain_http(socket: Path, host: str) -> None:
+    """Let containerd pull from ``host`` without TLS. Since version 2.1, even a loopback address needs this setting."""
+    directory = socket.parent / "registries" / host
+    directory.mkdir(parents=True, exist_ok=True)
+    (directory / "hosts.toml").write_text(f'server = "http://{host}"\n')
 
 
 def _get_bridge_name(folder: Path) -> str:

@@ -73,11 +73,17 @@ class Daemon:
     def environment(self) -> dict[str, str]:
         return {**os.environ, "KUBECONFIG": str(self.kubeconfig), "HOME": str(self.data_dir)}
 
-    def wait(self, description: str, check: Any, seconds: float = WAIT_SECONDS) -> Any:
+    def wait(self, description: str, check: Any, seconds: float = WAIT_SECONDS, interval_seconds: float = 0.1) -> Any:
         """Poll ``check`` until it gives something true. Real processes are waited for, not simulated."""
         transient_errors = (CommandFailed, OSError, KeyError, IndexError)
         try:
-            return block_until(check, timeout_seconds=seconds, description=description, retry_on=transient_errors)
+            return block_until(
+                check,
+                timeout_seconds=seconds,
+                interval_seconds=interval_seconds,
+                description=description,
+                retry_on=transient_errors,
+            )
         except AssertionError as error:
             error.add_note(self.log())
             raise

@@ -240,7 +240,8 @@ def test_strict_groups_leave_out_those_of_the_image(space: NamespaceClient) -> N
     skip_without_images(space)
     security = {"runAsUser": 1000, "supplementalGroups": [4000], "supplementalGroupsPolicy": "Strict"}
     space.apply(pod(space, "strict", container(pod_fields.GROUPS), securityContext=security, **NEVER_RESTART))
-    if space.runtime == "cri":  # Debian's containerd 1.6
+    version = space.json("get", "node", "node-1")["status"]["nodeInfo"]["containerRuntimeVersion"]
+    if version.replace("://v", "://").startswith("containerd://1."):
         space.told("FailedCreatePodSandBox", "supplementalGroupsPolicy: the runtime always adds")
         return
     assert wait_for_log(space, "strict") == "1001 4000\n"

@@ -143,6 +143,9 @@ STEPS = [
         Step(f"python-{version}", "full", f"python tools/test_pythons.py {version}")
         for version in ("3.11", "3.12", "3.13")
     ),
+    Step("lowest-dependencies", "full", "python tools/test_lowest_dependencies.py"),
+    Step("engines", "full", "python -m tests.engines", serial=True),
+    Step("vm", "full", f"{PYTEST} -m vm tests/engines/test_vm.py", serial=True),
     Step("clients", "full", "sh tests/clients/run.sh"),
     Step("postgres", "full", f"{PYTEST} -m '' tests/actors/durable/test_postgres.py"),
     # Long runs.

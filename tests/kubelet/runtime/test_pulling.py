@@ -13,7 +13,7 @@ from orchestrator.kubelet.runtime.docker.runtime import DockerRuntime
 from orchestrator.kubelet.runtime.errors import ImageFailure, OnlyLocalImage
 from orchestrator.kubelet.runtime.pulling import is_missing_or_unreachable
 from orchestrator.kubelet.runtime.runtime import Login, Logins
-from tests.e2e.containerd import add_image, start_containerd
+from tests.e2e.containerd import add_image, allow_plain_http, start_containerd
 from tests.e2e.images import IMAGE, require_docker
 from tests.e2e.registry import PASSWORD, USER, serve_registry
 
@@ -52,11 +52,12 @@ async def assert_pull_fails(runtime, image, error_type, logins=find_logins):
     assert type(raised.value) is error_type, raised.value.message
 
 
-async def check_failed_pulls(runtime, store_local_image):
+async def check_failed_pulls(runtime, store_local_image, configure_registry=lambda host: None):
     failures = []
     async with contextlib.AsyncExitStack() as cleanup:
         cleanup.push_async_callback(runtime.close)
         with serve_registry(uuid.uuid4().hex, failures) as host:
+            configure_registry(host)
             pulled, local = f"{host}/team/pulled:1", f"{host}/team/local:1"
             await runtime.ensure_image(pulled, "Always", find_logins)
             cleanup.push_async_callback(runtime.remove_image, pulled)
@@ -96,4 +97,6 @@ async def test_only_a_local_image_replaces_a_failed_pull_on_containerd(tmp_path,
     from orchestrator.kubelet.runtime.cri.runtime import CriRuntime
 
     runtime = CriRuntime("test/node-1", tmp_path, containerd.socket)
-    await check_failed_pulls(runtime, lambda name: add_image(containerd.socket, name))
+    await check_failed_pulls(
+        runtime, lambda name: add_image(containerd.socket, name), lambda host: allow_plain_http(containerd.socket, host)
+    )

@@ -1,0 +1,102 @@
+"""Run the pod tests on the Docker, containerd and Podman of Debian unstable: ``python -m tests.engines [ARGS]``.
+
+Each engine runs in the root file system with a network of its own, so the host's engine and firewall are not affected.
+Arguments other than ``--engine`` are passed to pytest.
+"""
+
+from __future__ import annotations
+
+import argparse
+import os
+import subprocess
+import sys
+import tempfile
+from pathlib import Path
+
+from tests.e2e.binaries import require_binary
+from tests.engines.root import CACHE, build_root_command, ensure_root, find_missing_requirement
+from tests.polling import block_until
+
+CANNOT_RUN_STATUS = 77
+COMMON_TESTS = (
+    "tests/kubelet/runtime/test_pulling.py",
+    "tests/e2e/test_pod_fields.py",
+    "tests/engines/test_registry.py",
+)
+DOCKER_TESTS = ("tests/kubelet/runtime/test_docker.py", *COMMON_TESTS, "-k", "docker")
+TESTS = {
+    "docker": DOCKER_TESTS,
+    "containerd": ("tests/kubelet/runtime/test_cri.py", *COMMON_TESTS, "-k", "cri or containerd"),
+    "podman": DOCKER_TESTS,
+}
+SERVERS = {"docker": ["dockerd"], "podman": ["podman", "system", "service", "--time=0", "unix:///run/docker.sock"]}
+"""The tests start containerd themselves."""
+PODMAN_FILES = {
+    "CONTAINERS_CONF_OVERRIDE": '[engine]\nruntime = "runc"\ncgroup_manager = "cgroupfs"\nevents_logger = "file"\n',
+    "CONTAINERS_REGISTRIES_CONF": '[[registry]]\nlocation = "127.0.0.1"\ninsecure = true\n',
+}
+"""The content of Podman's configuration files, by the environment variable that names each file."""
+NETWORK_SETUP = """
+ip link set lo up
+ip link add uplink type bridge
+ip address add 192.0.2.2/24 dev uplink
+ip link set uplink up
+ip route add default dev uplink
+: >/etc/resolv.conf
+echo "127.0.0.1 localhost $(hostname)" >/etc/hosts
+"""
+
+
+def start_engine(engine: str) -> None:
+    """Start the engine's server, which ends with the PID namespace."""
+    if engine == "podman":
+        for variable, content in PODMAN_FILES.items():
+            os.environ[variable] = f"/run/{variable.lower()}"
+            Path(os.environ[variable]).write_text(content)
+    log_path = CACHE / f"{engine}.log"
+    with log_path.open("wb") as log:
+        server = subprocess.Popen(SERVERS[engine], stdout=log, stderr=log)
+
+    def is_ready() -> bool:
+        assert server.poll() is None, f"{engine} did not start; see {log_path}"
+        return subprocess.run(["docker", "info"], capture_output=True).returncode == 0
+
+    block_until(is_ready, timeout_seconds=120, interval_seconds=1, description=f"the start of {engine}")
+
+
+def run_tests(engine: str, pytest_arguments: list[str]) -> int:
+    """Run inside the root. With ``CI=true``, a missing program fails a test instead of skipping the test."""
+    subprocess.run(["sh", "-ec", NETWORK_SETUP], check=True)
+    subprocess.run([engine, "--version"], check=True)
+    if engine in SERVERS:
+        start_engine(engine)
+    command = [sys.executable, "-m", "pytest", "-q", "-m", "e2e or engines", *TESTS[engine], *pytest_arguments]
+    return subprocess.run(command, env={**os.environ, "CI": "true"}).returncode
+
+
+def run_in_root(engine: str, pytest_arguments: list[str]) -> int:
+    command = [sys.executable, "-m", "tests.engines", "--in-root", "--engine", engine, *pytest_arguments]
+    with tempfile.TemporaryDirectory(dir=CACHE) as scratch:
+        return subprocess.run(build_root_command(command, Path(scratch), own_network=True)).returncode
+
+
+def main() -> int:
+    parser = argparse.ArgumentParser(description="run the pod tests on current engines", allow_abbrev=False)
+    parser.add_argument("--engine", choices=TESTS, action="append", help="test only this engine")
+    parser.add_argument("--in-root", action="store_true", help=argparse.SUPPRESS)
+    options, pytest_arguments = parser.parse_known_args()
+    if options.in_root:
+        return run_tests(options.engine[0], pytest_arguments)
+    if reason := find_missing_requirement():
+        print(reason)
+        return CANNOT_RUN_STATUS
+    ensure_root()
+    require_binary("kubectl-1.37")  # The root has no access to the package index.
+    failed_engines = [engine for engine in options.engine or TESTS if run_in_root(engine, pytest_arguments)]
+    if failed_engines:
+        print(f"Tests failed on {', '.join(failed_engines)}.")
+    return 1 if failed_engines else 0
+
+
+if __name__ == "__main__":
+    sys.exit(main())
