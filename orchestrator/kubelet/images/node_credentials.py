@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import contextlib
 import json
 import os
 from pathlib import Path
@@ -38,7 +39,7 @@ async def node_logins(image: str, file: Path) -> list[Login]:
         helper = (config.get("credHelpers") or {}).get(key) or config.get("credsStore")
         if helper:
             logins = [*await _query_credential_helper(str(helper), key), *logins]
-    except (OSError, ValueError, AttributeError) as failure:
+    except (OSError, ValueError, AttributeError, KeyError, TypeError) as failure:
         log.warning("the node's registry credentials are unusable", file=str(file), reason=str(failure))
         return []
     return logins
@@ -50,9 +51,13 @@ async def _query_credential_helper(helper: str, registry: str) -> list[Login]:
     program = await asyncio.create_subprocess_exec(
         f"docker-credential-{helper}", "get", stdin=pipe, stdout=pipe, stderr=pipe
     )
+    assert program.stdin is not None
+    with contextlib.suppress(RuntimeError):  # uvloop raises this error if the program has already exited.
+        program.stdin.write(registry.encode())
+    program.stdin.close()
     try:
         async with asyncio.timeout(HELPER_SECONDS):
-            output, _ = await program.communicate(registry.encode())
+            output, _ = await program.communicate()
     finally:
         if program.returncode is None:
             program.kill()

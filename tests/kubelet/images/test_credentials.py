@@ -2,12 +2,14 @@
 
 from __future__ import annotations
 
+import asyncio
 import base64
 import json
 from pathlib import Path
 from typing import Any
 
 import pytest
+import uvloop
 
 from orchestrator.kubelet.images.credentials import logins_for_image, read_logins, read_pull_secret, registry_of
 from orchestrator.kubelet.images.node_credentials import node_logins
@@ -95,6 +97,26 @@ async def test_credential_helpers_are_queried(tmp_path: Path, monkeypatch: pytes
     assert await node_logins("nginx", file) == [Login("", "", "https://index.docker.io/v1/")]
     assert await node_logins("gcr.io/app", file) == [Login("gcr.io", "p")]
     assert await node_logins("ghcr.io/app", file) == []
+
+
+@pytest.mark.parametrize(
+    ("reply", "logins"), [({"Username": "u", "Secret": "s"}, [Login("u", "s")]), ({}, []), ([], [])]
+)
+def test_a_helper_may_exit_without_reading_its_input(tmp_path, monkeypatch, reply, logins):
+    helper = tmp_path / "docker-credential-test"
+    helper.write_text(f"#!/bin/sh\necho '{json.dumps(reply)}'\n")
+    helper.chmod(0o755)
+    (tmp_path / "config.json").write_text('{"credsStore": "test"}')
+    start_process = asyncio.create_subprocess_exec
+
+    async def start_and_wait(*command, **options):
+        process = await start_process(*command, **options)
+        await process.wait()
+        return process
+
+    monkeypatch.setattr(asyncio, "create_subprocess_exec", start_and_wait)
+    monkeypatch.setenv("PATH", str(tmp_path), prepend=":")
+    assert uvloop.run(node_logins("quay.io/app", tmp_path / "config.json")) == logins
 
 
 @pytest.mark.real_loop

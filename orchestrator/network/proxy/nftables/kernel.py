@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import contextlib
 import shutil
 from collections.abc import Awaitable, Callable
 from functools import cache
@@ -50,7 +51,11 @@ async def _run_nft(commands: str) -> None:
         )
     except OSError as error:
         raise RulesError(f"{PROGRAM}: {error.strerror}") from error
-    _, stderr = await process.communicate(commands.encode())
+    assert process.stdin is not None
+    with contextlib.suppress(RuntimeError):  # uvloop raises this error if nft has already exited.
+        process.stdin.write(commands.encode())
+    process.stdin.close()
+    _, stderr = await process.communicate()
     if process.returncode:
         first_line = stderr.decode(errors="replace").partition("\n")[0]
         raise RulesError(f"{PROGRAM} ended with {process.returncode}: {first_line}")
