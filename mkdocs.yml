@@ -106,6 +106,7 @@ nav:
       - reference/python-api.md
       - reference/actors-api.md
       - reference/actor-semantics.md
+      - reference/supported-systems.md
       - reference/pod-fields.md
       - reference/feature-gates.md
       - reference/conformance.md
