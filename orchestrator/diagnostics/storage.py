@@ -75,8 +75,16 @@ def _explain_named_volume(name: str, claim: Object) -> Search[RootCause]:
     if volume is None and (yield from is_missing(PERSISTENTVOLUMES, volume_name)):
         return RootCause(f"{prefix}, which does not exist", "Create the volume.")
     if volume is not None and (reason := explain_unusable_volume(to_view(volume), to_view(claim))):
+        if _is_retained(volume) and (cause := explain_volume(volume)):
+            return RootCause(f"{prefix}, but {cause.sentence}", cause.next)
         return RootCause(f"{prefix}, but {reason.clause}", "Change the volume, or name another volume in a new claim.")
     return explain_unknown(PERSISTENTVOLUMECLAIMS, claim, "is not bound")
+
+
+def _is_retained(volume: Object) -> bool:
+    """Whether the volume stays reserved for a claim that was deleted."""
+    phase = (volume.get("status") or {}).get("phase")
+    return (phase, volume["spec"].get("persistentVolumeReclaimPolicy")) == ("Released", "Retain")
 
 
 def _explain_delayed_binding(name: str, claim: Object, class_name: str) -> Search[RootCause]:

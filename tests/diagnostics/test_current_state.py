@@ -54,6 +54,31 @@ async def test_a_workload_that_is_ready_between_crashes_is_reported_until_it_rec
     assert await cluster.why("statefulset/web") == await cluster.why("pod/web-0") == ""
 
 
+async def test_a_recreated_claim_is_told_how_to_free_its_retained_volume(cluster: Cluster) -> None:
+    volume = """
+        apiVersion: v1
+        kind: PersistentVolume
+        metadata: {name: disk}
+        spec: {capacity: {storage: 1Gi}, accessModes: [ReadWriteOnce], hostPath: {path: /data}}
+    """
+    claim = """
+        apiVersion: v1
+        kind: PersistentVolumeClaim
+        metadata: {name: data}
+        spec:
+          {storageClassName: "", volumeName: disk, accessModes: [ReadWriteOnce], resources: {requests: {storage: 1Gi}}}
+    """
+    await cluster.apply(volume)
+    await cluster.apply(claim)
+    await cluster.wait("pvc/data", "phase=Bound")
+    await cluster.delete("pvc/data")
+    await cluster.wait("pv/disk", "phase=Released")
+    await cluster.apply(claim)
+    diagnosis = await cluster.why("pvc/data")
+    assert "persistentvolumeclaim/data in default was deleted" in diagnosis
+    assert '{"spec":{"claimRef":null}}' in diagnosis
+
+
 def test_an_unfamiliar_failure_shows_the_conditions() -> None:
     conditions = [{"type": "Ready", "status": "True"}, {"type": "Degraded", "status": "True", "message": "one copy"}]
     cause = explain_conditions(CONFIGMAPS, {"metadata": {"name": "db"}, "status": {"conditions": conditions}})
