@@ -1,9 +1,11 @@
-"""Names of kinds and objects as in kubectl: ``deployment/web``, ``po``, ``cronjobs.batch``."""
+"""Names of kinds and objects as in kubectl: ``deployment/web``, ``po``, ``cronjobs.batch``, ``hpa.v2.autoscaling``."""
 
 from __future__ import annotations
 
 from collections.abc import Iterable
 from functools import cache
+
+from msgspec.structs import replace
 
 from orchestrator.api.features.apis import build_prerelease_resource
 from orchestrator.api.schema import PRERELEASE_APIS, load_schema
@@ -31,6 +33,7 @@ def builtin_kinds_by_name() -> dict[str, Kind]:
         for name in (resource.plural, resource.singular, resource.kind.lower(), *resource.short_names):
             kinds.setdefault(name, kind)
             kinds.setdefault(f"{name}.{resource.group}", kind)
+            kinds.setdefault(f"{name}.{resource.version}.{resource.group}", kind)
     return kinds
 
 
@@ -67,6 +70,8 @@ def custom_kinds_by_name(definitions: Iterable[Object]) -> dict[str, Kind]:
             if name:
                 kinds.setdefault(name, kind)
                 kinds.setdefault(f"{name}.{group}", kind)
+                for served in (entry["name"] for entry in spec["versions"] if entry.get("served")):
+                    kinds.setdefault(f"{name}.{served}.{group}", replace(kind, version=served))
     return kinds
 
 

@@ -53,6 +53,8 @@ QUIET_SECONDS = 1.0
 """A cluster has settled when nothing but heartbeats was written for this long."""
 RESTART_SECONDS = 10.0
 """How long ``apply`` retries while the API server restarts."""
+ESTABLISH_SECONDS = 10.0
+"""How long a verb waits for the CustomResourceDefinition of its kind to be established."""
 INSTANT_SECONDS = 1e-6
 """The extra time that ``advance`` adds, so that the work that is due at its last instant is done too."""
 FIELD_MANAGER = "podium-embedder"
@@ -285,7 +287,20 @@ class ClusterVerbs(FaultyCluster):
         kind = kind_names.custom_kinds_by_name(definitions).get(f"{word}.{group}" if group else word)
         if kind is None:
             raise UnknownKind(f"{word} of {api_version}" if api_version else word)
+        name = f"{kind.resource}.{kind.group}"
+        definition = next(definition for definition in definitions if definition["metadata"]["name"] == name)
+        if not build_goal_predicate("Established")(definition):
+            await self._wait_until_established(name)
         return msgspec.structs.replace(kind, version=version) if version else kind
+
+    async def _wait_until_established(self, definition_name: str) -> None:
+        """Raises ``StatusError`` 404, with the cause in a note, if the definition is not established in time."""
+        try:
+            await self.wait(f"crd/{definition_name}", "Established", timeout=ESTABLISH_SECONDS)
+        except Unmet as unmet:
+            error = no_such_route()
+            error.add_note(str(unmet))
+            raise error from None
 
     async def _resolve_kind_and_name(self, kind_or_title: str, name: str) -> tuple[Kind, str]:
         word, _, rest = kind_or_title.partition("/")

@@ -16,6 +16,7 @@ from pathlib import Path
 
 import pytest
 
+from tests.embedding.manifests import define_kind_with_object
 from tests.pace import measure_slowdown
 
 pytestmark = [pytest.mark.slow, pytest.mark.real_loop]
@@ -78,6 +79,19 @@ def web(podium: PodiumCli) -> str:
 def test_an_object_is_applied_once(podium: PodiumCli, web: str) -> None:
     assert web == "deployment.apps/web created\n"
     assert podium.says("apply", "-f", "-", stdin=WEB) == "deployment.apps/web unchanged\n"
+
+
+@pytest.mark.parametrize(("verb", "kind"), [("apply", "Widget"), ("create", "Gadget")])
+def test_a_definition_and_an_object_of_its_kind_come_from_one_file(podium: PodiumCli, verb: str, kind: str) -> None:
+    output = podium.says(verb, "-f", "-", stdin=define_kind_with_object(kind, f"{kind.lower()}s"))
+    assert output.splitlines()[1] == f"{kind.lower()}.example.com/first created"
+
+
+def test_a_definition_whose_names_are_taken_is_named_as_the_cause(podium: PodiumCli) -> None:
+    text = define_kind_with_object("Bolt", "bolts") + "---" + define_kind_with_object("Nut", "bolt")
+    process = podium.run("apply", "-f", "-", stdin=text)
+    assert process.returncode == 1
+    assert 'the definition bolt.example.com is not accepted: "bolt" is already in use' in process.stderr
 
 
 def test_get_prints_the_tables_of_the_server(podium: PodiumCli, web: str) -> None:

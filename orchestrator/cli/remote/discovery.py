@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import hashlib
 import os
+import time
 from collections.abc import Iterable, Sequence
 from pathlib import Path
 from typing import Any
@@ -17,6 +18,10 @@ from orchestrator.cli.remote.resource import DiscoveredResource
 Object = dict[str, Any]
 CACHE_SECONDS = 600.0
 """Lifetime of the cache. A name missing from the cache refreshes it at once."""
+ESTABLISH_SECONDS = 30.0
+"""How long a command waits until the server serves the kind of a definition that the command has written."""
+POLL_SECONDS = 0.1
+DEFINITIONS_PATH = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions"
 AGGREGATED_ACCEPT = (
     "application/json;g=apidiscovery.k8s.io;v=v2;as=APIGroupDiscoveryList,"
     "application/json;g=apidiscovery.k8s.io;v=v2beta1;as=APIGroupDiscoveryList,application/json"
@@ -35,6 +40,8 @@ class Discovery:
         self._now = now
         self._resources: Sequence[DiscoveredResource] | None = None
         self._fresh = False
+        self._expected_kinds: dict[tuple[str, str], str] = {}
+        """The names of the definitions that this command has written, by the apiVersion and kind that they declare."""
 
     def list_resources(self, *, fresh: bool = False) -> Sequence[DiscoveredResource]:
         """All served resources, the preferred version of each group first."""
@@ -56,7 +63,34 @@ class Discovery:
             raise CommandError(f"the server has no resource type {name!r}; `podium api-resources` lists them")
         return resource
 
+    def record_write(self, obj: Object) -> None:
+        """Record a stored object. If it is a CustomResourceDefinition, ``find_kind`` will wait for its kind."""
+        if (obj.get("apiVersion"), obj.get("kind")) != ("apiextensions.k8s.io/v1", "CustomResourceDefinition"):
+            return
+        spec = obj["spec"]
+        for version in spec["versions"]:
+            if version.get("served"):
+                api_version = f"{spec['group']}/{version['name']}"
+                self._expected_kinds[api_version, spec["names"]["kind"]] = obj["metadata"]["name"]
+
+    def _wait_for_kind(self, api_version: str, kind: str, definition_name: str) -> None:
+        """Refresh the resources until they include the kind. Raises ``CommandError``."""
+        deadline = time.monotonic() + ESTABLISH_SECONDS
+        while True:
+            self._fresh = False
+            if find_by_kind(self.list_resources(fresh=True), api_version, kind):
+                return
+            status = self._connection.get(f"{DEFINITIONS_PATH}/{definition_name}").get("status") or {}
+            for condition in status.get("conditions") or ():
+                if (condition["type"], condition["status"]) == ("NamesAccepted", "False"):
+                    raise CommandError(f"the definition {definition_name} is not accepted: {condition.get('message')}")
+            if time.monotonic() >= deadline:
+                raise CommandError(f"the definition {definition_name} is not served after {ESTABLISH_SECONDS:g} s")
+            time.sleep(POLL_SECONDS)
+
     def find_kind(self, api_version: str, kind: str) -> DiscoveredResource:
+        if definition_name := self._expected_kinds.pop((api_version, kind), ""):
+            self._wait_for_kind(api_version, kind, definition_name)
         resource = find_by_kind(self.list_resources(), api_version, kind) or find_by_kind(
             self.list_resources(fresh=True), api_version, kind
         )

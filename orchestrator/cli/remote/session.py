@@ -110,9 +110,11 @@ class CommandSession:
 
     def create(self, resource: DiscoveredResource, obj: Object, *, dry_run: bool = False) -> Object:
         query = {"fieldManager": FIELD_MANAGER, "fieldValidation": "Strict", "dryRun": "All" if dry_run else ""}
-        return self.connection.request("POST", resource.build_path(self.resolve_namespace(resource, obj)), query, obj)[
-            1
-        ]
+        path = resource.build_path(self.resolve_namespace(resource, obj))
+        created: Object = self.connection.request("POST", path, query, obj)[1]
+        if not dry_run:
+            self.discovery.record_write(created)
+        return created
 
     def patch(
         self,

@@ -57,6 +57,8 @@ def run(options: argparse.Namespace) -> int:
                 code = print_error(explain_error(manifest, error))
                 continue
             applied.append((resource, obj))
+            if options.dry_run == "none":
+                session.discovery.record_write(obj)
             if not options.output:
                 print(resource.format_name(obj["metadata"]["name"]) + f" {result_text}", flush=True)
     if options.output:
