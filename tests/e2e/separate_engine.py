@@ -27,6 +27,7 @@ CACHE = ROOT / ".cache" / "separate-engine"
 BASE_IMAGE = "podium.test/debian:bookworm"
 ENGINE_ADDRESS, CLIENT_ADDRESS = "192.168.77.1", "192.168.77.2"
 ENGINE_URL = f"tcp://{ENGINE_ADDRESS}:2375"
+CGROUP = "podium-separate-engine"
 ENGINE_SCRIPT = """
 mount -t tmpfs tmpfs /run && mount --make-rshared /
 exec dockerd --config-file "$0"
@@ -72,7 +73,7 @@ class SeparateEngine:
 
     def start(self) -> None:
         settings = {"hosts": [ENGINE_URL], "tls": False, "data-root": str(CACHE / "data"), "log-level": "warn"}
-        (CACHE / "daemon.json").write_text(json.dumps(settings | {"cgroup-parent": "/podium-separate-engine"}))
+        (CACHE / "daemon.json").write_text(json.dumps(settings | {"cgroup-parent": f"/{CGROUP}"}))
         unshare = ["unshare", "--mount", "--pid", "--fork", "--mount-proc", "--kill-child"]
         command = [*self.on_engine, *unshare, "tini", "--", "sh", "-ec", ENGINE_SCRIPT, str(CACHE / "daemon.json")]
         with (CACHE / "dockerd.log").open("wb") as log:
@@ -85,6 +86,7 @@ class SeparateEngine:
             pid = self._server.pid
             os.kill(int(Path(f"/proc/{pid}/task/{pid}/children").read_text()), signal_number)
             self._server.wait(180)
+        block_until(_remove_cgroups, retry_on=(OSError,))
 
     def remove_containers_and_volumes(self) -> None:
         for container in self.docker("ps", "--all", "--quiet").split():
@@ -114,6 +116,15 @@ def start_separate_engine() -> Iterator[SeparateEngine]:
             engine.docker("import", str(archive), f"podium.test/{archive.stem}")
         engine.docker("tag", f"podium.test/{archive.stem}", BASE_IMAGE)
         yield engine
+
+
+def _remove_cgroups() -> bool:
+    """Remove the control groups of the engine's containers, as a restart of the engine's machine does."""
+    root = Path("/sys/fs/cgroup")
+    for top in (root / CGROUP, *root.glob(f"*/{CGROUP}")):
+        for folder, _, _ in os.walk(top, topdown=False):
+            os.rmdir(folder)
+    return True
 
 
 @contextlib.contextmanager
