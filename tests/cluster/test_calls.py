@@ -31,7 +31,7 @@ async def count_calls_until_ready(replicas: int) -> int:
         nonlocal calls
         calls += event in ("call", "c_call")
 
-    async with Cluster(nodes=20, seed=1) as cluster:
+    async with Cluster(nodes=20, seed=1, normal_events=False) as cluster:
         sys.setprofile(count)
         try:
             await cluster.apply(deployment(replicas))
