@@ -56,6 +56,24 @@ def list_user_kubeconfigs(environment: Mapping[str, str]) -> list[Path]:
     return list(dict.fromkeys(paths)) or [_get_default_kubeconfig()]
 
 
+def find_user_namespace(data_dir: Path, environment: Mapping[str, str]) -> str:
+    """The namespace that the user has set on the cluster's context in kubectl's files; "" for ``default``.
+
+    Among several contexts of the cluster, the current context is preferred, and then the one with the generated name.
+    """
+    entries = load_entries(data_dir)
+    documents = [_read_or_ignore(path) for path in list_user_kubeconfigs(environment)]
+    # The first file that has a name wins, as in kubectl.
+    merged = {section: [entry for file in documents[::-1] for entry in file.get(section) or ()] for section in SECTIONS}
+    own_names = entries.find(merged).contexts
+    current_name = next(filter(None, (document.get("current-context") for document in documents)), "")
+    for name in (current_name, entries.current.get("current-context"), *own_names):
+        if name in own_names:
+            namespace = str(index_section(merged, "contexts")[name].get("namespace") or "")
+            return "" if namespace == "default" else namespace
+    return ""
+
+
 def list_merge_targets(environment: Mapping[str, str]) -> list[Path]:
     """The files of kubectl that may get a cluster's entries.
 

@@ -1,5 +1,6 @@
 """Names of clusters, their ports, ``podium list`` and ``podium doctor``."""
 
+import argparse
 import json
 import os
 import socket
@@ -11,12 +12,14 @@ from orchestrator.cli import up
 from orchestrator.cli.doctor.cluster import check_status
 from orchestrator.cli.hints import format_podium_command
 from orchestrator.cli.main import main
+from orchestrator.cli.remote.session import CommandSession, add_cluster_arguments
 from orchestrator.cli.status_view import render_status
 from orchestrator.cluster.config import ClusterConfig
 from orchestrator.cluster.host.ports import find_free_port
 from orchestrator.cluster.network.service_range import DEFAULT_RANGE, RangeArbiter, assign_service_range
 from orchestrator.cluster.nodes.pod_isolation import build_isolation_policy
 from orchestrator.daemon import api_port, datadir
+from orchestrator.daemon.kubeconfig_editing import edit_document
 from orchestrator.daemon.named_clusters import get_data_dir, list_other_data_dirs
 from tests.cli.test_kubeconfig import read, start, user_file  # noqa: F401
 
@@ -43,6 +46,28 @@ def test_up_adds_the_context_of_a_named_cluster_and_selects_it_only_once(user_fi
     assert last_line == "next: kubectl --context podium-dev get pods · podium status dev · podium down dev"
     assert [context["name"] for context in read(user_file)["contexts"]] == ["work", "podium-dev", "podium-test"]
     assert read(user_file)["current-context"] == "podium-test"
+
+
+@pytest.mark.parametrize(
+    ("arguments", "namespace"),
+    [
+        ("--cluster dev", "shop"),
+        ("--cluster dev -n blog", "blog"),
+        ("--cluster dev -A", ""),
+        ("--cluster test", "default"),
+    ],
+)
+def test_a_selected_cluster_has_the_namespace_of_its_context(user_file, arguments, namespace):  # noqa: F811
+    for name in ("dev", "test"):
+        create_cluster(name)
+        assert main(["kubeconfig", name, "--merge"]) == 0
+    with edit_document(user_file) as document:
+        context = next(entry for entry in document["contexts"] if entry["name"] == "podium-dev")
+        context["name"], context["context"]["namespace"] = "renamed", "shop"
+    parser = argparse.ArgumentParser()
+    add_cluster_arguments(parser, every_namespace=True)
+    with CommandSession.from_options(parser.parse_args(arguments.split())) as session:
+        assert session.namespace == namespace
 
 
 def test_list_shows_each_cluster_until_its_reset(capsys):

@@ -14,6 +14,7 @@ from orchestrator.cli.remote import access, discovery
 from orchestrator.cli.remote.connection import JSON, MERGE, ApiConnection, Query
 from orchestrator.cli.remote.durations import POINT_IN_TIME_EXAMPLES
 from orchestrator.cli.remote.resource import DiscoveredResource
+from orchestrator.daemon import named_clusters
 
 Object = dict[str, Any]
 FIELD_MANAGER = "podium"
@@ -47,6 +48,18 @@ def add_point_in_time_argument(
     parser.add_argument(name, metavar="REVISION|TIME", help=f"{text}: {POINT_IN_TIME_EXAMPLES}")
 
 
+def choose_namespace(options: argparse.Namespace, context_namespace: str) -> str:
+    """The namespace of a command without ``-n``.
+
+    ``--cluster`` reads the kubeconfig in the data directory, but users set the namespace in kubectl's own files.
+    """
+    if not getattr(options, "cluster", None) or getattr(options, "context", None):
+        return context_namespace
+    from orchestrator.daemon.kubeconfig_files import find_user_namespace
+
+    return find_user_namespace(named_clusters.get_data_dir(options.cluster), os.environ) or context_namespace
+
+
 class CommandSession:
     """The state of one run of a verb. ``namespace`` is "" for all namespaces. At the end of its ``with`` block the
     session prints the server's warnings."""
@@ -66,7 +79,9 @@ class CommandSession:
         cluster_access = access.load_access(options.kubeconfig, options.context, os.environ, Path.home())
         connection = ApiConnection(cluster_access)
         now = time.time()
-        namespace = "" if getattr(options, "all_namespaces", False) else options.namespace or cluster_access.namespace
+        namespace = options.namespace or choose_namespace(options, cluster_access.namespace)
+        if getattr(options, "all_namespaces", False):
+            namespace = ""
         api_discovery = discovery.Discovery(connection, discovery.get_cache_directory(), now)
         if getattr(options, "at", None):
             from orchestrator.cli.remote import point_in_time
