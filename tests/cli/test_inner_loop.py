@@ -9,6 +9,8 @@ import tarfile
 import pytest
 
 from orchestrator.cli.main import main
+from orchestrator.cli.verb import why
+from orchestrator.cluster.degradation import Degradation
 from tests.e2e.binaries import require_binary
 
 pytestmark = [pytest.mark.slow, pytest.mark.real_loop]
@@ -171,6 +173,8 @@ def test_an_export_has_the_log_of_a_daemon_that_is_down(podium, tmp_path):
     [
         ("podium test --kubernetes-version 1.35", "1.35"),
         ("podium desc", "describe"),
+        ("podium get pods -o y", "yaml"),
+        ("podium get pods --output cu", "custom-columns="),
         ("podium -n kube-public get cm kube-r", "kube-root-ca.crt"),
         ("podium delete pod/", "pod/web"),
         ("podium logs web -c ", "server"),
@@ -180,3 +184,12 @@ def test_the_shell_completes(data_dir, tmp_path, line, expected):
     variables = {"_ARGCOMPLETE": "1", "_ARGCOMPLETE_STDOUT_FILENAME": str(tmp_path / "output")}
     subprocess.run(PODIUM, env={**os.environ, **variables, "COMP_LINE": line, "COMP_POINT": str(len(line))}, check=True)
     assert (tmp_path / "output").read_text().split() == [expected]
+
+
+def test_why_short_omits_the_degradations_of_the_cluster(data_dir, monkeypatch, capfd):
+    monkeypatch.setattr(why, "fetch_degradations", lambda connection: [Degradation("no DNS", "run as root")])
+    assert main(["why", "secret/password"]) == 0
+    first_line, *details = capfd.readouterr().out.splitlines()
+    assert "degraded: no DNS. Next: run as root." in details
+    assert main(["why", "secret/password", "--short"]) == 0
+    assert capfd.readouterr().out.splitlines() == [first_line]

@@ -17,6 +17,7 @@ from orchestrator.api.features.gates import LATEST_MINOR, OLDEST_MINOR
 from orchestrator.cli.clusters.arguments import add_cluster_name_argument
 from orchestrator.cli.commands import Command
 from orchestrator.cli.completion import names
+from orchestrator.cli.show.output import OUTPUT_COMPLETIONS
 
 SHELLS = ("bash", "zsh", "fish")
 
@@ -68,6 +69,8 @@ def _choose_completer(action: argparse.Action) -> object:
     destination = action.dest.removeprefix("leading_")
     if destination in names.COMPLETERS:
         return names.COMPLETERS[destination]
+    if destination == "output" and action.metavar == "FORM":
+        return ChoicesCompleter(OUTPUT_COMPLETIONS)
     if destination == "kubernetes_version":
         return ChoicesCompleter([f"1.{minor}" for minor in range(OLDEST_MINOR, LATEST_MINOR + 1)])
     if action.metavar == "DIR" or destination == "data_dir":

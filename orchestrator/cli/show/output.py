@@ -16,6 +16,7 @@ from orchestrator.cli.show.table import format_table
 Object = dict[str, Any]
 OUTPUT_FORMATS = "yaml, json, name, wide, jsonpath=TEMPLATE, go-template=TEMPLATE, custom-columns=HEADING:.path,..."
 TEMPLATE_FORMATS = ("jsonpath", "custom-columns", "go-template", "template")
+OUTPUT_COMPLETIONS = ("yaml", "json", "name", "wide", "jsonpath=", "go-template=", "custom-columns=")
 ResourceObjects = Sequence[tuple[DiscoveredResource, Object]]
 
 

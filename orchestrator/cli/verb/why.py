@@ -56,7 +56,7 @@ def run(options: argparse.Namespace) -> int:
                 f"{resource.format_name(name)} is as it should be" if root_cause is None else root_cause.line,
                 flush=True,
             )
-        degradations = fetch_degradations(session.connection)
+        degradations = [] if options.short and not options.json else fetch_degradations(session.connection)
         cause_chain = NO_CHAIN if options.short else _fetch_cause_chain(session, resource.build_path(namespace, name))
         if options.json:
             reason = root_cause or RootCause("")
