@@ -20,6 +20,8 @@ if TYPE_CHECKING:
     from orchestrator.scheduler.configuration import SchedulerConfiguration
 
 RUNTIMES = ("auto", "docker", "cri", "process", "simulated")
+TOOLS_BY_API_GROUP = {"kind.x-k8s.io": "kind", "kind.sigs.k8s.io": "kind", "k3d.io": "k3d"}
+"""Other tools whose configuration files users pass to ``--config``."""
 DEFAULT_PORT = 6443
 ETCD_SCHEME = "etcd://"
 MAX_NODES = 20_000
@@ -281,6 +283,9 @@ def read_yaml_mapping(setting: str, path: Path) -> dict[str, Any]:
         raise ConfigError(setting, f"{path} is not YAML: {error}") from error
     if not isinstance(document, dict):
         raise ConfigError(setting, f"{path}: expected a mapping of settings, found {describe_value(document)}")
+    if tool := TOOLS_BY_API_GROUP.get(str(document.get("apiVersion")).partition("/")[0]):
+        advice = '"Coming from kind" in docs/guides/switch.md explains how to switch'
+        raise ConfigError(setting, f"{path} is a {tool} configuration file, which Podium does not read; {advice}")
     return document
 
 
