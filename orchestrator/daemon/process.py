@@ -360,7 +360,11 @@ def _url_host(host: str) -> str:
 
 
 def explain_start_failure(error: BaseException, directory: Path) -> str:
-    """The reason of a failed start. It names the data directory and the remedy, unless the error already does."""
+    """The reason of a failed start. It names the data directory and the remedy, unless the error already does.
+
+    An actor or a worker process that ends or does not respond is no fault of the data directory.
+    """
+    from actors.errors import ActorError
     from orchestrator.kubelet.runtime.errors import RuntimeFailure
     from orchestrator.store.etcd_backend.client import EtcdUnavailable
 
@@ -374,15 +378,22 @@ def explain_start_failure(error: BaseException, directory: Path) -> str:
     reason = _describe_root_cause(error)
     if not isinstance(error, ConfigError) and is_disk_full(directory):
         return f"the disk of {directory} is full ({reason}); free {2 * RESERVE_BYTES >> 20} MiB"
+    if isinstance(_find_root_cause(error), ActorError):
+        return f"a component did not start: {reason}; if the machine is overloaded, reduce its load and start again"
     if not isinstance(error, ConfigError) and str(directory) not in reason:
         reason = f"cannot use {directory}: {reason}; make it usable or choose another with --data-dir"
     return reason
 
 
-def _describe_root_cause(error: BaseException) -> str:
-    """The innermost cause, in one line."""
+def _find_root_cause(error: BaseException) -> BaseException:
     while error.__cause__ is not None:
         error = error.__cause__
+    return error
+
+
+def _describe_root_cause(error: BaseException) -> str:
+    """The innermost cause, in one line."""
+    error = _find_root_cause(error)
     return " ".join(str(error).split()) or type(error).__name__
 
 
