@@ -45,7 +45,7 @@ def pack_settings(config: ClusterConfig, host: str) -> bytes:
         flags["audit-log-path"] = f"{DATA_DIR}/{Path(flags['audit-log-path']).name}"
     if (config.data_dir / "manifests").is_dir():
         settings["manifests"] = [str(config.data_dir / "manifests"), *settings.get("manifests", ())]
-    files = {}
+    files: dict[str, bytes] = {}
     for number, (section, key) in enumerate(_iter_path_settings(settings), 1):
         path = Path(section[key])
         files |= {name: content for name, (content, _) in read_tree(f"{number}/{path.name}", path).items()}
