@@ -94,7 +94,7 @@ OVERVIEWS = {
 @pytest.fixture(scope="module")
 def cluster():
     behaviour = Behaviour(cpu_millis=50, memory_bytes=20 * 2**20, log_lines=LOG_LINES)
-    rules = [Rule(behaviour, image="podium/web")]
+    rules = [Rule(behaviour, image="podium/web"), Rule(Behaviour(run_seconds=0.1, exit_code=3), image="podium/crash")]
     with Cluster.start(nodes=2, serve=True, cpu="8", memory="24578788Ki", behaviours=rules) as started:
         built_in_objects, _, custom_object = OBJECTS.read_text().rpartition("---")
         started.apply(built_in_objects)
@@ -220,6 +220,19 @@ def test_an_ingress_whose_service_is_missing_needs_attention(page, cluster):
     set_ingress_ports(cluster, [], namespace="blog")
     show_screen(page, "?ns=blog")
     expect(page.locator(".troubles li")).to_contain_text(re.compile("No backend.*service/gone, which does not exist"))
+
+
+def test_a_crash_looping_pod_without_an_owner_needs_attention(page, cluster):
+    cluster.apply("{apiVersion: v1, kind: Namespace, metadata: {name: lab}}")
+    for name in ("web", "crash"):
+        spec = f"{{containers: [{{name: main, image: podium/{name}}}]}}"
+        cluster.apply(f"{{apiVersion: v1, kind: Pod, metadata: {{name: {name}}}, spec: {spec}}}", namespace="lab")
+    show_screen(page, "?ns=lab")
+    expect(page.locator(".troubles li")).to_contain_text([re.compile("CrashLoopBackOff.*Pod lab/crash")])
+    expect(page.locator(".troubles li")).to_have_count(1)
+    assert cluster.get("pod", "crash", namespace="lab")["status"]["phase"] == "Running"
+    cluster.delete("pod", "crash", namespace="lab")
+    expect(page.locator(".settled")).to_be_visible()
 
 
 def test_run_now_starts_a_job_of_the_cronjob(page, cluster):

@@ -210,6 +210,23 @@ export function useFeed(path: string, query = ""): Feed | null {
   return feed;
 }
 
+/** The live objects at `paths`, with one watch for each. An object that is loading or gone is left out. */
+export function useObjects(paths: string[]): Obj[] {
+  const [, redraw] = useReducer((count: number) => count + 1, 0);
+  const objectFeeds = paths.map((path) => feedOf(...splitObjectPath(path)));
+  useEffect(() => {
+    const removers = objectFeeds.map((feed) => feed.listen(() => redraw(null)));
+    return () => removers.forEach((removeListener) => removeListener());
+  }, [[...paths].sort().join(" ")]);
+  return objectFeeds.flatMap((feed) => feed.items);
+}
+
+/** The path of an object's collection, and the query that selects the object. */
+function splitObjectPath(path: string): [string, string] {
+  const at = path.lastIndexOf("/");
+  return [path && path.slice(0, at), `&fieldSelector=${encodeURIComponent(`metadata.name=${path.slice(at + 1)}`)}`];
+}
+
 /** Whether a watch is waiting for the server. */
 export function useConnectionLost(): boolean {
   const [, redraw] = useReducer((count: number) => count + 1, 0);
@@ -223,9 +240,7 @@ export function useConnectionLost(): boolean {
 
 /** One live object. `undefined` while it loads, null once it is gone. */
 export function useObject(path: string): { object: Obj | null | undefined; feed: Feed | null } {
-  const at = path.lastIndexOf("/");
-  const name = path.slice(at + 1);
-  const feed = useFeed(path && path.slice(0, at), `&fieldSelector=${encodeURIComponent(`metadata.name=${name}`)}`);
+  const feed = useFeed(...splitObjectPath(path));
   const object = feed?.items[0] ?? (feed?.state === "loading" ? undefined : null);
   return { object, feed };
 }

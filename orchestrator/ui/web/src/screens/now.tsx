@@ -1,18 +1,22 @@
 /** What is broken, with the reason of each; and the cluster in figures. */
 
 import { useBackends } from "../api/backends";
-import { type Feed, useFeed } from "../api/feed";
-import { CLAIMS, DAEMONSETS, DEPLOYMENTS, INGRESSES, JOBS, type Kind, NODES, PODS, SERVICES, STATEFULSETS, pathOf } from "../api/kinds";
+import { type Feed, useFeed, useObjects } from "../api/feed";
+import { CLAIMS, DAEMONSETS, DEPLOYMENTS, EVENTS, INGRESSES, JOBS, type Kind, NODES, PODS, SERVICES, STATEFULSETS, pathOf } from "../api/kinds";
 import { usePolled } from "../api/poll";
 import type { ListOf, Obj } from "../api/types";
 import { useWhy } from "../api/why";
 import { type Health, healthOf } from "../model/health";
 import { assessIngress, assessService } from "../model/network";
+import { buildFieldQuery } from "../model/selectors";
 import { count } from "../model/text";
 import { Age, Badge, Link, Loading, Refusal } from "../parts/common";
+import { getLastSeen } from "../parts/events";
 import { listAddress, objectAddress, screen, usePlace } from "../router";
 
 const SHOWN = 50;
+/** How many pods that Events name are watched at most. Each needs a connection. */
+const MAX_WATCHED_PODS = 50;
 const COUNT_MS = 3000;
 const WORKLOADS = [DEPLOYMENTS, STATEFULSETS, DAEMONSETS, JOBS];
 
@@ -22,7 +26,7 @@ interface Trouble {
   health: Health;
 }
 
-function troubles(kind: Kind, feed: Feed | null, assess = (item: Obj) => healthOf(kind.kind, item)): Trouble[] {
+function troubles(kind: Kind, feed: Pick<Feed, "items"> | null, assess = (item: Obj) => healthOf(kind.kind, item)): Trouble[] {
   const found: Trouble[] = [];
   for (const item of feed?.items ?? []) {
     const health = assess(item);
@@ -39,6 +43,33 @@ function withoutOwned(pods: Trouble[], owners: Trouble[]): Trouble[] {
   return pods.filter(({ item }) => !item.metadata.ownerReferences?.some((owner) => shown(`${item.metadata.namespace}/${owner.name}`)));
 }
 
+/**
+ * The paths of the pods that the Events name, newest Event first.
+ *
+ * Pods that are named after a workload in `owners` come last, so that a large failing workload hides no other pod.
+ */
+function listWarnedPodPaths(events: Obj[], owners: Trouble[]): string[] {
+  const ownerNames = new Set(owners.map(({ item }) => `${item.metadata.namespace}/${item.metadata.name}`));
+  const warnings = events.map((event) => {
+    const { namespace, name } = event["involvedObject"];
+    const prefixes = [/-[^-]*$/, /(-[^-]*){2}$/].map((suffix) => `${namespace}/${name}`.replace(suffix, ""));
+    return { path: pathOf(PODS, namespace, name), isValid: namespace && name, isOwned: prefixes.some((prefix) => ownerNames.has(prefix)), time: Date.parse(getLastSeen(event)) };
+  });
+  warnings.sort((a, b) => Number(a.isOwned) - Number(b.isOwned) || b.time - a.time);
+  return [...new Set(warnings.filter(({ isValid }) => isValid).map(({ path }) => path))];
+}
+
+/**
+ * The running pods with a recent BackOff warning. A crash-looping pod has the phase Running, and no field selector tells
+ * it from a healthy pod, so the kubelet's Events select the pods to watch.
+ */
+function useBackedOffPods(namespace: string, owners: Trouble[]): { items: Obj[]; events: Feed | null } {
+  const events = useFeed(pathOf(EVENTS, namespace), buildFieldQuery("involvedObject.kind=Pod,reason=BackOff,type=Warning"));
+  const pods = useObjects(listWarnedPodPaths(events?.items ?? [], owners).slice(0, MAX_WATCHED_PODS));
+  const items = pods.filter((pod) => pod.status?.phase === "Running");
+  return { items: items.sort((a, b) => a.metadata.name.localeCompare(b.metadata.name)), events };
+}
+
 export function Now() {
   const { query } = usePlace();
   const namespace = query.get("ns") ?? "";
@@ -52,16 +83,19 @@ export function Now() {
   const status = usePolled<Status>("/podium/v1/status", { intervalMs: COUNT_MS }).value;
 
   const broken = workloads.flatMap(({ kind, feed }) => troubles(kind, feed));
+  const backedOff = useBackedOffPods(namespace, broken);
+  // The two watches of a pod may disagree about its phase for a moment.
+  const suspectPods = new Map([...(unsettled?.items ?? []), ...backedOff.items].map((pod) => [pod.metadata.uid, pod]));
   const all = [
     ...troubles(NODES, nodes),
     ...broken,
-    ...withoutOwned(troubles(PODS, unsettled), broken),
+    ...withoutOwned(troubles(PODS, { items: [...suspectPods.values()] }), broken),
     ...troubles(CLAIMS, claims),
     ...troubles(SERVICES, services, (service) => assessService(service, backends)),
     ...troubles(INGRESSES, ingresses, (ingress) => assessIngress(ingress, backends)),
   ];
   all.sort((a, b) => Number(b.health.level === "bad") - Number(a.health.level === "bad"));
-  const feeds = [...workloads.map((one) => one.feed), unsettled, claims, services, slices, ingresses, nodes];
+  const feeds = [...workloads.map((one) => one.feed), unsettled, backedOff.events, claims, services, slices, ingresses, nodes];
   const isRestricted = feeds.some((feed) => feed?.state === "refused");
   const total = workloads.reduce((sum, { feed }) => sum + (feed?.items.length ?? 0), 0);
   const loading = feeds.some((feed) => feed?.state === "loading");
