@@ -196,6 +196,33 @@ async def test_the_retention_policy_respects_other_owners_of_a_claim(stated: Obj
         assert claim["metadata"]["ownerReferences"] == ([stated, own_reference] if taken else [stated])
 
 
+async def set_retention(harness: ControllerHarness, when_deleted: str) -> list[str]:
+    """Change the retention policy, and return the names of the claims that then have an owner."""
+    policy = {"persistentVolumeClaimRetentionPolicy": {"whenDeleted": when_deleted}}
+    await harness.client.patch(STATEFULSETS, "web", "default", {"spec": policy})
+    await harness.settle()
+    claims = await harness.objects(PERSISTENTVOLUMECLAIMS)
+    return [claim["metadata"]["name"] for claim in claims if claim["metadata"].get("ownerReferences")]
+
+
+@pytest.mark.parametrize(("policy", "owned_claims"), [("OrderedReady", 1), ("Parallel", 3)])
+async def test_claims_get_an_owner_in_order_but_lose_it_at_once(policy: str, owned_claims: int) -> None:
+    names = ["data-web-0", "data-web-1", "data-web-2"]
+    ready, unready = ({"status": {"conditions": [{"type": "Ready", "status": value}]}} for value in ("True", "False"))
+    async with ControllerHarness.start() as harness:
+        await harness.start_controller(StatefulSetController)
+        await harness.client.create(STATEFULSETS, statefulset(volumeClaimTemplates=[CLAIM], podManagementPolicy=policy))
+        await settle_and_make_ready(harness, 3)
+        await harness.client.patch(PODS, "web-1", "default", unready, subresource="status")
+        await harness.settle()
+        assert await set_retention(harness, "Delete") == names[:owned_claims]
+        await harness.client.patch(PODS, "web-1", "default", ready, subresource="status")
+        assert await set_retention(harness, "Delete") == names
+        await harness.client.patch(PODS, "web-1", "default", unready, subresource="status")
+        await harness.settle()
+        assert await set_retention(harness, "Retain") == []
+
+
 async def test_an_update_replaces_pods_from_the_highest_and_waits_for_each() -> None:
     async with ControllerHarness.start() as harness:
         await harness.start_controller(StatefulSetController)

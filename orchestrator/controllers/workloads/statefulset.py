@@ -30,6 +30,7 @@ from orchestrator.controllers.workloads.revision_writer import SyncedHistory, sy
 from orchestrator.controllers.workloads.statefulset_plan import (
     StatefulSetPlan,
     StatefulSetSnapshot,
+    find_reached_ordinals,
     index_by_ordinal,
     plan_statefulset,
 )
@@ -252,8 +253,12 @@ class StatefulSetController(Controller, kind=STATEFULSETS):
         return next(iter(errors.values()), "")
 
     async def _update_claim_owners(self, key: str, owner: View, snapshot: StatefulSetSnapshot) -> str:
-        """Set the owners of claims as the retention policy requires. Returns the message of an error, or ""."""
+        """Set the owners of claims as the retention policy requires. Returns the message of an error, or "".
+
+        A change that can lead to a claim's deletion waits for the pod's turn. A change that protects a claim does not.
+        """
         writes: list[Request] = []
+        reached = find_reached_ordinals(snapshot)
         for number, view in snapshot.pods.items():
             condemned = number not in snapshot.set_info.ordinals
             references = retention_owner_references(snapshot.set_info, owner, view, condemned=condemned)
@@ -262,6 +267,9 @@ class StatefulSetController(Controller, kind=STATEFULSETS):
                     owner.namespace, format_claim_name(template, owner.name, number)
                 )
                 if volume_claim is None:
+                    continue
+                is_owned_by_pod = volume_claim.owner is not None and volume_claim.owner.uid == view.uid
+                if references and number not in reached and not is_owned_by_pod:
                     continue
                 patches = _build_claim_owner_patches(volume_claim, references, owner, view)
                 writes += patches

@@ -8,7 +8,7 @@ import msgspec
 
 from orchestrator.api.reason import Reason
 from orchestrator.client.view import View
-from orchestrator.controllers.framework.pods import RUNNING, get_pod_info, is_pod_available
+from orchestrator.controllers.framework.pods import PENDING, RUNNING, get_pod_info, is_pod_available
 from orchestrator.controllers.workloads.controller_revisions import HASH_LABEL
 from orchestrator.controllers.workloads.statefulset_pod import StatefulSetInfo, parse_ordinal
 
@@ -102,6 +102,22 @@ def _plan_ordered_step(snapshot: StatefulSetSnapshot) -> StatefulSetPlan | None:
         if not is_available(view, wanted, now):
             return _wait_in_order(view)
     return _plan_scale_down(snapshot, _find_first_unhealthy(snapshot))
+
+
+def find_reached_ordinals(snapshot: StatefulSetSnapshot) -> set[int]:
+    """The ordinals whose claims may get an owner now.
+
+    An ordered StatefulSet stops at its first unavailable pod, and includes that pod only while the pod is pending.
+    """
+    reached: set[int] = set()
+    for number in snapshot.set_info.ordinals if snapshot.set_info.ordered else ():
+        pod = snapshot.pods.get(number)
+        if pod is None:
+            return reached
+        if not is_available(pod, snapshot.set_info, snapshot.now):
+            return reached | {number} if get_pod_info(pod).phase == PENDING else reached
+        reached.add(number)
+    return set(snapshot.pods)
 
 
 def _wait_in_order(pod: View) -> StatefulSetPlan:
