@@ -12,6 +12,9 @@ from orchestrator.client.kinds import JOBS, PODS
 from orchestrator.client.requests import create
 from orchestrator.controllers.framework.ownership import build_controller_reference
 from orchestrator.controllers.framework.slow_start import create_pods
+from orchestrator.controllers.jobs.accounting import tally_ended_pods
+from orchestrator.controllers.jobs.backoff import JobBackoff, update_backoff
+from orchestrator.controllers.jobs.pod import TRACKING_FINALIZER, read_job_info
 from orchestrator.controllers.jobs.schedule import parse_schedule
 from orchestrator.controllers.workloads.victims import choose_pods_to_delete, sort_by_progress
 from tests.controllers.manifests import LABELS, build_job, build_object, build_pod, build_workload
@@ -51,6 +54,33 @@ async def test_the_start_time_of_a_running_job_is_immutable(cluster: Cluster) ->
         await cluster.client.patch(JOBS, "web", "default", change, subresource="status")
 
 
+def test_an_ignored_failure_lengthens_the_backoff_once_while_its_finalizer_remains() -> None:
+    rule = {"action": "Ignore", "onPodConditions": [{"type": "DisruptionTarget", "status": "True"}]}
+    job = view(build_job(podFailurePolicy={"rules": [rule]}))
+    status = {"phase": "Failed", "conditions": rule["onPodConditions"]}
+    backoff, counts = JobBackoff(), []
+    for names in ("a", "a", "ab", "b", ""):
+        metadata = [{"name": name, "uid": name, "finalizers": [TRACKING_FINALIZER]} for name in names]
+        pods = [view({**build_pod(), "metadata": entry, "status": status}) for entry in metadata]
+        backoff = update_backoff(backoff, tally_ended_pods(job, read_job_info(job), pods), 0.0)
+        counts.append(backoff.count)
+    assert counts == [1, 1, 2, 2, 2]
+
+
+@pytest.mark.parametrize(("has_job_failed", "failed_indexes"), [("True", set()), ("False", {0})])
+def test_a_deleted_pod_fails_its_index_unless_the_job_has_failed(has_job_failed: str, failed_indexes: set) -> None:
+    manifest = build_job(completionMode="Indexed", completions=1, backoffLimitPerIndex=0)
+    job = view({**manifest, "status": {"conditions": [{"type": "FailureTarget", "status": has_job_failed}]}})
+    pod = build_pod()
+    pod["metadata"] |= {
+        "annotations": {"batch.kubernetes.io/job-completion-index": "0"},
+        "finalizers": [TRACKING_FINALIZER],
+        "deletionTimestamp": "2026-01-01T00:00:00Z",
+    }
+    tally = tally_ended_pods(job, read_job_info(job), [view(pod)])
+    assert (tally.failed, tally.failed_indexes) == (1, failed_indexes)
+
+
 async def test_a_statefulset_releases_a_pod_with_a_foreign_name(cluster: Cluster) -> None:
     await cluster.apply(build_workload("StatefulSet"))
     reference = build_controller_reference(view(dict(await cluster.get("statefulset/web"))))
@@ -78,6 +108,19 @@ async def test_a_pod_of_two_budgets_gets_a_warning(cluster: Cluster) -> None:
     await cluster.apply(build_pod())
     events = await list_events(cluster, "MultiplePodDisruptionBudgets")
     assert [event["involvedObject"]["name"] for event in events] == ["web"]
+
+
+async def test_any_change_of_a_pod_refreshes_the_workload_size_in_a_budget(cluster: Cluster) -> None:
+    await cluster.apply(build_object("v1", "ResourceQuota", hard={"pods": "1"}))
+    await cluster.apply(build_object("policy/v1", "PodDisruptionBudget", selector={}, maxUnavailable=1))
+    await cluster.apply(build_workload("StatefulSet", replicas=1))
+    await cluster.wait("poddisruptionbudget/web", lambda budget: budget["status"].get("disruptionsAllowed") == 1)
+    await cluster.apply(build_workload("StatefulSet", replicas=2))
+    await cluster.advance(seconds=1)
+    await cluster.client.patch(PODS, "web-0", "default", {"metadata": {"annotations": {"note": "changed"}}})
+    await cluster.advance(seconds=1)
+    status = (await cluster.get("poddisruptionbudget/web"))["status"]
+    assert (status["expectedPods"], status["disruptionsAllowed"]) == (2, 0)
 
 
 async def test_a_schedule_without_any_date_is_invalid(cluster: Cluster) -> None:

@@ -75,6 +75,7 @@ class _TallyBuilder:
 
     def __init__(self, status: Object, listed: Object, tracked_uids: set[str], job_info: JobInfo) -> None:
         self.job_info = job_info
+        self.has_job_failed = conditions.is_true(status.get("conditions") or (), "FailureTarget")
         self.uncounted = {name: [uid for uid in listed.get(name) or () if uid in tracked_uids] for name in _OUTCOMES}
         newly_counted = {name: len(listed.get(name) or ()) - len(self.uncounted[name]) for name in _OUTCOMES}
         self.counted = {name: (status.get(name) or 0) + newly_counted[name] for name in _OUTCOMES}
@@ -127,7 +128,13 @@ class _TallyBuilder:
 
     def _add_failure(self, view: View, verdict: FailureVerdict | None) -> None:
         index = get_completion_index(view)
-        if self.job_info.index_limit is not None and index is not None and index not in self.completed:
+        is_aborted = self.has_job_failed and view.deleting  # The pod counts as failed, but its index does not.
+        if (
+            self.job_info.index_limit is not None
+            and index is not None
+            and index not in self.completed
+            and not is_aborted
+        ):
             given_up = verdict is not None and verdict.action == FAIL_INDEX
             if given_up or read_count_annotation(view, INDEX_FAILURES_ANNOTATION) >= self.job_info.index_limit:
                 self.failed_indexes.add(index)

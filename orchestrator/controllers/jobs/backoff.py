@@ -29,6 +29,9 @@ class JobBackoff(msgspec.Struct, frozen=True):
 
     count: int = 0
     last_failure_at: float = 0.0
+    counted_uids: frozenset[str] = frozenset()
+    """The pods of the last update. The status does not record an ignored failure, so such a pod appears as newly ended
+    until its finalizer is removed."""
 
     @property
     def retry_at(self) -> float:
@@ -43,11 +46,13 @@ def update_backoff(previous: JobBackoff, pod_tally: PodTally, now: float) -> Job
     """The Job's consecutive failures, updated with the newly ended pods. A success resets the count."""
     count, last = previous.count, previous.last_failure_at
     for view, _ in sorted(pod_tally.newly_ended, key=lambda entry: (get_end_time(entry[0], now), entry[0].name)):
+        if view.uid in previous.counted_uids:
+            continue
         if has_pod_succeeded(view):
             count, last = 0, 0.0
         else:
             count, last = count + 1, max(last, get_end_time(view, now))
-    return JobBackoff(count, last)
+    return JobBackoff(count, last, frozenset(view.uid for view, _ in pod_tally.newly_ended))
 
 
 class IndexFailures(msgspec.Struct, frozen=True):

@@ -151,12 +151,15 @@ class DisruptionController(Controller, kind=PODDISRUPTIONBUDGETS):
     def _keys_for_pod(self, old: View | None, new: View | None) -> Iterable[str]:
         budgets = self.cache(PODDISRUPTIONBUDGETS)
         view = new or old
-        if view is None or not budgets.count("namespace", view.namespace) or not _affects_budget(old, new):
+        if view is None or not budgets.count("namespace", view.namespace):
             return ()
+        # Workloads are not watched, so any change of a pod is an occasion to read the size of its workload again.
+        affects_counts = _affects_budget(old, new)
         return [
             budget.key
             for budget in budgets.by_index("namespace", view.namespace)
-            if any(
+            if (affects_counts or needs_workload_sizes(budget.spec))
+            and any(
                 budget.memoize(selector_of).matches(pod_view.labels) for pod_view in (old, new) if pod_view is not None
             )
         ]
