@@ -122,6 +122,12 @@ def write_kubeconfig(directory: Path, url: str) -> Path:
     return path
 
 
+def build_event_key(event: Object) -> str:
+    """The key includes the object's name, because the Events of taint evictions do not have the pod's uid."""
+    subject = event["involvedObject"]
+    return f"{subject.get('name')} {subject.get('uid')} {event['type']} {event['reason']}"
+
+
 class Kubernetes:
     """Keeps a copy of the compared objects, and gives the scenarios their turns."""
 
@@ -191,7 +197,7 @@ class Kubernetes:
         subject = obj["involvedObject"] if kind == EVENTS else obj["metadata"]
         namespace = subject.get("namespace") or subject.get("name", "").partition("-")[0]
         objects = self.objects[namespace, kind.kind]
-        key = f"{subject.get('uid')} {obj['type']} {obj['reason']}" if kind == EVENTS else subject["uid"]
+        key = build_event_key(obj) if kind == EVENTS else subject["uid"]
         if kind == EVENTS and key in objects and obj["type"] == "Warning":
             return  # A warning is repeated for as long as its cause lasts.
         if change_type == "DELETED":

@@ -108,6 +108,9 @@ class Player:
                 await self.plane.wait(2 * JOB_BACKOFF_SECONDS + 1)
             elif is_running and has_new_failure:
                 await self.plane.wait(JOB_BACKOFF_SECONDS * 2 ** (min(failures, MAX_JOB_FAILURES) - 1) + 1)
+            elif is_running and "podFailurePolicy" in job["spec"] and step.title == "delete a node":
+                # Failures that the policy ignores cause a back-off too, but the status does not count them.
+                await self.plane.wait(JOB_BACKOFF_SECONDS * 2 ** (MAX_JOB_FAILURES - 1) + 1)
 
     async def observe(self, *, hide_daemon_nodes: bool) -> State:
         objects = {kind.kind: await self.plane.list_objects(kind) for kind in COMPARED_KINDS}
