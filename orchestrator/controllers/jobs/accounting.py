@@ -75,7 +75,6 @@ class _TallyBuilder:
 
     def __init__(self, status: Object, listed: Object, tracked_uids: set[str], job_info: JobInfo) -> None:
         self.job_info = job_info
-        self.has_job_failed = conditions.is_true(status.get("conditions") or (), "FailureTarget")
         self.uncounted = {name: [uid for uid in listed.get(name) or () if uid in tracked_uids] for name in _OUTCOMES}
         newly_counted = {name: len(listed.get(name) or ()) - len(self.uncounted[name]) for name in _OUTCOMES}
         self.counted = {name: (status.get(name) or 0) + newly_counted[name] for name in _OUTCOMES}
@@ -88,6 +87,7 @@ class _TallyBuilder:
         self.newly_ended: list[tuple[View, FailureVerdict | None]] = []
         self.fatal = ""
         self.waiting = False
+        self.has_job_failed = conditions.is_true(status.get("conditions") or (), "FailureTarget")
 
     def _is_in_range(self, index: int | None) -> bool:
         return index is not None and index < (self.job_info.completions or 0)
