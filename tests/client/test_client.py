@@ -94,7 +94,7 @@ async def test_equal_events_are_counted_and_their_rate_is_limited() -> None:
         for number in range(100):
             harness.recorder.event(involved, "Warning", "Flood", f"number {number}")
         await harness.settle(1.0)
-        assert len(await harness.objects(EVENTS)) == int(BURST) - 2
+        assert len(await harness.objects(EVENTS)) == 1 + int(BURST)  # Warnings and normal Events have separate limits.
 
 
 async def test_events_of_one_message_are_written_and_counted_separately() -> None:

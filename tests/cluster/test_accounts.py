@@ -15,7 +15,7 @@ from actors.message import find_type
 from orchestrator.apiserver.writes.commit import SERVICE_RANGES_KEY
 from orchestrator.client.protocol import ApiRequest, BatchRequest, Target
 from orchestrator.embedding import Cluster
-from orchestrator.embedding.injection.faulty_cluster import FaultyCluster
+from orchestrator.store.local_access import LocalAccess
 from orchestrator.store.protocol import Batch, Change, Txn
 from orchestrator.testing import Recording
 from tests.cluster.objects import deployment, is_rolled_out, service
@@ -30,8 +30,8 @@ COMPONENTS = ("control-plane/", "nodes/", "events/", "informers/")
 SHARED_ATTRIBUTES = ("caches", "_caches", "_workloads", "_cache", "_subscriptions", "_informers", "informers")
 """Attributes with objects that the components of a process may share: caches, which only their informer writes, and
 their subscribers."""
-HARNESS_TYPES = (FaultyCluster,)
-"""The embedded cluster injects faults between a component and the API server, and knows all actors."""
+SHARED_TYPES = (LocalAccess,)
+"""The handle through which single keys are read without a message, as ARCHITECTURE.md describes."""
 
 
 def decode_messages_to(system: System, recording: Recording, receiver: str) -> list[tuple[Header, Message]]:
@@ -156,7 +156,7 @@ def find_reachable_actors(actor: Actor, actors: dict[int, str]) -> list[str]:
         if id(value) in visited or isinstance(value, (str, bytes, int, float, bool, type, types.FunctionType)):
             continue
         visited.add(id(value))
-        if isinstance(value, HARNESS_TYPES):
+        if isinstance(value, SHARED_TYPES):
             continue
         if id(value) in actors:
             paths.append(actors[id(value)])

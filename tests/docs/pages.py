@@ -12,7 +12,7 @@ BLOCK = re.compile(
 )
 EXPECTED_OUTPUT = {
     "installation.md": [r"^node-1 +Ready"],
-    "run-containers.md": [r"^web-\S+ +1/1 +Running", r"^Hello from web-", r"asks for 1k cpu", r"rolled back"],
+    "run-containers.md": [r"^web-\S+ +1/1 +Running", r"^Hello from web-", r"asks for 1000 cpu", r"rolled back"],
     "test-an-operator.md": [r"1 passed", r"^node-3 +Ready"],
     "simulate-a-large-cluster.md": [r"^web +1000/1000", r"^1000$"],
     "build-with-actors.md": [r"^balance: 100$", r"^balance after the crash: 5$"],

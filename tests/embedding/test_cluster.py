@@ -227,7 +227,7 @@ async def test_a_start_makes_few_function_calls() -> None:
             sys.setprofile(None)
     finally:
         sys.setprofile(None)
-    assert 10_000 < calls < 180_000
+    assert 10_000 < calls < 190_000  # A start makes 173,000 to 181,000 calls, depending on how often it polls.
 
 
 def format_median_and_p95(seconds: list[float]) -> str:

@@ -345,7 +345,7 @@ def filter_pod_affinity(state: ClusterState, pod: Object, node: Object) -> list[
 
 def score_nodes(state: ClusterState, pod: Object, siblings: Object | None = None) -> dict[str, int]:
     """The final score of each feasible node, by name."""
-    from tests.scheduler.reference_volumes import prefilter_reason
+    from tests.scheduler.reference_volumes import prefilter_reason, score_storage_capacity
 
     if prefilter_reason(state, pod):
         return {}
@@ -355,6 +355,7 @@ def score_nodes(state: ClusterState, pod: Object, siblings: Object | None = None
         (3, normalize_scores([count_soft_taints(pod, node) for node in feasible], reverse=True)),
         (1, [score_least_allocated(state, pod, node) for node in feasible]),
         (1, [score_balanced_allocation(state, pod, node) for node in feasible]),
+        (1, [score_storage_capacity(state, pod, node) for node in feasible]),
         (1, [score_image_locality(state, pod, node) for node in feasible]),
         (2, normalize_scores([score_node_affinity(pod, node) for node in feasible])),
         (2, score_topology_spread(state, pod, feasible, siblings)),

@@ -210,6 +210,23 @@ def filter_volume_binding(state: ClusterState, pod: Object, node: Object) -> lis
     return reasons
 
 
+def score_storage_capacity(state: ClusterState, pod: Object, node: Object) -> int:
+    """The unused share of the free volumes that the pod's claims get on the node, averaged over their classes."""
+    used: list[str] = []
+    sizes: dict[str, list[tuple[int, int]]] = {}
+    for claim in sorted(claims_of_pod(state, pod), key=requested_bytes):
+        if is_bound(claim) or claim["metadata"].get("annotations", {}).get(SELECTED):
+            continue
+        if (volume := find_matching_volume(state, claim, node, used)) is not None:
+            used.append(volume["metadata"]["name"])
+            sizes.setdefault(claim["spec"]["storageClassName"], []).append(
+                (requested_bytes(claim), capacity_bytes(volume))
+            )
+    totals = [map(sum, zip(*pairs, strict=True)) for pairs in sizes.values()]
+    scores = [100 - requested * 100 // capacity for requested, capacity in totals]
+    return int(sum(scores) / len(scores) + 0.5) if scores else 0
+
+
 def filter_volume_zone(state: ClusterState, pod: Object, node: Object) -> list[str]:
     if not any(key in labels(node) for key in ZONES):
         return []

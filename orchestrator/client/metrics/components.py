@@ -85,11 +85,14 @@ _COMPONENTS: WeakKeyDictionary[System, WeakValueDictionary[str, MeasuredComponen
 
 def register_component(component: MeasuredComponent) -> None:
     context = component.context
-    _COMPONENTS.setdefault(context.system, WeakValueDictionary())[context.path] = component
+    if context.system not in _COMPONENTS:
+        _COMPONENTS[context.system] = WeakValueDictionary()
+    _COMPONENTS[context.system][context.path] = component
 
 
 def unregister_component(component: MeasuredComponent) -> None:
-    _COMPONENTS.get(component.context.system, WeakValueDictionary()).pop(component.context.path, None)
+    if components := _COMPONENTS.get(component.context.system):
+        components.pop(component.context.path, None)
 
 
 def collect_local_metrics(system: System) -> list[ComponentMetrics]:
