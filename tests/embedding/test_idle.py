@@ -130,7 +130,7 @@ def test_a_policy_that_refuses_heartbeats_makes_the_nodes_unready():
         async with open_idle_cluster() as cluster:
             common = {"apiVersion": "admissionregistration.k8s.io/v1", "metadata": {"name": "refuse"}}
             await cluster.apply([{**common, "kind": kind, "spec": spec} for kind, spec in specs.items()])
-            await cluster.advance(minutes=5)
+            await cluster.advance(minutes=3)  # The status, which is written every five minutes, is a heartbeat too.
             assert not is_paused(cluster)
             assert await read_readiness(cluster, "node-1") == "Unknown"
 
