@@ -103,7 +103,7 @@ def test_get_prints_the_tables_of_the_server(podium: PodiumCli, web: str) -> Non
 
 def test_a_missing_object_or_type_is_a_one_line_error(podium: PodiumCli) -> None:
     assert podium.refuses("get", "deploy", "nope") == 'deployments.apps "nope" not found'
-    assert podium.refuses("get", "gadgets").startswith("the server has no resource type 'gadgets'")
+    assert podium.refuses("get", "unicorns").startswith("the server has no resource type 'unicorns'")
     assert podium.run("get", "deploy", "nope", "--ignore-not-found").returncode == 0
 
 
@@ -136,7 +136,7 @@ def test_permissions_are_reported(podium: PodiumCli) -> None:
     assert podium.says("auth", "can-i", "delete", "deploy/web") == "yes\n"
     assert podium.says("auth", "can-i", "*", "*") == "yes\n"
     podium.says("create", "role", "reader", "--verb=get", "--resource=pods")
-    assert "no resource type 'gadgets'" in podium.refuses("auth", "can-i", "get", "gadgets")
+    assert "no resource type 'unicorns'" in podium.refuses("auth", "can-i", "get", "unicorns")
 
 
 def test_replicas_are_scaled_and_waited_for(podium: PodiumCli) -> None:
