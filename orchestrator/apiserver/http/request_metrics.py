@@ -92,6 +92,7 @@ class RequestMetrics:
     def _collect_gauges(self) -> Iterator[Sample]:
         # A series whose streams have all ended reports zero instead of disappearing.
         streams = Counter({labels[:-1]: 0 for labels, _ in self._series if labels.verb in LONG_RUNNING_VERBS})
+        # One series always exists, because a family without samples would be left out of the response.
         streams[RequestLabels("WATCH", "", "v1", "pods", "", "cluster", "apiserver")[:-1]] = 0
         in_flight = {"mutating": 0, "readOnly": 0}
         for labels in map(label_request, self._open_exchanges.values()):

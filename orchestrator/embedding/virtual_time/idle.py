@@ -56,13 +56,13 @@ class IdleHeartbeats:
         self._heartbeats.resume()
 
     async def try_to_pause(self) -> bool:
-        return self._is_quiet() and await self._can_pause() and self._is_quiet() and self._pause()
+        if not self._is_quiet() or not await self._can_pause():
+            return False
+        # A request may have needed the heartbeats while ``can_pause`` was waiting.
+        return self._is_quiet() and self._heartbeats.pause(self.keep_alives)
 
     def _is_quiet(self) -> bool:
         return not self.lease_watches and self._monotonic() >= self._awake_until
-
-    def _pause(self) -> bool:
-        return self._heartbeats.pause(self.keep_alives)
 
 
 class CheckIdleness(Tell, wire_name="orchestrator.embedding.CheckIdleness"):
