@@ -102,6 +102,22 @@ async def test_a_statefulset_reports_a_claim_with_another_controller(cluster: Cl
     assert await list_events(cluster, "ConflictingController")
 
 
+@pytest.mark.parametrize(("is_name_taken", "owners"), [(False, ["web"]), (True, [])])
+async def test_a_statefulset_owns_the_claim_of_a_refused_pod(cluster: Cluster, is_name_taken: bool, owners) -> None:
+    spec = {"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": "1"}}}
+    await cluster.apply(build_pod("web-0" if is_name_taken else "other"))
+    await cluster.apply(build_object("v1", "PersistentVolumeClaim", "data-web-0", **spec))
+    await cluster.apply(build_object("v1", "ResourceQuota", hard={"pods": "1"}))
+    await cluster.advance(seconds=1)
+    templates, policy = [{"metadata": {"name": "data"}, "spec": spec}], {"whenDeleted": "Delete"}
+    await cluster.apply(
+        build_workload("StatefulSet", volumeClaimTemplates=templates, persistentVolumeClaimRetentionPolicy=policy)
+    )
+    assert await list_events(cluster, "FailedCreate")
+    claim = await cluster.get("persistentvolumeclaim/data-web-0")
+    assert [reference["name"] for reference in claim["metadata"].get("ownerReferences", [])] == owners
+
+
 async def test_a_pod_of_two_budgets_gets_a_warning(cluster: Cluster) -> None:
     for name in ("first", "second"):
         await cluster.apply(build_object("policy/v1", "PodDisruptionBudget", name, selector={}, minAvailable=1))

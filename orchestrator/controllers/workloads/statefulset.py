@@ -113,7 +113,7 @@ class StatefulSetController(Controller, kind=STATEFULSETS):
         snapshot = StatefulSetSnapshot(wanted, index_by_ordinal(owner.name, owned_pods), current, update, self.now())
         planned = StatefulSetPlan() if owner.deleting else plan_statefulset(snapshot)
         # A pod that is scaled away must own its claims before it is deleted.
-        if not owner.deleting and (failure := await self._update_claim_owners(key, owner, snapshot)):
+        if not owner.deleting and (failure := await self._update_claim_owners(key, owner, snapshot, planned.create)):
             return await self._write_status(key, owner, planned, failure, snapshot, synced.collisions)
         failure = await self._execute_plan(key, owner, planned, synced, snapshot)
         await truncate_history(
@@ -202,13 +202,8 @@ class StatefulSetController(Controller, kind=STATEFULSETS):
         Such a claim is being deleted, or belongs to a pod that was scaled away and awaits the garbage collector.
         """
         delete_when_scaled = owner.memoize(read_statefulset_info).delete_when_scaled
-        for template in get_claim_templates(owner):
-            for number in numbers:
-                volume_claim = self.cache(PERSISTENTVOLUMECLAIMS).get(
-                    owner.namespace, format_claim_name(template, owner.name, number)
-                )
-                if volume_claim is None:
-                    continue
+        for number in numbers:
+            for volume_claim in self._list_claims(owner, number):
                 controller = volume_claim.owner
                 owned_by_pod = controller is not None and (controller.kind, controller.name) == (
                     "Pod",
@@ -252,27 +247,28 @@ class StatefulSetController(Controller, kind=STATEFULSETS):
             self.event(STATEFULSETS, owner, reason, text, warning=bool(failed))
         return next(iter(errors.values()), "")
 
-    async def _update_claim_owners(self, key: str, owner: View, snapshot: StatefulSetSnapshot) -> str:
-        """Set the owners of claims as the retention policy requires. Returns the message of an error, or "".
+    async def _update_claim_owners(
+        self, key: str, owner: View, snapshot: StatefulSetSnapshot, new_ordinals: list[int]
+    ) -> str:
+        """Set the owners of claims as the retention policy requires. Returns the message of an error, or ""."""
+        if not get_claim_templates(owner):
+            return ""
+        writes = [*self._plan_owners_for_pods(owner, snapshot), *self._plan_owners_for_new_pods(owner, new_ordinals)]
+        errors = list_failed_writes(await self.write(key, PERSISTENTVOLUMECLAIMS, writes)) if writes else []
+        return next((message for _, reason, message in errors if reason != "NotFound"), "")
 
-        A change that can lead to a claim's deletion waits for the pod's turn. A change that protects a claim does not.
-        """
-        writes: list[Request] = []
+    def _plan_owners_for_pods(self, owner: View, snapshot: StatefulSetSnapshot) -> Iterable[Request]:
+        """A change that can lead to a claim's deletion waits for the pod's turn. A change that protects it does not."""
         reached = find_reached_ordinals(snapshot)
         for number, view in snapshot.pods.items():
             condemned = number not in snapshot.set_info.ordinals
             references = retention_owner_references(snapshot.set_info, owner, view, condemned=condemned)
-            for template in get_claim_templates(owner):
-                volume_claim = self.cache(PERSISTENTVOLUMECLAIMS).get(
-                    owner.namespace, format_claim_name(template, owner.name, number)
-                )
-                if volume_claim is None:
-                    continue
+            for volume_claim in self._list_claims(owner, number):
                 is_owned_by_pod = volume_claim.owner is not None and volume_claim.owner.uid == view.uid
                 if references and number not in reached and not is_owned_by_pod:
                     continue
-                patches = _build_claim_owner_patches(volume_claim, references, owner, view)
-                writes += patches
+                patches = _build_claim_owner_patches(volume_claim, references, owner, view.name, view.uid)
+                yield from patches
                 if patches and not condemned and get_pod_info(view).ready:
                     self._record_pod_update(owner, view)
                 if has_conflicting_controller(volume_claim, owner, view):
@@ -280,8 +276,23 @@ class StatefulSetController(Controller, kind=STATEFULSETS):
                         f"The retention policy is ignored for claim {volume_claim.name}, which has another controller"
                     )
                     self.event(STATEFULSETS, owner, "ConflictingController", text, warning=True)
-        errors = list_failed_writes(await self.write(key, PERSISTENTVOLUMECLAIMS, writes)) if writes else []
-        return next((message for _, reason, message in errors if reason != "NotFound"), "")
+
+    def _plan_owners_for_new_pods(self, owner: View, numbers: list[int]) -> Iterable[Request]:
+        """The policy also applies to the claims of a pod that is refused, unless another pod has that pod's name."""
+        references = retention_owner_references(owner.memoize(read_statefulset_info), owner, None, condemned=False)
+        for number in numbers:
+            pod_name = f"{owner.name}-{number}"
+            if self.cache(PODS).get(owner.namespace, pod_name) is not None:
+                continue
+            for volume_claim in self._list_claims(owner, number):
+                if not volume_claim.deleting:
+                    yield from _build_claim_owner_patches(volume_claim, references, owner, pod_name, "")
+
+    def _list_claims(self, owner: View, number: int) -> list[View]:
+        """The existing claims of one ordinal."""
+        names = (format_claim_name(template, owner.name, number) for template in get_claim_templates(owner))
+        claims = (self.cache(PERSISTENTVOLUMECLAIMS).get(owner.namespace, name) for name in names)
+        return [volume_claim for volume_claim in claims if volume_claim is not None]
 
     # -- status ---------------------------------------------------------------------------------------------------
 
@@ -338,11 +349,11 @@ def _match_claim_templates(owner: View, name: str) -> Iterable[bool]:
 
 
 def _build_claim_owner_patches(
-    volume_claim: View, references: list[Object], owner: View, pod_view: View
+    volume_claim: View, references: list[Object], owner: View, pod_name: str, pod_uid: str
 ) -> list[Request]:
     """The write that gives a claim the owners that it should have, if it has others."""
     current_owners = volume_claim.metadata.get("ownerReferences") or []
-    owners = merge_claim_owners(current_owners, references, owner, pod_view)
+    owners = merge_claim_owners(current_owners, references, owner, pod_name, pod_uid)
     if owners == current_owners:
         return []
     metadata = {

@@ -149,13 +149,15 @@ def has_conflicting_controller(claim: View, owner: View, pod: View) -> bool:
     return is_foreign and (set_info.delete_when_deleted or set_info.delete_when_scaled)
 
 
-def merge_claim_owners(current: list[Object], references: list[Object], owner: View, pod: View) -> list[Object]:
+def merge_claim_owners(
+    current: list[Object], references: list[Object], owner: View, pod_name: str, pod_uid: str
+) -> list[Object]:
     """The ``current`` owners of a claim, with ``references`` in place of the StatefulSet and its pod.
 
     The retention policy does not apply to a claim that another object controls, or that belongs to an earlier
-    StatefulSet or pod of the same name.
+    StatefulSet or pod of the same name. ``pod_uid`` is empty if the pod does not exist yet.
     """
-    uids = {("StatefulSet", owner.name): owner.uid, ("Pod", pod.name): pod.uid}
+    uids = {("StatefulSet", owner.name): owner.uid, ("Pod", pod_name): pod_uid}
     own = [reference for reference in current if (reference["kind"], reference["name"]) in uids]
     others = [reference for reference in current if reference not in own]
     if any(reference["uid"] not in uids.values() for reference in own):
