@@ -65,8 +65,8 @@ class RepeatConnection(LimitedConnection):
         if not data:  # aiohttp resumes its parser in this way.
             super().data_received(data)
             return
-        waiter = self._waiter
-        is_between_requests = waiter is not None and not waiter.done()
+        # A fast client sends its next request before aiohttp's task has resumed after the previous response.
+        is_between_requests = not self._is_serving and not self._messages
         start = _match_plain_get(data) if is_between_requests else None
         is_repeat = start is not None and self.last_get is not None and data[start.end() :] == self._bytes_after_path
         if start is not None and is_repeat and self._respond(start[1].decode()):

@@ -10,7 +10,7 @@ from aiohttp import web
 
 from orchestrator.http.limits.listener import bind_sockets
 from orchestrator.http.limits.timeouts import IDLE_SECONDS
-from orchestrator.http.repeat_server import RepeatWebServer
+from orchestrator.http.repeat_server import RepeatConnection, RepeatWebServer
 from tests.http.limits.clients import ManualTime, RawClients, run_until, settle
 
 pytestmark = pytest.mark.real_loop
@@ -99,6 +99,19 @@ async def test_a_write_between_two_requests_keeps_the_responder():
         for packet in (format_get("/a"), format_post(b"text"), format_get("/b")):
             await client.send(packet)
         assert list_bodies(client) == ["/a 1>", "/post None>", "/b 1>!"]
+
+
+async def test_a_request_that_arrives_right_after_a_response_reaches_the_responder(monkeypatch):
+    def receive_next_request(connection, *args):
+        monkeypatch.undo()
+        connection.log_access(*args)
+        connection.data_received(format_get("/b"))
+
+    async with serve() as (client, _):
+        monkeypatch.setattr(RepeatConnection, "log_access", receive_next_request)
+        for path in ("/a", "/c"):
+            await client.send(format_get(path))
+        assert list_bodies(client) == ["/a 1>", "/b 1>!", "/c 1>!"]
 
 
 async def test_a_request_does_not_overtake_an_earlier_request():
