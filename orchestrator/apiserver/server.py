@@ -91,6 +91,7 @@ from orchestrator.apiserver.storage import StoreClient
 from orchestrator.apiserver.streaming.backends import ProxyBackendResolver
 from orchestrator.apiserver.streaming.locate import PodLocator
 from orchestrator.apiserver.uids import new_uid
+from orchestrator.apiserver.writes.allocation_guard import AllocationGuard
 from orchestrator.apiserver.writes.commit import WriteCommitter
 from orchestrator.apiserver.writes.delete_collection import delete_collection
 from orchestrator.apiserver.writes.dispatcher import RequestDispatcher
@@ -294,7 +295,8 @@ class ApiServer(Actor):
         last_values = LastValueCache()
         self._offloader = offloader = Offloader(context.clock)
         leases = EventLeases(config.event_ttl_seconds)
-        commits = WriteCommitter(storage, mirror, last_values, leases, context.clock)
+        addresses = AllocationGuard(storage, mirror, uses_token=config.joins_updates)
+        commits = WriteCommitter(storage, mirror, last_values, leases, addresses, context.clock)
         quotas = (
             QuotaAdmission(mirror, partial(commits.commit_internal_changes, actor="quota"))
             if "ResourceQuota" in config.admission

@@ -16,6 +16,7 @@ from orchestrator.store.protocol import (
     Batch,
     Change,
     ChangeResult,
+    Compare,
     Get,
     GetReply,
     LeaseGrant,
@@ -131,9 +132,14 @@ class StoreClient:
             results.extend(reply.results)
         return results
 
-    async def commit_atomically(self, changes: Sequence[Change]) -> list[ChangeResult]:
-        """Make all changes at one revision, or none. Changes that cause a failure have an outcome other than DONE."""
-        return (await self._await_reply(self._store.ask(Txn([], list(changes)), STORE_SECONDS))).results
+    async def commit_atomically(
+        self, changes: Sequence[Change], compares: Sequence[Compare] = ()
+    ) -> list[ChangeResult]:
+        """Make all changes at one revision, or none. Changes that cause a failure have an outcome other than DONE.
+
+        There are no results if one of ``compares`` does not hold.
+        """
+        return (await self._await_reply(self._store.ask(Txn(list(compares), list(changes)), STORE_SECONDS))).results
 
     async def grant_lease(self, ttl_seconds: float) -> int:
         """Create a lease."""

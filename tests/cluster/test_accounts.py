@@ -12,7 +12,7 @@ import pytest
 from actors import Actor, Header, Message, System
 from actors.codec import contiguous_body
 from actors.message import find_type
-from orchestrator.apiserver.writes.commit import SERVICE_RANGES_KEY
+from orchestrator.apiserver.writes.allocation_guard import SERVICE_RANGES_KEY
 from orchestrator.client.protocol import ApiRequest, BatchRequest, Target
 from orchestrator.embedding import Cluster
 from orchestrator.store.local_access import LocalAccess

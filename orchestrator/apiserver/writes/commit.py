@@ -1,17 +1,11 @@
 """Commits: the writes of a turn become one proposal to the store, and each write gets its own result.
 
-Nothing else in the API server knows what the store responds: conflicts, retries, the leases of events, and the guard of
-cluster addresses and node ports are here.
-
-**Addresses.** The addresses and ports in use are read from the mirrored Services (``registry.allocator``), but Services
-that another server has just written may be missing there. So a write that takes an address or a port is committed in
-one transaction with ``SERVICE_RANGES_KEY``, at the revision up to which this server knows all Services. When another
-server was faster the transaction fails, the Services are read again, and the write starts again.
+Nothing else in the API server knows what the store responds: conflicts, retries and the leases of events are here. A
+write that takes a cluster address or a node port is committed through ``allocation_guard``.
 """
 
 from __future__ import annotations
 
-import asyncio
 from collections.abc import Awaitable, Callable, Sequence
 
 import msgspec
@@ -22,11 +16,11 @@ from orchestrator.apimachinery import errors
 from orchestrator.apimachinery.encoded import EncodedObject
 from orchestrator.apiserver.call import stored_object_response
 from orchestrator.apiserver.cause import encode_cause
-from orchestrator.apiserver.keys import resource_prefix
 from orchestrator.apiserver.mirror import ObjectMirror
 from orchestrator.apiserver.retention import EventLeases
 from orchestrator.apiserver.storage import StoreClient
 from orchestrator.apiserver.versions import convert_stored_object
+from orchestrator.apiserver.writes.allocation_guard import AllocationGuard
 from orchestrator.apiserver.writes.last_value_cache import LastValueCache
 from orchestrator.apiserver.writes.write import Write
 from orchestrator.client.protocol import Response, ResponseDetail
@@ -37,23 +31,26 @@ RETRY_SECONDS = 30.0
 one minute; the other half is left for other waits."""
 MAX_NAME_ATTEMPTS = 8
 """The most generated names that a create tries, as upstream."""
-SERVICE_RANGES_KEY = "ranges/services"
-"""The key whose revision is that of the last write that took a cluster address or a node port."""
-UNKNOWN_REVISION = -1
 
 
 class WriteCommitter:
     """Commits prepared writes to the store and responds to each write. Each server has one committer."""
 
     def __init__(
-        self, storage: StoreClient, mirror: ObjectMirror, last_values: LastValueCache, leases: EventLeases, clock: Clock
+        self,
+        storage: StoreClient,
+        mirror: ObjectMirror,
+        last_values: LastValueCache,
+        leases: EventLeases,
+        addresses: AllocationGuard,
+        clock: Clock,
     ) -> None:
         self._storage = storage
         self._mirror = mirror
         self._last_values = last_values
         self._leases = leases
         self._clock = clock
-        self._addresses = AllocationGuard(storage, mirror)
+        self._addresses = addresses
 
     @property
     def allocation_epoch(self) -> int:
@@ -198,52 +195,3 @@ def _attach_cause(write: Write) -> Change:
     assert write.collector is not None
     cause = encode_cause(write.collector.trace, write.actor or call.identity.user, call.request.cause)
     return Change(change.key, change.parts, change.expect, change.fields, change.lease, cause)
-
-
-class AllocationGuard:
-    """Ensures that no two servers allocate the same cluster address or node port."""
-
-    def __init__(self, storage: StoreClient, mirror: ObjectMirror) -> None:
-        self._storage = storage
-        self._mirror = mirror
-        self._prefix = resource_prefix("", "services")
-        self._revision = UNKNOWN_REVISION
-        """The revision of the key ``SERVICE_RANGES_KEY`` up to which every Service is in the mirror."""
-        self._lock = asyncio.Lock()
-        self.epoch = 0
-        """Incremented each time all Services are read from the store, which invalidates earlier reservations."""
-
-    async def commit(self, epochs: Sequence[int], changes: Sequence[Change]) -> list[ChangeResult | None]:
-        """Commit changes that take an address or a port. ``epochs`` has the value of ``epoch`` at which each was
-        prepared. A result of None means that the change was not made and its write has to start again.
-
-        Each change has its own transaction: if Services shared a revision, a client that resumes its watch after one of
-        them could miss the others.
-        """
-        async with self._lock:
-            return [await self._commit_allocation(epoch, change) for epoch, change in zip(epochs, changes, strict=True)]
-
-    async def _commit_allocation(self, epoch: int, change: Change) -> ChangeResult | None:
-        if self._revision == UNKNOWN_REVISION:
-            await self._reload_services()
-        if epoch != self.epoch:
-            return None
-        guard, result = await self._storage.commit_atomically(
-            [Change(SERVICE_RANGES_KEY, (b"",), self._revision), change]
-        )
-        if guard.outcome is ChangeOutcome.CONFLICT:
-            await self._reload_services()
-            return None
-        if result.outcome is ChangeOutcome.DONE:
-            self._revision = guard.revision
-        return result
-
-    async def _reload_services(self) -> None:
-        """Read all Services, and the guard at the same revision."""
-        reply = await self._storage.range(self._prefix)
-        guard = (await self._storage.get([SERVICE_RANGES_KEY], reply.revision)).values[0]
-        for value in reply.values:
-            self._mirror.put(value.key, value.parts, value.mod_revision)
-        self._mirror.drop_unlisted(self._prefix, {value.key for value in reply.values}, reply.revision)
-        self._revision = guard.mod_revision if guard is not None else 0
-        self.epoch += 1

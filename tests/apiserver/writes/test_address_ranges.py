@@ -9,12 +9,15 @@ from functools import partial
 from typing import Any
 
 from actors import Mailbox, System, child
+from orchestrator.apimachinery import errors
 from orchestrator.apiserver.config import ServerConfig
+from orchestrator.apiserver.mirror import ObjectMirror
 from orchestrator.apiserver.server import ApiServer
-from orchestrator.apiserver.writes.commit import SERVICE_RANGES_KEY
+from orchestrator.apiserver.storage import StoreClient
+from orchestrator.apiserver.writes.allocation_guard import SERVICE_RANGES_KEY
 from orchestrator.client.protocol import Response
 from orchestrator.store.log.memory_log import MemoryLog
-from orchestrator.store.protocol import Get
+from orchestrator.store.protocol import Batch, Change, Get
 from orchestrator.store.store import Store
 from tests.apiserver.harness import ApiServerHarness, body_of
 
@@ -115,3 +118,64 @@ async def test_an_address_that_another_server_took_back_is_given_again() -> None
                 assert (await harness.create("services", service("a", clusterIP="10.96.0.20"))).code == 201
                 assert (await harness.delete("services", "a")).code == 200
                 await first.system.clock.sleep(0.1)
+
+
+async def test_the_services_of_one_server_do_not_wait_for_each_other(monkeypatch) -> None:
+    commit, started, most_in_flight = StoreClient.commit_atomically, set(), 0
+
+    async def count_commits(storage, changes, *args):
+        nonlocal most_in_flight
+        started.add(changes[-1].key)
+        most_in_flight = max(most_in_flight, len(started))
+        results = await commit(storage, changes, *args)
+        started.remove(changes[-1].key)
+        return results
+
+    async with start_servers() as (first, _):
+        await first.create("services", service("a"))
+        monkeypatch.setattr(StoreClient, "commit_atomically", count_commits)
+        responses = await asyncio.gather(*[first.create("services", service(f"s-{number}")) for number in range(10)])
+        assert len({response.revision for response in responses if response.code == 201}) == most_in_flight == 10
+
+
+async def test_two_busy_servers_that_take_turns_never_share_an_address() -> None:
+    async with start_servers() as harnesses:
+        for number in range(20, 40):
+            await harnesses[number % SERVERS].create(
+                "services", service(f"own-{number}", clusterIP=f"10.96.0.{number + 20}")
+            )
+            wanted = service(f"s-{number}", clusterIP=f"10.96.0.{number}")
+            other = service(f"t-{number}", clusterIP=f"10.96.0.{number}")
+            responses = await asyncio.gather(
+                harnesses[0].create("services", wanted), harnesses[1].create("services", other)
+            )
+            assert sorted(response.code for response in responses) == [201, 422]
+
+
+async def store_unwatched_service(harness: ApiServerHarness, monkeypatch, address: str, *changes: Change) -> None:
+    """Store a Service with ``address`` that the mirrors learn of only by reading all Services."""
+    store = harness.system.ref("store")
+    [template] = (await store.ask(Get(["core/services/default/a"]))).values
+    parts = tuple(part.replace(b"10.96.0.20", address.encode()) for part in template.parts)
+    monkeypatch.setattr(ObjectMirror, "apply_watch_events", lambda *args: None)
+    await store.ask(Batch([Change("core/services/default/hidden", parts), *changes]))
+
+
+async def test_the_allocation_of_an_earlier_release_takes_the_token_away(monkeypatch) -> None:
+    async with start_servers() as (first, _):
+        await first.create("services", service("a", clusterIP="10.96.0.20", type="ClusterIP"))
+        await store_unwatched_service(first, monkeypatch, "10.96.0.21", Change(SERVICE_RANGES_KEY, (b"",)))
+        assert (await first.create("services", service("b", clusterIP="10.96.0.21"))).code == 422
+
+
+async def test_a_commit_with_an_unknown_outcome_makes_the_server_read_all_services(monkeypatch) -> None:
+    async def lose_reply(*args):
+        raise errors.timeout("the reply was lost")
+
+    async with start_servers() as (first, _):
+        await first.create("services", service("a", clusterIP="10.96.0.20", type="ClusterIP"))
+        with monkeypatch.context() as patches:
+            patches.setattr(StoreClient, "commit_atomically", lose_reply)
+            assert (await first.create("services", service("hidden", clusterIP="10.96.0.21"))).code == 504
+        await store_unwatched_service(first, monkeypatch, "10.96.0.21")
+        assert (await first.create("services", service("b", clusterIP="10.96.0.21"))).code == 422
