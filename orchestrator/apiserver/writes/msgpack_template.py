@@ -134,6 +134,8 @@ def compile_template(
     ``value_count`` is the number of strings that ``fill`` will get; it is only needed with ``keys``.
     """
     ancestors = {path[:size] for path in placeholder_paths for size in range(len(path))}
+    for key in keys or ():
+        ancestors |= _find_ancestors_of_key(value, key)
     parts: list[bytes | Placeholder] = []
     _split_at_placeholders(value, (), placeholder_paths, ancestors, keys or {}, parts)
     segments = [b""]
@@ -152,6 +154,14 @@ def compile_template(
     return MsgpackTemplate(segments, tuple(value_indexes), tuple(formatted))
 
 
+def _find_ancestors_of_key(value: Any, key: str, path: Path = ()) -> set[Path]:
+    """The paths of the maps and lists that contain the map key ``key`` at any depth."""
+    if not isinstance(value, dict | list) or not value or _encode(key) not in _encode(value):
+        return set()
+    children = value.items() if isinstance(value, dict) else enumerate(value)
+    return {path}.union(*[_find_ancestors_of_key(item, key, (*path, name)) for name, item in children if item])
+
+
 def _split_at_placeholders(
     value: Any,
     path: Path,
@@ -162,17 +172,16 @@ def _split_at_placeholders(
 ) -> None:
     """Append the encoded parts and the placeholders of ``value`` to ``parts``.
 
-    ``ancestors`` has the paths of all maps and lists that contain a placeholder. Other values are encoded whole, unless
-    ``keys`` is not empty.
+    ``ancestors`` has the paths of all maps and lists that contain a placeholder. Other values are encoded whole.
     """
     if path in placeholder_paths:
         parts.append((placeholder_paths[path], ""))
-    elif isinstance(value, dict) and (keys or path in ancestors):
+    elif isinstance(value, dict) and path in ancestors:
         parts.append(encode_map_header(len(value)))
         for key, item in value.items():
             parts.append(keys.get(key) or _encode(key))
             _split_at_placeholders(item, (*path, key), placeholder_paths, ancestors, keys, parts)
-    elif isinstance(value, list) and (keys or path in ancestors):
+    elif isinstance(value, list) and path in ancestors:
         parts.append(_encode_list_header(len(value)))
         for position, item in enumerate(value):
             _split_at_placeholders(item, (*path, position), placeholder_paths, ancestors, keys, parts)

@@ -2,9 +2,9 @@
 
 The pods of a ReplicaSet are created, bound and reported by requests that differ only in a few per-object strings,
 which a template has as placeholders: name, uid and address. Their Events also differ in the node. The first
-two equal writes pass through all stages, and the result of the second is kept as a template. (Most writes have no
-equal, so a template for the first would usually be wasted.) Each later equal write gets a copy of the template with its
-own placeholder values filled in. ``TEMPLATE_SPECS`` declares the placeholders by their field paths.
+write passes through all stages and is kept as a sample. Most writes have no equal, so the sample becomes a template
+only when an equal write arrives. That write and each later one get a copy of the template with their own placeholder
+values filled in. ``TEMPLATE_SPECS`` declares the placeholders by their field paths.
 
 A template contains timestamps, so it is valid only during the second in which it was made, and only until an object
 that admission reads changes (``ObjectMirror.generation``). The template of a lease renewal lasts longer, because its
@@ -45,7 +45,7 @@ from orchestrator.client.splice import split_around_entry
 from orchestrator.store.protocol import Change, Value
 
 MAX_TEMPLATES = 512
-"""The most templates that are cached, about 4 KB each; a full cache is cleared."""
+"""The most templates and samples that are cached, about 4 KB each; a full cache is cleared."""
 
 _decode = msgspec.msgpack.Decoder().decode
 _encode = msgspec.msgpack.Encoder().encode
@@ -176,6 +176,17 @@ class WriteTemplate(msgspec.Struct, frozen=True, eq=False):
     """The encoded labels that replace ``CacheKey.labels``."""
 
 
+class WriteSample(msgspec.Struct, frozen=True, eq=False):
+    """A write that has passed all stages, from which a template can be built."""
+
+    cache_key: CacheKey
+    body: bytes
+    current: Value | None
+    result: EncodedObject
+    fields: dict[str, str] | None
+    warnings: tuple[str, ...]
+
+
 class WriteTemplateCache:
     """The write templates of one server. If ``enabled`` is False, every write passes through all stages."""
 
@@ -183,9 +194,7 @@ class WriteTemplateCache:
         self._mirror = mirror
         self._random = rng
         self._enabled = enabled
-        self._templates: dict[Hashable, WriteTemplate] = {}
-        self._seen_key_hashes: set[int] = set()
-        """Hashes of the cache keys that one write has had so far. A second write with such a key makes a template."""
+        self._templates: dict[Hashable, WriteTemplate | WriteSample | None] = {}
 
     def apply_template(self, write: Write) -> bool:
         """Give the write its result from the template of an equal write. Returns whether there was a template."""
@@ -196,8 +205,12 @@ class WriteTemplateCache:
             write.cache_key = None
             return False
         write.cache_key = cache_key = self._build_cache_key(write, spec)
-        template = None if cache_key is None else self._templates.get(cache_key.key)
-        if cache_key is None or template is None:
+        if cache_key is None:
+            return False
+        template = self._templates.get(cache_key.key)
+        if isinstance(template, WriteSample):
+            template = self._templates[cache_key.key] = _build_template(template, spec)
+        if template is None:
             return False
         if spec.creates:
             self._create_from_template(write, template, cache_key)
@@ -207,7 +220,7 @@ class WriteTemplateCache:
         return True
 
     def record_template(self, write: Write) -> None:
-        """Keep the result of a write that passed all stages as a template, if an equal write was seen before."""
+        """Keep the result of a write that passed all stages as the sample for equal writes."""
         cache_key, change = write.cache_key, write.change
         if cache_key is None or change is None or change.parts is None or write.result is None:
             return
@@ -215,18 +228,11 @@ class WriteTemplateCache:
         assert spec is not None
         if spec.creates and not write.name_generated and not spec.request_paths:
             return  # the client chose the name, so no other create is equal
-        key_hash = hash(cache_key.key)
-        if key_hash not in self._seen_key_hashes:
-            if len(self._seen_key_hashes) >= MAX_TEMPLATES:
-                self._seen_key_hashes.clear()
-            self._seen_key_hashes.add(key_hash)
-            return
-        template = _build_template(write, spec, cache_key)
-        if template is None:
-            return
         if len(self._templates) >= MAX_TEMPLATES:
             self._templates.clear()
-        self._templates[cache_key.key] = template
+        warnings = tuple(write.call.warnings)
+        sample = WriteSample(cache_key, write.call.request.body, write.current, write.result, change.fields, warnings)
+        self._templates[cache_key.key] = sample
 
     def _build_cache_key(self, write: Write, spec: TemplateSpec) -> CacheKey | None:
         """Build the cache key of a write. Returns None if the write has to pass through all stages, because it cannot
@@ -348,32 +354,26 @@ def _render_updated_object(current: Value, template: WriteTemplate, cache_key: C
     return EncodedObject(metadata, status, rest)
 
 
-def _build_template(write: Write, spec: TemplateSpec, cache_key: CacheKey) -> WriteTemplate | None:
-    """Build a template from the write's result; None if filling in the per-object strings cannot reproduce the
+def _build_template(sample: WriteSample, spec: TemplateSpec) -> WriteTemplate | None:
+    """Build a template from the sample's result; None if filling in the per-object strings cannot reproduce the
     result."""
     if spec.creates:
-        return _build_create_template(write, spec)
-    placeholder_paths, keys = _locate_placeholders(write, spec)
-    result, current, change = write.result, write.current, write.change
-    assert result is not None
+        return _build_create_template(sample, spec)
+    placeholder_paths, keys = _locate_placeholders(sample, spec)
+    result, current, cache_key = sample.result, sample.current, sample.cache_key
     assert current is not None
-    assert change is not None
     managed, status, rest = extract_managed_fields(result.metadata), result.status, result.rest
     template = WriteTemplate(
         None
         if managed == cache_key.managed_fields
         else _build_managed_fields_template(_decode(managed), spec, keys, cache_key.placeholders),
-        None
-        if status == current.parts[1]
-        else compile_template(decode_part(status), _select_paths_under(placeholder_paths, "status")),
-        None
-        if rest == current.parts[2]
-        else compile_template(decode_part(rest), _select_paths_under(placeholder_paths, "")),
-        change.fields,
-        _find_indexed_placeholders(placeholder_paths, change.fields),
+        None if status == current.parts[1] else _compile_part(status, _select_paths_under(placeholder_paths, "status")),
+        None if rest == current.parts[2] else _compile_part(rest, _select_paths_under(placeholder_paths, "")),
+        sample.fields,
+        _find_indexed_placeholders(placeholder_paths, sample.fields),
         "",
         None,
-        tuple(write.call.warnings),
+        sample.warnings,
         bytes(_decode_metadata_fields(result.metadata).labels) if cache_key.labels else b"",
     )
     return template if _render_updated_object(current, template, cache_key) == result else None
@@ -393,29 +393,32 @@ def _build_managed_fields_template(
     )
 
 
-def _build_create_template(write: Write, spec: TemplateSpec) -> WriteTemplate | None:
-    result, change, new = write.result, write.change, write.new
-    assert result is not None
-    assert change is not None
-    assert new is not None
-    assert write.cache_key is not None
-    metadata = decode_part(result.metadata)
+def _build_create_template(sample: WriteSample, spec: TemplateSpec) -> WriteTemplate | None:
+    result = sample.result
+    obj = result.decode()
+    metadata = obj["metadata"]
     placeholder_paths: dict[Path, int] = (
-        _locate_placeholders(write, spec)[0] if spec.request_paths else {("metadata", "name"): 0}
+        _locate_placeholders(sample, spec)[0] if spec.request_paths else {("metadata", "name"): 0}
     )
-    placeholders = write.cache_key.placeholders if spec.request_paths else [metadata["name"]]
+    placeholders = sample.cache_key.placeholders if spec.request_paths else [metadata["name"]]
     template = WriteTemplate(
         compile_template(metadata, _select_paths_under(placeholder_paths, "metadata") | {("uid",): len(placeholders)}),
-        compile_template(decode_part(result.status), {}) if result.status else None,
-        compile_template(decode_part(result.rest), _select_paths_under(placeholder_paths, "")),
-        change.fields,
-        _find_indexed_placeholders(placeholder_paths, change.fields),
+        _compile_part(result.status, {}) if result.status else None,
+        _compile_part(result.rest, _select_paths_under(placeholder_paths, "")),
+        sample.fields,
+        _find_indexed_placeholders(placeholder_paths, sample.fields),
         metadata.get("generateName", ""),
-        new,
-        tuple(write.call.warnings),
+        obj,
+        sample.warnings,
     )
     return (
         template if _render_new_object(template, [*placeholders, metadata["uid"]]).parts() == result.parts() else None
+    )
+
+
+def _compile_part(part: bytes, placeholder_paths: dict[Path, int]) -> MsgpackTemplate:
+    return (
+        compile_template(decode_part(part), placeholder_paths) if placeholder_paths else MsgpackTemplate([part], (), ())
     )
 
 
@@ -430,18 +433,13 @@ def _find_indexed_placeholders(
     )
 
 
-def _locate_placeholders(write: Write, spec: TemplateSpec) -> tuple[dict[Path, int], dict[str, tuple[int, str]]]:
+def _locate_placeholders(sample: WriteSample, spec: TemplateSpec) -> tuple[dict[Path, int], dict[str, tuple[int, str]]]:
     """The paths of the per-object strings in the stored object, and the managed fields keys that contain such a string.
     Each maps to the position of its string in ``CacheKey.placeholders``."""
-    assert write.cache_key is not None
     placeholder_paths: dict[Path, int] = {}
     keys: dict[str, tuple[int, str]] = {}
-    body, formats, moved, placeholders = (
-        write.call.decode_body(),
-        dict(spec.managed_field_keys),
-        dict(spec.moved_paths),
-        write.cache_key.placeholders,
-    )
+    body, placeholders = _decode(sample.body), sample.cache_key.placeholders
+    formats, moved = dict(spec.managed_field_keys), dict(spec.moved_paths)
     index = -1
     for name in spec.request_paths:
         for path in expand_path(body, name.split(".")):

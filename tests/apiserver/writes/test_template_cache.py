@@ -100,7 +100,7 @@ async def test_pods_of_one_template_share_theirs_whatever_their_addresses(hits: 
             response = await report_first_status(api, f"p{number}", f"10.64.{number}.9")
             entry = next(e for e in body_of(response)["metadata"]["managedFields"] if e.get("subresource") == "status")
             assert f'k:{{"ip":"10.64.{number}.9"}}' in entry["fieldsV1"]["f:status"]["f:podIPs"]
-        assert hits == ["p200", "p250"]
+        assert hits == ["p20", "p200", "p250"]
 
 
 async def test_the_last_reports_of_deleted_pods_share_a_template(hits: list[str]) -> None:
@@ -124,7 +124,7 @@ async def test_the_last_reports_of_deleted_pods_share_a_template(hits: list[str]
             assert last["status"]["podIP"] == f"10.64.{name[1]}.9"
             entry = next(e for e in last["metadata"]["managedFields"] if e.get("subresource") == "status")
             assert f'k:{{"ip":"10.64.{name[1]}.9"}}' in entry["fieldsV1"]["f:status"]["f:podIPs"]
-        assert hits == names[2:]
+        assert hits == names[1:]
 
 
 @pytest.mark.parametrize(
@@ -141,6 +141,7 @@ async def test_a_status_for_another_pod_of_the_same_name_is_refused(hits: list[s
     async with start_api_server() as api:
         await report_first_status(api, "a", "10.0.0.7")
         await report_first_status(api, "c", "10.0.0.9")
+        assert hits.pop() == "c"
         metadata = body_of(await api.create("pods", pod("b")))["metadata"]
         for wrong in ({"uid": "another"}, {"resourceVersion": "1"}):
             body = {"metadata": {key: metadata[key] for key in ("uid", "resourceVersion")} | wrong}
@@ -154,7 +155,6 @@ async def test_a_status_for_another_pod_of_the_same_name_is_refused(hits: list[s
 async def test_a_pod_that_differs_takes_all_stages(hits: list[str]) -> None:
     async with start_api_server() as api:
         await api.create("pods", pod())
-        await api.create("pods", pod())
         assert (await api.create("pods", pod(containers=[]))).code == 422
         assert hits == []
 
@@ -163,14 +163,12 @@ async def test_a_template_ends_when_an_object_changes_that_admission_looks_at(hi
     async with start_api_server() as api:
         for name in ("one", "two"):
             await api.create("pods", pod())
-            await api.create("pods", pod())
             assert hits == []
             await api.create("namespaces", {"metadata": {"name": name}})
         await api.create("pods", pod())
-        await api.create("pods", pod())
         assert hits == []
-        third = body_of(await api.create("pods", pod()))
-        assert hits == [third["metadata"]["name"]]
+        second = body_of(await api.create("pods", pod()))
+        assert hits == [second["metadata"]["name"]]
 
 
 async def test_a_pod_is_bound_from_a_template_only_under_its_own_name_and_uid(hits: list[str]) -> None:
@@ -186,7 +184,7 @@ async def test_a_pod_is_bound_from_a_template_only_under_its_own_name_and_uid(hi
             binding = request(Verb.CREATE, "pods", name, body=body, subresource="binding")
             codes.append((await api.ask(binding)).code)
         assert codes == [201, 201, 201, 409, 201]
-        assert hits == [names[2]]
+        assert hits == names[1:3]
         bound = [(await api.get("pods", name))["spec"].get("nodeName") for name in names]
         assert bound == ["node-0", "node-1", "node-2", None, "node-4"]
         listed = await api.list("pods", field_selector="spec.nodeName=node-2")
@@ -197,6 +195,7 @@ async def test_a_merge_patch_of_another_form_takes_all_stages(hits: list[str]) -
     async with start_api_server() as api:
         await report_first_status(api, "a", "10.0.0.7")
         await report_first_status(api, "c", "10.0.0.9")
+        assert hits.pop() == "c"
         await api.create("pods", pod("b"))
         patch = {"status": running_pod_status("x", "10.0.0.8")}
         for kind in (PatchType.STRATEGIC, PatchType.MERGE):
@@ -224,7 +223,7 @@ async def test_renewals_of_leases_share_a_template(hits: list[str]) -> None:
                     "holderIdentity": f"{name}.example",
                     "renewTime": timestamp,
                 }
-        assert hits[:2] == ["n300", "n4000"]
+        assert hits[:3] == ["n20", "n300", "n4000"]
         entries = (await api.get("leases", "n300"))["metadata"]["managedFields"]
         assert 'k:{"uid":"uid- n300"}' in entries[0]["fieldsV1"]["f:metadata"]["f:ownerReferences"]
         hits.clear()
@@ -246,14 +245,14 @@ async def test_a_template_of_renewals_outlives_the_second_in_which_it_was_made(h
             lease = await api.get("leases", "n1")
             assert lease["spec"]["renewTime"] == rfc3339_micro(now)
             assert [entry["time"] for entry in lease["metadata"]["managedFields"]] == [rfc3339(now)]
-            assert len(hits) == max(0, count - 2)
+            assert len(hits) == max(0, count - 1)
 
 
 async def test_events_about_several_objects_share_a_template(hits: list[str]) -> None:
     async with start_api_server() as api:
         for number in (1, 20, 300, 4000):
             await api.create("events", scheduled_event(f"e{number}", f"web-{number}"))
-        assert hits == ["e300", "e4000"]
+        assert hits == ["e20", "e300", "e4000"]
         assert (await api.create("events", scheduled_event("a/b", "web-4"))).code == 422
         assert (await api.create("events", scheduled_event("e1", "web-1"))).code == 409
         stored_event = await api.get("events", "e300")
@@ -272,7 +271,7 @@ async def test_an_event_with_a_time_is_validated_although_it_has_a_template(hits
         for name in ("a", "b", "c"):
             event = scheduled_event(name, name, reportingInstance=f"node-{name}", **fields)
             assert (await api.create("events", event)).code == 201
-        assert hits == ["c"]
+        assert hits == ["b", "c"]
         assert (
             await api.create("events", event | {"metadata": {"name": "d", "namespace": "default"}} | invalid)
         ).code == 422
