@@ -97,6 +97,9 @@ class ObjectMirror:
         entries = self._kinds[prefix].copy()  # A worker thread may iterate while the loop changes the mirror.
         return (obj for key, (_, obj) in entries.items() if key.startswith(key_prefix))
 
+    def has_objects(self, group: str, plural: str) -> bool:
+        return bool(self._kinds[resource_prefix(group, plural)])
+
     def put(self, key: str, parts: Parts, revision: int) -> None:
         """Store an object's state at ``revision``; ignored if a newer state is known."""
         kind = self._kinds.get(prefix := prefix_of(key))

@@ -94,6 +94,11 @@ class CompiledSchema:
         return has_defaults(self.decode_schema())
 
     @cached_property
+    def has_transition_rules(self) -> bool:
+        """Whether a validation rule may compare an object with its previous state."""
+        return b"oldSelf" in _encode(self.schema)
+
+    @cached_property
     def fingerprint(self) -> str:
         """A hash of the schema."""
         return hashlib.sha256(orjson.dumps(self.decode_schema(), option=orjson.OPT_SORT_KEYS)).hexdigest()

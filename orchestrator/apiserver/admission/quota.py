@@ -34,9 +34,13 @@ class QuotaAdmission:
         self._mirror = mirror
         self._commit = commit
 
+    @property
+    def has_quotas(self) -> bool:
+        return self._mirror.has_objects("", "resourcequotas")
+
     async def charge(self, writes: Sequence[Write]) -> list[Write]:
         """The writes that fit the quotas. The others are refused with Forbidden."""
-        if not any(True for _ in self._mirror.items("", "resourcequotas")):
+        if not self.has_quotas:
             return list(writes)
         by_namespace: dict[str, list[Write]] = defaultdict(list)
         for write in writes:

@@ -346,6 +346,9 @@ class WriteQueue:
                 self._no_ops.record_no_op(write)
             elif write.plan.template_spec is not None and not write.is_heavy:
                 self._templates.record_template(write)
+            else:
+                self._no_ops.record_apply(write)
+            self._stages.release_decoded_objects(write)
             outcome.prepared.append(write)
         elif write.predecessor is None:
             outcome.unconfirmed.append(write)

@@ -252,6 +252,13 @@ class WritePipeline:
                 write.is_heavy = True
         return await self.run_heavy_stages(write)
 
+    def release_decoded_objects(self, write: Write) -> None:
+        """Free ``old`` and ``new`` of a prepared write, unless a later step reads them. The next write then reuses
+        memory that is still in the processor's cache."""
+        is_read_later = self._auditors or write.action.build_response is not None or write.is_heavy
+        if not is_read_later and (self._quotas is None or not self._quotas.has_quotas):
+            write.old = write.new = None
+
     async def charge_and_commit(self, writes: list[Write]) -> list[Write]:
         """Charge quotas for a turn's writes, then commit them and respond. Returns those that must start again."""
         if self._quotas is not None:

@@ -125,3 +125,41 @@ async def test_a_large_object_is_remembered_too(validations):
         responses = [await apply_map(api, body) for _ in range(4)]
         assert [response.code for response in responses] == [201, 200, 200, 200]
         assert validations.count("core/configmaps/default/a") == 2
+
+
+async def apply_widget(api, **metadata):
+    body = {
+        "apiVersion": "example.com/v1",
+        "kind": "Widget",
+        "metadata": {"name": "a", **metadata},
+        "spec": {"size": 1},
+    }
+    return await api.patch("widgets", "a", body, PatchType.APPLY, options=Options(field_manager="a"))
+
+
+async def test_the_apply_that_changed_a_custom_object_is_remembered(validations):
+    async with start_api_server(local=True) as api:
+        await settings.install_settings(api)
+        validations.clear()
+        created, repeated = await apply_widget(api), await apply_widget(api)
+        assert (created.code, repeated.code, repeated.object) == (201, 200, created.object)
+        assert len(validations) == 1
+        await api.patch("widgets", "a", {"spec": {"size": None}})
+        assert body_of(await apply_widget(api))["spec"] == {"size": 1}
+
+
+async def test_a_repeated_apply_with_a_resource_version_conflicts():
+    async with start_api_server(local=True) as api:
+        await settings.install_settings(api)
+        metadata = {"resourceVersion": str((await apply_widget(api)).revision), "labels": {"a": "b"}}
+        assert [(await apply_widget(api, **metadata)).code for _ in range(2)] == [200, 409]
+
+
+async def test_a_transition_rule_sees_the_repeated_apply():
+    async with start_api_server(local=True) as api:
+        await settings.install_settings(api)
+        rule = {"type": "integer", "x-kubernetes-validations": [{"rule": "self != oldSelf"}]}
+        versions = settings.build_widget_definition(rule)["spec"]["versions"]
+        await api.patch("customresourcedefinitions", "widgets.example.com", {"spec": {"versions": versions}})
+        await asyncio.sleep(1)
+        assert [(await apply_widget(api)).code for _ in range(2)] == [201, 422]
