@@ -166,6 +166,8 @@ class SchedulingRun:
             key, column = heap[0]
             columns.append(column)
             self.last_score = int(-key // 1)
+            if len(columns) == count:
+                break
             score = self._table.add_pod_and_score(column)
             if score != BLOCKED:
                 heapq.heapreplace(heap, (-(score + int(self._fixed_sum[column]) + self._ties.random()), column))
