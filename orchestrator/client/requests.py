@@ -7,9 +7,10 @@ from collections.abc import Sequence
 import msgspec
 
 from orchestrator.apimachinery.encoded import EMPTY, Object, encode_part
+from orchestrator.apimachinery.metadata import decode_metadata_shallow
 from orchestrator.client.kinds import Kind
 from orchestrator.client.protocol import Cause, Options, PatchType, Request, ResponseDetail, Verb
-from orchestrator.client.splice import add_resource_version, join_object_parts
+from orchestrator.client.splice import join_object_parts
 from orchestrator.client.view import View
 
 _DEFAULTS = Options()
@@ -51,12 +52,21 @@ def update(kind: Kind, obj: Object, *, subresource: str = "", want: ResponseDeta
     return Request(Verb.UPDATE, target, encode_part(obj), None, _DEFAULTS, want)
 
 
-def update_status(kind: Kind, view: View, status: Object, *, want: ResponseDetail = ResponseDetail.REVISION) -> Request:
-    """Replace the status of the object, if it is still at the revision of ``view``. Other parts are not re-encoded."""
+def update_status(
+    kind: Kind,
+    view: View,
+    status: Object,
+    *,
+    want: ResponseDetail = ResponseDetail.REVISION,
+    annotations: dict[str, str] | None = None,
+) -> Request:
+    """Replace the status of the object and add ``annotations``, if the object is still at the revision of ``view``."""
     encoded = view.encoded
-    body = join_object_parts(
-        encoded.rest, add_resource_version(encoded.metadata, encoded.revision), encode_part(status)
-    )
+    metadata = decode_metadata_shallow(encoded.metadata, encoded.revision)
+    metadata.pop("managedFields", None)  # They are most of the metadata, and a write to a subresource ignores them.
+    if annotations:
+        metadata["annotations"] = view.annotations | annotations
+    body = join_object_parts(encoded.rest, encode_part(metadata), encode_part(status))
     return Request(Verb.UPDATE, kind.target(view.namespace, view.name, "status"), body, None, _DEFAULTS, want)
 
 

@@ -9,7 +9,6 @@ import msgspec
 _encode = msgspec.msgpack.Encoder().encode
 _METADATA = _encode("metadata")
 _STATUS = _encode("status")
-_RESOURCE_VERSION = _encode("resourceVersion")
 
 
 def read_map_header(part: bytes) -> tuple[int, int]:
@@ -41,11 +40,6 @@ def join_object_parts(rest: bytes, metadata: bytes, status: bytes = b"") -> byte
     if status:
         return extend_map(rest, _METADATA + metadata, _STATUS + status)
     return extend_map(rest, _METADATA + metadata)
-
-
-def add_resource_version(metadata: bytes, revision: int) -> bytes:
-    """Encoded metadata with ``resourceVersion`` added: the update succeeds only at this revision."""
-    return extend_map(metadata, _RESOURCE_VERSION + _encode(str(revision))) if revision else metadata
 
 
 def split_around_entry(part: bytes, key: bytes, value: bytes) -> tuple[bytes, bytes]:

@@ -6,6 +6,7 @@
 | ``actions`` | the actions that a ``plan`` may return |
 | ``reconciler`` | the actor under it: queue of keys, workers, retries, writes |
 | ``time_slice`` | measures the workers, and pauses them so that other components can run |
+| ``status_pacer`` | merges status updates that follow each other closely |
 | ``outcome`` | what a reconcile returns: done, requeue, retry |
 | ``freshness`` | delays a key until the caches contain its own writes |
 | ``keys`` | which keys a change triggers |

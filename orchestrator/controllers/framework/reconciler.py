@@ -32,6 +32,7 @@ from orchestrator.client.workqueue import QueueStatistics, WorkItem, WorkQueue
 from orchestrator.controllers.framework.freshness import STALE_SECONDS, FreshnessTracker
 from orchestrator.controllers.framework.keys import WatchedKind
 from orchestrator.controllers.framework.outcome import Outcome, retry
+from orchestrator.controllers.framework.status_pacer import StatusPacer
 from orchestrator.controllers.framework.time_slice import TimeSlice
 
 MAX_PACED_KEYS = 4096
@@ -60,6 +61,8 @@ class Reconciler(Actor):
     """Maximum number of keys that are reconciled concurrently."""
     pace_seconds: ClassVar[float] = 0.0
     """Minimum time between two reconciles of one key: changes in between are handled by the later one together."""
+    status_interval_seconds: ClassVar[float] = 0.0
+    """Minimum time between two status updates of one key, for a controller that uses ``status_pacer``."""
 
     def __init__(self, client: Client, informers: Informers, recorder: EventRecorder | None = None) -> None:
         self.client = client
@@ -108,11 +111,13 @@ class Reconciler(Actor):
 
     async def write(self, key: str, kind: Kind, writes: list[Request]) -> list[Response]:
         """Send writes of one kind as one batch; the next reconcile of ``key`` waits until the cache contains them."""
+        started_at = self.context.clock.monotonic()
         try:
             responses = await self.client.batch(writes)
         except TransportError:
             self._freshness.record_lost_response(key)
             raise
+        self.status_pacer.record_write_duration(self.context.clock.monotonic() - started_at)
         self.expect(key, kind, max((get_committed_revision(response) for response in responses), default=0))
         return responses
 
@@ -146,6 +151,7 @@ class Reconciler(Actor):
     async def start(self) -> None:
         self.queue = WorkQueue(self.context.clock, self._start_worker)
         self._time_slice = TimeSlice(self.context.clock)
+        self.status_pacer = StatusPacer(self.context.clock, self.status_interval_seconds)
         register_component(self)
         self.context.system.clock_jumps.add_listener(self._handle_clock_jump)
         if self.informers.is_subscribed(self.context.ref):

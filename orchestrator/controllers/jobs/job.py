@@ -63,7 +63,7 @@ def index_tracked_pods(view: View) -> Iterable[str]:
 class JobController(Controller, kind=JOBS):
     """Creates and deletes the pods of Jobs."""
 
-    workers: ClassVar[int] = 16
+    workers: ClassVar[int] = 64
 
     def __init__(self, *args: Any, **options: Any) -> None:
         super().__init__(*args, **options)

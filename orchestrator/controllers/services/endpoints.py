@@ -57,6 +57,7 @@ def plan_endpoints(service: View, pods: Sequence[View], existing: View | None) -
         metadata = {**existing.metadata, "labels": labels, "annotations": {**kept_annotations, **annotations}}
     else:
         metadata = {"name": service.name, "namespace": service.namespace, "labels": labels, "annotations": annotations}
+    metadata = {name: value for name, value in metadata.items() if value}
     endpoints: Object = {"apiVersion": "v1", "kind": "Endpoints", "metadata": metadata}
     return {**endpoints, "subsets": subsets} if subsets else endpoints
 

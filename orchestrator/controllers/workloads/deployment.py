@@ -6,7 +6,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterable
-from typing import Any, ClassVar
+from typing import ClassVar
 
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.selectors import Selector, from_label_selector
@@ -26,10 +26,7 @@ from orchestrator.controllers.framework.pods import ORPHANS, get_pod_info, index
 from orchestrator.controllers.workloads import deployment_revisions as revisions
 from orchestrator.controllers.workloads import deployment_status as statuses
 from orchestrator.controllers.workloads.deployment_plan import DeploymentPlan, ReplicaSetChange, plan_deployment
-from orchestrator.controllers.workloads.rollout import ROLLING, spec_replicas
-
-STATUS_SECONDS = 0.05
-"""Minimum time between status updates that only change counts."""
+from orchestrator.controllers.workloads.rollout import ROLLING, has_lost_availability, spec_replicas
 
 
 def get_deployment_selector(view: View) -> Selector:
@@ -39,11 +36,8 @@ def get_deployment_selector(view: View) -> Selector:
 class DeploymentController(Controller, kind=DEPLOYMENTS):
     """Creates, scales and deletes the ReplicaSets of Deployments."""
 
-    workers: ClassVar[int] = 16
-
-    def __init__(self, *args: Any, **options: Any) -> None:
-        super().__init__(*args, **options)
-        self._written_at: dict[str, float] = {}
+    workers: ClassVar[int] = 64
+    status_interval_seconds: ClassVar[float] = 0.05
 
     def watches(self) -> list[WatchedKind]:
         return [
@@ -69,7 +63,7 @@ class DeploymentController(Controller, kind=DEPLOYMENTS):
     async def reconcile(self, key: str) -> Outcome:
         deployment = self.cache(self.kind).get_key(key)
         if deployment is None:
-            self._written_at.pop(key, None)
+            self.status_pacer.forget(key)
             return DONE
         replica_set_cache = self.cache(REPLICASETS)
         orphaned = replica_set_cache.by_index(ORPHANS, deployment.namespace)
@@ -172,24 +166,17 @@ class DeploymentController(Controller, kind=DEPLOYMENTS):
     async def _write_status(
         self, key: str, deployment: View, status: Object, now: float, *, revision: str = "", urgent: bool = False
     ) -> Outcome:
-        """Write the status, then the revision annotation: the status update requires the revision that was read."""
-        writes: list[Request] = []
-        remaining = self._written_at.get(key, -STATUS_SECONDS) + STATUS_SECONDS - self.context.clock.monotonic()
-        due = urgent or remaining <= 0 or statuses.is_complete(deployment, status)
-        if status != deployment.status and due:
-            self._written_at[key] = self.context.clock.monotonic()
-            writes.append(update_status(self.kind, deployment, status))
-        if revision:
-            change = {"metadata": {"uid": deployment.uid, "annotations": {revisions.REVISION: revision}}}
-            target = (self.kind, deployment.name, deployment.namespace)
-            writes.append(
-                patch(*target, change, subresource="status", want=ResponseDetail.REVISION)
-            )  # keeps the generation
-        failures = list_failed_writes(await self.write(key, self.kind, writes)) if writes else []
-        if failures and failures[0][1] != "NotFound":
-            return retry(failures[0][2])
-        if status != deployment.status and not due:
-            return requeue_after(remaining)
+        """Write a changed status and a new ``revision`` annotation in one update, which keeps the generation."""
+        if revision or status != deployment.status:
+            is_urgent = urgent or bool(revision) or statuses.is_complete(deployment, status)
+            is_urgent = is_urgent or has_lost_availability(deployment, status)
+            if delay := self.status_pacer.compute_delay(key, is_urgent=is_urgent):
+                return requeue_after(delay)
+            annotations = {revisions.REVISION: revision} if revision else None
+            request = update_status(self.kind, deployment, status, annotations=annotations)
+            failures = list_failed_writes(await self.write(key, self.kind, [request]))
+            if failures and failures[0][1] != "NotFound":
+                return retry(failures[0][2])
         stuck = statuses.seconds_until_deadline(deployment, status, now)
         return requeue_after(stuck) if stuck is not None else DONE
 

@@ -7,7 +7,7 @@ orphans are adopted, owned pods that no longer match are released.
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Sequence
-from typing import Any, ClassVar
+from typing import ClassVar
 
 import msgspec
 
@@ -38,6 +38,7 @@ from orchestrator.controllers.framework.pods import (
     is_pod_available,
 )
 from orchestrator.controllers.framework.slow_start import create_pods
+from orchestrator.controllers.workloads.rollout import has_lost_availability
 from orchestrator.controllers.workloads.template import encode_replica
 from orchestrator.controllers.workloads.victims import choose_pods_to_delete
 
@@ -47,8 +48,6 @@ PROBE_REPLICAS = 1
 """The most pods created after a failed reconcile, to find out whether creates succeed again."""
 NAMED_REPLICAS = 25
 """The most pods of one batch that get an Event each. The recorder would drop further Events about one object."""
-STATUS_SECONDS = 0.05
-"""Minimum time between status updates that only change counts; the update that completes them is not delayed."""
 NAMESPACE_TERMINATING = "being terminated"
 
 
@@ -173,12 +172,8 @@ def set_failure_condition(status: Object, failure: tuple[str, str] | None, now: 
 class ReplicaSetController(Controller, kind=REPLICASETS):
     """Creates and deletes the pods of ReplicaSets."""
 
-    workers: ClassVar[int] = 16
-
-    def __init__(self, *args: Any, **options: Any) -> None:
-        super().__init__(*args, **options)
-        self._written_at: dict[str, float] = {}
-        """By key: when the status was last written."""
+    workers: ClassVar[int] = 64
+    status_interval_seconds: ClassVar[float] = 0.05
 
     def watches(self) -> list[WatchedKind]:
         return [
@@ -191,7 +186,7 @@ class ReplicaSetController(Controller, kind=REPLICASETS):
     async def reconcile(self, key: str) -> Outcome:
         owner = self.cache(self.kind).get_key(key)
         if owner is None:
-            self._written_at.pop(key, None)
+            self.status_pacer.forget(key)
             return DONE
         now = self.now()
         pods = self.cache(PODS)
@@ -266,10 +261,9 @@ class ReplicaSetController(Controller, kind=REPLICASETS):
         if failure is not None or not planned.create:
             status = set_failure_condition(status, failure, now)
         if status != owner.status and self.cache(self.kind).get_key(key) is owner:
-            remaining = self._written_at.get(key, -STATUS_SECONDS) + STATUS_SECONDS - self.context.clock.monotonic()
-            if remaining > 0 and failure is None and not _is_complete(status, owner):
-                return requeue_after(remaining)
-            self._written_at[key] = self.context.clock.monotonic()
+            is_urgent = failure is not None or _is_complete(status, owner) or has_lost_availability(owner, status)
+            if delay := self.status_pacer.compute_delay(key, is_urgent=is_urgent):
+                return requeue_after(delay)
             responses = await self.write(key, self.kind, [update_status(self.kind, owner, status)])
             # On a conflict the owner has changed, which triggers another reconcile: no back-off is needed.
             if list_failed_writes(responses) and responses[0].code not in (404, 409):

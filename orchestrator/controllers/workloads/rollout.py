@@ -11,6 +11,7 @@ from collections.abc import Sequence
 
 import msgspec
 
+from orchestrator.apimachinery.encoded import Object
 from orchestrator.client.view import View
 from orchestrator.controllers.workloads.deployment_revisions import DESIRED, MAXIMUM, sort_by_age
 
@@ -196,3 +197,8 @@ def _ideal_replica_delta(deployment: View, bounds: RolloutBounds, view: View) ->
 
 def _needs_scaling(view: View, replicas: int, bounds: RolloutBounds) -> bool:
     return replicas != spec_replicas(view) or view.annotations.get(DESIRED) != str(bounds.replicas)
+
+
+def has_lost_availability(workload: View, status: Object) -> bool:
+    """Whether ``status`` has fewer available replicas than the stored status. Rollouts must learn of that at once."""
+    return bool(status.get("availableReplicas", 0) < read_status_count(workload, "availableReplicas"))

@@ -48,7 +48,7 @@ from orchestrator.controllers.workloads.statefulset_pod import (
     read_statefulset_info,
     retention_owner_references,
 )
-from orchestrator.controllers.workloads.statefulset_status import compute_status
+from orchestrator.controllers.workloads.statefulset_status import compute_status, is_status_urgent
 
 CLAIM_DELAY_SECONDS = 5.0
 """How long the deleted claim of a pending pod stays absent. ``kubectl delete`` waits until it sees the name unused, and
@@ -58,7 +58,7 @@ would wait forever if the claim were created again at once."""
 class StatefulSetController(Controller, kind=STATEFULSETS):
     """Maintains the pods and claims of StatefulSets."""
 
-    workers: ClassVar[int] = 16
+    workers: ClassVar[int] = 64
 
     def __init__(self, *args: Any, **options: Any) -> None:
         super().__init__(*args, **options)
@@ -99,6 +99,7 @@ class StatefulSetController(Controller, kind=STATEFULSETS):
         owner = self.cache(STATEFULSETS).get_key(key)
         if owner is None:
             self._claims_due_at.pop(key, None)
+            self.status_pacer.forget(key)
             return DONE
         wanted = owner.memoize(read_statefulset_info)
         claimed = self._claim_pods(owner)
@@ -307,6 +308,10 @@ class StatefulSetController(Controller, kind=STATEFULSETS):
     ) -> Outcome:
         status = compute_status(owner, snapshot, StatefulSetPlan() if failure else planned, collisions)
         if status != owner.status:
+            if delay := self.status_pacer.compute_delay(
+                key, is_urgent=bool(failure) or is_status_urgent(owner, status)
+            ):
+                return requeue_after(delay)
             errors = list_failed_writes(
                 await self.write(key, STATEFULSETS, [update_status(STATEFULSETS, owner, status)])
             )

@@ -6,6 +6,7 @@ from orchestrator.apimachinery.encoded import Object
 from orchestrator.client.view import View
 from orchestrator.controllers.framework.pods import RUNNING, get_pod_info, is_pod_available
 from orchestrator.controllers.workloads.controller_revisions import HASH_LABEL
+from orchestrator.controllers.workloads.rollout import has_lost_availability
 from orchestrator.controllers.workloads.statefulset_plan import StatefulSetPlan, StatefulSetSnapshot
 
 
@@ -39,6 +40,16 @@ def compute_status(owner: View, snapshot: StatefulSetSnapshot, plan: StatefulSet
     if owner.status.get("conditions"):
         status["conditions"] = owner.status["conditions"]
     return status
+
+
+def is_status_urgent(owner: View, status: Object) -> bool:
+    """Whether the status is more than a step on the way to the requested number of available replicas."""
+    revisions = ("currentRevision", "updateRevision", "collisionCount")  # Later reconciles depend on these fields.
+    return (
+        status["availableReplicas"] == owner.spec.get("replicas", 1)
+        or has_lost_availability(owner, status)
+        or any(status[name] != owner.status.get(name) for name in revisions)
+    )
 
 
 def _count_replicas(snapshot: StatefulSetSnapshot) -> dict[str, int]:
