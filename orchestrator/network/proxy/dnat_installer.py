@@ -6,30 +6,30 @@ or was killed, the chain ``LOCAL_CHAIN`` applies the rules to these programs too
 
 from __future__ import annotations
 
-from collections.abc import Awaitable, Callable, Collection, Iterable, Mapping, Sequence
+from collections.abc import Awaitable, Callable, Collection, Mapping, Sequence
 
 from actors.log import Log
 from orchestrator.network.proxy.dnat_rules import build_dnat_ruleset
 from orchestrator.network.proxy.nftables.bridges import BridgeNetfilter
-from orchestrator.network.proxy.nftables.flows import end_flows
+from orchestrator.network.proxy.nftables.flows import AllowedDestinations, end_stale_flows, find_allowed_destinations
 from orchestrator.network.proxy.nftables.kernel import NftablesTable
 from orchestrator.network.proxy.nftables.ruleset import ChainHook, Ruleset
-from orchestrator.network.proxy.service_ports import Endpoint, Frontend, ServicePort
+from orchestrator.network.proxy.service_ports import Frontend, ServicePort
 
 log = Log(name="orchestrator.proxy")
 
 LOCAL_CHAIN, LOCAL_HOOK = "local", ChainHook("nat", "output", -100)
 
-EndFlows = Callable[[Iterable[tuple[Frontend, Endpoint]]], Awaitable[None]]
+EndFlows = Callable[[Mapping[Frontend, AllowedDestinations]], Awaitable[None]]
 
 
 class NftablesDnatInstaller:
-    def __init__(self, table: NftablesTable, bridges: BridgeNetfilter, end_stale_flows: EndFlows = end_flows) -> None:
+    def __init__(self, table: NftablesTable, bridges: BridgeNetfilter, end_flows: EndFlows = end_stale_flows) -> None:
         self._table = table
         self._bridges = bridges
-        self._end_flows = end_stale_flows
-        self._flows: set[tuple[Frontend, Endpoint]] = set()
-        """The endpoints of all UDP service ports."""
+        self._end_flows = end_flows
+        self._allowed: dict[Frontend, AllowedDestinations] = {}
+        """The destinations of each UDP frontend when its flows were last checked."""
         self._ruleset = Ruleset()
         self._is_listening = False
 
@@ -61,15 +61,23 @@ class NftablesDnatInstaller:
         )
         self._ruleset = build_dnat_ruleset(service_ports, pods)
         await self._load_ruleset()
-        flows = {
-            (service_port.frontend, endpoint)
+        await self._end_stale_flows(service_ports, pods)
+
+    async def _end_stale_flows(self, service_ports: Sequence[ServicePort], pods: Mapping[str, Collection[str]]) -> None:
+        """Check the flows of each UDP frontend that is new, has changed or is gone."""
+        allowed = {
+            service_port.frontend: find_allowed_destinations(service_port, pods)
             for service_port in service_ports
             if service_port.frontend.protocol == "UDP"
-            for endpoint in service_port.endpoints
         }
-        stale_flows, self._flows = self._flows - flows, flows
-        if stale_flows:
+        changed = {
+            frontend: allowed.get(frontend, AllowedDestinations())
+            for frontend in self._allowed.keys() | allowed.keys()
+            if self._allowed.get(frontend) != allowed.get(frontend)
+        }
+        self._allowed = allowed
+        if changed:
             try:
-                await self._end_flows(sorted(stale_flows))
+                await self._end_flows(changed)
             except OSError as error:
                 log.warning("clients may go on sending to endpoints that are gone", reason=str(error))

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections.abc import Iterable, Mapping
 from pathlib import Path
 
 import pytest
@@ -10,6 +10,7 @@ import pytest
 from orchestrator.network.proxy.dnat_installer import NftablesDnatInstaller
 from orchestrator.network.proxy.errors import RulesError
 from orchestrator.network.proxy.nftables.bridges import BridgeNetfilter
+from orchestrator.network.proxy.nftables.flows import AllowedDestinations
 from orchestrator.network.proxy.nftables.kernel import NftablesTable
 from orchestrator.network.proxy.service_ports import Endpoint, Frontend, ServicePort
 
@@ -33,23 +34,29 @@ class FakeBridgeNetfilter(BridgeNetfilter):
 class InstallerHarness:
     def __init__(self, folder: Path) -> None:
         self.commands: list[str] = []
-        self.ended: list[tuple[Frontend, Endpoint]] = []
+        self.checks: list[Mapping[Frontend, AllowedDestinations]] = []
         self.bridges = FakeBridgeNetfilter()
         self.installer = NftablesDnatInstaller(NftablesTable("t", folder, self.load), self.bridges, self.end)
 
-    async def end(self, lost: Iterable[tuple[Frontend, Endpoint]]) -> None:
-        self.ended.extend(lost)
+    async def end(self, allowed: Mapping[Frontend, AllowedDestinations]) -> None:
+        self.checks.append(allowed)
 
     async def load(self, commands: str) -> None:
         self.commands.append(commands)
 
 
-async def test_flows_to_an_endpoint_that_is_gone_end(tmp_path: Path) -> None:
+async def test_flows_are_checked_when_a_udp_frontend_appears_changes_or_disappears(tmp_path: Path) -> None:
     harness = InstallerHarness(tmp_path)
-    await harness.installer.install_rules([ServicePort(FRONTEND, "default/dns", (FIRST_ENDPOINT, SECOND_ENDPOINT))], {})
-    assert harness.ended == []
-    await harness.installer.install_rules([ServicePort(FRONTEND, "default/dns", (SECOND_ENDPOINT,))], {})
-    assert harness.ended == [(FRONTEND, FIRST_ENDPOINT)]
+    tcp_port = ServicePort(Frontend("TCP", "10.96.0.7", 53), "default/dns", (FIRST_ENDPOINT,))
+    for endpoints in ((FIRST_ENDPOINT, SECOND_ENDPOINT), (SECOND_ENDPOINT,), (SECOND_ENDPOINT,)):
+        await harness.installer.install_rules([ServicePort(FRONTEND, "default/dns", endpoints), tcp_port], {})
+    await harness.installer.install_rules([], {})
+    assert [list(check) for check in harness.checks] == [[FRONTEND]] * 3
+    assert [check[FRONTEND].default for check in harness.checks] == [
+        {("10.0.0.1", 53), ("10.0.0.2", 53)},
+        {("10.0.0.2", 53)},
+        set(),
+    ]
 
 
 async def test_nothing_is_translated_if_answers_would_bypass_the_rules(tmp_path: Path) -> None:

@@ -1,44 +1,89 @@
-"""Ends UDP flows that the kernel still sends to an endpoint which its Service has lost.
+"""Ends the UDP flows that the kernel sends to an endpoint which the current rules would not choose.
 
-The kernel chooses the endpoint at the first packet of a flow, so a client that keeps its source port would never reach
-another endpoint.
+The kernel applies the rules only to the first packet of a flow. A client that keeps its source port therefore stays
+with an endpoint that is gone or that is on the wrong node, and a flow that began before the rules bypasses them.
 """
 
 from __future__ import annotations
 
 import asyncio
+import errno
 import socket
-from collections.abc import Iterable
+from collections.abc import Collection, Iterable, Mapping
+from typing import Any, NamedTuple
 
-from orchestrator.network.proxy.service_ports import Endpoint, Frontend
+from orchestrator.network.proxy.service_ports import Endpoint, Frontend, ServicePort
+
+Destination = tuple[str, int]
+"""The address and port of an endpoint."""
 
 
-async def end_flows(stale_flows: Iterable[tuple[Frontend, Endpoint]]) -> None:
-    """Delete the conntrack entries of the flows to these endpoints. Raises ``OSError`` if the kernel refuses."""
-    await asyncio.to_thread(_delete_conntrack_entries, stale_flows)
+class AllowedDestinations(NamedTuple):
+    """Where the flows to one frontend may go. ``by_client`` overrides ``default`` for particular client addresses."""
+
+    default: frozenset[Destination] = frozenset()
+    by_client: Mapping[str, frozenset[Destination]] = {}
+
+    def allows(self, client: str, destination: Destination) -> bool:
+        return destination in self.by_client.get(client, self.default)
 
 
-def _delete_conntrack_entries(stale_flows: Iterable[tuple[Frontend, Endpoint]]) -> None:
+def find_allowed_destinations(service_port: ServicePort, pods: Mapping[str, Collection[str]]) -> AllowedDestinations:
+    """The destinations that the rules for ``service_port`` choose. ``pods`` has the addresses of each node's pods."""
+    by_client: dict[str, frozenset[Destination]] = {}
+    for node, endpoints in service_port.endpoints_by_node:
+        by_client |= dict.fromkeys(pods.get(node, ()), _collect_destinations(endpoints))
+    return AllowedDestinations(_collect_destinations(service_port.endpoints), by_client)
+
+
+def _collect_destinations(endpoints: Iterable[Endpoint]) -> frozenset[Destination]:
+    return frozenset((endpoint.address, endpoint.port) for endpoint in endpoints)
+
+
+async def end_stale_flows(allowed: Mapping[Frontend, AllowedDestinations]) -> None:
+    """Delete the conntrack entries for these frontends that have another destination. Raises ``OSError``."""
+    await asyncio.to_thread(_delete_stale_entries, allowed)
+
+
+def _delete_stale_entries(allowed: Mapping[Frontend, AllowedDestinations]) -> None:
     from pyroute2.netlink.exceptions import NetlinkError
+    from pyroute2.netlink.nfnetlink.nfctsocket import NFCTSocket
 
-    families: dict[int, list[tuple[Frontend, Endpoint]]] = {}
-    for flow in stale_flows:
-        families.setdefault(socket.AF_INET6 if ":" in flow[0].address else socket.AF_INET, []).append(flow)
+    frontends_by_family: dict[socket.AddressFamily, list[Frontend]] = {}
+    for frontend in allowed:
+        family = socket.AF_INET6 if ":" in frontend.address else socket.AF_INET
+        frontends_by_family.setdefault(family, []).append(frontend)
     try:
-        for family, family_flows in families.items():
-            _delete_family_entries(family, family_flows)
+        for family, frontends in frontends_by_family.items():
+            with NFCTSocket(nfgen_family=family) as conntrack:
+                for frontend in frontends:
+                    for request in _find_stale_entries(conntrack, family, frontend, allowed[frontend]):
+                        _delete_entry(conntrack, request)
     except NetlinkError as error:
         raise OSError(error.code, f"flows of UDP: {error}") from error
 
 
-def _delete_family_entries(family: int, stale_flows: Iterable[tuple[Frontend, Endpoint]]) -> None:
-    from pyroute2.netlink.nfnetlink.nfctsocket import NFCTAttrTuple, NFCTSocket
+def _find_stale_entries(conntrack: Any, family: int, frontend: Frontend, allowed: AllowedDestinations) -> list[Any]:
+    """The request tuples of the stale entries for one frontend."""
+    from pyroute2.netlink.nfnetlink.nfctsocket import NFCTAttrTuple
 
-    with NFCTSocket(nfgen_family=family) as conntrack:
-        for frontend, endpoint in stale_flows:
-            request_tuple = NFCTAttrTuple(family, daddr=frontend.address, proto=socket.IPPROTO_UDP, dport=frontend.port)
-            for flow in list(conntrack.dump(tuple_orig=request_tuple)):
-                reply_tuple = NFCTAttrTuple.from_netlink(family, flow.get_attr("CTA_TUPLE_REPLY"))
-                if (reply_tuple.saddr, reply_tuple.sport) == (endpoint.address, endpoint.port):
-                    original_tuple = NFCTAttrTuple.from_netlink(family, flow.get_attr("CTA_TUPLE_ORIG"))
-                    conntrack.entry("del", tuple_orig=original_tuple)
+    stale_requests = []
+    entry_filter = NFCTAttrTuple(family, daddr=frontend.address, proto=socket.IPPROTO_UDP, dport=frontend.port)
+    for entry in conntrack.dump(tuple_orig=entry_filter):
+        request = NFCTAttrTuple.from_netlink(family, entry.get_attr("CTA_TUPLE_ORIG"))
+        reply = NFCTAttrTuple.from_netlink(family, entry.get_attr("CTA_TUPLE_REPLY"))
+        # Kernels before 5.8 ignore the filter.
+        matches = (request.proto, request.daddr, request.dport) == (socket.IPPROTO_UDP, frontend.address, frontend.port)
+        if matches and not allowed.allows(request.saddr, (reply.saddr, reply.sport)):
+            stale_requests.append(request)
+    return stale_requests
+
+
+def _delete_entry(conntrack: Any, request: Any) -> None:
+    from pyroute2.netlink.exceptions import NetlinkError
+
+    try:
+        conntrack.entry("del", tuple_orig=request)
+    except NetlinkError as error:
+        if error.code != errno.ENOENT:  # The entry may have expired since it was listed.
+            raise
