@@ -266,6 +266,7 @@ class ClusterNetwork:
             ServiceProxy,  # imported late, because simulated clusters need none of it
         )
         from orchestrator.network.proxy.service_ports import ProxyLocation
+        from orchestrator.network.proxy.status import StatusPorts
         from orchestrator.network.proxy.userspace import UserspaceDataplane
 
         names = list_node_names(self._config)
@@ -286,6 +287,7 @@ class ClusterNetwork:
                 self._addresses,
                 self._config.balancer_pool,
                 self._sockets,
+                StatusPorts() if self._config.kubelet_ports or self._config.node_name else None,
             )
 
         return create_proxy

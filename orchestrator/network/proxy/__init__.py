@@ -16,6 +16,7 @@ One ``ServiceProxy`` actor per node or daemon owns the listeners; ``orchestrator
 | ``dnat_rules``, ``dnat_installer`` | the kernel's rules that take pods from a Service address to an endpoint |
 | ``addresses`` | makes ClusterIPs reachable on this machine |
 | ``health`` | serves the health checks of load balancers |
+| ``status`` | serves the health and the mode of the proxy itself |
 | ``actor`` | watches Services and EndpointSlices, plans, executes |
 | ``policy/`` | enforces NetworkPolicies |
 | ``nftables/`` | loads rules into tables of the cluster's own |

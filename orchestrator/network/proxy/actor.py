@@ -28,6 +28,7 @@ from orchestrator.network.proxy.dataplane import Dataplane, DataplaneStatistics,
 from orchestrator.network.proxy.errors import RulesError
 from orchestrator.network.proxy.health import HealthCheck, HealthCheckServer, ListenAddress, build_health_checks
 from orchestrator.network.proxy.plan import DataplanePlan, plan_dataplane
+from orchestrator.network.proxy.policy.pod import TERMINAL_PHASES
 from orchestrator.network.proxy.service_ports import (
     FORWARDED_PROTOCOLS,
     SERVICE_LABEL,
@@ -38,6 +39,7 @@ from orchestrator.network.proxy.service_ports import (
     supports_dnat,
 )
 from orchestrator.network.proxy.source_ranges import load_balancer_addresses
+from orchestrator.network.proxy.status import ProxyStatusServer, StatusPorts
 
 if TYPE_CHECKING:
     from orchestrator.network.routes.sockets import ContainerSockets
@@ -92,13 +94,16 @@ class ServiceProxy(Actor):
         addresses: ServiceAddresses | None = None,
         pool: Sequence[IPv4Network] = (),
         sockets: ContainerSockets | None = None,
+        status_ports: StatusPorts | None = None,
     ) -> None:
         """Without a ``dnat_installer``, pods connect to the same listeners as programs of this machine.
 
         ``addresses`` makes Service addresses from additional ServiceCIDRs reachable, and also load balancer addresses
         from ``pool``, for which this machine then answers in its network. ``sockets`` provides the dataplane's
-        listening sockets in the network container.
+        listening sockets in the network container. Without ``status_ports``, the proxy does not serve its status.
         """
+        self._status_ports = status_ports
+        self._status: ProxyStatusServer | None = None
         self._sockets = sockets
         self._informers = informers
         self._recorder = recorder
@@ -130,6 +135,9 @@ class ServiceProxy(Actor):
 
     async def start(self) -> None:
         self._dataplane = self._make_dataplane(self.context.random, self.context.clock)
+        if self._status_ports is not None:
+            self._status = ProxyStatusServer(self._status_ports, self._location, self._informers, self.context.clock)
+            await self._status.open()
         self._slices = await self._informers.cache(ENDPOINTSLICES, {BY_SERVICE: _owning_service_key})
         ref = self.context.ref
         self._services = await self._informers.subscribe(SERVICES, ref, _service_keys)
@@ -171,6 +179,8 @@ class ServiceProxy(Actor):
         await self._dataplane.close()
         if self._health_server is not None:
             await self._health_server.close()
+        if self._status is not None:
+            await self._status.close()
 
     async def _update_service_ports(self, key: str) -> None:
         service = self._services.get_key(key)
@@ -233,6 +243,8 @@ class ServiceProxy(Actor):
         return {view.name: view.labels.get(ZONE_LABEL, "") for view in nodes.list()}
 
     async def _sync_dataplane(self) -> None:
+        if self._status is not None:
+            self._status.begin_sync()
         desired = {
             frontend: service_port
             for service_ports in self._desired_ports.values()
@@ -250,6 +262,8 @@ class ServiceProxy(Actor):
         if change := plan_dataplane(forwarded, self._dataplane.list_open_ports()):
             await self._apply_plan(change)
         await self._set_listening(True)
+        if self._status is not None:
+            self._status.finish_sync(uses_nftables=self._dnat_installer is not None and not self._last_rules_error)
 
     async def _set_listening(self, is_listening: bool) -> None:
         if self._dnat_installer is not None and not self._last_rules_error:
@@ -311,8 +325,7 @@ class ServiceProxy(Actor):
             self._pods = await self._informers.subscribe(PODS, self.context.ref, _pod_keys, "pods")
         ips_by_node: dict[str, list[str]] = {}
         for view in self._pods.list():
-            if view.status.get("podIP") and not view.spec.get("hostNetwork"):
-                addresses = [pod_ip["ip"] for pod_ip in view.status.get("podIPs") or [{"ip": view.status["podIP"]}]]
+            if addresses := _list_pod_addresses(view):
                 ips_by_node.setdefault(view.spec.get("nodeName", ""), []).extend(addresses)
         return ips_by_node
 
@@ -369,7 +382,15 @@ def _slice_keys(old: View | None, new: View | None) -> Iterable[str]:
     return dict.fromkeys(key for view in (old, new) if view is not None for key in _owning_service_key(view))
 
 
+def _list_pod_addresses(pod: View) -> list[str]:
+    """The addresses from which a pod sends. A finished pod has none, because another pod may get its addresses."""
+    status = pod.status
+    if not status.get("podIP") or pod.spec.get("hostNetwork") or status.get("phase") in TERMINAL_PHASES:
+        return []
+    return [pod_ip["ip"] for pod_ip in status.get("podIPs") or [{"ip": status["podIP"]}]]
+
+
 def _pod_keys(old: View | None, new: View | None) -> Iterable[str]:
     """One shared work queue key if a pod's node or address changed, which affects the kernel rules but no Service."""
-    placements = [view and (view.spec.get("nodeName"), view.status.get("podIP")) for view in (old, new)]
+    placements = [view and (view.spec.get("nodeName"), _list_pod_addresses(view)) for view in (old, new)]
     return () if placements[0] == placements[1] else ("",)

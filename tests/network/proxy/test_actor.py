@@ -11,7 +11,7 @@ from ipaddress import IPv4Network
 
 from actors import child
 from orchestrator.apimachinery.addresses import parse_address_pool
-from orchestrator.client.kinds import ENDPOINTSLICES, EVENTS, SERVICES
+from orchestrator.client.kinds import ENDPOINTSLICES, EVENTS, PODS, SERVICES
 from orchestrator.network.proxy.actor import ServiceProxy
 from orchestrator.network.proxy.addresses import LoopbackAddresses, ServiceAddresses
 from orchestrator.network.proxy.dataplane import SimulatedDataplane
@@ -29,11 +29,11 @@ class ProxyHarness(FakeApiHarness):
         spec = {"clusterIP": FRONTEND.address, "ports": [{"name": "http", "port": FRONTEND.port}]}
         await self.client.create(SERVICES, {"metadata": {"name": "web"}, "spec": spec}, "default")
 
-    async def endpoints(self, name: str, *addresses: str) -> None:
+    async def endpoints(self, name: str, *addresses: str, **fields: str) -> None:
         obj = {
             "metadata": {"name": name, "labels": {"kubernetes.io/service-name": "web"}},
             "ports": [{"name": "http", "port": 8080}],
-            "endpoints": [{"addresses": [address], "conditions": {"ready": True}} for address in addresses],
+            "endpoints": [{"addresses": [address], "conditions": {"ready": True}, **fields} for address in addresses],
         }
         await self.client.create(ENDPOINTSLICES, obj, "default")
 
@@ -64,13 +64,13 @@ async def start_proxy(
     installer: FakeDnatInstaller | None = None,
     addresses: ServiceAddresses | None = None,
     pool: Sequence[IPv4Network] = (),
+    nodes: tuple[tuple[str, str], ...] = (),
 ) -> AsyncIterator[ProxyHarness]:
     async with ProxyHarness.start() as harness:
         harness.dataplane = dataplane
         recorder = await harness.start_recorder("kube-proxy")
-        factory = partial(
-            ServiceProxy, harness.create_informers(), recorder, ProxyLocation(), lambda random, clock: dataplane
-        )
+        location = ProxyLocation(nodes=nodes)
+        factory = partial(ServiceProxy, harness.create_informers(), recorder, location, lambda random, clock: dataplane)
         await harness.system.spawn(child(factory, installer, addresses, pool), name="proxy")
         yield harness
 
@@ -231,3 +231,18 @@ async def test_refused_rules_for_pods_are_tried_again() -> None:
         installer.problem = ""
         await harness.settle(6.0)
         assert dataplane.service_ports[frontend].uses_dnat
+
+
+async def test_the_address_of_a_finished_pod_belongs_to_the_node_of_its_next_pod() -> None:
+    installer, nodes = FakeDnatInstaller(), (("a", "10.112.0.1"), ("b", "10.112.0.2"))
+    async with start_proxy(SimulatedDataplane(), installer, nodes=nodes) as harness:
+        spec = {"clusterIP": "10.96.0.9", "ports": [{"name": "http", "port": 80}], "internalTrafficPolicy": "Local"}
+        await harness.client.create(SERVICES, {"metadata": {"name": "web"}, "spec": spec}, "default")
+        await harness.endpoints("web-1", "10.1.0.1", nodeName="a")
+        for name, node in (("job", "a"), ("client", "b")):
+            pod = {"metadata": {"name": name}, "spec": {"nodeName": node}, "status": {"podIP": "10.1.0.7"}}
+            await harness.client.create(PODS, pod, "default")
+        await harness.settle()
+        await harness.client.patch(PODS, "job", "default", {"status": {"phase": "Succeeded"}}, subresource="status")
+        await harness.settle()
+        assert installer.pods == {"b": ["10.1.0.7"]}
