@@ -46,9 +46,9 @@ def predates_clock_change(timestamp: float, now: float) -> bool:
 
 def parse_time(text: str) -> float:
     """Parse an RFC 3339 timestamp to Unix seconds. Raises ``ValueError``."""
-    if len(text) < 20 or text[10] not in "Tt":
+    if len(text) < 20 or text[10] not in "Tt" or (moment := datetime.fromisoformat(text.upper())).tzinfo is None:
         raise ValueError(f"expected an RFC 3339 time, found {text!r}")
-    return (datetime.fromisoformat(text.upper()) - _EPOCH).total_seconds()
+    return (moment - _EPOCH).total_seconds()
 
 
 def format_short_duration(seconds: float) -> str:

@@ -15,6 +15,8 @@ def test_a_time_is_formatted_in_seconds_or_microseconds() -> None:
 def test_a_formatted_time_can_be_parsed() -> None:
     assert parse_time(rfc3339_micro(1767323045.25)) == 1767323045.25
     assert parse_time("2026-01-02T03:04:05+01:00") == parse_time("2026-01-02T02:04:05Z")
+    with pytest.raises(ValueError, match="expected an RFC 3339 time"):
+        parse_time("2026-01-02T03:04:05.25")
 
 
 def test_an_invalid_time_is_refused() -> None:
