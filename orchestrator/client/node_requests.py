@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from orchestrator.client.nodes.images import ListImages, LoadImages, RemoveImage
-from orchestrator.client.nodes.sessions import OpenAttach, OpenExec, OpenLog, OpenPort
+from orchestrator.client.nodes.sessions import OpenAttach, OpenExec, OpenLog, OpenPort, OpenSystemLog
 from orchestrator.client.nodes.usage import NodeStats, PodStats
 from orchestrator.client.nodes.volumes import ManageVolumeDirectory
 
@@ -14,6 +14,7 @@ NodeRequest = (
     | OpenExec
     | OpenAttach
     | OpenPort
+    | OpenSystemLog
     | ListImages
     | LoadImages
     | RemoveImage

@@ -33,6 +33,7 @@ TAINT_EFFECTS = ("NoSchedule", "PreferNoSchedule", "NoExecute")
 RESERVABLE = ("cpu", "memory", "ephemeral-storage")
 NAMESPACED_SYSCTLS = ("kernel.shm", "kernel.msg", "kernel.sem", "fs.mqueue.", "net.")
 """The prefixes of the sysctls that a node may allow. Any other sysctl would change the whole machine."""
+SYSTEM_LOG_DIRECTORY = "/var/log"
 MIN_MEMORY_BYTES = 1024**2
 """The smallest accepted ``memory`` value. A smaller one probably lacks its unit, or has m (milli) in place of M."""
 MAX_SHUTDOWN_SECONDS = 600
@@ -104,6 +105,8 @@ def read_node_settings(section: Section, node: str = "") -> NodeSettings:
             MAX_RESTART_KEY, DEFAULT_SETTINGS.max_restart_seconds
         ),
         normal_events=values.get("normalEvents", True),
+        system_log_directory=SYSTEM_LOG_DIRECTORY if values.get("enableSystemLogHandler") else "",
+        system_log_query=values.get("enableSystemLogQuery", False),
     )
 
 
@@ -299,6 +302,8 @@ SETTING_PARSERS: dict[str, Callable[[Any], Any]] = {
     "staticPodPath": _parse_string,
     "strictConfinement": _parse_boolean,
     "normalEvents": _parse_boolean,
+    "enableSystemLogHandler": _parse_boolean,
+    "enableSystemLogQuery": _parse_boolean,
     "imageGCHighThresholdPercent": _parse_percent,
     "imageGCLowThresholdPercent": _parse_percent,
     "imageMinimumGCAge": _parse_duration,

@@ -10,7 +10,7 @@ import msgspec
 from actors import Context
 from orchestrator.client.node_requests import NodeRequest
 from orchestrator.client.nodes.images import ListImages, LoadImages, RemoveImage
-from orchestrator.client.nodes.sessions import OpenAttach, OpenExec, OpenLog, OpenPort
+from orchestrator.client.nodes.sessions import OpenAttach, OpenExec, OpenLog, OpenPort, OpenSystemLog
 from orchestrator.client.nodes.usage import NodeStats, NodeUsage, PodStats, PodUsage
 from orchestrator.client.nodes.volumes import ManageVolumeDirectory, VolumeDirectory
 from orchestrator.kubelet.images.manager import list_images, load_images, remove_image
@@ -53,6 +53,10 @@ class NodeRequestHandler(NamedTuple):
                 own_request = replace(request, pod_uid=self._resolve_mirror_uid(request.pod_uid))
                 opening = open_session(own_request, self.pod_states, runtime, context, self.config.address)
                 return context.later(opening, "open session")
+            case OpenSystemLog():
+                from orchestrator.kubelet.streaming.system_logs import open_system_log
+
+                return context.later(open_system_log(request, self.config.settings, context), "open system log")
             case ListImages():
                 return context.later(list_images(runtime), "list images")
             case LoadImages():

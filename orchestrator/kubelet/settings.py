@@ -82,6 +82,10 @@ class NodeSettings(msgspec.Struct, frozen=True):
     status of every simulated pod that is deleted."""
     max_restart_seconds: float = 300.0
     """The longest delay before a container is restarted."""
+    system_log_directory: str = ""
+    """The directory whose files the node serves at ``/logs/``. If empty, the node serves no logs of its machine."""
+    system_log_query: bool = False
+    """Whether ``/logs/`` also answers queries, which can read the journal."""
 
 
 DEFAULT_SETTINGS = NodeSettings()

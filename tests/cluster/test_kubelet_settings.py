@@ -118,3 +118,10 @@ async def test_a_node_limits_the_delay_between_restarts() -> None:
     default_restarts, limited_restarts = (pod["status"]["containerStatuses"][0]["restartCount"] for pod in pods)
     assert default_restarts == 3
     assert 9 <= limited_restarts <= 13
+
+
+def test_only_nodes_that_ask_for_it_serve_the_logs_of_their_machine() -> None:
+    section = {"enableSystemLogQuery": True, "nodes": {"node-2": {"enableSystemLogHandler": True}}}
+    assert read_node_settings(section, "node-1").system_log_directory == ""
+    settings = read_node_settings(section, "node-2")
+    assert (settings.system_log_directory, settings.system_log_query) == ("/var/log", True)

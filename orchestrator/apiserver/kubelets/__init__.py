@@ -1,7 +1,7 @@
 """The HTTPS API of kubelets, which clients reach at the port of a node or by ``nodes/proxy``.
 
-- ``paths`` serves the requests that arrive by either way; ``images`` serves those of ``podium image``, and
-  ``volumes`` those of the volume provisioner.
+- ``paths`` serves the requests that arrive by either way; ``images`` serves those of ``podium image``,
+  ``volumes`` those of the volume provisioner, and ``system_logs`` those for the logs of the machine.
 - ``summary``, ``pod_metrics`` and ``container_metrics`` (pure) build the documents for monitoring from the
   kubelet's measurements.
 - ``port`` is the actor that listens for one node; ``access`` authenticates and authorizes its clients.

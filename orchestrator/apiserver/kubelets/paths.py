@@ -23,6 +23,7 @@ from orchestrator.apiserver.kubelets.container_metrics import build_cadvisor_met
 from orchestrator.apiserver.kubelets.pod_metrics import build_kubelet_metrics, build_resource_metrics
 from orchestrator.apiserver.kubelets.sessions import serve_session
 from orchestrator.apiserver.kubelets.summary import build_summary
+from orchestrator.apiserver.kubelets.system_logs import serve_system_log
 from orchestrator.apiserver.kubelets.volumes import serve_volume_directory
 from orchestrator.apiserver.streaming.logs import stream_log
 from orchestrator.apiserver.streaming.ports import stream_port_forward
@@ -47,7 +48,7 @@ async def serve_kubelet(
     """Serve an authorized request for ``path`` of the node's kubelet."""
     kubelet = KubeletRequestContext(actor, api, request, backend)
     try:
-        return await _dispatch_kubelet_path(kubelet, path.strip("/").split("/"))
+        return await _dispatch_kubelet_path(kubelet, path)
     except errors.StatusError as refused:
         return _build_text_response(refused.code, refused.message)
     except Refused as refused:
@@ -56,7 +57,8 @@ async def serve_kubelet(
         return _build_text_response(503, f"the kubelet does not answer: {failure}")
 
 
-async def _dispatch_kubelet_path(kubelet: KubeletRequestContext, parts: list[str]) -> web.StreamResponse:
+async def _dispatch_kubelet_path(kubelet: KubeletRequestContext, path: str) -> web.StreamResponse:
+    parts = path.strip("/").split("/")
     match parts:
         case ["exec" | "attach" as kind, namespace, pod, *uid, container] if len(uid) < 2:
             located = await kubelet.locate_container(namespace, pod, container, *uid)
@@ -74,6 +76,8 @@ async def _dispatch_kubelet_path(kubelet: KubeletRequestContext, parts: list[str
         return _build_text_response(405, "Method Not Allowed", {"Allow": "GET"})
     if parts[0] == "containerLogs" and len(parts) == 4:
         return await stream_log(kubelet.actor, kubelet.request, await kubelet.locate_container(*parts[1:]))
+    if parts[0] == "logs":
+        return await serve_system_log(kubelet.actor, kubelet.request, kubelet.ref, path.lstrip("/").partition("/")[2])
     make = DOCUMENTS.get("/".join(parts))
     return await make(kubelet) if make is not None else _build_text_response(404, "404 page not found")
 
@@ -210,7 +214,7 @@ DOCUMENTS: Mapping[str, Callable[[KubeletRequestContext], Awaitable[web.Response
     "metrics/probes": _serve_probe_metrics,
     USAGE_PATH: _serve_raw_usage,
 }
-READ_ONLY = frozenset(("containerLogs", *(path.partition("/")[0] for path in DOCUMENTS if path != USAGE_PATH)))
+READ_ONLY = frozenset(("containerLogs", "logs", *(path.partition("/")[0] for path in DOCUMENTS if path != USAGE_PATH)))
 
 
 def _build_metrics_response(body: bytes) -> web.Response:

@@ -26,7 +26,7 @@ from orchestrator.client.nodes.sessions import MAX_FRAME_BYTES, SessionFinished
 
 BEGIN_SECONDS = 10.0
 """How long the caller may take to send the first message, which describes the session."""
-CODES = {404: "not-found", 400: "not-running"}
+CODES = {404: "not-found", 400: "not-running", 405: "disabled"}
 """The kubelet's error code for each HTTP error status; ``failed`` for others."""
 MAX_MESSAGE_BYTES = max(MAX_FRAME_BYTES, 1024 * 1024)
 """The size limit of a WebSocket message. It is large because the command of an exec may be long."""

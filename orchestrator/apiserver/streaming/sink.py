@@ -21,6 +21,7 @@ from orchestrator.client.nodes.sessions import (
     OpenExec,
     OpenLog,
     OpenPort,
+    OpenSystemLog,
     Output,
     Resize,
     SessionFinished,
@@ -108,7 +109,7 @@ class KubeletSession:
         assert self._sink is not None
         return self._sink
 
-    async def open(self, node: Ref[NodeRequest], message: Open | LoadImages) -> None:
+    async def open(self, node: Ref[NodeRequest], message: Open | OpenSystemLog | LoadImages) -> None:
         """Open the session. Raises ``StatusError`` if the kubelet refuses or does not answer."""
         try:
             opened: SessionOpened = await node.ask(message, OPEN_SECONDS)
@@ -156,4 +157,6 @@ def translate_kubelet_error(refused: Refused) -> errors.StatusError:
             return errors.status(404, "NotFound", refused.message)
         case "not-running" | "invalid":
             return errors.bad_request(refused.message)
+        case "disabled":
+            return errors.status(405, "MethodNotAllowed", refused.message)
     return errors.internal(refused.message or refused.code)

@@ -12,17 +12,26 @@ import msgspec
 
 from actors import Ref
 from orchestrator.client.nodes.images import LoadImages
-from orchestrator.client.nodes.sessions import OpenAttach, OpenExec, OpenLog, OpenPort, SessionFinished, SessionOutput
+from orchestrator.client.nodes.sessions import (
+    OpenAttach,
+    OpenExec,
+    OpenLog,
+    OpenPort,
+    OpenSystemLog,
+    SessionFinished,
+    SessionOutput,
+)
 
 SESSION_PATH = "podium/v1/session"
 USAGE_PATH = "podium/v1/usage"
 """``SESSION_PATH`` and ``USAGE_PATH`` are URL paths on the kubelet's port."""
-OpenSessionMessage = OpenLog | OpenExec | OpenAttach | OpenPort | LoadImages
+OpenSessionMessage = OpenLog | OpenExec | OpenAttach | OpenPort | OpenSystemLog | LoadImages
 OPEN_MESSAGE_TYPES: dict[str, type[OpenSessionMessage]] = {
     "OpenLog": OpenLog,
     "OpenExec": OpenExec,
     "OpenAttach": OpenAttach,
     "OpenPort": OpenPort,
+    "OpenSystemLog": OpenSystemLog,
     "LoadImages": LoadImages,
 }
 """The messages that open a session, by their name in ``Begin``. Nodes of other releases use the same names."""

@@ -46,6 +46,18 @@ class OpenLog(Ask[SessionOpened], wire_name="orchestrator.client.node.OpenLog"):
     stream: str = "All"
 
 
+class OpenSystemLog(Ask[SessionOpened], wire_name="orchestrator.client.nodes.sessions.OpenSystemLog"):
+    """Read a log of the node's machine, on ``STDOUT``.
+
+    ``path`` is relative to the log directory, and ``parameters`` are the query parameters of the HTTP request. The
+    node may also refuse with the codes "disabled" and "invalid".
+    """
+
+    path: str
+    subscriber: Ref[SessionOutput]
+    parameters: dict[str, list[str]]
+
+
 class OpenExec(Ask[SessionOpened], wire_name="orchestrator.client.node.OpenExec"):
     """Run a command in a running container. With ``tty``, stderr arrives on ``STDOUT`` too."""
 

@@ -10,7 +10,7 @@ from actors import Actor, Exit, Refused, temporary
 from orchestrator.client.node_requests import NodeRequest
 from orchestrator.client.nodes.frames import SESSION_PATH, USAGE_PATH, OpenSessionMessage
 from orchestrator.client.nodes.images import ListImages, LoadImages, NodeImageList, RemoveImage
-from orchestrator.client.nodes.sessions import OpenAttach, OpenExec, OpenLog, OpenPort, SessionOpened
+from orchestrator.client.nodes.sessions import OpenAttach, OpenExec, OpenLog, OpenPort, OpenSystemLog, SessionOpened
 from orchestrator.client.nodes.usage import NodeStats, NodeUsage, PodStats, PodUsage
 from orchestrator.client.nodes.volumes import HTTP_METHODS, VOLUMES_PATH, ManageVolumeDirectory, VolumeDirectory
 from orchestrator.kubelet.remote.client import KubeletClient
@@ -26,7 +26,7 @@ class RemoteKubelet(Actor):
 
     async def receive(self, message: NodeRequest) -> Any:
         match message:
-            case OpenLog() | OpenExec() | OpenAttach() | OpenPort() | LoadImages():
+            case OpenLog() | OpenExec() | OpenAttach() | OpenPort() | OpenSystemLog() | LoadImages():
                 return self.context.later(self._open_session(message), "open session")
             case NodeStats():
                 return self.context.later(self._fetch_node_usage(message), "usage")

@@ -58,7 +58,7 @@ class KubeletPortHarness(NamedTuple):
 
 
 @asynccontextmanager
-async def start_kubelet_port(folder: Path) -> AsyncIterator[KubeletPortHarness]:
+async def start_kubelet_port(folder: Path, create_kubelet: Any = StreamKubelet) -> AsyncIterator[KubeletPortHarness]:
     now = datetime.datetime.now(datetime.UTC)
     ca = make_ca(now)
     make_client_cert(ca, now, "root", ["system:masters"]).save(folder, "admin")
@@ -66,7 +66,7 @@ async def start_kubelet_port(folder: Path) -> AsyncIterator[KubeletPortHarness]:
     admin, anybody = (ssl.create_default_context(cadata=ca.certificate.decode()) for _ in range(2))
     admin.load_cert_chain(folder / "admin.crt", folder / "admin.key")
     async with start_control_plane() as control_plane:
-        kubelet = await control_plane.system.spawn(StreamKubelet)
+        kubelet = await control_plane.system.spawn(create_kubelet)
         with socket.create_server((LOOPBACK, 0)) as listener:
             listener.setblocking(False)
             backend, client = (

@@ -60,7 +60,9 @@ class RemoteKubeletHarness(NamedTuple):
 
 
 @asynccontextmanager
-async def start_remote_kubelet(folder: Path, *, trusted: bool = True) -> AsyncIterator[RemoteKubeletHarness]:
+async def start_remote_kubelet(
+    folder: Path, create_kubelet: Any = StreamKubelet, *, trusted: bool = True
+) -> AsyncIterator[RemoteKubeletHarness]:
     now = datetime.datetime.now(datetime.UTC)
     cluster_ca, node_ca = make_ca(now), make_ca(now, "here")
     admin = make_client_cert(cluster_ca, now, "kube-apiserver-kubelet-client", ["system:masters"])
@@ -69,7 +71,7 @@ async def start_remote_kubelet(folder: Path, *, trusted: bool = True) -> AsyncIt
         return build_server_tls_context(make_serving_cert(node_ca, now, ["here"]), cluster_ca, folder, "kubelet")
 
     async with start_control_plane() as harness:
-        local = await harness.system.spawn(StreamKubelet)
+        local = await harness.system.spawn(create_kubelet)
         with socket.create_server((LOOPBACK, 0)) as listener:
             listener.setblocking(False)
             backend, client = Backend(node="here", kubelet=local), harness.client_of(build_node_identity("here"))
