@@ -32,5 +32,5 @@ def test_a_memory_limit_includes_swap() -> None:
     assert resource_settings(make_config(memory_bytes=1 << 26)) == {
         **BASE_SETTINGS,
         "Memory": 1 << 26,
-        "MemorySwap": 1 << 26,
+        "MemorySwap": (1 << 26) + 1,
     }

@@ -98,7 +98,7 @@ def test_the_health_check_of_an_image_is_disabled() -> None:
 
 def test_a_memory_limit_is_raised_to_the_minimum_of_the_engine() -> None:
     host = container(memory_bytes=4 << 20)["HostConfig"]
-    assert (host["Memory"], host["MemorySwap"]) == (6 << 20, 6 << 20)
+    assert (host["Memory"], host["MemorySwap"]) == (6 << 20, (6 << 20) + 1)
     assert "Memory" not in container()["HostConfig"]
 
 

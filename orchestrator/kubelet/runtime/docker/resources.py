@@ -14,6 +14,9 @@ MIN_SHARES = 2
 MAX_SHARES = 262_144
 MIN_MEMORY_BYTES = 6 * 2**20
 """The smallest memory limit that Docker accepts."""
+SWAP_BYTES = 1
+"""The swap that a container with a memory limit may use, which the kernel rounds down to no page. runc does not pass a
+limit of 0 to systemd, so the next ``systemctl daemon-reload`` would remove that limit."""
 
 
 def resource_settings(config: ContainerConfig) -> dict[str, Any]:
@@ -30,13 +33,16 @@ def cpu_and_memory_settings(config: ContainerConfig | ContainerSize) -> dict[str
         quota = config.cpu_millis * PERIOD_MICROSECONDS // 1000
         settings |= {"CpuPeriod": PERIOD_MICROSECONDS, "CpuQuota": max(quota, MIN_QUOTA_MICROSECONDS)}
     if config.memory_bytes:
-        # The limit of memory and swap together. Without it, the container could use as much swap again.
-        settings |= {"Memory": config.memory_bytes, "MemorySwap": config.memory_bytes}
+        settings |= _memory_settings(config.memory_bytes)
     return settings
+
+
+def _memory_settings(memory_bytes: int) -> dict[str, int]:
+    """``MemorySwap`` limits memory and swap together. Without it, the container could use as much swap again."""
+    return {"Memory": memory_bytes, "MemorySwap": memory_bytes + SWAP_BYTES}
 
 
 def raise_to_minimum_memory(settings: dict[str, Any]) -> dict[str, Any]:
     """The settings with a memory limit that Docker accepts. Kubernetes and CRI have no such minimum."""
-    return settings | {
-        name: max(settings[name], MIN_MEMORY_BYTES) for name in ("Memory", "MemorySwap") if name in settings
-    }
+    is_too_small = settings.get("Memory", MIN_MEMORY_BYTES) < MIN_MEMORY_BYTES
+    return settings | _memory_settings(MIN_MEMORY_BYTES) if is_too_small else settings
