@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import functools
 import io
 import subprocess
 import tarfile
@@ -69,6 +70,12 @@ def require_docker() -> None:
     for image in (IMAGE, USERS):
         if subprocess.run(["docker", "image", "inspect", image], capture_output=True).returncode:
             _import_image(image)
+
+
+@functools.cache
+def is_podman() -> bool:
+    """Whether the engine behind the ``docker`` command is Podman."""
+    return b"Podman" in subprocess.check_output(["docker", "version", "--format", "{{json .Server.Components}}"])
 
 
 def _import_image(image: str) -> None:

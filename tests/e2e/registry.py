@@ -86,6 +86,8 @@ def serve_registry(author: str = "", failures: Sequence[int] = ()) -> Iterator[s
             headers = {"Content-Type": kind, "Content-Length": str(len(data)), "Docker-Content-Digest": digest(data)}
             if code == 401:
                 headers["WWW-Authenticate"] = 'Basic realm="test"'
+            if code == 429:
+                headers["Retry-After"] = "0"  # Without this header, Podman retries for minutes.
             for name, value in headers.items():
                 self.send_header(name, value)
             self.end_headers()

@@ -16,7 +16,7 @@ from tests.charts.stand_in import replace_programs
 from tests.e2e import pod_fields
 from tests.e2e.binaries import skip_unavailable
 from tests.e2e.daemon import CommandFailed
-from tests.e2e.images import USERS
+from tests.e2e.images import USERS, is_podman
 from tests.e2e.space import NamespaceClient, fetch
 
 pytestmark = [
@@ -209,7 +209,11 @@ def container(script: str, **fields: Any) -> dict[str, Any]:
 
 def wait_for_log(space: NamespaceClient, name: str, container: str = "c0") -> str:
     """What a container has printed until it ended."""
-    space("wait", "--for=jsonpath={.status.phase}=Succeeded", f"pod/{name}", "--timeout=60s")
+    try:
+        space("wait", "--for=jsonpath={.status.phase}=Succeeded", f"pod/{name}", "--timeout=60s")
+    except CommandFailed as error:
+        error.add_note(space("describe", "pod", name))
+        raise
     return space("logs", name, "-c", container)
 
 
@@ -252,6 +256,11 @@ def test_the_limits_of_a_pod_hold_for_its_containers_together(space: NamespaceCl
     resources = {"limits": {"cpu": "500m", "memory": "64Mi"}}
     space.apply(pod(space, "whole", container("while :; do sleep 0.2; done"), resources=resources))
     space.ready("whole")
+    if space.runtime == "docker" and is_podman():
+        space.told("NotEnforced", "each container is limited by itself")
+        script = pod_fields.cgroup_limit_script("memory/memory.limit_in_bytes", "memory.max")
+        assert space.exec("whole", script).split() == [str(64 * 1024**2)]
+        return
     name = pod_cgroup.cgroup_path(space.json("get", "pod", "whole")["metadata"]["uid"]).lstrip("/")
     if space.events("NotEnforced"):
         skip_unavailable("the runtime has control groups of systemd")

@@ -13,6 +13,7 @@ import sys
 import tempfile
 from pathlib import Path
 
+from orchestrator.kubelet.runtime.oom_log import was_oom_killed
 from orchestrator.kubelet.runtime.runtime import ContainerConfig, ContainerSize, RunState, SandboxConfig
 from tests.polling import wait_until
 
@@ -77,7 +78,10 @@ async def measure_oom_kill(runtime, image, script):
         container = next(container for container in pod.containers if container.id == container_id)
         return container.state is RunState.EXITED and [container.reason, container.exit_code]
 
-    return {"oom_exit": await wait_until(read_exit, timeout_seconds=60, interval_seconds=1)}
+    oom_exit = await wait_until(read_exit, timeout_seconds=60, interval_seconds=1)
+    containers = (await runtime.observe(POD_UID)).containers
+    logged_names = [container.name for container in containers if was_oom_killed(container.id)]
+    return {"oom_exit": oom_exit, "logged_oom_kills": logged_names}
 
 
 async def measure_runtime(name, image, directory):

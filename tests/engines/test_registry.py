@@ -79,7 +79,8 @@ def proxy(registry):
         def do_GET(self):
             if server.is_limited and "/manifests/" in self.path:
                 body = json.dumps({"errors": [{"code": "TOOMANYREQUESTS", "message": "too many requests"}]}).encode()
-                self.respond(429, [("Content-Type", "application/json"), ("Content-Length", len(body))], body)
+                headers = {"Content-Type": "application/json", "Content-Length": len(body), "Retry-After": 0}
+                self.respond(429, headers.items(), body)
                 return
             with contextlib.closing(http.client.HTTPConnection(registry.host)) as connection:
                 connection.request(self.command, self.path, headers=self.headers)

@@ -172,6 +172,8 @@ def test_a_resize_survives_a_reload_of_systemd(measurements):
 @on_both_runtimes
 def test_a_container_that_exceeds_its_memory_limit_is_oom_killed(measurements):
     assert measurements["oom_exit"] == ["OOMKilled", 137]
+    # The runtime notices the kill only if it wins a race with systemd, so the kernel's log is checked separately.
+    assert measurements["logged_oom_kills"] == ["greedy"]
 
 
 @on_both_runtimes

@@ -37,6 +37,8 @@ class RuntimeKit(msgspec.Struct):
     image: str
     shell: bool
     run_forever: tuple[str, ...] = ()
+    keeps_input: bool = True
+    """False if the engine ends a container's input with its first client even without ``stdinOnce``, as Podman does."""
 
 
 async def start_runtime(kit: RuntimeKit) -> None:
@@ -289,7 +291,10 @@ async def input_ends_with_its_first_client_if_configured(kit: RuntimeKit) -> Non
                     break
         await session.close()
     assert (await wait_for_state(kit, once, RunState.EXITED)).exit_code == 0
-    assert (await find_container(kit, always)).state is RunState.RUNNING
+    if kit.keeps_input:
+        assert (await find_container(kit, always)).state is RunState.RUNNING
+    else:
+        assert (await wait_for_state(kit, always, RunState.EXITED)).exit_code == 0
 
 
 async def followed_logs_end_with_the_container(kit: RuntimeKit) -> None:

@@ -32,7 +32,12 @@ _MISSING = re.compile(
     r"|denied: |access denied|: denied|unauthorized|forbidden|authentication required|no basic auth credentials",
     re.IGNORECASE,
 )
-_UNREACHABLE = re.compile(r'\b(?:Get|Head) "?https?://|dial tcp|failed to do request|pinging container registry')
+_UNREACHABLE = re.compile(
+    r'\b(?:Get|Head) "?https?://|dial tcp|failed to do request|pinging container registry'
+    # Podman reports only the innermost cause.
+    r"|^(?:connection refused|no route to host|network is unreachable|lookup \S+.*: .+|i/o timeout)$"
+    r"|^net/http: TLS handshake timeout$"
+)
 
 
 class ImagePuller(Protocol):

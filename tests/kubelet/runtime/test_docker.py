@@ -19,6 +19,7 @@ from orchestrator.kubelet.runtime.docker.runtime import DockerRuntime
 from orchestrator.kubelet.runtime.errors import ExecTimeout, RuntimeFailure
 from orchestrator.kubelet.runtime.runtime import LogOptions, RunState, SandboxConfig
 from tests.e2e.binaries import skip_unavailable
+from tests.e2e.images import is_podman
 from tests.kubelet.runtime_conformance import (
     COMMON_GUARANTEES,
     REAL_PROGRAM_GUARANTEES,
@@ -68,7 +69,7 @@ def image() -> str:
 @pytest.fixture
 async def kit(tmp_path: Path, image: str) -> AsyncIterator[RuntimeKit]:
     runtime = DockerRuntime(f"test-{tmp_path.name}/node-1", tmp_path)
-    yield RuntimeKit(runtime, image, shell=True, run_forever=FOREVER)
+    yield RuntimeKit(runtime, image, shell=True, run_forever=FOREVER, keeps_input=not is_podman())
     for pod in await runtime.pods():
         await runtime.remove_pod(pod.uid)
     await runtime.close()

@@ -8,13 +8,15 @@ import uuid
 
 import pytest
 
+from orchestrator.kubelet.images.provider import ImageProvider
+from orchestrator.kubelet.images.pull_records import PullRecords
 from orchestrator.kubelet.runtime.docker.images import read_pulled_names
 from orchestrator.kubelet.runtime.docker.runtime import DockerRuntime
-from orchestrator.kubelet.runtime.errors import ImageFailure, OnlyLocalImage
+from orchestrator.kubelet.runtime.errors import ImageFailure
 from orchestrator.kubelet.runtime.pulling import is_missing_or_unreachable
 from orchestrator.kubelet.runtime.runtime import Login, Logins
 from tests.e2e.containerd import add_image, allow_plain_http, start_containerd
-from tests.e2e.images import IMAGE, require_docker
+from tests.e2e.images import IMAGE, is_podman, require_docker
 from tests.e2e.registry import PASSWORD, USER, serve_registry
 
 
@@ -24,6 +26,9 @@ from tests.e2e.registry import PASSWORD, USER, serve_registry
         ("pull access denied for web, repository does not exist or may require 'docker login'", True),
         ("manifest for localhost:500/web:503 not found: manifest unknown", True),
         ('Get "https://registry.example/v2/": net/http: TLS handshake timeout', True),
+        ("connection refused", True),
+        ("lookup registry.example on 127.0.0.53:53: no such host", True),
+        ("the Docker engine does not answer: Cannot connect to unix socket [Connection refused]", False),
         ("toomanyrequests: You have reached your pull rate limit", False),
         ('Head "https://registry.example/v2/web/manifests/1": received unexpected HTTP status: 503 Unavailable', False),
         ("pinging container registry registry.example: invalid status code from registry 502 (Bad Gateway)", False),
@@ -46,31 +51,40 @@ async def find_logins(name):
     return Logins((Login(USER, PASSWORD),))
 
 
-async def assert_pull_fails(runtime, image, error_type, logins=find_logins):
-    with pytest.raises(ImageFailure) as raised:
-        await runtime.ensure_image(image, "Always", logins)
-    assert type(raised.value) is error_type, raised.value.message
+async def find_no_logins(name):
+    return Logins()
 
 
-async def check_failed_pulls(runtime, store_local_image, configure_registry=lambda host: None):
-    failures = []
+async def is_used_after_failed_pull(provider, image, logins=find_logins):
+    try:
+        provided = await provider.provide_image(image, "Always", logins)
+    except ImageFailure:
+        return False
+    assert provided.pull_error
+    return True
+
+
+async def check_failed_pulls(runtime, store_local_image, configure_registry=lambda host: None, records=None):
+    """Without ``records``, the runtime alone has to know which image came from the registry."""
+    provider, failures = ImageProvider(runtime.ensure_image, records), []
+
+    async def list_used_images(logins=find_logins):
+        return [image for image in (pulled, local) if await is_used_after_failed_pull(provider, image, logins)]
+
     async with contextlib.AsyncExitStack() as cleanup:
         cleanup.push_async_callback(runtime.close)
         with serve_registry(uuid.uuid4().hex, failures) as host:
             configure_registry(host)
             pulled, local = f"{host}/team/pulled:1", f"{host}/team/local:1"
-            await runtime.ensure_image(pulled, "Always", find_logins)
+            await provider.provide_image(pulled, "Always", find_logins)
             cleanup.push_async_callback(runtime.remove_image, pulled)
             await store_local_image(local)
             cleanup.push_async_callback(runtime.remove_image, local)
-            await assert_pull_fails(runtime, pulled, ImageFailure, logins=None)
-            await assert_pull_fails(runtime, local, OnlyLocalImage, logins=None)
-            for status, local_error in ((404, OnlyLocalImage), (429, ImageFailure), (503, ImageFailure)):
+            assert await list_used_images(find_no_logins) == [local]
+            for status, used_images in ((404, [local]), (429, []), (503, [])):
                 failures.append(status)
-                await assert_pull_fails(runtime, pulled, ImageFailure)
-                await assert_pull_fails(runtime, local, local_error)
-        await assert_pull_fails(runtime, pulled, ImageFailure)
-        await assert_pull_fails(runtime, local, OnlyLocalImage)
+                assert await list_used_images() == used_images, status
+        assert await list_used_images() == [local]
 
 
 @pytest.mark.e2e
@@ -82,7 +96,8 @@ async def test_only_a_local_image_replaces_a_failed_pull_on_docker(tmp_path):
         process = await asyncio.create_subprocess_exec("docker", "tag", IMAGE, name)
         assert await process.wait() == 0
 
-    await check_failed_pulls(DockerRuntime("test/node-1", tmp_path), tag_image)
+    records = PullRecords(tmp_path / "pulls") if is_podman() else None  # Podman does not know the origin of an image.
+    await check_failed_pulls(DockerRuntime("test/node-1", tmp_path), tag_image, records=records)
 
 
 @pytest.fixture

@@ -19,6 +19,7 @@ from orchestrator.kubelet.runtime.cri.specification import (
     log_name,
 )
 from orchestrator.kubelet.runtime.errors import NoSuchContainer, RuntimeFailure
+from orchestrator.kubelet.runtime.oom_log import KILLED_EXIT_CODE, was_oom_killed
 from orchestrator.kubelet.runtime.process.logs import read_log
 from orchestrator.kubelet.runtime.runtime import (
     FALLBACK_BYTES,
@@ -129,6 +130,9 @@ class RuntimeView:
         """Ask for the current state of a container. Raises ``NoSuchContainer``."""
         status = await self.fetch_status(container_id)
         message = await self._read_termination_message(status) if status.state == api.EXITED else ""
+        may_be_oom_kill = status.exit_code == KILLED_EXIT_CODE and status.reason != "OOMKilled"
+        if may_be_oom_kill and await asyncio.to_thread(was_oom_killed, status.id):
+            status.reason = "OOMKilled"
         container = self._containers[container_id] = parsing.parse_container(status, message)
         return container
 

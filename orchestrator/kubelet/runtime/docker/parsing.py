@@ -101,13 +101,20 @@ def parse_container(inspected: InspectResult, message: str) -> RuntimeContainer:
     )
 
 
+def has_failed_to_start(state: InspectResult) -> bool:
+    """After a failed start, Docker records an exit code and an error. Podman records only the error."""
+    return state["Status"] == "created" and bool(state.get("ExitCode") or state.get("Error"))
+
+
 def _read_state(state: InspectResult) -> tuple[RunState, int, str]:
-    """State, exit code and reason. A created container with an exit code could not be started."""
+    """State, exit code and reason."""
     status, code = state["Status"], int(state.get("ExitCode") or 0)
     if status in ("running", "paused", "restarting"):
         return RunState.RUNNING, 0, ""
+    if has_failed_to_start(state):
+        return RunState.EXITED, START_FAILED_EXIT_CODE, "StartError"
     if status == "created":
-        return (RunState.EXITED, START_FAILED_EXIT_CODE, "StartError") if code else (RunState.CREATED, 0, "")
+        return RunState.CREATED, 0, ""
     return RunState.EXITED, code, "OOMKilled" if state.get("OOMKilled") else ""
 
 

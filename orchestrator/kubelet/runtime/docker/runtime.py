@@ -44,6 +44,7 @@ from orchestrator.kubelet.runtime.docker.tool import apply_fs_group, is_local_co
 from orchestrator.kubelet.runtime.docker.unpacking import unpack_image
 from orchestrator.kubelet.runtime.errors import NoSuchContainer, RuntimeFailure
 from orchestrator.kubelet.runtime.exec import collect_exec_result
+from orchestrator.kubelet.runtime.oom_log import KILLED_EXIT_CODE, was_oom_killed
 from orchestrator.kubelet.runtime.process.proc_stats import machine_usage
 from orchestrator.kubelet.runtime.runtime import (
     FALLBACK_BYTES,
@@ -233,7 +234,9 @@ class DockerRuntime:
             info = await self._docker_client.system.info()
         self._is_podman = "BuildahVersion" in info
         has_local_cgroups = self._engine.address.socket is not None and info.get("CgroupDriver") == "cgroupfs"
-        self._limits_pods = has_local_cgroups and await asyncio.to_thread(pod_cgroup.is_available)
+        # Podman would put its own monitor processes into a pod's group, where they use about 13 MiB of the limit.
+        may_group_pods = has_local_cgroups and not self._is_podman
+        self._limits_pods = may_group_pods and await asyncio.to_thread(pod_cgroup.is_available)
         self.support = SUPPORT_WITH_POD_LIMITS if self._limits_pods else SUPPORT
         return parsing.parse_machine_info(info, (await asyncio.to_thread(shutil.disk_usage, "/")).total)
 
@@ -264,7 +267,11 @@ class DockerRuntime:
     async def _inspect_if_present(self, container_id: str) -> parsing.InspectResult | None:
         async with self._inspect_slots:
             with contextlib.suppress(NoSuchContainer):
-                return await self._inspect_container(container_id)
+                inspected = await self._inspect_container(container_id)
+                state = inspected["State"]
+                if state.get("ExitCode") == KILLED_EXIT_CODE and not state.get("OOMKilled"):
+                    state["OOMKilled"] = await asyncio.to_thread(was_oom_killed, container_id)
+                return inspected
         return None
 
     async def _build_runtime_pod(self, inspect_results: list[parsing.InspectResult]) -> RuntimePod:
@@ -426,8 +433,9 @@ class DockerRuntime:
             with translate_engine_errors("RunContainerError"):
                 await self._docker_client.containers.container(container_id).start()
         except RuntimeFailure:
-            inspected = await self._inspect_container(container_id)
-            if not inspected["State"].get("ExitCode"):
+            self._inspect_cache.invalidate(container_id)  # Podman sends no event after a failed start.
+            state = (await self._inspect_container(container_id))["State"]
+            if not state.get("ExitCode") and not parsing.has_failed_to_start(state):
                 raise
 
     async def stop_container(self, container_id: str) -> None:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import AsyncIterator, Awaitable, Callable
 from typing import TYPE_CHECKING, Any
 
@@ -16,6 +17,10 @@ if TYPE_CHECKING:
 DETACH_KEYS = ",".join(["ctrl-^"] * 16)
 """The keys that end a session but not its program. The engine's default begins with Ctrl-P, which shells use, and an
 empty sequence means the default; so this is one that nobody types."""
+UNREAD_INPUT_ERROR = re.compile(
+    rb"Error: (read|write) unixpacket \S+/attach: \1: (connection reset by peer|broken pipe)\n"
+)
+"""What Podman appends to the output of a program that ends before it has read all of its input."""
 
 log = Log(name="orchestrator.kubelet")
 
@@ -65,7 +70,8 @@ class DockerSession:
 
     async def output(self) -> AsyncIterator[tuple[int, bytes]]:
         while (message := await self._stream.read_out()) is not None:
-            yield (2 if message.stream == 2 else 1), message.data
+            if not UNREAD_INPUT_ERROR.fullmatch(message.data):
+                yield (2 if message.stream == 2 else 1), message.data
         self._ended = True
 
     async def wait(self) -> int:
