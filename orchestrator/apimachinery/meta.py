@@ -58,6 +58,8 @@ _SUFFIX_LENGTH = 5
 ORPHAN = "orphan"
 FOREGROUND = "foregroundDeletion"
 STANDARD_FINALIZERS = frozenset((ORPHAN, FOREGROUND, "kubernetes"))
+TOPOLOGY_LABELS = ("topology.kubernetes.io/zone", "topology.kubernetes.io/region")
+"""The labels of a node that are copied to its pods."""
 MIRROR = "kubernetes.io/config.mirror"
 """The annotation of mirror pods: copies of the pods that a node runs from local files."""
 

@@ -34,6 +34,8 @@ ADMISSION_ORDER = (
     "RuntimeClass",
     "DefaultIngressClass",
     "PodSecurity",
+    "PodTopologyLabels",
+    "NodeDeclaredFeatureValidator",
     "PodResizeValidator",
     "MutatingAdmissionPolicy",
     "MutatingAdmissionWebhook",

@@ -216,7 +216,10 @@ class ComponentFactory:
         # Imported late, so that the API server can answer before the scheduler is loaded.
         from orchestrator.scheduler.actor import Scheduler
 
-        return lambda: Scheduler(client, self.informers, recorder, self._config.scheduler)
+        copies_topology = "PodTopologyLabels" in self.server_config.admission
+        return partial(
+            Scheduler, client, self.informers, recorder, self._config.scheduler, copies_topology=copies_topology
+        )
 
     def _create_controller_factory(self, part: str) -> ActorFactory:
         entry = CONTROLLERS_BY_PART[part]

@@ -48,6 +48,7 @@ from orchestrator.scheduler.pod_info import POD_PREEMPTED, is_pod_unchanged, rea
 from orchestrator.scheduler.writes import (
     build_binding_request,
     build_condition,
+    build_nomination_patch,
     build_reserve_volume_patch,
     build_selected_node_patch,
     build_status_patch,
@@ -122,7 +123,11 @@ class Scheduler(Actor):
         informers: Informers,
         recorder: EventRecorder,
         configuration: SchedulerConfiguration | None = None,
+        *,
+        copies_topology: bool = True,
     ) -> None:
+        """Create the scheduler. With ``copies_topology``, bindings carry the zone and region labels of their node."""
+        self._copies_topology = copies_topology
         self._configuration = configuration
         self._client = client
         self._informers = informers
@@ -340,11 +345,19 @@ class Scheduler(Actor):
             self._report_unschedulable(unschedulable, now) for unschedulable in outcome.unschedulable
         ]
         bindings = [
-            requests.attach_cause(build_binding_request(assignment), assignment.key, self._pod_revision(assignment.key))
+            requests.attach_cause(
+                build_binding_request(assignment, copies_topology=self._copies_topology),
+                assignment.key,
+                self._pod_revision(assignment.key),
+            )
             for assignment in outcome.assignments
         ]
         volume_requests = [(work, self._build_volume_requests(work)) for work in outcome.volumes]
-        batch = bindings + [request for pod_requests in unschedulable_requests for request in pod_requests]
+        batch = bindings + [
+            requests.attach_cause(build_nomination_patch(key, uid, node), key, self._pod_revision(key))
+            for (key, uid), node in outcome.expected_nodes.items()
+        ]
+        batch += [request for pod_requests in unschedulable_requests for request in pod_requests]
         batch += [request for _, writes in volume_requests for request in writes]
         try:
             responses = await self._client.batch(batch)

@@ -75,6 +75,8 @@ class SchedulingEngine:
         self._known_pods: dict[str, tuple[str, Shape, bool]] = {}
         """Pod key -> (uid, shape, whether it is on a node). A pod without a node is queued, or held back by gates."""
         self._assumed: dict[str, QueuedPod] = {}
+        self._expected_nodes: dict[tuple[str, str], str] = {}
+        """The ``expected_nodes`` of the next outcome."""
         self._shapes = ShapeCache(self._siblings, self._profiles)
 
     # updates from the watch
@@ -149,7 +151,8 @@ class SchedulingEngine:
         if self._claims is None:
             from orchestrator.scheduler.devices.bindings import ClaimBindings
 
-            self._claims = ClaimBindings(self.snapshot, self._random)
+            search_seconds = {name: profile.device_search_seconds for name, profile in self._profiles.items()}
+            self._claims = ClaimBindings(self.snapshot, self._random, search_seconds)
         return self._claims
 
     def update_pod(self, key: str, info: PodInfo | None, now: float) -> None:
@@ -265,6 +268,8 @@ class SchedulingEngine:
                 pod.first_attempt = now
         for _, same_shape in groupby(pods, key=lambda pod: id(pod.shape)):
             self._schedule_same_shape(list(same_shape), outcome, now)
+        if self._expected_nodes:
+            outcome.expected_nodes, self._expected_nodes = self._expected_nodes, {}
         return outcome
 
     def _schedule_same_shape(self, pods: list[QueuedPod], outcome: CycleOutcome, now: float) -> None:
@@ -338,13 +343,15 @@ class SchedulingEngine:
         if self._claims is not None and (claims := self._claim_bindings_for(pod.shape)) is not None:
             seconds = self._profiles[pod.shape.scheduler].device_seconds or 0.0
             waits = claims.start_binding(pod, assignment, now + seconds, outcome)
-        if not plan:
-            if not waits:
-                outcome.assignments.append(assignment)
+        if not plan and not waits:
+            outcome.assignments.append(assignment)
             return
-        work = VolumeWork(assignment, plan)
-        self._volume_bindings.start_binding(work, now + self._profiles[pod.shape.scheduler].volume_seconds)
-        outcome.volumes.append(work)
+        pod.has_expected_node = True
+        self._expected_nodes[pod.key, pod.uid] = node
+        if plan:
+            work = VolumeWork(assignment, plan)
+            self._volume_bindings.start_binding(work, now + self._profiles[pod.shape.scheduler].volume_seconds)
+            outcome.volumes.append(work)
 
     def _poll_volume_bindings(self, outcome: CycleOutcome, now: float) -> None:
         """Binds pods whose volumes are bound, and requeues pods whose volumes failed."""
@@ -424,6 +431,9 @@ class SchedulingEngine:
         if pod is None:
             return
         self.snapshot.remove(assignment.uid)
+        if pod.has_expected_node:
+            pod.has_expected_node, pod.nominated = False, ""
+            self._expected_nodes[pod.key, pod.uid] = ""
         if self._claims is not None:
             self._claims.release_pod_claims(pod)
         self._known_pods[pod.key] = (pod.uid, pod.shape, False)
@@ -452,7 +462,7 @@ class SchedulingEngine:
             self._requeue_on_event(ClusterEvent(ChangeKind.DEVICES), now)
 
     def seconds_until_next_cycle(self, now: float) -> float | None:
-        if self._queue.ready:
+        if self._queue.ready or self._expected_nodes:
             return 0.0
         deadlines = (
             self._volume_bindings.next_deadline(),

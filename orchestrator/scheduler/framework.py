@@ -212,3 +212,5 @@ class Profile:
     """The time limit for binding a pod's volumes."""
     device_seconds: float | None = None
     """The time limit for the binding conditions of a pod's devices. None: the profile allocates no devices."""
+    device_search_seconds: float = 10.0
+    """The ``filterTimeout`` of the search for devices on one node. 0 asks for the highest limit."""

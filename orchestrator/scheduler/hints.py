@@ -61,6 +61,7 @@ _CHANGES_BY_PLUGIN: dict[str, frozenset[ChangeKind]] = {
     "NodeUnschedulable": frozenset({ChangeKind.NODE}),
     "TaintToleration": frozenset({ChangeKind.NODE}),
     "NodeAffinity": frozenset({ChangeKind.NODE}),
+    "NodeDeclaredFeatures": frozenset({ChangeKind.NODE}),
     "NodePorts": frozenset({ChangeKind.NODE, ChangeKind.POD_GONE}),
     "NodeResourcesFit": frozenset({ChangeKind.NODE, ChangeKind.POD_GONE, ChangeKind.DEVICE_CLASS}),
     "VolumeRestrictions": frozenset({ChangeKind.NODE, ChangeKind.POD_GONE, ChangeKind.CLAIM}),
@@ -125,6 +126,13 @@ def _node_affinity_hint(event: ClusterEvent, shape: Shape, namespaces: Namespace
     if node is None or (before is not None and before.labels == node.labels):
         return False
     return matches_node(shape.node_selector, shape.node_terms, node.name, node.labels)
+
+
+def _declared_features_hint(event: ClusterEvent, shape: Shape, namespaces: NamespaceLabels) -> bool:
+    node, before = event.node, event.before
+    if node is None or (before is not None and before.features == node.features):
+        return False
+    return shape.features <= node.features
 
 
 def _node_ports_hint(event: ClusterEvent, shape: Shape, namespaces: NamespaceLabels) -> bool:
@@ -228,6 +236,7 @@ _HINTS: dict[str, Callable[[ClusterEvent, Shape, NamespaceLabels], bool]] = {
     "NodeUnschedulable": _node_unschedulable_hint,
     "TaintToleration": _taint_toleration_hint,
     "NodeAffinity": _node_affinity_hint,
+    "NodeDeclaredFeatures": _declared_features_hint,
     "NodePorts": _node_ports_hint,
     "NodeResourcesFit": _resources_fit_hint,
     "VolumeRestrictions": _volume_limits_hint,

@@ -10,6 +10,7 @@ from typing import Any
 import msgspec
 
 from orchestrator.apimachinery.encoded import Object
+from orchestrator.apimachinery.meta import TOPOLOGY_LABELS
 from orchestrator.client.view import View
 from orchestrator.scheduler.constraints.taints import Taint, read_taints
 from orchestrator.scheduler.constraints.terms import Labels
@@ -17,8 +18,7 @@ from orchestrator.scheduler.requests import Amounts, parse_amounts
 from orchestrator.scheduler.shape import normal_image
 
 MAX_ALLOCATABLES = 256
-"""The most distinct sets of allocatable resources that are cached."""
-TOPOLOGY_LABELS = ("topology.kubernetes.io/zone", "topology.kubernetes.io/region")
+"""The most distinct sets of allocatable resources, and of declared features, that are cached."""
 _NO_IMAGES: dict[str, int] = {}
 
 
@@ -35,6 +35,8 @@ class NodeInfo:
     """Size in bytes by image name. An image can have several names."""
     topology: tuple[tuple[str, str], ...] = ()
     """The node's zone and region labels, which are copied to its pods."""
+    features: frozenset[str] = frozenset()
+    """The features that the node declares."""
 
 
 def read_node_info(node: Object) -> NodeInfo:
@@ -53,6 +55,7 @@ def read_node_info(node: Object) -> NodeInfo:
         allocatable=_intern_allocatable(*(status.get("allocatable") or status.get("capacity") or {}).items()),
         images=images or _NO_IMAGES,
         topology=tuple((key, labels[key]) for key in TOPOLOGY_LABELS if key in labels),
+        features=_intern_features(*(status.get("declaredFeatures") or ())),
     )
 
 
@@ -67,11 +70,17 @@ def _intern_allocatable(*resources: tuple[str, Any]) -> Amounts:
     return parse_amounts(dict(resources))
 
 
+@lru_cache(MAX_ALLOCATABLES)
+def _intern_features(*features: str) -> frozenset[str]:
+    return frozenset(features)
+
+
 class _NodeStatusFields(msgspec.Struct):
     """The fields of a Node's status that placement reads. They stay encoded, because they are only compared."""
 
     allocatable: msgspec.Raw = msgspec.Raw()
     capacity: msgspec.Raw = msgspec.Raw()
+    declaredFeatures: msgspec.Raw = msgspec.Raw()
     images: msgspec.Raw = msgspec.Raw()
 
 

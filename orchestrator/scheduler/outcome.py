@@ -97,7 +97,10 @@ class CycleOutcome:
     releases: list[ClaimRelease] = field(default_factory=list)
     failures: list[tuple[Assignment, str]] = field(default_factory=list)
     """Pods that lost their node because of their claims, with the message."""
+    expected_nodes: dict[tuple[str, str], str] = field(default_factory=dict)
+    """The ``nominatedNodeName`` to publish for pods whose binding waits for volumes or devices, by key and uid. The
+    node is "" after such a binding has failed."""
 
     def __bool__(self) -> bool:
         """Whether there is anything to send in a batch of API requests. ResourceClaims are written separately."""
-        return bool(self.assignments or self.unschedulable or self.volumes)
+        return bool(self.assignments or self.unschedulable or self.volumes or self.expected_nodes)

@@ -43,6 +43,8 @@ class QueuedPod:
     order: tuple[float, ...] = field(default=())
     nominated: str = ""
     first_attempt: float | None = None
+    has_expected_node: bool = False
+    """Whether the pod's ``nominatedNodeName`` announces a binding that waits for volumes or devices."""
 
 
 @dataclass(frozen=True, slots=True)

@@ -7,6 +7,7 @@ from dataclasses import dataclass, field
 
 import orjson
 
+from orchestrator.api.features.declared import iter_scheduling_features
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.scheduler.constraints.node_selector import (
     NodeTerm,
@@ -108,6 +109,8 @@ class Shape:
     """The pod's ResourceClaims. A pending pod that has any does not share its shape with other pods."""
     extended: bool = False
     """Whether the pod requests an extended resource, which a DeviceClass may provide."""
+    features: frozenset[str] = frozenset()
+    """The features that the pod's node must declare."""
 
 
 def placement_spec(spec: Object, pod: str = "") -> Object:
@@ -124,6 +127,8 @@ def placement_spec(spec: Object, pod: str = "") -> Object:
         reduced["volumes"] = volumes
         if not volumes:
             del reduced["volumes"]
+    if features := sorted(iter_scheduling_features(spec)):
+        reduced["requiredFeatures"] = features
     return reduced
 
 
@@ -180,6 +185,7 @@ def shape_of(
         claims=_read_claim_mounts(reduced),
         disks=read_pod_disks(reduced),
         extended=any("/" in name for name in requests),
+        features=frozenset(reduced.get("requiredFeatures", ())),
     )
 
 

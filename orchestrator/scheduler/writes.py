@@ -16,7 +16,7 @@ if TYPE_CHECKING:
     from orchestrator.scheduler.volumes.info import ClaimInfo, VolumeInfo
 
 
-def build_binding_request(assignment: Assignment) -> Request:
+def build_binding_request(assignment: Assignment, *, copies_topology: bool = True) -> Request:
     namespace, _, name = assignment.key.partition("/")
     body: Object = {
         "apiVersion": "v1",
@@ -24,7 +24,7 @@ def build_binding_request(assignment: Assignment) -> Request:
         "metadata": {"name": name, "namespace": namespace, "uid": assignment.uid},
         "target": {"apiVersion": "v1", "kind": "Node", "name": assignment.node},
     }
-    if assignment.topology:
+    if assignment.topology and copies_topology:
         body["metadata"]["labels"] = dict(assignment.topology)
     return requests.create_sub(PODS, name, namespace, "binding", body)
 
@@ -56,6 +56,12 @@ def build_status_patch(namespace: str, name: str, uid: str, status: Object) -> R
     """A merge patch. The uid is a precondition, so that a new pod with the same name is not changed."""
     document: Object = {"metadata": {"uid": uid}, "status": status}
     return requests.patch(PODS, name, namespace, document, subresource="status", want=ResponseDetail.REVISION)
+
+
+def build_nomination_patch(key: str, uid: str, node: str) -> Request:
+    """Sets the pod's ``nominatedNodeName``, or clears the field if ``node`` is empty."""
+    namespace, _, name = key.partition("/")
+    return build_status_patch(namespace, name, uid, {"nominatedNodeName": node or None})
 
 
 def build_unschedulable_status(

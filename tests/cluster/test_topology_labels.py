@@ -37,3 +37,12 @@ async def test_each_pod_of_a_burst_gets_the_zone_of_its_own_node() -> None:
             name, labels = pod["metadata"]["name"], dict(pod["metadata"]["labels"])
             assert labels.pop(ZONE, None) == zones.get(pod["spec"]["nodeName"])
             assert labels.keys() == {"app", "pod-template-hash"} if name.startswith("web") else labels == {"own": name}
+
+
+@pytest.mark.slow
+async def test_no_pod_gets_the_zone_while_the_gate_is_off() -> None:
+    async with Cluster(nodes=1, clock="virtual", version="1.34") as cluster:
+        await cluster.client.patch(NODES, "node-1", document={"metadata": {"labels": {ZONE: "a"}}})
+        await cluster.apply([labelled_pod(0)])
+        pod = await cluster.wait("pod/p0", "Ready")
+        assert pod["metadata"]["labels"] == {"own": "p0"}

@@ -228,3 +228,34 @@ async def test_a_volume_is_made_only_where_its_driver_reports_room() -> None:
         await harness.settle(30.0)
         claim = await harness.client.get(PERSISTENTVOLUMECLAIMS, "data", "default")
         assert claim["metadata"]["annotations"]["volume.kubernetes.io/selected-node"] == "free"
+
+
+async def test_a_pod_waits_for_a_node_that_declares_its_features() -> None:
+    async with start_scheduler() as harness:
+        await harness.node("n")
+        rule = {"action": "RestartAllContainers", "exitCodes": {"operator": "In", "values": [1]}}
+        await harness.pod("p", initContainers=[{"name": "i", "image": "x", "restartPolicyRules": [rule]}])
+        await harness.pod("plain", initContainers=[{"name": "i", "image": "x"}])
+        await harness.settle()
+        assert await harness.placements() == {"p": "", "plain": "n"}
+        assert "1 node(s) didn't match Pod's required features" in (await harness.events("FailedScheduling"))[0]
+        status = {"declaredFeatures": ["RestartAllContainersOnContainerExits"]}
+        await harness.client.patch(NODES, "n", document={"status": status}, subresource="status")
+        await harness.settle(5.0)
+        assert (await harness.placements())["p"] == "n"
+
+
+async def test_a_pod_is_nominated_only_while_it_waits_for_its_volume() -> None:
+    async with start_scheduler() as harness:
+        await harness.node("n")
+        class_fields = {"provisioner": "disks.example.com", "volumeBindingMode": "WaitForFirstConsumer"}
+        await harness.client.create(STORAGECLASSES, {"metadata": {"name": "disks"}, **class_fields})
+        spec = {"storageClassName": "disks", "resources": {"requests": {"storage": "5Gi"}}}
+        await harness.client.create(PERSISTENTVOLUMECLAIMS, {"metadata": {"name": "data"}, "spec": spec}, "default")
+        await harness.pod("p", volumes=[{"name": "v", "persistentVolumeClaim": {"claimName": "data"}}])
+        await harness.settle(5.0)
+        waiting_pod = await harness.client.get(PODS, "p", "default")
+        assert (waiting_pod["status"]["nominatedNodeName"], waiting_pod["spec"].get("nodeName")) == ("n", None)
+        await harness.client.delete(PERSISTENTVOLUMECLAIMS, "data", "default")
+        await harness.settle(0.5)
+        assert "nominatedNodeName" not in (await harness.client.get(PODS, "p", "default"))["status"]

@@ -48,6 +48,7 @@ def test_an_empty_document_is_the_default_profile_of_kube_scheduler() -> None:
         "PodTopologySpread",
         "InterPodAffinity",
         "DynamicResources",
+        "NodeDeclaredFeatures",
     ]
     assert weights(profile) == {
         "TaintToleration": 3,

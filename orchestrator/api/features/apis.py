@@ -23,7 +23,11 @@ GATED_RESOURCES = {
     "pods/resize": "InPlacePodVerticalScaling",
 }
 """The resources and subresources that are served only while a feature gate is on."""
-GATED_PLUGINS = {"MutatingAdmissionPolicy": "MutatingAdmissionPolicy"}
+GATED_PLUGINS = {
+    "MutatingAdmissionPolicy": "MutatingAdmissionPolicy",
+    "NodeDeclaredFeatureValidator": "NodeDeclaredFeatures",
+    "PodTopologyLabels": "PodTopologyLabelsAdmission",
+}
 """The admission plugins that run only while a feature gate is on."""
 MISSING_APIS = {
     "certificates.k8s.io/v1beta1/podcertificaterequests": "PodCertificateRequest",

@@ -11,6 +11,7 @@ import msgspec
 from orchestrator.api.custom.definition import CustomResource
 from orchestrator.api.schema import Resource
 from orchestrator.apiserver.admission.claim_resize import check_claim_resize
+from orchestrator.apiserver.admission.declared_features import check_declared_features
 from orchestrator.apiserver.admission.ingress_class import set_ingress_class
 from orchestrator.apiserver.admission.limit_ranger import apply_limit_range_defaults, check_limits
 from orchestrator.apiserver.admission.namespace_lifecycle import check_namespace
@@ -24,6 +25,7 @@ from orchestrator.apiserver.admission.secret_references import check_secret_refe
 from orchestrator.apiserver.admission.service_account import set_service_account
 from orchestrator.apiserver.admission.storage_class import set_storage_class
 from orchestrator.apiserver.admission.tolerations import add_default_tolerations
+from orchestrator.apiserver.admission.topology_labels import PodTopologyLabels, may_assign_node
 from orchestrator.apiserver.authorization.authorizer import Authorizer
 from orchestrator.apiserver.authorization.nodes.restriction import NodeRestriction
 from orchestrator.apiserver.config import ServerConfig
@@ -111,6 +113,7 @@ def build_builtin_plugins(
     existing_pods = partial(security.warn_of_existing_pods, storage)
     restriction = NodeRestriction(storage, authorizer)
     external = (
+        Plugin("NodeDeclaredFeatureValidator", partial(check_declared_features, storage), _is_pod_resize, outside=True),
         Plugin("PodResizeValidator", partial(check_resize_fits_node, storage), _is_pod_resize, outside=True),
         Plugin("PodSecurity", existing_pods, pod_security.handles_relabelling, outside=True),
         Plugin("NodeRestriction", restriction.check, restriction.handles, mutates=True, outside=True, of_nodes=True),
@@ -133,7 +136,18 @@ def build_builtin_plugins(
         ),
         Plugin("ServiceAccount", partial(check_secret_references, mirror), _adds_ephemeral_containers, repeatable=True),
     ]
-    return tuple(plugin for plugin in (*internal, *external) if plugin.name in config.admission)
+    plugins = (*internal, *external, *_build_topology_plugins(storage))
+    return tuple(plugin for plugin in plugins if plugin.name in config.admission)
+
+
+def _build_topology_plugins(storage: StoreClient) -> tuple[Plugin, Plugin]:
+    """The two parts of PodTopologyLabels. They are repeatable, because a write that reads a node makes no template."""
+    labels = PodTopologyLabels(storage)
+    make_plugin = partial(Plugin, "PodTopologyLabels", handles=may_assign_node, mutates=True, repeatable=True)
+    return (
+        make_plugin(labels.copy_from_local_store),
+        make_plugin(labels.copy_from_remote_store, outside=True, concerns=labels.needs_remote_read),
+    )
 
 
 def restrict_to_creates(run: Callable[[Write], None]) -> Callable[[Write], None]:

@@ -76,8 +76,9 @@ _decode_metadata_fields = msgspec.msgpack.Decoder(MetadataFields).decode
 def _meets_binding_preconditions(
     call: Call, current: Value | None, metadata: MetadataFields, placeholders: list[str]
 ) -> bool:
+    """A binding over HTTPS needs its stages, in which admission adds the topology labels of the node."""
     name, uid, node = placeholders
-    return name == call.name and uid in ("", metadata.uid) and bool(node)
+    return name == call.name and uid in ("", metadata.uid) and bool(node) and not call.identity.remote
 
 
 def _meets_status_preconditions(

@@ -6,6 +6,7 @@ from collections.abc import Collection
 
 import msgspec
 
+from orchestrator.api.features.declared import DECLARED_FEATURES
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.timestamps import rfc3339, rfc3339_micro
 from orchestrator.kubelet.container_config.downward import PodPlacement
@@ -183,6 +184,7 @@ def build_node_status(
             {"type": "Hostname", "address": config.name},
         ],
         "daemonEndpoints": {"kubeletEndpoint": {"Port": config.kubelet_port}},
+        "declaredFeatures": list(DECLARED_FEATURES),
         "nodeInfo": {
             "architecture": machine.architecture,
             "bootID": machine.boot_id,

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Mapping
 from dataclasses import dataclass
 from random import Random
 
@@ -31,12 +31,12 @@ class _PendingClaimBinding:
 class ClaimBindings:
     """Tracks the pods that have a node and wait for their ResourceClaims, with at most one entry per assumed pod."""
 
-    def __init__(self, snapshot: Snapshot, ids: Random) -> None:
+    def __init__(self, snapshot: Snapshot, ids: Random, search_seconds: Mapping[str, float]) -> None:
         self._snapshot = snapshot
         self._ids = ids
         self._bindings: dict[str, _PendingClaimBinding] = {}
         self._releases: list[ClaimRelease] = []
-        self.devices = snapshot.devices = DeviceState()
+        self.devices = snapshot.devices = DeviceState(search_seconds)
 
     def update_object(self, kind: Kind, key: str, obj: Object | None) -> ClusterEvent:
         """Records a changed claim, class, taint rule or slice. Returns the event that may wake unschedulable pods."""

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections import OrderedDict
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from random import Random
 from typing import NamedTuple
@@ -32,11 +32,14 @@ FAILED = 'running "DynamicResources" filter plugin: '
 other node either."""
 EXTENDED_NAME = "<extended-resources>"
 
-MAX_STEPS = 50_000
-"""The maximum number of attempts to take a device on one node, about 0.2 s. The limit counts steps instead of time, so
-that scheduling is reproducible."""
+DEFAULT_SEARCH_SECONDS = 10.0
+STEPS_PER_SECOND = 5_000
+"""The attempts to take a device on one node that each second of ``filterTimeout`` allows. The limit counts steps
+instead of time, so that scheduling is reproducible. The 50,000 steps of the default take about 0.2 s."""
+MAX_STEPS = 500_000
+"""The highest limit, even without a timeout, because the search blocks the event loop."""
 FEW_STEPS = 1_000
-"""The step limit for the remaining nodes after the search on one node has reached ``MAX_STEPS``."""
+"""The lowest limit. It also applies to the remaining nodes after the search on one node has timed out."""
 MAX_CACHED_SPECS = 32
 """The most distinct sets of claim specs whose search results are cached, each for every node."""
 
@@ -85,6 +88,8 @@ _ResultCache = dict[str, tuple[NodeDevices, list[int], SearchResult]]
 
 @dataclass(slots=True)
 class DeviceState:
+    search_seconds: Mapping[str, float] = field(default_factory=dict)
+    """The ``filterTimeout`` of each scheduler profile."""
     inventory: DeviceInventory = field(default_factory=DeviceInventory)
     claims: dict[str, DeviceClaim] = field(default_factory=dict)
     extended_of: dict[str, set[str]] = field(default_factory=dict)
@@ -94,7 +99,7 @@ class DeviceState:
     _usage: DeviceUsage = field(default_factory=DeviceUsage)
     _writing: dict[str, dict[ClaimPlan, ClaimUse]] = field(default_factory=dict)
     """The plans that are being written, by the uid of each of their claims."""
-    _search_results: OrderedDict[tuple[str, ...], _ResultCache] = field(default_factory=OrderedDict)
+    _search_results: OrderedDict[tuple[object, ...], _ResultCache] = field(default_factory=OrderedDict)
 
     def set_claim(self, key: str, obj: Object | None) -> bool:
         """Records a changed claim, or a deleted one (None). Returns whether devices were freed."""
@@ -189,7 +194,7 @@ class DeviceState:
         selectors = [parse_selector_terms(allocation.get("nodeSelector")) for _, allocation in allocated]
         provided = [name for name in shape.requests if name in self.inventory.extended]
         by_missing_resources: dict[tuple[str, ...], tuple[list[DeviceClaim], _ResultCache]] = {}
-        steps = MAX_STEPS
+        steps = step_limit = _compute_step_limit(self.search_seconds.get(shape.scheduler, DEFAULT_SEARCH_SECONDS))
         for node in nodes:
             if (
                 node is None
@@ -201,7 +206,7 @@ class DeviceState:
             lacking = tuple(name for name in provided if not node.allocatable.get(name))
             if lacking not in by_missing_resources:
                 claims = [*unallocated, self._build_extended_claim(shape, node)[0]] if lacking else unallocated
-                by_missing_resources[lacking] = claims, self._get_result_cache(claims)
+                by_missing_resources[lacking] = claims, self._get_result_cache(claims, step_limit)
             result = self._search_node(*by_missing_resources[lacking], node, steps)
             if result.reason == TIMED_OUT:
                 steps = FEW_STEPS
@@ -219,14 +224,14 @@ class DeviceState:
         obj = {"metadata": {}, "spec": {"devices": {"requests": requests}}}
         return parse_claim(f"{shape.namespace}/{EXTENDED_NAME}", obj), mappings
 
-    def _get_result_cache(self, claims: Sequence[DeviceClaim]) -> _ResultCache:
+    def _get_result_cache(self, claims: Sequence[DeviceClaim], step_limit: int) -> _ResultCache:
         """The cached search results for claims with these specs.
 
         Claims from one template share them, so a search is repeated only on nodes that have changed.
         """
-        spec_keys = tuple(claim.spec_key for claim in claims)
-        cache = self._search_results.setdefault(spec_keys, {})
-        self._search_results.move_to_end(spec_keys)
+        cache_key = step_limit, *(claim.spec_key for claim in claims)
+        cache = self._search_results.setdefault(cache_key, {})
+        self._search_results.move_to_end(cache_key)
         if len(self._search_results) > MAX_CACHED_SPECS:
             self._search_results.popitem(last=False)
         return cache
@@ -307,6 +312,10 @@ class DeviceState:
                 if not everywhere or isinstance(claim.check_binding_conditions(), str):
                     return claim
         return None
+
+
+def _compute_step_limit(timeout_seconds: float) -> int:
+    return min(MAX_STEPS, max(FEW_STEPS, int(timeout_seconds * STEPS_PER_SECOND))) if timeout_seconds else MAX_STEPS
 
 
 def _score_alternatives(claim: DeviceClaim, chosen: set[str]) -> int:

@@ -13,6 +13,7 @@ from orchestrator.scheduler.constraints.terms import SYSTEM_SPREADING, DefaultSp
 from orchestrator.scheduler.errors import ConfigurationError
 from orchestrator.scheduler.framework import Candidates, Filter, Profile, Score, Weighted
 from orchestrator.scheduler.plugins.balanced_allocation import BalancedAllocation
+from orchestrator.scheduler.plugins.declared_features import NodeDeclaredFeatures
 from orchestrator.scheduler.plugins.dynamic_resources import DynamicResources, PreferredDevices
 from orchestrator.scheduler.plugins.fit import FitScore, FitScoring, FitStrategy, NodeResourcesFit
 from orchestrator.scheduler.plugins.image_locality import ImageLocality
@@ -83,6 +84,7 @@ class _ProfileBuilder:
         scores = [self._build_score(name, weight) for name, weight in enabled.points[SCORE]]
         preemption = get_plugin_args(args, "DefaultPreemption", DefaultPreemptionArgs)
         limits = Candidates(preemption.min_candidate_nodes_percentage, preemption.min_candidate_nodes_absolute)
+        devices = get_plugin_args(args, "DynamicResources", DynamicResourcesArgs)
         return Profile(
             scheduler=self._configuration.scheduler,
             filters=tuple(filters),
@@ -91,9 +93,8 @@ class _ProfileBuilder:
             preemption=limits if "DefaultPreemption" in enabled.names(POST_FILTER) else None,
             gates="SchedulingGates" in enabled.names(PRE_ENQUEUE),
             volume_seconds=float(get_plugin_args(args, "VolumeBinding", VolumeBindingArgs).bind_timeout_seconds),
-            device_seconds=get_plugin_args(args, "DynamicResources", DynamicResourcesArgs).binding_seconds
-            if allocates
-            else None,
+            device_seconds=devices.binding_seconds if allocates else None,
+            device_search_seconds=devices.filter_seconds,
         )
 
     def _build_filters(self, name: str) -> Sequence[Filter]:
@@ -198,6 +199,7 @@ FILTER_FACTORIES: dict[str, Callable[[ArgsByName], list[Filter]]] = {
     "PodTopologySpread": _argless_filter_factory(TopologySpread),
     "InterPodAffinity": _argless_filter_factory(InterPodAffinity),
     "DynamicResources": _argless_filter_factory(DynamicResources),
+    "NodeDeclaredFeatures": _argless_filter_factory(NodeDeclaredFeatures),
 }
 SCORE_FACTORIES: dict[str, Callable[[ArgsByName], Score]] = {
     "TaintToleration": lambda _: TaintScore(),

@@ -191,8 +191,11 @@ class VolumeBindingArgs(PluginArgs, frozen=True):
 
 class DynamicResourcesArgs(PluginArgs, frozen=True):
     filter_timeout: str = "10s"
-    """Accepted but ignored: the device search is limited by a number of steps, not by time."""
     binding_timeout: str = "10m"
+
+    @property
+    def filter_seconds(self) -> float:
+        return _parse_duration(self.filter_timeout) or 0.0
 
     @property
     def binding_seconds(self) -> float:

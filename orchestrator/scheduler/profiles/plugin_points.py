@@ -36,12 +36,13 @@ DEFAULT_PLUGINS: tuple[tuple[str, int, frozenset[str]], ...] = (
     ("NodeResourcesBalancedAllocation", 1, frozenset({SCORE})),
     ("ImageLocality", 1, frozenset({SCORE})),
     ("DefaultBinder", 0, frozenset({BIND})),
+    ("NodeDeclaredFeatures", 0, frozenset({FILTER})),
 )
 """The default profile of kube-scheduler 1.37 in its order: plugin name, weight of its score, extension points."""
 POINTS_BY_PLUGIN = {name: points for name, _, points in DEFAULT_PLUGINS}
 REQUIRED_PLUGINS = {QUEUE_SORT: "PrioritySort", BIND: "DefaultBinder"}
 """Extension points with only one implementation, which a profile cannot disable."""
-NOT_IMPLEMENTED = ("GangScheduling", "NodeDeclaredFeatures")
+NOT_IMPLEMENTED = ("GangScheduling",)
 
 
 class PluginEntry(msgspec.Struct, frozen=True, rename="camel", forbid_unknown_fields=True):

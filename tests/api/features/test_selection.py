@@ -85,5 +85,7 @@ def test_a_version_from_yaml_may_be_a_number():
 @pytest.mark.parametrize(("plugin", "gate"), GATED_PLUGINS.items())
 def test_a_gate_turns_its_admission_plugin_on(plugin, gate):
     flags = {"emulated-version": "1.34"}
+    if gate == "NodeDeclaredFeatures":
+        flags = {"emulated-version": "1.35"}
     assert plugin not in build_server_settings(flags)["admission"]
     assert plugin in build_server_settings(flags | {"feature-gates": f"{gate}=true"})["admission"]

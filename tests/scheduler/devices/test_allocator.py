@@ -227,6 +227,13 @@ def test_a_hopeless_search_ends() -> None:
     assert harness.ask(exact_request(count=21), constraints=SAME_NUMA) == TIMED_OUT
 
 
+@pytest.mark.parametrize(("seconds", "reason"), [(0.1, TIMED_OUT), (10.0, NO_DEVICES), (0.0, NO_DEVICES)])
+def test_the_filter_timeout_limits_the_search(seconds: float, reason: str) -> None:
+    harness = AllocatorHarness(on("n", [device(f"d{index}", numa=index % 2) for index in range(24)]))
+    harness.devices.search_seconds = {"default-scheduler": seconds}
+    assert harness.ask(exact_request(count=13), constraints=SAME_NUMA) == reason
+
+
 def test_the_search_finds_the_first_of_all_valid_combinations() -> None:
     rng, successes = random.Random(7), 0
     for _ in range(150):

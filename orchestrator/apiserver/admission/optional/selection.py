@@ -23,8 +23,8 @@ PERMANENT_PLUGINS = (
     "ClusterTrustBundleAttest",
 )
 """Default plugins whose checks are a fixed part of the API server."""
-INERT_PLUGINS = ("AlwaysAdmit", "NodeDeclaredFeatureValidator", "PodGroupProtection", "PodTopologyLabels")
-"""Plugins that both flags accept without effect. The table of feature gates describes the last three."""
+INERT_PLUGINS = ("AlwaysAdmit", "PodGroupProtection")
+"""Plugins that both flags accept without effect."""
 MISSING_PLUGINS = (
     "AlwaysDeny",
     "EventRateLimit",

@@ -1,0 +1,42 @@
+"""The features that nodes declare in ``status.declaredFeatures``, and the pods that require them (KEP-5328)."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from orchestrator.apimachinery.encoded import Object
+
+BIND_MOUNT_OPTIONS = "VolumeBindMountOptions"
+INIT_CONTAINER_RESIZE = "InPlacePodVerticalScalingInitContainers"
+POD_LEVEL_RESIZE = "InPlacePodLevelResourcesVerticalScaling"
+RESTART_ALL_CONTAINERS = "RestartAllContainersOnContainerExits"
+USER_NAMESPACE_WITH_HOST_NETWORK = "UserNamespacesHostNetworkSupport"
+WEBSOCKETS = "ExtendWebSocketsToKubelet"
+
+DECLARED_FEATURES = (WEBSOCKETS, POD_LEVEL_RESIZE, INIT_CONTAINER_RESIZE, RESTART_ALL_CONTAINERS)
+"""The features of Podium's nodes, in the alphabetical order that validation requires."""
+
+
+def iter_scheduling_features(spec: Object) -> Iterator[str]:
+    """The features that a node must declare to receive a pod with this spec. A feature may occur repeatedly."""
+    if spec.get("hostNetwork") and spec.get("hostUsers") is False:
+        yield USER_NAMESPACE_WITH_HOST_NETWORK
+    for container in (*(spec.get("initContainers") or ()), *(spec.get("containers") or ())):
+        for rule in container.get("restartPolicyRules") or ():
+            if rule.get("action") == "RestartAllContainers":
+                yield RESTART_ALL_CONTAINERS
+        for mount in container.get("volumeMounts") or ():
+            if mount.get("bindMountOptions"):
+                yield BIND_MOUNT_OPTIONS
+
+
+def list_resize_features(new_spec: Object, old_spec: Object) -> list[str]:
+    """The features that a pod's node must declare for this resize."""
+    features = [POD_LEVEL_RESIZE] if new_spec.get("resources") != old_spec.get("resources") else []
+    init_containers = zip(new_spec.get("initContainers") or (), old_spec.get("initContainers") or (), strict=False)
+    if any(
+        old.get("restartPolicy") != "Always" and new.get("resources") != old.get("resources")
+        for new, old in init_containers
+    ):
+        features.append(INIT_CONTAINER_RESIZE)
+    return features
