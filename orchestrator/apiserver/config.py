@@ -2,8 +2,9 @@
 
 from __future__ import annotations
 
+from collections.abc import Mapping
 from dataclasses import dataclass, field
-from typing import TYPE_CHECKING, Protocol
+from typing import TYPE_CHECKING, NamedTuple, Protocol
 
 from orchestrator.api.features.selection import Features
 from orchestrator.apiserver.admission.pod_security.policy import NO_SETTINGS, PodSecuritySettings
@@ -11,6 +12,7 @@ from orchestrator.apiserver.aggregation.front_proxy import FrontProxy
 from orchestrator.version import KUBERNETES_VERSION
 
 if TYPE_CHECKING:
+    from orchestrator.apiserver.admission.static_manifests import StaticManifests
     from orchestrator.apiserver.audit.settings import AuditSettings
     from orchestrator.apiserver.authentication.configuration import AuthenticationConfiguration
     from orchestrator.apiserver.authentication.static_tokens import StaticTokenReader
@@ -61,10 +63,16 @@ class ServerKeys(Protocol):
     """The subjects of retired authorities, whose clients may still have open connections."""
 
 
+class ServerIdentity(NamedTuple):
+    hostname: str
+    member: int = 0
+    """The number of the server's store member; 0 if the store has only one member."""
+
+
 @dataclass(frozen=True, slots=True)
 class ServerConfig:
-    """The settings of an API server. Changing a setting needs a new server; only the authentication and authorization
-    files are reloaded."""
+    """The settings of an API server. Changing a setting needs a new server; only the files of authentication,
+    authorization and static admission are reloaded."""
 
     service_cidr: str = "10.96.0.0/16"
     node_port_first: int = 30000
@@ -94,6 +102,12 @@ class ServerConfig:
     """Whether Secrets of the type ``bootstrap.kubernetes.io/token`` authenticate."""
     admission: tuple[str, ...] = ADMISSION_ORDER
     pod_security: PodSecuritySettings = NO_SETTINGS
+    static_admission: tuple[StaticManifests, ...] = ()
+    """The webhooks and policies from files. The server reloads the files when they change."""
+    identity: ServerIdentity | None = None
+    """The identity under which the server publishes a Lease, unless its time is virtual; None means no Lease."""
+    flags: Mapping[str, object] = field(default_factory=dict, compare=False)
+    """The settings that were given as flags of kube-apiserver, for ``/flagz``."""
     advertise_address: str = "127.0.0.1"
     advertise_port: int = 6443
     keys: ServerKeys | None = None

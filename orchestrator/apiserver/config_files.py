@@ -7,6 +7,7 @@ from typing import Any, TypeVar
 
 import msgspec
 
+MANIFEST_SUFFIXES = (".json", ".yaml", ".yml")
 T = TypeVar("T")
 
 
@@ -33,6 +34,13 @@ def read_config_file(path: Path, document_type: type[T], api_version: str, kind:
         return msgspec.convert(document, document_type)
     except msgspec.ValidationError as error:
         raise ValueError(f"{path}: {error}") from error
+
+
+def list_manifest_files(directory: Path) -> list[Path]:
+    """The YAML and JSON files of a directory, in order. Raises OSError."""
+    return sorted(
+        path for path in directory.iterdir() if path.suffix.lower() in MANIFEST_SUFFIXES and not path.is_dir()
+    )
 
 
 def raise_config_errors(path: Path, messages: list[str]) -> None:

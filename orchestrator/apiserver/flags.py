@@ -276,6 +276,21 @@ def _read_pod_security(flags: Mapping[str, Any]) -> Any:
     return _read_flag_file("admission-control-config-file", load_pod_security_settings, path)
 
 
+def _read_static_admission(flags: Mapping[str, Any]) -> Any:
+    path = flags.get("admission-control-config-file")
+    if not path:
+        return None
+    from orchestrator.apiserver.admission.configuration import read_manifest_directories
+    from orchestrator.apiserver.admission.static_manifests import load_static_manifests
+
+    gates = read_features(flags).gates
+    with _attribute_errors_to("admission-control-config-file"):
+        directories = read_manifest_directories(Path(path))
+        if directories and "ManifestBasedAdmissionControlConfig" not in gates:
+            raise ValueError("staticManifestsDir needs the feature gate ManifestBasedAdmissionControlConfig")
+        return tuple(load_static_manifests(plugin, directory) for plugin, directory in directories.items())
+
+
 def _count_seats(flags: Mapping[str, Any]) -> int | None:
     """The total number of flow control seats: the sum of the limits for read-only and for mutating requests."""
     if not flags.get("enable-priority-and-fairness", True):
@@ -310,6 +325,7 @@ READERS: dict[str, Callable[[Mapping[str, Any]], Any]] = {
     "admission": _select_admission_plugins,
     "audit": _read_audit_settings,
     "pod_security": _read_pod_security,
+    "static_admission": _read_static_admission,
     "authentication": _read_authentication_config,
     "static_tokens": _read_static_tokens,
     "token_webhook": _read_token_webhook,

@@ -39,12 +39,17 @@ class _Worker(threading.local):
 _worker = _Worker()
 
 
+def is_simulated(clock: Clock) -> bool:
+    """Whether the running event loop or the clock has virtual time."""
+    return hasattr(asyncio.get_running_loop(), "wall_time") or getattr(clock, "is_simulated", False)
+
+
 class Offloader:
     """The worker threads of one actor. They start at their first use."""
 
     def __init__(self, clock: Clock) -> None:
         self._loop = asyncio.get_running_loop()
-        self._is_simulated = hasattr(self._loop, "wall_time") or getattr(clock, "is_simulated", False)
+        self._is_simulated = is_simulated(clock)
         self._threads = futures.ThreadPoolExecutor(MAX_THREADS, "offloaded")
         self._is_closed = False
 

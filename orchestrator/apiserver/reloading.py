@@ -1,4 +1,4 @@
-"""Reloads the authentication and authorization configuration files when they change, as kube-apiserver does.
+"""Reloads the configuration files of authentication, authorization and admission, as kube-apiserver does.
 
 An invalid file is logged, and the last valid configuration stays in force.
 """
@@ -11,6 +11,7 @@ from typing import TYPE_CHECKING, TypeVar
 
 from actors import Clock
 from actors.log import Log
+from orchestrator.apiserver.config_files import list_manifest_files
 
 if TYPE_CHECKING:
     from orchestrator.apiserver.authentication.configuration import AuthenticationConfiguration
@@ -35,8 +36,10 @@ async def watch_config_file(path: Path, load: Callable[[Path], T], use: Callable
 
 
 def _read_file_content(path: Path) -> bytes:
-    """The content of the file; b"" if it cannot be read, for example while an editor replaces it."""
+    """The content of a file or of a directory's manifests; b"" if it is unreadable, as while an editor replaces it."""
     try:
+        if path.is_dir():
+            return b"\0".join([b"directory", *(file.read_bytes() for file in list_manifest_files(path))])
         return path.read_bytes()
     except OSError as error:
         log.warning("a configuration file cannot be read; the last one stays in force", reason=str(error))

@@ -38,7 +38,7 @@ from orchestrator.apiserver.bootstrap.default_objects import DefaultObjectReconc
 from orchestrator.apiserver.bootstrap.endpoint_reconciler import RECONCILE_SECONDS, EndpointReconciler
 from orchestrator.apiserver.bootstrap.endpoints import ServerAddress
 from orchestrator.apiserver.bootstrap.objects import build_bootstrap_objects
-from orchestrator.apiserver.config import ADMISSION_ORDER, ServerConfig
+from orchestrator.apiserver.config import ADMISSION_ORDER, ServerConfig, ServerIdentity
 from orchestrator.apiserver.conversion.converter import WebhookConverter
 from orchestrator.apiserver.conversion.reading import storage_for_reading
 from orchestrator.apiserver.flowcontrol.control import FlowControl
@@ -69,7 +69,7 @@ from orchestrator.apiserver.frontend_messages import (
 from orchestrator.apiserver.handler_table import Handler, HandlerTable
 from orchestrator.apiserver.listeners import connect_mirror_listeners
 from orchestrator.apiserver.mirror import ObjectMirror
-from orchestrator.apiserver.offloading import Offloader
+from orchestrator.apiserver.offloading import Offloader, is_simulated
 from orchestrator.apiserver.outbound import OutboundClient
 from orchestrator.apiserver.reads.components import serve_component_statuses
 from orchestrator.apiserver.reads.get import get_object
@@ -108,6 +108,8 @@ from orchestrator.store.local_access import KeyReader, LocalAccess
 from orchestrator.store.protocol import Changes, StoreRequest, Unwatch, Watch, WatchCredit, WatchEnded, WatchFrame
 
 if TYPE_CHECKING:
+    from orchestrator.apiserver.admission.matching.index import CoverageIndex
+    from orchestrator.apiserver.admission.static_manifests import StaticManifests
     from orchestrator.apiserver.audit.audit import RequestAuditor
     from orchestrator.apiserver.authentication.configuration import AuthenticationConfiguration
     from orchestrator.apiserver.authorization.configuration import Authorizers
@@ -212,6 +214,13 @@ class ApiServer(Actor):
             await self._endpoints.publish_sole_endpoint()
         await self._watch_added_prefixes()
         self._offer_local_reads()
+        if config.identity and "APIServerIdentity" in config.features.gates and not is_simulated(self.context.clock):
+            self.context.task(self._publish_identity(config.identity), "identity")
+
+    async def _publish_identity(self, identity: ServerIdentity) -> None:
+        from orchestrator.apiserver.bootstrap.identity_lease import IdentityLease
+
+        await IdentityLease(self.context, self._storage, identity, self._new_uid).renew_forever()
 
     def _offer_local_reads(self) -> None:
         if self._local_reads is not None:
@@ -334,6 +343,8 @@ class ApiServer(Actor):
             offloader,
             self._auditors,
         )
+        for manifests in config.static_admission:
+            self._follow_static_manifests(manifests, (webhooks if "Webhook" in manifests.plugin else policies).registry)
         templates = WriteTemplateCache(mirror, context.random, enabled=config.reuse_equal_writes)
         no_ops = NoOpCache(mirror, enabled=config.reuse_equal_writes)
         queue = WriteQueue(
@@ -344,6 +355,19 @@ class ApiServer(Actor):
             context, self._kinds, authorizer, stages, queue, self._audit, self._flows, config.features
         )
         return stages
+
+    def _follow_static_manifests(self, manifests: StaticManifests, registry: CoverageIndex[Any, Any, Any]) -> None:
+        """Put the webhooks or policies of a directory in force, now and after each change of the directory."""
+        from orchestrator.apiserver.admission.static_manifests import load_static_manifests
+        from orchestrator.apiserver.reloading import watch_config_file
+
+        def install(current: StaticManifests) -> None:
+            registry.set_static_objects(current.objects)
+            self._mirror.generation += 1  # The templates of earlier writes were admitted by other rules.
+
+        install(manifests)
+        load = partial(load_static_manifests, manifests.plugin)
+        self.context.task(watch_config_file(manifests.directory, load, install, self.context.clock), manifests.plugin)
 
     def _build_static_plugins(self, authorizer: Authorizer) -> tuple[Plugin, ...]:
         """Build the default admission plugins, and the optional ones that the configuration turns on."""

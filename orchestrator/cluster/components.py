@@ -7,6 +7,7 @@ worker has informers of its own. The components cannot tell the difference.
 from __future__ import annotations
 
 import asyncio
+import socket
 from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
 from functools import cached_property, partial
@@ -15,7 +16,7 @@ from typing import Any
 from actors import Actor, ActorError, ChildSpec, Ref, System
 from orchestrator.api.usage import Usage, UsageProvider
 from orchestrator.apimachinery.encoded import EncodedObject, Object
-from orchestrator.apiserver.config import ServerConfig
+from orchestrator.apiserver.config import ServerConfig, ServerIdentity
 from orchestrator.apiserver.flags import build_server_settings
 from orchestrator.apiserver.frontend_messages import ServerRequest
 from orchestrator.apiserver.http.server import HttpServer
@@ -110,6 +111,8 @@ class ComponentFactory:
             keys=pki,
             joins_updates=not config.etcd_endpoints,
             several=bool(config.member or config.etcd_endpoints),
+            identity=ServerIdentity(socket.gethostname(), config.member) if config.listen else None,
+            flags=config.apiserver,
             front_proxy=pki.front_proxy if pki else None,
             **build_server_settings(config.apiserver),
         )

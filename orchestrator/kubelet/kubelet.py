@@ -159,6 +159,7 @@ class Kubelet(Reflector):
         if isinstance(self._volume_manager, DeviceProvider) and self._volume_manager.devices is not None:
             await self._volume_manager.devices.open()
             self._node.devices = self._volume_manager.devices
+            self._node.devices.notify = self._request_pod_sync
         if isinstance(self._volume_manager, LocalVolumeManager):
             await self._volume_manager.open()
         if self._volume_manager.refreshes:
@@ -183,7 +184,13 @@ class Kubelet(Reflector):
         reporter = PodEventReporter(self._recorder, normal=self._config.settings.normal_events)
         spawn, request_sync = context.task, self._request_pod_sync
         writer = StatusWriter(
-            self._client, host, clock, spawn=spawn, forget=self._forget_pod, store_static=self._store_static_status
+            self._client,
+            host,
+            clock,
+            spawn=spawn,
+            forget=self._forget_pod,
+            store_static=self._store_static_status,
+            devices=self._node.devices,
         )
         probes = ProbeManager(self._prober, reporter, clock, spawn=spawn, request_sync=request_sync)
         hooks = HookRunner(self._runtime, self._prober, clock)

@@ -21,9 +21,13 @@ SWITCHED_GATES = frozenset(
         *(gate for gate, _, _ in REPLACED_RULES),
         *GATED_RESOURCES.values(),
         *GATED_PLUGINS.values(),
+        "AllowUnsafeMalformedObjectDeletion",  # read by ``apiserver.writes.delete_options``
+        "APIServerIdentity",  # read by ``apiserver.server``
         "AuthorizePodWebsocketUpgradeCreatePermission",  # read by ``apiserver.streaming.locate``
+        "ComponentFlagz",  # read by ``apiserver.http.nonresource``
         "ComponentStatusz",  # read by ``apiserver.http.nonresource``
         "ConstrainedImpersonation",  # read by ``apiserver.http.identity``
+        "WatchListCompression",  # read by ``apiserver.http.watch_stream``
     )
 )
 """The gates whose value the API server follows. For every other gate Podium has one fixed behaviour."""

@@ -14,6 +14,7 @@ from orchestrator.api.cel.errors import CelError
 from orchestrator.api.cel.names import is_identifier
 from orchestrator.api.groups.admission_rules import (
     GROUP,
+    forbid_static_name,
     set_matching_defaults,
     set_rule_defaults,
     validate_admission_rule,
@@ -353,6 +354,7 @@ def _build_policy_rules(
         unconditional_update=False,
         default=_set_policy_defaults,
         check=check,
+        check_new=forbid_static_name,
         check_status=validate_conditions,
         columns=parse_columns("Name", column, "ParamKind", "Age"),
         row=_make_policy_row_builder(key),
@@ -368,6 +370,7 @@ def _build_binding_rules(kind: str, check: Callable[[Object], list[FieldError]])
         unconditional_update=False,
         default=_set_binding_defaults,
         check=check,
+        check_new=forbid_static_name,
         columns=parse_columns("Name", "PolicyName", "ParamRef", "Age"),
         row=_build_binding_row,
     )

@@ -13,6 +13,12 @@ from orchestrator.apimachinery.field import FieldError, Path, duplicate, invalid
 from orchestrator.apimachinery.names import check_label_key
 
 GROUP = "admissionregistration.k8s.io"
+STATIC_SUFFIX = ".static.k8s.io"
+"""The end of the names of webhook configurations, policies and bindings that are loaded from files."""
+RESERVED_SUFFIX_MESSAGE = (
+    f'names ending with "{STATIC_SUFFIX}" are reserved for static manifest-based configurations and cannot be managed '
+    "via the API"
+)
 MAX_CONDITIONS = 64
 """The maximum number of match conditions of one webhook or policy, as in Kubernetes."""
 _OPERATIONS = ("*", "CONNECT", "CREATE", "DELETE", "UPDATE")
@@ -96,3 +102,8 @@ def validate_match_conditions(
         if name and name in seen:
             yield duplicate(condition_path.child("name"), name)
         seen.add(name)
+
+
+def forbid_static_name(obj: Object) -> list[FieldError]:
+    name = obj["metadata"].get("name") or ""
+    return [invalid(Path("metadata", "name"), name, RESERVED_SUFFIX_MESSAGE)] if name.endswith(STATIC_SUFFIX) else []

@@ -8,6 +8,7 @@ from urllib.parse import urlsplit
 
 from orchestrator.api.groups.admission_rules import (
     GROUP,
+    forbid_static_name,
     set_matching_defaults,
     set_rule_defaults,
     validate_admission_rule,
@@ -188,6 +189,7 @@ def _build_webhook_rules(kind: str, default: Callable[[Object], None]) -> Rules:
         unconditional_update=False,
         default=default,
         check=_validate_webhooks,
+        check_new=forbid_static_name,
         columns=parse_columns("Name", "Webhooks:int", "Age"),
         row=_build_webhooks_row,
     )

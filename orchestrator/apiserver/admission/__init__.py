@@ -10,7 +10,7 @@ server passes its plugins to ``ApiServer``.
 
 ``policies/`` evaluates the expressions of MutatingAdmissionPolicies and ValidatingAdmissionPolicies. ``webhooks/``
 calls the servers that MutatingWebhookConfigurations and ValidatingWebhookConfigurations name. Both select requests with
-``matching/``.
+``matching/``. ``static_manifests`` loads webhooks and policies from files.
 
 ``prefetch`` finds the objects that the plugins will look up. ``quota`` charges all writes of a turn at
 once.

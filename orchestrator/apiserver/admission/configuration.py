@@ -1,9 +1,9 @@
-"""``AdmissionConfiguration``: the settings of admission plugins. Only PodSecurity has any."""
+"""``AdmissionConfiguration``: the settings of PodSecurity and of the webhook and policy plugins."""
 
 from __future__ import annotations
 
 from pathlib import Path
-from typing import Any
+from typing import Any, Literal, TypeVar
 
 import msgspec
 
@@ -17,7 +17,16 @@ from orchestrator.apiserver.admission.pod_security.policy import (
 from orchestrator.apiserver.config_files import raise_config_errors, read_config_file
 
 API_VERSION = "apiserver.config.k8s.io/v1"
-POD_SECURITY = "pod-security.admission.config.k8s.io/v1"
+SETTINGS_KINDS = {
+    "PodSecurity": ("pod-security.admission.config.k8s.io/v1", "PodSecurityConfiguration"),
+    "MutatingAdmissionPolicy": (API_VERSION, "MutatingAdmissionPolicyConfiguration"),
+    "MutatingAdmissionWebhook": (API_VERSION, "WebhookAdmissionConfiguration"),
+    "ValidatingAdmissionPolicy": (API_VERSION, "ValidatingAdmissionPolicyConfiguration"),
+    "ValidatingAdmissionWebhook": (API_VERSION, "WebhookAdmissionConfiguration"),
+}
+"""The apiVersion and kind of each plugin's settings."""
+
+T = TypeVar("T")
 
 
 class PluginConfiguration(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
@@ -46,29 +55,54 @@ class PodSecurityConfiguration(msgspec.Struct, frozen=True, forbid_unknown_field
     exemptions: Exemptions = Exemptions()
 
 
+class ManifestsConfiguration(msgspec.Struct, frozen=True, rename="camel", forbid_unknown_fields=True):
+    """The settings of a webhook or policy plugin. Podium sends no credentials to webhooks."""
+
+    static_manifests_dir: str = ""
+    kube_config_file: Literal[""] = ""
+
+
 def load_pod_security_settings(path: Path) -> PodSecuritySettings:
     """The settings of PodSecurity. Raises ValueError, whose message names the file and the field."""
-    configuration = read_config_file(path, AdmissionConfiguration, API_VERSION, "AdmissionConfiguration")
-    raise_config_errors(
-        path,
-        [f"plugins: {entry.name} has no settings" for entry in configuration.plugins if entry.name != "PodSecurity"],
-    )
-    if not configuration.plugins:
-        return PodSecuritySettings()
-    plugin = configuration.plugins[0]
+    for plugin in _read_plugins(path):
+        if plugin.name == "PodSecurity":
+            return _build_settings(*_read_plugin_settings(path, plugin, PodSecurityConfiguration))
+    return PodSecuritySettings()
+
+
+def read_manifest_directories(path: Path) -> dict[str, Path]:
+    """The ``staticManifestsDir`` of each plugin that has one. Raises ValueError."""
+    directories = {}
+    for plugin in _read_plugins(path):
+        if plugin.name != "PodSecurity":
+            source, settings = _read_plugin_settings(path, plugin, ManifestsConfiguration)
+            if directory := settings.static_manifests_dir:
+                if not Path(directory).is_absolute():
+                    raise ValueError(f"{source}: staticManifestsDir: expected an absolute path, found {directory}")
+                directories[plugin.name] = Path(directory)
+    return directories
+
+
+def _read_plugins(path: Path) -> tuple[PluginConfiguration, ...]:
+    plugins = read_config_file(path, AdmissionConfiguration, API_VERSION, "AdmissionConfiguration").plugins
+    unknown = [plugin.name for plugin in plugins if plugin.name not in SETTINGS_KINDS]
+    raise_config_errors(path, [f"plugins: {name} has no settings" for name in unknown])
+    return plugins
+
+
+def _read_plugin_settings(path: Path, plugin: PluginConfiguration, settings_type: type[T]) -> tuple[Path, T]:
+    """The file that contains the settings of a plugin, and the settings."""
+    api_version, kind = SETTINGS_KINDS[plugin.name]
     if plugin.path:
         path = path.parent / plugin.path
-        return _build_settings(
-            path, read_config_file(path, PodSecurityConfiguration, POD_SECURITY, "PodSecurityConfiguration")
-        )
+        return path, read_config_file(path, settings_type, api_version, kind)
     document = dict(plugin.configuration or {})
-    type_meta = document.pop("apiVersion", ""), document.pop("kind", "")
-    if type_meta != (POD_SECURITY, "PodSecurityConfiguration"):
-        raise ValueError(f"{path}: plugins[0].configuration: expected PodSecurityConfiguration of {POD_SECURITY}")
+    if (document.pop("apiVersion", ""), document.pop("kind", "")) != (api_version, kind):
+        raise ValueError(f"{path}: the configuration of {plugin.name}: expected {kind} of {api_version}")
     try:
-        return _build_settings(path, msgspec.convert(document, PodSecurityConfiguration))
+        return path, msgspec.convert(document, settings_type)
     except msgspec.ValidationError as error:
-        raise ValueError(f"{path}: plugins[0].configuration: {error}") from error
+        raise ValueError(f"{path}: the configuration of {plugin.name}: {error}") from error
 
 
 def _build_settings(path: Path, configuration: PodSecurityConfiguration) -> PodSecuritySettings:

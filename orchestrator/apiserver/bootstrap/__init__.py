@@ -1,6 +1,6 @@
 """The objects that a new cluster starts with: namespaces, roles, priority classes, flow control, the API's Service.
 
-``ApiServer`` creates them at its start. Only the last two modules do I/O.
+``ApiServer`` creates them at its start. Only the last three modules do I/O.
 
 | in reading order | |
 |---|---|
@@ -11,4 +11,5 @@
 | ``role_updates`` | adds what stored roles and bindings lack after an upgrade |
 | ``default_objects`` | writes the objects |
 | ``endpoint_reconciler`` | keeps the endpoints equal to the addresses of the live API servers |
+| ``identity_lease`` | publishes the Lease by which clients discover the server |
 """

@@ -78,7 +78,8 @@ COMPONENTS: dict[str, tuple[RuleRow, ...]] = {
     "system:discovery": (("get", "url", DISCOVERY_PATHS),),
     "system:public-info-viewer": (("get", "url", PUBLIC_PATHS),),
     "system:monitoring": (
-        ("get", "url", "/healthz /healthz/* /livez /livez/* /metrics /metrics/slis /readyz /readyz/* /statusz"),
+        ("get", "url", "/flagz /healthz /healthz/* /livez /livez/* /metrics /metrics/slis /readyz /readyz/* /statusz"),
+        ("get", "", "nodes/metrics"),
     ),
     "system:basic-user": (REVIEWS, ("create", "authentication.k8s.io", "selfsubjectreviews")),
     "system:auth-delegator": (
@@ -94,6 +95,7 @@ COMPONENTS: dict[str, tuple[RuleRow, ...]] = {
     "system:kubelet-api-admin": (
         (READ + " proxy", "", "nodes"),
         ("*", "", "nodes/log nodes/metrics nodes/proxy nodes/stats"),
+        ("*", "", "nodes/configz nodes/healthz nodes/pods"),
     ),
     "system:service-account-issuer-discovery": (
         (

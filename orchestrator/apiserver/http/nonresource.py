@@ -46,7 +46,7 @@ if TYPE_CHECKING:
 
 BROWSERS = ("curl", "Wget", "Mozilla")
 """The prefixes of the user agents that get indented JSON by default."""
-DIAGNOSTIC_PATHS = ("/healthz", "/livez", "/metrics", "/readyz", "/statusz", "/version")
+DIAGNOSTIC_PATHS = ("/flagz", "/healthz", "/livez", "/metrics", "/readyz", "/statusz", "/version")
 STATUS_TEXT = """apiserver statusz
 
 Started: {startTime}
@@ -90,7 +90,7 @@ async def serve_metrics(
 
 async def serve_component_status(started_at: float, exchange: Exchange) -> web.Response:
     """Serve ``/statusz`` as text, or as JSON if the caller accepts the kind ``Statusz``."""
-    config, accept = exchange.server.config, exchange.request.headers.get("Accept", "")
+    config = exchange.server.config
     if "ComponentStatusz" not in config.features.gates:
         return make_not_found_response()
     status: Object = {
@@ -100,14 +100,40 @@ async def serve_component_status(started_at: float, exchange: Exchange) -> web.R
         "emulationVersion": f"1.{config.features.minor}",
         "paths": DIAGNOSTIC_PATHS,
     }
-    for media_range in accept.replace(" ", "").split(","):
+    text = STATUS_TEXT.format_map(status | {"paths": " ".join(DIAGNOSTIC_PATHS)})
+    return _respond_with_diagnostics(exchange.request, "Statusz", status, text)
+
+
+async def serve_flags(exchange: Exchange) -> web.Response:
+    """Serve ``/flagz``: the flags of kube-apiserver that were given, and those that other settings stand for."""
+    config = exchange.server.config
+    if "ComponentFlagz" not in config.features.gates:
+        return make_not_found_response()
+    settings = {
+        "advertise-address": config.advertise_address,
+        "api-audiences": ",".join(config.audiences),
+        "service-account-issuer": config.issuer,
+        "service-cluster-ip-range": config.service_cidr,
+        "service-node-port-range": f"{config.node_port_first}-{config.node_port_last}",
+        **config.flags,
+    }
+    flags = {
+        name: str(value).lower() if isinstance(value, bool) else str(value) for name, value in sorted(settings.items())
+    }
+    text = "apiserver flagz\n\n" + "".join(f"{name}={value}\n" for name, value in flags.items())
+    return _respond_with_diagnostics(exchange.request, "Flagz", {"flags": flags}, text)
+
+
+def _respond_with_diagnostics(request: web.BaseRequest, kind: str, fields: Object, text: str) -> web.Response:
+    """Respond with the text, or with the fields as JSON if the caller accepts the kind."""
+    for media_range in request.headers.get("Accept", "").replace(" ", "").split(","):
         media_type, *parameters = media_range.split(";")
-        if media_type == JSON and {"as=Statusz", "g=config.k8s.io", "v=v1beta1"} <= set(parameters):
-            header = {"kind": "Statusz", "apiVersion": "config.k8s.io/v1beta1", "metadata": {"name": "apiserver"}}
-            return _respond_with_document(exchange.request, Document(orjson.dumps(header | status)))
+        if media_type == JSON and {f"as={kind}", "g=config.k8s.io", "v=v1beta1"} <= set(parameters):
+            header = {"kind": kind, "apiVersion": "config.k8s.io/v1beta1", "metadata": {"name": "apiserver"}}
+            return _respond_with_document(request, Document(orjson.dumps(header | fields)))
         if media_type in ("", "*/*", "text/*", "text/plain"):
-            return web.Response(text=STATUS_TEXT.format_map(status | {"paths": " ".join(DIAGNOSTIC_PATHS)}))
-    raise errors.not_acceptable(("text/plain", f"{JSON};as=Statusz;g=config.k8s.io;v=v1beta1"))
+            return web.Response(text=text)
+    raise errors.not_acceptable(("text/plain", f"{JSON};as={kind};g=config.k8s.io;v=v1beta1"))
 
 
 async def serve_status_report(make_report: Callable[[], Awaitable[Object]], exchange: Exchange) -> web.Response:

@@ -12,9 +12,10 @@ from aiohttp import web
 from actors import Actor, LoopClock, Mailbox, temporary
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apiserver.http.deadline import REQUEST_SECONDS
+from orchestrator.apiserver.http.encoding.gzip_stream import GzipStream
 from orchestrator.apiserver.http.encoding.negotiation import JSON, PROTOBUF
 from orchestrator.apiserver.http.encoding.protobuf import WATCH_TYPE, ProtobufFrameWriter, encode_watch_frame
-from orchestrator.apiserver.http.encoding.responses import FLOW_HEADERS, ResponseFormat
+from orchestrator.apiserver.http.encoding.responses import FLOW_HEADERS, GZIP_HEADERS, ResponseFormat
 from orchestrator.apiserver.http.limits.slow_readers import MonitoredStream, SlicingStream, SlowReaderMonitor, Stream
 from orchestrator.apiserver.http.routing import Exchange
 from orchestrator.apiserver.http.watching import (
@@ -60,7 +61,13 @@ async def stream_watch(
                 return await send_watch_error(request, encoder.view, decode_status(response), audit_id)
             if response.code >= 400:
                 return response
-            options = call.request.options
+            options, gzip_stream = call.request.options, None
+
+            def end_initial_events() -> None:
+                exchange.end_turn()
+                if gzip_stream is not None:
+                    gzip_stream.end_compression()
+
             writer = WatchWriter(
                 response,
                 encoder,
@@ -70,7 +77,7 @@ async def stream_watch(
                 options.send_initial_events and options.allow_bookmarks,
                 options.timeout_seconds or WATCH_SECONDS * (1 + context.random.random()),
                 LoopClock(),  # the client waits in real time, even if the cluster's clock is virtual
-                exchange.end_turn,
+                end_initial_events,
             )
 
             async def write_events(stream: Stream) -> None:
@@ -81,22 +88,37 @@ async def stream_watch(
 
             if is_websocket(request.headers):
                 return await serve_websocket_watch(request, write_events)
-            stream = await open_event_stream(request, encoder.view, audit_id, response.flow)
-            await write_events(_wrap_for_format(stream, encoder))
+            is_compressed = writer.sends_initial_events and _may_compress(exchange, encoder.view)
+            stream = await open_event_stream(request, encoder.view, audit_id, response.flow, gzip=is_compressed)
+            gzip_stream = GzipStream(stream) if is_compressed else None
+            await write_events(_wrap_for_format(gzip_stream or stream, encoder))
+            if gzip_stream is not None:
+                await gzip_stream.finish()
             await stream.write_eof()
             return stream
         finally:
             await context.stop_child(sink)
 
 
+def _may_compress(exchange: Exchange, view: ResponseFormat) -> bool:
+    return view.gzip and "WatchListCompression" in exchange.server.config.features.gates
+
+
 async def open_event_stream(
-    request: web.BaseRequest, view: ResponseFormat, audit_id: str, flow: tuple[str, str] | None = None
+    request: web.BaseRequest,
+    view: ResponseFormat,
+    audit_id: str,
+    flow: tuple[str, str] | None = None,
+    *,
+    gzip: bool = False,
 ) -> web.StreamResponse:
     """The beginning of a response that consists of events."""
     stream = web.StreamResponse(headers={"Cache-Control": "no-cache, private", "Audit-Id": audit_id})
     stream.headers["Content-Type"] = WATCH_TYPE if view.media.type == PROTOBUF else JSON
     if flow is not None:
         stream.headers.update(zip(FLOW_HEADERS, flow, strict=True))
+    if gzip:
+        stream.headers.update(GZIP_HEADERS)
     stream.enable_chunked_encoding()
     await stream.prepare(request)
     return stream
@@ -115,7 +137,7 @@ async def send_watch_error(
     return stream
 
 
-def _wrap_for_format(stream: web.StreamResponse, encoder: WatchEventEncoder) -> Stream:
+def _wrap_for_format(stream: Stream, encoder: WatchEventEncoder) -> Stream:
     """Returns a stream that takes lines of JSON and writes them in the response format of ``encoder``."""
     if encoder.view.media.type == PROTOBUF:
         return ProtobufFrameWriter(stream, encoder.offloader)

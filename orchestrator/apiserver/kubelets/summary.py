@@ -51,6 +51,9 @@ def _build_node_stats(usage: NodeUsage, pods: Iterable[Object], timestamp: str) 
             "usageBytes": memory + machine.inactive_file_bytes,
             "rssBytes": machine.rss_bytes,
         }
+        for resource, lines in machine.pressure.items():
+            psi = {kind: values | {"total": int(values["total"])} for kind, values in lines.items()}
+            stats.setdefault(resource, {"time": timestamp})["psi"] = psi
     return stats
 
 

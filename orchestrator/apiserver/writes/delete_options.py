@@ -5,18 +5,20 @@ from __future__ import annotations
 from typing import Any
 
 from orchestrator.api.codec.type_check import check_and_prune
+from orchestrator.api.features.gates import list_default_gates
 from orchestrator.api.schema import load_schema
 from orchestrator.apimachinery import errors
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.quoting import quote, shorten_quotation
 from orchestrator.apiserver.call import Call
 from orchestrator.apiserver.go_types import TYPE_META, go_type_name
-from orchestrator.client.protocol import Options
+from orchestrator.client.protocol import Options, Verb
 
 ORPHAN = "orphan"
 FOREGROUND = "foregroundDeletion"
 FINALIZER_BY_POLICY = {"Orphan": ORPHAN, "Foreground": FOREGROUND, "Background": ""}
 """Propagation policies and the finalizer that stands for each."""
+UNSAFE_OPTION = "ignoreStoreReadErrorWithClusterBreakingPotential"
 MAX_OPTIONS_BYTES = 64 * 1024
 """The maximum size of DeleteOptions as MessagePack. They are checked on the event loop, and have few fields."""
 
@@ -28,7 +30,10 @@ def parse_delete_options(call: Call) -> Options:
         raise errors.too_large(f"limit for DeleteOptions is {MAX_OPTIONS_BYTES}")
     body = call.decode_body()
     if body is not None:
-        options = merge_body_options(options, validate_delete_options(body))
+        body = validate_delete_options(body)
+        if body.get(UNSAFE_OPTION):
+            _refuse_unsafe_deletion(call, body)
+        options = merge_body_options(options, body)
     if options.propagation_policy and options.propagation_policy not in FINALIZER_BY_POLICY:
         supported = 'supported values: "Foreground", "Background", "Orphan", "nil"'
         message = f"Unsupported value: {quote(options.propagation_policy)}: {supported}"
@@ -61,6 +66,21 @@ def validate_delete_options(body: Any) -> Object:
         message = f"Invalid value: {value_text}: orphanDependents and deletionPropagation cannot be both set"
         raise _build_invalid_options_error("propagationPolicy", "Invalid", message)
     return options
+
+
+def _refuse_unsafe_deletion(call: Call, body: Object) -> None:
+    """The option is only for objects that cannot be decrypted or decoded, and the store has no such objects."""
+    if "AllowUnsafeMalformedObjectDeletion" not in (call.resource.gates or list_default_gates()):
+        return
+    for field in ("propagationPolicy", "orphanDependents", "gracePeriodSeconds", "preconditions"):
+        if body.get(field) is not None:
+            message = f"Invalid value: true: cannot be set together with .{field}"
+            raise _build_invalid_options_error(UNSAFE_OPTION, "Invalid", message)
+    if call.verb is Verb.DELETECOLLECTION:
+        message = "Invalid value: true: is not allowed with DELETECOLLECTION, try again after removing the option"
+        raise _build_invalid_options_error(UNSAFE_OPTION, "Invalid", message)
+    reason = "unsafe deletion is not allowed because the object is decodable from storage"
+    raise errors.conflict(call.resource.group, call.resource.plural, call.name, reason)
 
 
 def _build_invalid_options_error(field: str, reason: str, message: str) -> errors.StatusError:

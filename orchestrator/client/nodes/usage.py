@@ -73,6 +73,8 @@ class MachineUsage(msgspec.Struct, frozen=True):
     inactive_file_bytes: int = 0
     """Cached files that are not part of the working set in ``memory_bytes``."""
     rss_bytes: int = 0
+    pressure: dict[str, dict[str, dict[str, float]]] = {}
+    """Pressure stall information by resource, line and name, as in ``pressure["cpu"]["some"]["avg10"]``."""
 
 
 class ContainerUsage(msgspec.Struct, frozen=True):

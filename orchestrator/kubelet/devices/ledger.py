@@ -42,5 +42,9 @@ class DeviceLedger(msgspec.Struct):
         }
         return [device for device, healthy in devices.items() if healthy and device not in used]
 
+    def list_users(self, resource: str) -> list[str]:
+        """The UIDs of the pods that have devices of a resource."""
+        return [uid for uid, pod in self.grants.items() if any(resource in by_resource for by_resource in pod.values())]
+
     def record_allocation(self, uid: str, container: str, resource: str, grant: DeviceAllocation) -> None:
         self.grants.setdefault(uid, {}).setdefault(container, {})[resource] = grant

@@ -15,9 +15,10 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 from actors.log import Log
+from orchestrator.apimachinery.encoded import Object
 from orchestrator.kubelet.devices.ledger import DeviceAllocation, DeviceLedger
 from orchestrator.kubelet.runtime.errors import RuntimeFailure
-from orchestrator.kubelet.runtime.runtime import Device, Mount
+from orchestrator.kubelet.runtime.runtime import Device, Mount, Notify
 from orchestrator.kubelet.state_file import load_state, save_state
 
 if TYPE_CHECKING:
@@ -44,6 +45,8 @@ class DevicePlugins:
         self.folder = folder
         self.version = 0
         """A counter that increases whenever the devices change."""
+        self.notify: Notify = lambda uid: None
+        """Called with the UID of a pod whose devices may have changed their health."""
         self._file = file
         self._ledger = load_state(DeviceLedger, file)
         self._devices: dict[str, dict[str, bool]] = {}
@@ -173,6 +176,26 @@ class DevicePlugins:
     def _set_devices(self, resource: str, devices: dict[str, bool]) -> None:
         self._devices[resource] = devices
         self.version += 1
+        for uid in self._ledger.list_users(resource):
+            self.notify(uid)
+
+    def add_health_to_status(self, uid: str, status: Object) -> None:
+        """Add ``allocatedResourcesStatus`` to the status of each container of a pod that has devices."""
+        allocations = self._ledger.grants.get(uid, {})
+        for container in status.get("containerStatuses", ()) if allocations else ():
+            if by_resource := allocations.get(container["name"]):
+                container["allocatedResourcesStatus"] = [
+                    {"name": resource, "resources": self._describe_health(resource, allocation)}
+                    for resource, allocation in sorted(by_resource.items())
+                ]
+
+    def _describe_health(self, resource: str, allocation: DeviceAllocation) -> list[Object]:
+        """As in Kubernetes, a device that no plugin lists counts as healthy."""
+        health = self._devices.get(resource, {})
+        return [
+            {"resourceID": device, "health": "Healthy" if health.get(device, True) else "Unhealthy"}
+            for device in sorted(allocation.devices)
+        ]
 
     def capacity_and_allocatable(self) -> tuple[dict[str, str], dict[str, str]]:
         """For each resource, the number of all devices (capacity) and the number of healthy ones (allocatable)."""

@@ -195,6 +195,8 @@ def build_node_status(
             "machineID": machine.machine_id,
             "operatingSystem": machine.operating_system,
             "osImage": machine.os_image,
+            "runningInUserNamespace": machine.in_user_namespace,
+            "swap": {"capacity": machine.swap_bytes} if machine.swap_bytes else None,
             "systemUUID": machine.machine_id,
         },
     }

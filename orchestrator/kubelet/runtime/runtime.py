@@ -295,6 +295,8 @@ class MachineInfo(msgspec.Struct, frozen=True):
     os_image: str = ""
     machine_id: str = ""
     boot_id: str = ""
+    swap_bytes: int = 0
+    in_user_namespace: bool = False
 
 
 Notify = Callable[[str], None]

@@ -13,6 +13,7 @@ from orchestrator.client.errors import TransportError
 from orchestrator.client.kinds import PODS
 from orchestrator.client.protocol import MAX_BATCH_REQUESTS, Cause, PatchType, Request, Response, ResponseDetail, Verb
 from orchestrator.client.requests import attach_cause
+from orchestrator.kubelet.devices.plugins import DevicePlugins
 from orchestrator.kubelet.pods.state import PodState, StatusUpdate
 from orchestrator.kubelet.status.pod_status import HostInfo, build_pod_status
 
@@ -41,7 +42,7 @@ class _PendingWrite:
 class StatusWriter:
     """Owns the set of pods whose status may differ from what was written: bounded by the pods of the node."""
 
-    __slots__ = ("_client", "_clock", "_dirty", "_flushing", "_forget", "_host", "_spawn", "_store_static")
+    __slots__ = ("_client", "_clock", "_devices", "_dirty", "_flushing", "_forget", "_host", "_spawn", "_store_static")
 
     def __init__(
         self,
@@ -52,10 +53,12 @@ class StatusWriter:
         spawn: Callable[[Coroutine[Any, Any, None], str], object],
         forget: Callable[[PodState], None],
         store_static: Callable[[PodState], None],
+        devices: DevicePlugins | None = None,
     ) -> None:
         """Create the writer. ``store_static`` stores the status of a static pod locally, because that must not wait for
         the API server."""
         self._store_static = store_static
+        self._devices = devices
         self._client = client
         self._host = host
         self._clock = clock
@@ -129,6 +132,8 @@ class StatusWriter:
             pod_state.drop_decoded_view()  # the pod has ended and its containers are removed: its last status is final
             return
         status: Object = build_pod_status(pod, pod_state.observed, self._host, now)
+        if self._devices is not None:
+            self._devices.add_health_to_status(pod_state.uid, status)
         update = pod_state.build_status_update(status)
         if update is not None:
             pod_state.status_in_flight = update.status

@@ -7,8 +7,8 @@ from pathlib import Path
 import pytest
 
 from orchestrator.api.features.apis import GATED_PLUGINS
-from orchestrator.api.features.gates import load_gates
-from orchestrator.api.features.support import SWITCHED_GATES, load_support
+from orchestrator.api.features.gates import list_default_gates, load_gates
+from orchestrator.api.features.support import SWITCHED_GATES, Support, load_support
 from orchestrator.apiserver.flags import FlagError, build_server_settings, check_cluster_flags, read_features
 
 
@@ -89,3 +89,25 @@ def test_a_gate_turns_its_admission_plugin_on(plugin, gate):
         flags = {"emulated-version": "1.35"}
     assert plugin not in build_server_settings(flags)["admission"]
     assert plugin in build_server_settings(flags | {"feature-gates": f"{gate}=true"})["admission"]
+
+
+UNFINISHED_DEFAULT_GATES = {
+    "ContainerCheckpoint",
+    "KubeletSeparateDiskGC",
+    "NativeHistograms",
+    "NodeLogQuery",
+    "PodsAPI",
+    "ResourceHealthStatusMessage",
+    "SELinuxChangePolicy",
+    "SELinuxMount",
+    "SELinuxMountReadWriteOncePod",
+    "StructuredAuthenticationConfigurationJWKSMetrics",
+    "UserNamespacesSupport",
+}
+"""The gates that are on by default and could apply to Podium, but on which no component acts."""
+
+
+def test_only_the_listed_default_gates_have_no_effect():
+    without_effect = (Support.MISSING, Support.API_ONLY)
+    unfinished = {gate for gate in list_default_gates() if load_support()[gate].support in without_effect}
+    assert not unfinished - UNFINISHED_DEFAULT_GATES

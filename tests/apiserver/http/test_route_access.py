@@ -58,7 +58,7 @@ RULES = {
     GROUP_RESOURCES: Rule(ADMINS, "deployments", "/apis/apps/v1/namespaces/default/deployments", "POST"),
     **{f"/{name}/{{check...}}": Rule(VALID, path=f"/{name}") for name in ("healthz", "livez", "readyz")},
     "/version": Rule(VALID),
-    **dict.fromkeys(("/metrics", "/metrics/slis", "/statusz", "/", "/{path...}"), Rule(ADMINS)),
+    **dict.fromkeys(("/metrics", "/metrics/slis", "/statusz", "/flagz", "/", "/{path...}"), Rule(ADMINS)),
     **dict.fromkeys(("/openid/v1/jwks", "/.well-known/openid-configuration"), Rule(("no role", *ADMINS))),
     **dict.fromkeys(
         ("/api", "/api/{version}", "/apis", "/apis/{group}", "/apis/{group}/{version}"), Rule(AUTHENTICATED)

@@ -1,8 +1,10 @@
 from __future__ import annotations
 
 import asyncio
+import gzip
 import io
 import json
+import zlib
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
 from typing import Any
@@ -206,3 +208,35 @@ async def test_a_strategic_patch_of_a_custom_object_is_refused_before_its_option
         path = f"/apis/{defined['spec']['group']}/v1/namespaces/default/crontabs/a?fieldValidation=Maybe"
         headers = {"Content-Type": "application/strategic-merge-patch+json"}
         assert (await fetch(session, path, "PATCH", data=b"{}", headers=headers))[0] == 415
+
+
+async def test_a_watch_with_initial_events_is_one_gzip_member_and_delivers_each_event_at_once() -> None:
+    path = "/api/v1/namespaces/default/configmaps"
+    query = "watch=true&sendInitialEvents=true&resourceVersionMatch=NotOlderThan&allowWatchBookmarks=true"
+    async with start_http_server() as (session, api):
+        await fetch(session, path, "POST", json=config_map("initial", text="a" * 100_000))
+        async with session.get(f"{path}?{query}", auto_decompress=False) as response:
+            assert response.headers["Content-Encoding"] == "gzip"
+            decompressor, compressed, text = zlib.decompressobj(wbits=31), b"", b""
+            for line_count in (2, 3):
+                while text.count(b"\n") < line_count:
+                    compressed += (chunk := await response.content.readany())
+                    text += decompressor.decompress(chunk)
+                if line_count == 2:
+                    assert len(compressed) < 5000
+                    await fetch(session, path, "POST", json=config_map("later", text="b" * 100_000))
+            await api.system.stop_actor(api.system.ref("door"))
+            lines = gzip.decompress(compressed + await response.content.read()).splitlines()
+    assert [json.loads(line)["type"] for line in lines[:3]] == ["ADDED", "BOOKMARK", "ADDED"]
+
+
+@pytest.mark.parametrize(
+    ("name", "options", "code"), [("/a", {}, 409), ("/a", {"gracePeriodSeconds": 0}, 422), ("", {}, 422)]
+)
+async def test_the_option_for_unreadable_objects_deletes_no_readable_object(name: str, options: Any, code: int) -> None:
+    path = "/api/v1/namespaces/default/configmaps"
+    async with open_http_session() as session:
+        await fetch(session, path, "POST", json=config_map("a"))
+        body = {"ignoreStoreReadErrorWithClusterBreakingPotential": True, **options}
+        assert (await fetch(session, path + name, "DELETE", json=body))[0] == code
+        assert (await fetch(session, f"{path}/a"))[0] == 200

@@ -21,6 +21,7 @@ from orchestrator.client.nodes.usage import (
     PodUsage,
     VolumeUsage,
 )
+from orchestrator.kubelet.runtime.process.proc_stats import parse_pressure
 
 CONTAINER = {"container": "c", "namespace": "default", "pod": "web"}
 DETAILS = CgroupStats(memory_usage_bytes=2048, rss_bytes=512, throttled_nanoseconds=3_000_000_000)
@@ -112,3 +113,12 @@ def test_the_summary_has_totals_and_current_rates() -> None:
     assert summary["node"]["fs"]["inodesUsed"] == 6
     [volume] = pod["volume"]
     assert (volume["pvcRef"]["name"], volume["availableBytes"]) == ("db", 80)
+
+
+def test_the_summary_has_the_pressure_of_the_machine() -> None:
+    text = "some avg10=1.50 avg60=0.25 avg300=0.00 total=1234\nfull avg10=0.00 avg60=0.00 avg300=0.00 total=7"
+    machine = MachineUsage(0, 0, pressure=dict.fromkeys(("cpu", "io"), parse_pressure(text)))
+    node = build_summary(NodeUsage("n", 0.0, 0, 0, [], machine), [], {})["node"]
+    assert node["cpu"]["psi"]["some"] == {"avg10": 1.5, "avg60": 0.25, "avg300": 0.0, "total": 1234}
+    assert repr(node["io"]["psi"]["full"]["total"]) == "7"
+    assert "psi" not in node["memory"]

@@ -5,6 +5,7 @@ from __future__ import annotations
 import tempfile
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
+from functools import partial
 from pathlib import Path
 
 import pytest
@@ -13,11 +14,14 @@ pytest.importorskip("grpclib")
 
 from grpclib.exceptions import GRPCError
 
+from orchestrator.client.kinds import PODS
 from orchestrator.kubelet.devices.plugins import DevicePlugins
 from orchestrator.kubelet.node.objects import NodeConfig, build_node_status
 from orchestrator.kubelet.runtime.errors import RuntimeFailure
 from orchestrator.kubelet.runtime.runtime import Device, MachineInfo
+from orchestrator.kubelet.volumes.volume_manager import MinimalVolumeManager
 from tests.kubelet.devices.plugin import RESOURCE, FakeDevicePlugin
+from tests.kubelet.harness import KubeletHarness
 from tests.polling import wait_until
 
 pytestmark = pytest.mark.real_loop
@@ -100,3 +104,31 @@ def test_sick_devices_are_not_allocatable() -> None:
     config = NodeConfig("here", capacity={RESOURCE: "2"}, usable={RESOURCE: "1"})
     status = build_node_status(config, MachineInfo(1000, 2**30, 2**30, "simulated://1"), None, 0.0)
     assert (status["capacity"][RESOURCE], status["allocatable"][RESOURCE]) == ("2", "1")
+
+
+class DeviceVolumeManager(MinimalVolumeManager):
+    def __init__(self, devices: DevicePlugins) -> None:
+        self.devices = devices
+
+    async def release(self, pod_uid: str) -> None:
+        await self.devices.release(pod_uid)
+
+
+async def test_the_status_of_a_pod_follows_the_health_of_its_devices() -> None:
+    with tempfile.TemporaryDirectory() as folder:
+        async with start_device_manager(Path(folder)) as devices, KubeletHarness.start() as harness:
+            await harness.start_kubelet(volume_manager=DeviceVolumeManager(devices))
+            async with start_plugin(devices) as plugin:
+                spec = {"nodeName": "node-1", "containers": [{"name": "c", "image": "x"}]}
+                pod = await harness.client.create(PODS, {"metadata": {"name": "p"}, "spec": spec}, "default")
+                await devices.allocate_for_container(pod["metadata"]["uid"], "c", {RESOURCE: 1})
+                for health in ("Unhealthy", "Healthy"):
+                    plugin.health["a"] = health
+                    plugin.changed.set()
+                    await wait_until(partial(reports_health, harness, health))
+
+
+async def reports_health(harness: KubeletHarness, health: str) -> bool:
+    status = (await harness.client.get(PODS, "p", "default")).get("status") or {}
+    expected = [{"name": RESOURCE, "resources": [{"resourceID": "a", "health": health}]}]
+    return (status.get("containerStatuses") or [{}])[0].get("allocatedResourcesStatus") == expected

@@ -3,13 +3,13 @@
 from __future__ import annotations
 
 from abc import ABC, abstractmethod
-from collections.abc import Callable, Hashable, Iterable, Sequence
+from collections.abc import Callable, Hashable, Iterable, Mapping, Sequence
 from typing import Generic, TypeVar
 
 from orchestrator.api.custom.catalog import ResourceCatalog
 from orchestrator.api.schema import Resource
 from orchestrator.apimachinery.encoded import Object
-from orchestrator.apiserver.admission.matching.rules import list_equivalent_resources
+from orchestrator.apiserver.admission.matching.rules import REVIEWS, list_equivalent_resources
 from orchestrator.apiserver.mirror import ObjectMirror
 from orchestrator.apiserver.writes.write import Operation
 
@@ -36,12 +36,13 @@ class CoverageIndex(ABC, Generic[PhaseT, EntryT, MatchT]):
         self._on_change = on_change
         self._generation = kinds.generation
         self._entries: dict[PhaseT, tuple[EntryT, ...]] = {}
+        self._static_objects: dict[str, list[Object]] = {}
         self._matches: dict[tuple[PhaseT, str, str, str, str, str], tuple[MatchT, ...]] = {}
 
     def find_matches(self, phase: PhaseT, operation: str, resource: Resource, subresource: str) -> tuple[MatchT, ...]:
         """The matches of the entries whose rules cover the kind of request, in the order of the entries."""
         entries = self._entries.get(phase)
-        if not entries or self._is_exempt(resource):
+        if not entries or (resource.group, resource.plural) in REVIEWS:
             return ()
         if self._generation != self._kinds.generation:
             self._matches.clear()
@@ -49,6 +50,8 @@ class CoverageIndex(ABC, Generic[PhaseT, EntryT, MatchT]):
         key = phase, operation, resource.group, resource.version, resource.plural, subresource
         matches = self._matches.get(key)
         if matches is None:
+            if self._is_exempt(resource):
+                entries = tuple(entry for entry in entries if self._is_static(entry))
             equivalents = list_equivalent_resources(self._kinds, resource)
             results = (self._match_entry(entry, operation, resource, equivalents, subresource) for entry in entries)
             matches = self._matches[key] = tuple(match for match in results if match is not None)
@@ -67,7 +70,14 @@ class CoverageIndex(ABC, Generic[PhaseT, EntryT, MatchT]):
             return False
         return all(map(self._selects_by_labels_only, self.find_matches(phase, operation, resource, subresource)))
 
-    def _list_objects_by_name(self, plural: str) -> list[Object]:
+    def set_static_objects(self, objects: Mapping[str, list[Object]]) -> None:
+        """Replace the objects from files, which are given by their plural name. They precede the objects of the API."""
+        self._static_objects.update(objects)
+        self._rebuild_entries()
+
+    def _list_objects_by_name(self, plural: str, *, is_static: bool) -> list[Object]:
+        if is_static:
+            return self._static_objects.get(plural, [])
         return sorted(self._mirror.items(GROUP, plural), key=lambda obj: str(obj["metadata"]["name"]))
 
     def _replace_entries(self, phase: PhaseT, entries: Iterable[EntryT]) -> None:
@@ -76,8 +86,16 @@ class CoverageIndex(ABC, Generic[PhaseT, EntryT, MatchT]):
         self._on_change()
 
     @abstractmethod
+    def _rebuild_entries(self) -> None:
+        """Build the entries of both phases again."""
+
+    @abstractmethod
     def _is_exempt(self, resource: Resource) -> bool:
-        """Whether no entry may cover the resource."""
+        """Whether only entries from files may cover the resource."""
+
+    @abstractmethod
+    def _is_static(self, entry: EntryT) -> bool:
+        """Whether the entry is from a file."""
 
     @abstractmethod
     def _match_entry(

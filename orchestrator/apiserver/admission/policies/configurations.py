@@ -13,7 +13,6 @@ from orchestrator.api.schema import Resource
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apiserver.admission.matching.constraints import Coverage, MatchConstraints
 from orchestrator.apiserver.admission.matching.index import GROUP, CoverageIndex
-from orchestrator.apiserver.admission.matching.rules import REVIEWS
 from orchestrator.apiserver.mirror import ObjectMirror
 
 EXEMPT = {
@@ -21,9 +20,8 @@ EXEMPT = {
     (GROUP, "mutatingadmissionpolicybindings"),
     (GROUP, "validatingadmissionpolicies"),
     (GROUP, "validatingadmissionpolicybindings"),
-    *REVIEWS,
 }
-"""Resources that no policy covers: otherwise a wrong policy could prevent its own removal."""
+"""Resources that no policy of the API covers: otherwise a wrong policy could prevent its own removal."""
 
 
 class PolicyPhase(NamedTuple):
@@ -65,9 +63,11 @@ class AdmissionPolicy(msgspec.Struct, frozen=True, eq=False):
     parameter: tuple[str, str, str] | None
     """Group, version and kind of the parameters."""
     ignores_failure: bool
+    is_static: bool
+    """Whether the policy is from a file."""
 
     @classmethod
-    def from_object(cls, obj: Object, bindings: Sequence[PolicyBinding]) -> AdmissionPolicy:
+    def from_object(cls, obj: Object, bindings: Sequence[PolicyBinding], *, is_static: bool) -> AdmissionPolicy:
         spec = obj["spec"]
         kind = spec.get("paramKind")
         parameter = None
@@ -84,6 +84,7 @@ class AdmissionPolicy(msgspec.Struct, frozen=True, eq=False):
             PolicyScope(bool(kind), variables),
             parameter,
             spec.get("failurePolicy") == "Ignore",
+            is_static,
         )
 
 
@@ -111,20 +112,31 @@ class PolicyRegistry(CoverageIndex[PolicyPhase, AdmissionPolicy, PolicyCandidate
         def listen(key: str, before: Object | None, after: Object | None) -> None:
             if before is not None and after is not None and before.get("spec") == after.get("spec"):
                 return  # only metadata or the status changed
-            self._replace_entries(phase, self._iter_bound_policies(phase))
+            self._rebuild_phase(phase)
             self._mirror_parameters()
 
         return listen
 
-    def _iter_bound_policies(self, phase: PolicyPhase) -> Iterator[AdmissionPolicy]:
-        """The policies that have bindings, by name."""
+    def _rebuild_entries(self) -> None:
+        for phase in (MUTATING, VALIDATING):
+            self._rebuild_phase(phase)
+
+    def _rebuild_phase(self, phase: PolicyPhase) -> None:
+        static_policies = self._iter_bound_policies(phase, is_static=True)
+        self._replace_entries(phase, (*static_policies, *self._iter_bound_policies(phase, is_static=False)))
+
+    def _is_static(self, entry: AdmissionPolicy) -> bool:
+        return entry.is_static
+
+    def _iter_bound_policies(self, phase: PolicyPhase, *, is_static: bool) -> Iterator[AdmissionPolicy]:
+        """The policies that have bindings, by name. Objects from files and from the API never refer to each other."""
         bindings: dict[str, list[PolicyBinding]] = {}
-        for obj in self._list_objects_by_name(phase.bindings):
+        for obj in self._list_objects_by_name(phase.bindings, is_static=is_static):
             bindings.setdefault(obj["spec"].get("policyName") or "", []).append(PolicyBinding.from_object(obj))
-        for obj in self._list_objects_by_name(phase.policies):
+        for obj in self._list_objects_by_name(phase.policies, is_static=is_static):
             policy_bindings = bindings.get(obj["metadata"]["name"])
             if policy_bindings:
-                yield AdmissionPolicy.from_object(obj, policy_bindings)
+                yield AdmissionPolicy.from_object(obj, policy_bindings, is_static=is_static)
 
     def _mirror_parameters(self) -> None:
         """Mirror each policy's ``paramKind``, because policies are evaluated without reading the store."""

@@ -23,7 +23,7 @@ class PolicyAdmission:
     def __init__(
         self, mirror: ObjectMirror, kinds: ResourceCatalog, authorizer: Authorizer, changed: Callable[[], None]
     ) -> None:
-        configurations = PolicyRegistry(mirror, kinds, changed)
+        self.registry = configurations = PolicyRegistry(mirror, kinds, changed)
         selection = PolicySelector(configurations, mirror, ParameterResolver(mirror, kinds))
         expressions = EvaluationFactory(mirror, kinds, authorizer)
         self.enabled_plugins = (

@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import base64
 import binascii
+import itertools
 import posixpath
 from collections.abc import Callable, Iterator, Sequence
 from urllib.parse import urlsplit, urlunsplit
@@ -18,7 +19,7 @@ from orchestrator.api.schema import Resource
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.selectors import Selector
 from orchestrator.apiserver.admission.matching.index import GROUP, CoverageIndex
-from orchestrator.apiserver.admission.matching.rules import REVIEWS, AdmissionRule, find_matched_resource
+from orchestrator.apiserver.admission.matching.rules import AdmissionRule, find_matched_resource
 from orchestrator.apiserver.admission.matching.selectors import parse_selector_or_everything
 from orchestrator.apiserver.keys import split_key
 from orchestrator.apiserver.mirror import ObjectMirror
@@ -85,6 +86,8 @@ class Webhook(msgspec.Struct, frozen=True, eq=False):
     reinvoked: bool
     version: str
     """The ``AdmissionReview`` version to send; "" if the webhook and this server have no version in common."""
+    is_static: bool = False
+    """Whether the webhook is from a file."""
 
 
 class WebhookInvocation(msgspec.Struct, frozen=True, eq=False):
@@ -104,11 +107,25 @@ class WebhookRegistry(CoverageIndex[str, Webhook, WebhookInvocation]):
 
     def _on_configuration_changed(self, key: str, before: Object | None, after: Object | None) -> None:
         plural = split_key(key)[1]
-        self._replace_entries(plural, _iter_webhooks(self._list_objects_by_name(plural)))
+        self._replace_entries(plural, self._iter_webhooks(plural))
+
+    def _rebuild_entries(self) -> None:
+        for plural in (MUTATING, VALIDATING):
+            self._replace_entries(plural, self._iter_webhooks(plural))
+
+    def _iter_webhooks(self, plural: str) -> Iterator[Webhook]:
+        indexes = itertools.count()
+        for is_static in (True, False):
+            for configuration in self._list_objects_by_name(plural, is_static=is_static):
+                for webhook in configuration.get("webhooks") or ():
+                    yield _parse_webhook(configuration["metadata"]["name"], webhook, next(indexes), is_static=is_static)
+
+    def _is_static(self, entry: Webhook) -> bool:
+        return entry.is_static
 
     def _is_exempt(self, resource: Resource) -> bool:
         # A webhook that could refuse changes of configurations could lock everybody out.
-        return resource.group == GROUP or (resource.group, resource.plural) in REVIEWS
+        return resource.group == GROUP
 
     def _match_entry(
         self, entry: Webhook, operation: str, resource: Resource, equivalents: Sequence[Resource], subresource: str
@@ -123,15 +140,7 @@ class WebhookRegistry(CoverageIndex[str, Webhook, WebhookInvocation]):
         return not match.webhook.conditions
 
 
-def _iter_webhooks(configurations: list[Object]) -> Iterator[Webhook]:
-    index = 0
-    for configuration in configurations:
-        for webhook in configuration.get("webhooks") or ():
-            yield _parse_webhook(configuration["metadata"]["name"], webhook, index)
-            index += 1
-
-
-def _parse_webhook(configuration: str, webhook: Object, index: int) -> Webhook:
+def _parse_webhook(configuration: str, webhook: Object, index: int, *, is_static: bool) -> Webhook:
     accepted = webhook.get("admissionReviewVersions") or ()
     return Webhook(
         configuration=configuration,
@@ -148,4 +157,5 @@ def _parse_webhook(configuration: str, webhook: Object, index: int) -> Webhook:
         dry_run=webhook.get("sideEffects") in ("None", "NoneOnDryRun"),
         reinvoked=webhook.get("reinvocationPolicy") == "IfNeeded",
         version=next((version for version in accepted if version in REVIEW_VERSIONS), ""),
+        is_static=is_static,
     )

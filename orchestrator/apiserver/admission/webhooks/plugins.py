@@ -34,7 +34,7 @@ class WebhookAdmission:
         changed: Callable[[], None],
         offloader: Offloader,
     ) -> None:
-        configurations = WebhookRegistry(mirror, kinds, changed)
+        self.registry = configurations = WebhookRegistry(mirror, kinds, changed)
         selection = WebhookSelector(configurations, mirror, kinds, authorizer, converter, offloader)
         caller = WebhookCaller(client, source)
         mutating, validating = (

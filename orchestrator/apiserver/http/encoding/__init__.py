@@ -8,5 +8,6 @@
 | ``sliced_list`` | the JSON of a list, in slices |
 | ``tables`` | responses as ``Table`` or ``PartialObjectMetadata`` |
 | ``conversion``, ``protobuf`` | responses in YAML and protobuf; watches in protobuf |
+| ``gzip_stream`` | compresses the initial objects of a watch |
 | ``json_cache``, ``list_cache`` | cache the JSON of objects and of long lists |
 """

@@ -6,7 +6,6 @@ from __future__ import annotations
 import struct
 
 import orjson
-from aiohttp import web
 
 from orchestrator.api.codec import protobuf_writer
 from orchestrator.api.codec.wire import encode_delimited_field, encode_string_field
@@ -14,6 +13,7 @@ from orchestrator.api.schema import Resource, load_schema
 from orchestrator.apimachinery.work_budget import charge_work
 from orchestrator.apiserver.http.encoding.conversion import PROTOBUF_MICROSECONDS_PER_BYTE
 from orchestrator.apiserver.http.encoding.negotiation import PROTOBUF, MediaType
+from orchestrator.apiserver.http.limits.slow_readers import Stream
 from orchestrator.apiserver.offloading import Offloader
 
 WATCH_TYPE = f"{PROTOBUF};stream=watch"
@@ -44,7 +44,7 @@ def _encode_watch_frames(lines: bytes) -> bytes:
 class ProtobufFrameWriter:
     """Wraps a streaming response: ``write`` takes lines of JSON and sends them as protobuf frames."""
 
-    def __init__(self, stream: web.StreamResponse, offloader: Offloader) -> None:
+    def __init__(self, stream: Stream, offloader: Offloader) -> None:
         self._offloader = offloader
         self._stream = stream
 

@@ -42,7 +42,7 @@ class Stream(Protocol):
 class SlicingStream:
     """Splits large writes, because each layer down to the socket copies what it is given."""
 
-    def __init__(self, stream: web.StreamResponse) -> None:
+    def __init__(self, stream: Stream) -> None:
         self._stream = stream
 
     async def write(self, data: bytes, /) -> None:

@@ -34,6 +34,7 @@ def parse_machine_info(info: Mapping[str, Any], storage_bytes: int) -> MachineIn
         kernel_version=info["KernelVersion"],
         os_image=info["OperatingSystem"],
         machine_id=info.get("ID") or "",
+        in_user_namespace="name=rootless" in (info.get("SecurityOptions") or ()),
     )
 
 

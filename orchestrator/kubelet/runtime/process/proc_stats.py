@@ -11,6 +11,8 @@ from pathlib import Path
 from orchestrator.client.nodes.usage import FilesystemStats, MachineUsage
 from orchestrator.kubelet.runtime.runtime import MachineInfo
 
+INITIAL_UID_MAP = ["0", "0", "4294967295"]
+"""The content of ``uid_map`` outside of any user namespace."""
 PAGE_BYTES = mmap.PAGESIZE
 PROC = Path("/proc")
 
@@ -75,6 +77,7 @@ def machine_usage(folder: Path) -> MachineUsage | None:
         memory_available_bytes=int(memory["MemAvailable"].split()[0]) * 1024 if "MemAvailable" in memory else None,
         inactive_file_bytes=cache * 1024,
         rss_bytes=int(memory.get("AnonPages", "0").split()[0]) * 1024,
+        pressure=_read_machine_pressure(),
     )
 
 
@@ -122,7 +125,22 @@ def read_machine_info(folder: Path, runtime_version: str) -> MachineInfo:
         os_image=_os_name(),
         machine_id=_read_text_or_empty("/etc/machine-id"),
         boot_id=_read_text_or_empty("/proc/sys/kernel/random/boot_id"),
+        swap_bytes=sum(int(row.split()[2]) for row in _read_text_or_empty("/proc/swaps").splitlines()[1:]) * 1024,
+        in_user_namespace=_read_text_or_empty("/proc/self/uid_map").split() not in ([], INITIAL_UID_MAP),
     )
+
+
+def parse_pressure(text: str) -> dict[str, dict[str, float]]:
+    """The lines ``some`` and ``full`` of a file with pressure stall information, each with its values by name."""
+    return {
+        kind: {name: float(value) for name, _, value in (field.partition("=") for field in fields)}
+        for kind, *fields in map(str.split, text.splitlines())
+    }
+
+
+def _read_machine_pressure() -> dict[str, dict[str, dict[str, float]]]:
+    texts = {resource: _read_text_or_empty(f"/proc/pressure/{resource}") for resource in ("cpu", "memory", "io")}
+    return {resource: parse_pressure(text) for resource, text in texts.items() if text}
 
 
 def _read_tick_nanoseconds() -> int:

@@ -1,0 +1,53 @@
+"""Compresses the initial objects of a watch with gzip."""
+
+from __future__ import annotations
+
+import struct
+import zlib
+
+from orchestrator.apiserver.http.limits.slow_readers import Stream
+
+GZIP_HEADER = b"\x1f\x8b\x08\x00\x00\x00\x00\x00\x00\xff"
+"""Deflate, without a file name or a timestamp (RFC 1952)."""
+MAX_STORED_BLOCK_BYTES = 0xFFFF
+LAST_BLOCK = b"\x01\x00\x00\xff\xff"
+"""An empty uncompressed block that ends the data (RFC 1951)."""
+
+
+class GzipStream:
+    """Writes one gzip member, which every HTTP client can read.
+
+    Writes are compressed and buffered until ``end_compression``. Later writes go out at once as uncompressed blocks,
+    so that a long watch neither holds a compressor of 256 KiB nor spends CPU time on each event.
+    """
+
+    def __init__(self, stream: Stream) -> None:
+        self._stream = stream
+        self._compressor: zlib._Compress | None = zlib.compressobj(1, wbits=-zlib.MAX_WBITS)
+        self._unsent = GZIP_HEADER
+        self._checksum = 0
+        self._size = 0
+
+    async def write(self, data: bytes, /) -> None:
+        self._checksum, self._size = zlib.crc32(data, self._checksum), self._size + len(data)
+        await self._send(_encode_stored_blocks(data) if self._compressor is None else self._compressor.compress(data))
+
+    def end_compression(self) -> None:
+        """Release the compressor. The buffered data goes out with the next write."""
+        if self._compressor is not None:
+            self._unsent += self._compressor.flush(zlib.Z_SYNC_FLUSH)
+            self._compressor = None
+
+    async def finish(self) -> None:
+        self.end_compression()
+        await self._send(LAST_BLOCK + struct.pack("<II", self._checksum, self._size % 2**32))
+
+    async def _send(self, data: bytes) -> None:
+        if data:
+            unsent, self._unsent = self._unsent, b""
+            await self._stream.write(unsent + data)
+
+
+def _encode_stored_blocks(data: bytes) -> bytes:
+    blocks = (data[start : start + MAX_STORED_BLOCK_BYTES] for start in range(0, len(data), MAX_STORED_BLOCK_BYTES))
+    return b"".join(struct.pack("<BHH", 0, len(block), len(block) ^ 0xFFFF) + block for block in blocks)
