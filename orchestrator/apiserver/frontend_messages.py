@@ -228,7 +228,7 @@ class ServerInfo(msgspec.Struct, frozen=True, array_like=True):
 
 class FetchServerInfo(Ask[ServerInfo], wire_name="orchestrator.apiserver.door_messages.Fetch"):
     """Fetch the document ``jwks`` or ``openid`` of the token issuer, the readiness (``ready``), or the metrics of the
-    priority levels (``flows``)."""
+    priority levels (``flows``) or of the OpenID Connect issuers (``issuers``)."""
 
     what: str
 

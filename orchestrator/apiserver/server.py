@@ -112,6 +112,7 @@ if TYPE_CHECKING:
     from orchestrator.apiserver.admission.static_manifests import StaticManifests
     from orchestrator.apiserver.audit.audit import RequestAuditor
     from orchestrator.apiserver.authentication.configuration import AuthenticationConfiguration
+    from orchestrator.apiserver.authentication.issuer import JwtIssuer
     from orchestrator.apiserver.authorization.configuration import Authorizers
 
 WITHDRAW_SECONDS = 1.0
@@ -161,6 +162,7 @@ class ApiServer(Actor):
         self._audit: RequestAuditor | None = None
         self._outbound: OutboundClient | None = None
         self._entry: FlowControlGate | None = None
+        self._issuers: list[JwtIssuer] = []
         self._watched_prefixes: set[str] = set()
         """The mirrored prefixes that are watched."""
 
@@ -248,7 +250,8 @@ class ApiServer(Actor):
         if authentication is not None:
             from orchestrator.apiserver.authentication.issuer import JwtIssuer
 
-            readers += [JwtIssuer(jwt, outbound, clock) for jwt in authentication.jwt]
+            self._issuers = [JwtIssuer(jwt, outbound, clock) for jwt in authentication.jwt]
+            readers += self._issuers
         if config.token_webhook is not None:
             from orchestrator.apiserver.authentication.webhook import TokenWebhook
 
@@ -524,6 +527,8 @@ class ApiServer(Actor):
                 return ServerInfo(
                     self._flows.collect_metrics() if self._flows is not None and self._flows.ready else {}
                 )
+            case "issuers":
+                return ServerInfo({"issuers": [issuer.describe_fetches() for issuer in self._issuers]})
             case "ready":
                 await self._storage.get(["core/namespaces/default"])
                 return ServerInfo({})

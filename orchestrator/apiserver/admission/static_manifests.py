@@ -40,7 +40,7 @@ def load_static_manifests(plugin: str, directory: Path) -> StaticManifests:
     """Read all objects of the directory. Raises ValueError, whose message names the file and the cause."""
     objects: dict[str, dict[str, Object]] = {kind: {} for kind in KINDS_BY_PLUGIN[plugin]}
     for path, document in _iter_documents(directory):
-        kind, name = document["kind"], document["metadata"]["name"]
+        kind, name = document["kind"], document["metadata"].get("name") or ""
         if kind not in objects or document["apiVersion"] != f"{GROUP}/v1":
             expected = f"{' or '.join(objects)} of {GROUP}/v1"
             raise ValueError(f"{path}: expected {expected}, found {kind} of {document['apiVersion']}")
@@ -80,7 +80,7 @@ def _prepare_object(document: Object) -> Object:
 
 def _iter_static_problems(obj: Object) -> Iterator[str]:
     """A static object needs the reserved suffix, and must not depend on objects of the API."""
-    if not obj["metadata"]["name"].endswith(STATIC_SUFFIX):
+    if not (obj["metadata"].get("name") or "").endswith(STATIC_SUFFIX):
         yield f"the name must end with {STATIC_SUFFIX}"
     for field in ("paramKind", "paramRef"):
         if field in (obj.get("spec") or {}):

@@ -32,6 +32,12 @@ class JwtIssuer:
         self._last_fetch_time: float | None = None
         self._fetch_error = ""
         self._fetching = asyncio.Lock()
+        self._fetch_times: dict[str, float] = {}
+        """The Unix time of the last fetch with each result, ``success`` or ``failure``."""
+
+    def describe_fetches(self) -> dict[str, Any]:
+        """The issuer's URL, the times of the last fetches and the current keys, for the server's metrics."""
+        return {"url": self._issuer.url, "times": self._fetch_times, "keys": self._keys}
 
     @cached_property
     def _claim_mapper(self) -> ClaimMapper:
@@ -107,6 +113,7 @@ class JwtIssuer:
             self._fetch_error = ""
         except CallError as error:
             self._fetch_error = f": {error}"
+        self._fetch_times["failure" if self._fetch_error else "success"] = self._clock.time()
 
 
 def _verify_signature(token: str, key: dict[str, Any], algorithm: str) -> dict[str, Any] | None:

@@ -37,7 +37,7 @@ class IdentityLease:
         self._context = context
         self._storage = storage
         self._new_uid = new_uid
-        self._name = _compute_lease_name(identity)
+        self._name = compute_lease_name(identity)
         self._holder = f"{self._name}_{new_uid()}"
         hostname_label = re.sub(r"[^\w.-]", "-", identity.hostname, flags=re.ASCII)[:63].strip("_.-")
         self._labels = {IDENTITY_LABEL: COMPONENT, "kubernetes.io/hostname": hostname_label}
@@ -85,7 +85,7 @@ class IdentityLease:
         }
 
 
-def _compute_lease_name(identity: ServerIdentity) -> str:
+def compute_lease_name(identity: ServerIdentity) -> str:
     """The name that kube-apiserver derives from the hostname. Members may share a machine, so their number is added."""
     fields = (identity.hostname, COMPONENT, *([str(identity.member)] if identity.member else ()))
     digest = hashlib.sha256(b"".join(struct.pack(">H", len(field)) + field for field in map(str.encode, fields)))

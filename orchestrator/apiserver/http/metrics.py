@@ -1,11 +1,15 @@
-"""The families of ``/metrics``: components, actors summed by kind, priority levels and certificates."""
+"""The families of ``/metrics``: components, actors summed by kind, priority levels, certificates and issuers."""
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator, Mapping
+import hashlib
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+
+import orjson
 
 from actors import Node
-from orchestrator.apiserver.config import ServerKeys
+from orchestrator.apimachinery.encoded import Object
+from orchestrator.apiserver.config import ServerIdentity, ServerKeys
 from orchestrator.apiserver.exposition import HistogramFamily, MetricFamily
 from orchestrator.client.metrics.components import ComponentMetrics, Histogram, Metric, Sample
 
@@ -70,6 +74,27 @@ def collect_certificate_metrics(keys: ServerKeys | None) -> Iterator[MetricFamil
         rows = [((name,), expiry) for name, expiry in keys.expiries.items()]
         description = "The Unix time at which a certificate of this server expires."
         yield MetricFamily("podium_certificate_expiration_timestamp_seconds", description, ("name",), rows)
+
+
+def collect_issuer_metrics(issuers: Sequence[Object], identity: ServerIdentity | None) -> Iterator[MetricFamily]:
+    """The metrics of the key fetches from OpenID Connect issuers, under the names of Kubernetes."""
+    from orchestrator.apiserver.bootstrap.identity_lease import compute_lease_name
+
+    server = _hash_label(compute_lease_name(identity).encode()) if identity else ""
+    prefix, labels = "apiserver_authentication_jwt_authenticator_jwks_fetch", ("jwt_issuer_hash", "apiserver_id_hash")
+    fetches, key_sets = [], []
+    for issuer in issuers:
+        source = _hash_label(issuer["url"].encode()), server
+        fetches += [((result, *source), timestamp) for result, timestamp in issuer["times"].items()]
+        if "success" in issuer["times"]:
+            key_sets.append(((*source, _hash_label(orjson.dumps(issuer["keys"]))), 1))
+    description = "The Unix time of the last successful or failed fetch of an issuer's keys."
+    yield MetricFamily(f"{prefix}_last_timestamp_seconds", description, ("result", *labels), fetches)
+    yield MetricFamily(f"{prefix}_last_key_set_info", "The hash of an issuer's keys.", (*labels, "hash"), key_sets)
+
+
+def _hash_label(value: bytes) -> str:
+    return f"sha256:{hashlib.sha256(value).hexdigest()}"
 
 
 def _walk_actor_tree(nodes: Iterable[Node]) -> Iterator[Node]:

@@ -23,6 +23,7 @@ from orchestrator.apiserver.http.metrics import (
     collect_actor_metrics,
     collect_certificate_metrics,
     collect_flow_control_metrics,
+    collect_issuer_metrics,
     group_samples,
     list_component_samples,
 )
@@ -84,6 +85,9 @@ async def serve_metrics(
         *collect_certificate_metrics(exchange.server.config.keys),
         *collect_actor_metrics(context.system.tree()),
     ]
+    if (config := exchange.server.config).authentication is not None:
+        fetches = (await exchange.server.api.ask(FetchServerInfo("issuers"), REQUEST_SECONDS)).body or {}
+        families += collect_issuer_metrics(fetches.get("issuers", ()), config.identity)
     body = await context.blocking(encode_metrics, families)  # thousands of samples would block the event loop
     return _respond_with_document(exchange.request, Document(collect_process_metrics() + body, METRICS_TEXT))
 

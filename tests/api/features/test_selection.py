@@ -101,7 +101,6 @@ UNFINISHED_DEFAULT_GATES = {
     "SELinuxChangePolicy",
     "SELinuxMount",
     "SELinuxMountReadWriteOncePod",
-    "StructuredAuthenticationConfigurationJWKSMetrics",
     "UserNamespacesSupport",
 }
 """The gates that are on by default and could apply to Podium, but on which no component acts."""

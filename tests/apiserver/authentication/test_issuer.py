@@ -2,12 +2,15 @@
 
 from __future__ import annotations
 
+import hashlib
 import json
 import time
 from collections.abc import AsyncIterator
+from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
+import aiohttp
 import jwt
 import pytest
 import yaml
@@ -100,6 +103,17 @@ async def test_a_new_key_is_fetched(issuer: ExternalService, tmp_path: Path, mon
         assert "error" in await review_token(api, sign_token(issuer, "b"))
         publish_keys(issuer, "a", "b")
         assert (await review_token(api, sign_token(issuer, "b")))["authenticated"]
+
+
+async def test_the_metrics_report_the_fetches_of_keys(issuer: ExternalService, tmp_path: Path) -> None:
+    config = replace(config_with_issuer(issuer, tmp_path), authorize=False)
+    async with start_api_server(config) as api, api.serve_http(config) as port, aiohttp.ClientSession() as session:
+        await review_token(api, sign_token(issuer))
+        async with session.get(f"http://127.0.0.1:{port}/metrics") as response:
+            lines = (await response.text()).splitlines()
+    fetch, key_set = (line for line in lines if line.startswith("apiserver_authentication_jwt_authenticator_jwks"))
+    assert 'result="success"' in fetch
+    assert f'jwt_issuer_hash="sha256:{hashlib.sha256(issuer.url.encode()).hexdigest()}"' in key_set
 
 
 async def test_an_issuer_that_does_not_answer_is_named(issuer: ExternalService, tmp_path: Path) -> None:
