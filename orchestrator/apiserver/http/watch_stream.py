@@ -61,7 +61,8 @@ async def stream_watch(
                 return await send_watch_error(request, encoder.view, decode_status(response), audit_id)
             if response.code >= 400:
                 return response
-            options, gzip_stream = call.request.options, None
+            options = call.request.options
+            gzip_stream: GzipStream | None = None
 
             def end_initial_events() -> None:
                 exchange.end_turn()

@@ -15,6 +15,7 @@ from yarl import URL
 
 from orchestrator.apiserver.config import ServerConfig
 from orchestrator.apiserver.http.encoding.bodies import MAX_BODY_BYTES
+from orchestrator.apiserver.http.encoding.gzip_stream import FLUSH_BLOCK
 from orchestrator.apiserver.http.server import STOP_SECONDS
 from orchestrator.ui.routes import list_ui_routes
 from tests.api.custom.definitions import definition
@@ -219,7 +220,7 @@ async def test_a_watch_with_initial_events_is_one_gzip_member_and_delivers_each_
             assert response.headers["Content-Encoding"] == "gzip"
             decompressor, compressed, text = zlib.decompressobj(wbits=31), b"", b""
             for line_count in (2, 3):
-                while text.count(b"\n") < line_count:
+                while text.count(b"\n") < line_count or not compressed.endswith(FLUSH_BLOCK):
                     compressed += (chunk := await response.content.readany())
                     text += decompressor.decompress(chunk)
                 if line_count == 2:

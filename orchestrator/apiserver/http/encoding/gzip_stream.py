@@ -10,6 +10,8 @@ from orchestrator.apiserver.http.limits.slow_readers import Stream
 GZIP_HEADER = b"\x1f\x8b\x08\x00\x00\x00\x00\x00\x00\xff"
 """Deflate, without a file name or a timestamp (RFC 1952)."""
 MAX_STORED_BLOCK_BYTES = 0xFFFF
+FLUSH_BLOCK = b"\x00\x00\x00\xff\xff"
+"""An empty uncompressed block. Go's decompressor holds data back until it reads such a block."""
 LAST_BLOCK = b"\x01\x00\x00\xff\xff"
 """An empty uncompressed block that ends the data (RFC 1951)."""
 
@@ -50,4 +52,4 @@ class GzipStream:
 
 def _encode_stored_blocks(data: bytes) -> bytes:
     blocks = (data[start : start + MAX_STORED_BLOCK_BYTES] for start in range(0, len(data), MAX_STORED_BLOCK_BYTES))
-    return b"".join(struct.pack("<BHH", 0, len(block), len(block) ^ 0xFFFF) + block for block in blocks)
+    return b"".join(struct.pack("<BHH", 0, len(block), len(block) ^ 0xFFFF) + block for block in blocks) + FLUSH_BLOCK
