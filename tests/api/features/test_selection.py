@@ -95,7 +95,6 @@ UNFINISHED_DEFAULT_GATES = {
     "ContainerCheckpoint",
     "KubeletSeparateDiskGC",
     "NativeHistograms",
-    "NodeLogQuery",
     "PodsAPI",
     "ResourceHealthStatusMessage",
     "SELinuxChangePolicy",
@@ -109,4 +108,4 @@ UNFINISHED_DEFAULT_GATES = {
 def test_only_the_listed_default_gates_have_no_effect():
     without_effect = (Support.MISSING, Support.API_ONLY)
     unfinished = {gate for gate in list_default_gates() if load_support()[gate].support in without_effect}
-    assert not unfinished - UNFINISHED_DEFAULT_GATES
+    assert unfinished == UNFINISHED_DEFAULT_GATES
