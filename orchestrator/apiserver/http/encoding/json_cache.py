@@ -40,6 +40,8 @@ _decode_raw_entries = msgspec.msgpack.Decoder(list[msgspec.Raw] | None).decode
 _PLAIN_KEYS = re.compile(rb'k:\{(?:"[^"\\ !]*":"[^"\\ !]*",?)+\}').findall
 """Finds the ``k:{...}`` keys of managed fields that sort the same as text and by value. Such keys have no numbers,
 escapes or characters below ``"``."""
+_PORT_NUMBERS = re.compile(rb'k:\{"(?:containerPort|port)":([0-9]+),"protocol":"[A-Z]+"\}').findall
+"""Finds the numbers in the keys of ports, which sort correctly as text if they have the same length."""
 
 ASCII_ESCAPES = ((b"<", b"\\u003c"), (b">", b"\\u003e"), (b"&", b"\\u0026"))
 GO_ESCAPES = (
@@ -140,12 +142,17 @@ def _join_json_array(texts: list[bytes]) -> orjson.Fragment:
 def _encode_managed_entry(entry: bytes) -> bytes:
     decoded = decode_part(entry)
     fields = decoded.get("fieldsV1")
-    if fields and len(_PLAIN_KEYS(entry)) == entry.count(b"k:{"):
+    if fields and _sorts_as_text(entry):
         decoded["fieldsV1"] = orjson.Fragment(orjson.dumps(fields, option=orjson.OPT_SORT_KEYS))
     elif fields:
         charge_work(len(entry) * SORT_MICROSECONDS_PER_BYTE)
         decoded["fieldsV1"] = sort_field_set(fields)
     return _copy_without_spare_capacity(orjson.dumps(decoded))
+
+
+def _sorts_as_text(entry: bytes) -> bool:
+    ports = _PORT_NUMBERS(entry)
+    return len(_PLAIN_KEYS(entry)) + len(ports) == entry.count(b"k:{") and len(set(map(len, ports))) <= 1
 
 
 @_cache_small_parts(MAX_STATUSES)

@@ -37,11 +37,13 @@ def test_what_is_put_together_is_what_would_be_written_whole(obj: dict[str, Any]
 
 
 LIST_KEYS = st.fixed_dictionaries({"name": st.one_of(st.text(max_size=4), st.integers(-5, 500), st.booleans())})
+PORT_KEYS = st.fixed_dictionaries({"port": st.integers(1, 120), "protocol": st.sampled_from(["TCP", "UDP"])})
 SETS = st.recursive(
     st.just({}),
     lambda inner: st.one_of(
         st.dictionaries(st.text(max_size=4).map("f:{}".format), inner, max_size=4),
         st.dictionaries(LIST_KEYS.map(lambda keys: "k:" + orjson.dumps(keys).decode()), inner, max_size=4),
+        st.dictionaries(PORT_KEYS.map(lambda keys: "k:" + orjson.dumps(keys).decode()), inner, max_size=4),
     ),
     max_leaves=12,
 )
