@@ -1,7 +1,8 @@
 """``make bench-kubernetes``: the same workloads against Kubernetes with KWOK and against Podium, as one table.
 
 Every measurement gets a new cluster with 100 nodes, and only one system runs at a time. The system ``podium`` records
-only warning Events of kubelets, because KWOK records no normal ones. The system ``podium-events`` records all Events.
+only warning Events of kubelets, because KWOK records no normal ones. The system ``podium-events`` records all Events,
+and ``podium-worker`` is ``podium`` with its controllers, scheduler and kubelets in a second process.
 """
 
 from __future__ import annotations
@@ -25,7 +26,13 @@ from orchestrator.bench.failure import BenchmarkError
 from orchestrator.bench.machine import describe_machine
 from orchestrator.cli.bench.options import parse_count, parse_positive_number
 
-SYSTEM_TITLES = {"kubernetes": "Kubernetes", "podium": "Podium", "podium-events": "Podium with all Events"}
+SYSTEM_TITLES = {
+    "kubernetes": "Kubernetes",
+    "podium": "Podium",
+    "podium-events": "Podium with all Events",
+    "podium-worker": "Podium with a worker",
+}
+WORKER_PLACEMENT = "controllers=worker,scheduler=worker,kubelets=worker"
 Samples = dict[str, dict[str, list[Sample]]]
 """The samples by row and system."""
 
@@ -50,6 +57,7 @@ def measure_workloads(options: argparse.Namespace, samples: Samples) -> None:
     starters: dict[str, Callable[[Path], AbstractContextManager[ApiServerUnderLoad]]] = {
         "podium": partial(run_podium, normal_events=False, place=options.place),
         "podium-events": partial(run_podium, normal_events=True, place=options.place),
+        "podium-worker": partial(run_podium, normal_events=False, place=WORKER_PLACEMENT),
     }
     if "kubernetes" in options.systems:
         starters["kubernetes"] = partial(run_kubernetes, peers=find_peers(Path(options.peers), options.stages))
