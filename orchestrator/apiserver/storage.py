@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Awaitable, Mapping, Sequence
-from typing import TypeVar
+from typing import NamedTuple, TypeVar
 
 from msgspec.structs import replace
 
@@ -15,6 +15,7 @@ from orchestrator.store.protocol import (
     MAX_BATCH_OPS,
     Batch,
     Change,
+    ChangeOutcome,
     ChangeResult,
     Compare,
     Get,
@@ -51,6 +52,24 @@ INEXACT = (
     "results. Continuing with the provided token results in an inconsistent list - objects that were created, "
     "modified, or deleted between the time the first chunk was returned and now may show up in the list."
 )
+
+
+class CompareFailed(Exception):
+    """A write changed nothing, because a condition of its ``SideChanges`` did not hold."""
+
+
+class SideChanges(NamedTuple):
+    """Changes of other objects that are committed in one transaction with a write, and their conditions."""
+
+    compares: Sequence[Compare] = ()
+    changes: Sequence[Change] = ()
+
+
+def summarize_transaction(results: Sequence[ChangeResult]) -> ChangeResult:
+    """The first failure, or else the result of the first change. Raises ``CompareFailed`` if there are no results."""
+    if not results:
+        raise CompareFailed
+    return next((result for result in results if result.outcome is not ChangeOutcome.DONE), results[0])
 
 
 class StoreClient:

@@ -84,7 +84,9 @@ class FakeApi(Actor):
                 )
             case Unwatch(watch=watch):
                 return self._watchers.pop(watch, None) and None
-            case WatchCredit():
+            case WatchCredit(watch=watch, frames=frames):
+                if not frames and (watcher := self._watchers.get(watch)):  # A credit of 0 requests progress.
+                    watcher.subscriber.tell_nowait(Changes.of(watch, watcher.tag, self.revision, []))
                 return None
             case _:
                 assert_never(message)

@@ -110,28 +110,6 @@ async def test_a_quota_counts_created_and_deleted_objects() -> None:
         assert (used["pods"], used["requests.cpu"]) == ("1", "500m")
 
 
-async def test_usage_charged_by_admission_is_kept_until_the_object_can_exist() -> None:
-    async with ControllerHarness.start() as harness:
-        await harness.start_controller(ResourceQuotaController)
-        quota = {
-            "apiVersion": "v1",
-            "kind": "ResourceQuota",
-            "metadata": {"name": "q", "namespace": "default"},
-            "spec": {"hard": {"pods": "5"}},
-        }
-        stored = await harness.client.create(RESOURCEQUOTAS, quota)
-        await harness.settle()
-        for charged in ("1", "2"):
-            stored = await harness.client.get(RESOURCEQUOTAS, "q", "default")
-            status = {"hard": {"pods": "5"}, "used": {"pods": charged}}
-            await harness.client.update_status(RESOURCEQUOTAS, {**stored, "status": status})
-            await harness.settle(0.7)  # admission has charged the quota, the pod is not stored yet
-            assert (await harness.client.get(RESOURCEQUOTAS, "q", "default"))["status"]["used"] == {"pods": charged}
-        await harness.client.create(PODS, bare_pod("one", {}))
-        await harness.settle(12.0)
-        assert (await harness.client.get(RESOURCEQUOTAS, "q", "default"))["status"]["used"] == {"pods": "1"}
-
-
 async def test_a_finished_job_is_deleted_after_its_ttl() -> None:
     async with ControllerHarness.start() as harness:
         await harness.start_controller(TtlAfterFinishedController)

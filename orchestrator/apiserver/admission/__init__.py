@@ -12,6 +12,6 @@ server passes its plugins to ``ApiServer``.
 calls the servers that MutatingWebhookConfigurations and ValidatingWebhookConfigurations name. Both select requests with
 ``matching/``. ``static_manifests`` loads webhooks and policies from files.
 
-``prefetch`` finds the objects that the plugins will look up. ``quota`` charges all writes of a turn at
-once.
+``prefetch`` finds the objects that the plugins will look up. ``quota`` commits each write together with
+its charge.
 """

@@ -1,13 +1,16 @@
-"""ResourceQuota: the writes of a turn are charged to the quotas of their namespaces before they are committed.
+"""ResourceQuota: a write and its charge to the quotas of its namespace are committed in one transaction.
 
-All writes of one namespace are charged with one conditional update of each quota's status, so that two requests cannot
-both use the last of a quota. The quota controller recounts, and so gives back what a failed write was charged.
+The transaction requires that the quotas still have the values against which the write was checked. Therefore two
+requests cannot both use the last of a quota, a write that fails is never charged, and the usage at any revision of a
+quota belongs to objects that are stored at that revision. The quota controller relies on this when it lowers the usage.
 """
 
 from __future__ import annotations
 
-from collections import defaultdict
-from collections.abc import Awaitable, Callable, Sequence
+import asyncio
+from collections import defaultdict, deque
+from collections.abc import Sequence
+from weakref import WeakValueDictionary
 
 from orchestrator.api.quota_scopes import is_in_quota_scope
 from orchestrator.api.quota_usage import Usage, compute_quota_usage, find_unspecified_resources
@@ -15,100 +18,165 @@ from orchestrator.api.reason import Reason
 from orchestrator.apimachinery import errors
 from orchestrator.apimachinery.encoded import Object, encode_part
 from orchestrator.apimachinery.quantity import Quantity
+from orchestrator.apiserver.cause import encode_cause
 from orchestrator.apiserver.keys import object_key
 from orchestrator.apiserver.mirror import ObjectMirror
+from orchestrator.apiserver.storage import CompareFailed, SideChanges, StoreClient, to_encoded_object
+from orchestrator.apiserver.writes.commit import WriteCommitter
 from orchestrator.apiserver.writes.write import Write
-from orchestrator.store.protocol import Change
+from orchestrator.store.protocol import Change, Compare, CompareRelation, CompareTarget, Value
 
-MAX_CHARGES = 8
-"""The most attempts to update a quota's status before the write is refused as a conflict."""
+MAX_PIPELINED_WRITES = 64
+"""The most transactions of one namespace that are sent together, so that the store can sync them to disk at once."""
+MAX_FAILED_ROUNDS = 32
+"""Writes are refused as conflicts if other servers change their quotas first this many times in a row."""
 
-Charge = tuple[Write, str, Usage]
-"""A write, the uid of a quota, and what the write adds to the usage of that quota."""
-Commit = Callable[[Sequence[Change]], Awaitable[bool]]
-"""Commits changes and returns whether all succeeded. If not, the mirror has the current objects (``writes.commit``)."""
+_CAUSE = encode_cause(None, "quota")
 
 
 class QuotaAdmission:
-    def __init__(self, mirror: ObjectMirror, commit: Commit) -> None:
+    """Commits the writes of a server and charges them to quotas."""
+
+    def __init__(self, mirror: ObjectMirror, storage: StoreClient, committer: WriteCommitter) -> None:
         self._mirror = mirror
-        self._commit = commit
+        self._storage = storage
+        self._committer = committer
+        self._locks: WeakValueDictionary[str, asyncio.Lock] = WeakValueDictionary()
+        """A lock for each namespace, so that the batches of this server do not invalidate each other's charges."""
 
     @property
     def has_quotas(self) -> bool:
         return self._mirror.has_objects("", "resourcequotas")
 
-    async def charge(self, writes: Sequence[Write]) -> list[Write]:
-        """The writes that fit the quotas. The others are refused with Forbidden."""
-        if not self.has_quotas:
-            return list(writes)
-        by_namespace: dict[str, list[Write]] = defaultdict(list)
+    async def charge_and_commit(self, writes: Sequence[Write]) -> list[Write]:
+        """Commit the writes that fit the quotas, and refuse the others. Returns the writes that have to start again."""
+        quotas: dict[str, list[Object]] = defaultdict(list)
+        for quota in self._mirror.items("", "resourcequotas"):
+            quotas[quota["metadata"]["namespace"]].append(quota)
+        unlimited: list[Write] = []
+        limited: dict[str, deque[Write]] = defaultdict(deque)
+        retries: list[Write] = []
         for write in writes:
-            if _is_charged(write):
-                by_namespace[write.call.namespace].append(write)
-        refused: set[int] = set()
-        for namespace, charged in by_namespace.items():
-            if any(True for _ in self._mirror.items("", "resourcequotas", namespace)):
-                refused.update(map(id, await self._charge_namespace(namespace, charged)))
-        return [write for write in writes if id(write) not in refused]
+            if not _is_limited(write, quotas.get(write.call.namespace, ())):
+                unlimited.append(write)
+            elif write.predecessor is not None:
+                retries.append(write)  # The write cannot share its transaction with the write that it builds on.
+            else:
+                limited[write.call.namespace].append(write)
+        if not limited:
+            return retries + await self._committer.commit(unlimited)
+        async with asyncio.TaskGroup() as group:
+            tasks = [group.create_task(self._committer.commit(unlimited))]
+            tasks += [group.create_task(self._commit_namespace(*entry)) for entry in limited.items()]
+        return retries + [write for task in tasks for write in task.result()]
 
-    async def _charge_namespace(self, namespace: str, writes: list[Write]) -> list[Write]:
-        """Charge the writes of one namespace. Returns those that were refused."""
-        refused: list[Write] = []
-        for _ in range(MAX_CHARGES):
-            changes, exceeding, charges = _plan_charges(self._mirror, namespace, writes)
-            for write, error in exceeding:
-                write.reject(error)
-                refused.append(write)
-                writes.remove(write)
-            if not changes or await self._commit(changes):
-                _remember_charges(charges)
-                return refused
-        for write in writes:
-            write.reject(errors.conflict("", "resourcequotas", "", "the quota changes too often to be charged"))
-        return [*refused, *writes]
+    async def _commit_namespace(self, namespace: str, pending: deque[Write]) -> list[Write]:
+        retries: list[Write] = []
+        failure = errors.conflict("", "resourcequotas", "", "the quota changes too often to be charged")
+        round_size, failed_rounds = MAX_PIPELINED_WRITES, 0
+        async with self._locks.setdefault(namespace, asyncio.Lock()):
+            while pending and failed_rounds < MAX_FAILED_ROUNDS:
+                try:
+                    ledgers = await self._read_quotas(namespace)
+                except errors.StatusError as error:
+                    failure = error
+                    break
+                count_before = len(pending)
+                retries += await self._commit_round(_plan_round(ledgers, pending, round_size), pending)
+                progress = count_before - len(pending)
+                round_size = min(2 * progress, MAX_PIPELINED_WRITES) or 1
+                failed_rounds = 0 if progress else failed_rounds + 1
+        for write in pending:
+            write.reject(failure)
+        return retries
+
+    async def _read_quotas(self, namespace: str) -> list[_QuotaLedger]:
+        quotas = self._mirror.items("", "resourcequotas", namespace)
+        keys = [object_key("", "resourcequotas", namespace, quota["metadata"]["name"]) for quota in quotas]
+        reply = self._storage.get_nowait(keys) or await self._storage.get(keys)
+        return [_QuotaLedger(value) for value in reply.values if value is not None]
+
+    async def _commit_round(self, planned: Sequence[tuple[Write, SideChanges]], pending: deque[Write]) -> list[Write]:
+        """Send the transactions together. Each expects the quotas as the previous transaction leaves them.
+
+        A write whose quotas have other values returns to ``pending``. Returns the writes that have to start again.
+        """
+        async with asyncio.TaskGroup() as group:
+            tasks = [(write, group.create_task(self._commit_write(write, charge))) for write, charge in planned]
+        pending.extendleft(write for write, task in reversed(tasks) if task.result() is None)
+        return [write for _, task in tasks for write in task.result() or ()]
+
+    async def _commit_write(self, write: Write, charge: SideChanges) -> list[Write] | None:
+        if not charge.changes:
+            return await self._committer.commit([write])
+        try:
+            return await self._committer.commit_with_side_changes(write, charge)
+        except CompareFailed:
+            return None
 
 
-def _is_charged(write: Write) -> bool:
-    """Whether the write creates or changes an object itself, the resources of a pod, or the status of a claim."""
+class _QuotaLedger:
+    """A stored quota with the charges that are planned for it."""
+
+    def __init__(self, value: Value) -> None:
+        self.quota = to_encoded_object(value).decode()
+        self.used = _parse_used_amounts(self.quota)
+        self._key = value.key
+        self._metadata, self._status, self._rest = value.parts
+
+    def charge_usage(self, added: Usage) -> tuple[Compare, Change]:
+        """Add to the usage. Returns the condition that the quota has its previous value, and the change."""
+        previous = self._metadata + self._status + self._rest
+        self.used = {name: amount + added[name] if name in added else amount for name, amount in self.used.items()}
+        used = {name: str(amount) for name, amount in self.used.items()}
+        self._status = encode_part({"hard": _get_hard_limits(self.quota), "used": used})
+        compare = Compare(self._key, CompareTarget.VALUE, CompareRelation.EQUAL, previous)
+        return compare, Change(self._key, (None, self._status, None), cause=_CAUSE)
+
+
+def _plan_round(ledgers: Sequence[_QuotaLedger], pending: deque[Write], size: int) -> list[tuple[Write, SideChanges]]:
+    """Take up to ``size`` writes from ``pending``, each with its charge, and refuse the writes that exceed a quota.
+
+    A write is refused only for committed usage: the round ends before a write that planned charges leave no room for.
+    """
+    planned: list[tuple[Write, SideChanges]] = []
+    while pending and len(planned) < size:
+        write = pending[0]
+        deltas = [(ledger, added) for ledger in ledgers if (added := _compute_usage_delta(write, ledger.quota))]
+        error = _find_violation(write, deltas)
+        if error is not None and planned:
+            break
+        pending.popleft()
+        if error is not None:
+            write.reject(error)
+            continue
+        charges = [
+            ledger.charge_usage(added)
+            for ledger, added in deltas
+            if not write.call.options.dry_run and any(added.get(name) for name in ledger.used)
+        ]
+        planned.append((write, SideChanges([compare for compare, _ in charges], [change for _, change in charges])))
+    return planned
+
+
+def _find_violation(write: Write, deltas: Sequence[tuple[_QuotaLedger, Usage]]) -> errors.StatusError | None:
+    if write.call.subresource == "status":  # A status reports storage that is allocated already.
+        return None
+    violations = (_check_quota_exceeded(write, ledger.quota, ledger.used, added) for ledger, added in deltas)
+    return next((error for error in violations if error is not None), None)
+
+
+def _is_limited(write: Write, quotas: Sequence[Object]) -> bool:
+    """Whether one of the quotas may be charged for the write, or may refuse it."""
     call, change = write.call, write.change
     affects_usage = call.subresource in ("", "resize") or call.resource.plural == "persistentvolumeclaims"
-    return bool(call.namespace and affects_usage and write.new and change and change.parts is not None)
-
-
-def _plan_charges(
-    mirror: ObjectMirror, namespace: str, writes: list[Write]
-) -> tuple[list[Change], list[tuple[Write, errors.StatusError]], list[Charge]]:
-    """The new statuses of the quotas, the writes that exceed a quota, and the charges of the other writes."""
-    quotas = list(mirror.items("", "resourcequotas", namespace))
-    used = [_parse_used_amounts(quota) for quota in quotas]
-    touched: set[int] = set()
-    charges: list[Charge] = []
-    refused: list[tuple[Write, errors.StatusError]] = []
-    for write in writes:
-        assert write.new is not None
-        charged = [(position, _compute_usage_delta(write, quota)) for position, quota in enumerate(quotas)]
-        error = None
-        for position, added in charged:
-            if added and write.call.subresource != "status":  # A status reports storage that is allocated already.
-                error = error or _check_quota_exceeded(write, quotas[position], used[position], added)
-        if error is not None:
-            refused.append((write, error))
-            continue
-        for position, added in charged:
-            if not write.call.options.dry_run and _add_usage(used[position], added):
-                touched.add(position)
-                charges.append((write, quotas[position]["metadata"]["uid"], added))
-    return [_build_status_change(quotas[position], used[position]) for position in sorted(touched)], refused, charges
-
-
-def _remember_charges(charges: list[Charge]) -> None:
-    """Record the charges in their writes, so that a write that starts again after a conflict is not charged twice."""
-    for write, quota_uid, added in charges:
-        earlier = write.quota_charges = write.quota_charges or {}
-        total = earlier.setdefault(quota_uid, {})
-        for name, amount in added.items():
-            total[name] = total[name] + amount if name in total else amount
+    if not (quotas and affects_usage and write.new and change and change.parts is not None):
+        return False
+    return any(
+        write.resource.kind == "Pod" or not added.keys().isdisjoint(_get_hard_limits(quota))
+        for quota in quotas
+        if (added := _compute_usage_delta(write, quota))
+    )
 
 
 def _compute_usage_delta(write: Write, quota: Object) -> Usage:
@@ -120,24 +188,13 @@ def _compute_usage_delta(write: Write, quota: Object) -> Usage:
     added = compute_quota_usage(resource, write.new)
     if write.old is not None and _matches_scopes(quota, write.old):
         added = _subtract_usage(added, compute_quota_usage(resource, write.old))
-    return (
-        _subtract_usage(added, write.quota_charges.get(quota["metadata"]["uid"], {})) if write.quota_charges else added
-    )
+    return added
 
 
 def _matches_scopes(quota: Object, obj: Object) -> bool:
     return is_in_quota_scope(
         quota.get("spec") or {}, obj.get("kind") or "", obj.get("spec") or {}, obj.get("status") or {}
     )
-
-
-def _build_status_change(quota: Object, used: Usage) -> Change:
-    """The store change that sets a quota's ``status.used``, conditional on the quota's resourceVersion."""
-    metadata = quota["metadata"]
-    status = (quota.get("status") or {}) | {"hard": _get_hard_limits(quota)}
-    status["used"] = {name: str(value) for name, value in used.items()}
-    key = object_key("", "resourcequotas", metadata["namespace"], metadata["name"])
-    return Change(key, (None, encode_part(status), None), int(metadata["resourceVersion"]))
 
 
 def _get_hard_limits(quota: Object) -> Object:
@@ -154,15 +211,6 @@ def _subtract_usage(added: Usage, credit: Usage) -> Usage:
     zero = Quantity.from_units(0)
     difference = {name: value - credit.get(name, zero) for name, value in added.items()}
     return {name: value for name, value in difference.items() if value > zero}
-
-
-def _add_usage(used: Usage, added: Usage) -> bool:
-    touched = False
-    for name, value in added.items():
-        if name in used and value:
-            used[name] = used[name] + value
-            touched = True
-    return touched
 
 
 def _check_quota_exceeded(write: Write, quota: Object, used: Usage, added: Usage) -> errors.StatusError | None:

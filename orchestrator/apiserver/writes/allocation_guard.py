@@ -11,11 +11,12 @@ write starts again.
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Sequence
+from collections.abc import AsyncIterator, Sequence
+from contextlib import asynccontextmanager
 
 from orchestrator.apiserver.keys import resource_prefix
 from orchestrator.apiserver.mirror import ObjectMirror
-from orchestrator.apiserver.storage import StoreClient
+from orchestrator.apiserver.storage import CompareFailed, SideChanges, StoreClient, summarize_transaction
 from orchestrator.store.protocol import Change, ChangeOutcome, ChangeResult, Compare, CompareRelation, CompareTarget
 
 SERVICE_RANGES_KEY = "ranges/services"
@@ -45,30 +46,44 @@ class AllocationGuard:
         Each change has its own transaction: if Services shared a revision, a client that resumes its watch after one of
         them could miss the others.
         """
+        async with self._hold_lock():
+            results: list[ChangeResult | None] = []
+            while len(results) < len(changes) and not self._token:
+                results.append(
+                    await self._commit_at_revision(epochs[len(results)], changes[len(results)], SideChanges())
+                )
+            return results + await self._commit_with_token(epochs[len(results) :], changes[len(results) :])
+
+    async def commit_with_side_changes(self, epoch: int, change: Change, side: SideChanges) -> ChangeResult | None:
+        """Like ``commit``, for one change. Raises ``CompareFailed`` if a condition of ``side`` does not hold."""
+        async with self._hold_lock():
+            return await self._commit_at_revision(epoch, change, side)
+
+    @asynccontextmanager
+    async def _hold_lock(self) -> AsyncIterator[None]:
         async with self._lock:
             try:
-                results: list[ChangeResult | None] = []
-                while len(results) < len(changes) and not self._token:
-                    results.append(await self._commit_at_revision(epochs[len(results)], changes[len(results)]))
-                return results + await self._commit_with_token(epochs[len(results) :], changes[len(results) :])
+                yield
+            except CompareFailed:
+                raise
             except BaseException:  # The store may have a Service that the mirror lacks.
                 self._revision, self._token = None, b""
                 raise
 
-    async def _commit_at_revision(self, epoch: int, change: Change) -> ChangeResult | None:
+    async def _commit_at_revision(self, epoch: int, change: Change, side: SideChanges) -> ChangeResult | None:
         if self._revision is None:
             await self._reload_services()
         if epoch != self.epoch:
             return None
         token = str(self._revision).encode()  # It is unique, because only one transaction succeeds at a revision.
-        guard, result = await self._storage.commit_atomically(
-            [Change(SERVICE_RANGES_KEY, (token,), self._revision), change]
-        )
-        if guard.outcome is ChangeOutcome.CONFLICT:
+        guard = Change(SERVICE_RANGES_KEY, (token,), self._revision)
+        results = await self._storage.commit_atomically([change, *side.changes, guard], side.compares)
+        result = summarize_transaction(results)
+        if results[-1].outcome is ChangeOutcome.CONFLICT:
             await self._reload_services()
             return None
         if result.outcome is ChangeOutcome.DONE:
-            self._revision, self._token = guard.revision, token if self._uses_token else b""
+            self._revision, self._token = result.revision, token if self._uses_token else b""
         return result
 
     async def _commit_with_token(self, epochs: Sequence[int], changes: Sequence[Change]) -> list[ChangeResult | None]:
@@ -84,6 +99,8 @@ class AllocationGuard:
         for position, reply in zip(commits, await asyncio.gather(*commits.values()), strict=True):
             results[position] = reply[-1] if reply else None
             has_lost_token = has_lost_token or not reply
+            if reply and reply[-1].outcome is ChangeOutcome.DONE:
+                self._revision = max(self._revision or 0, reply[-1].revision)
         if has_lost_token:
             await self._reload_services()
         return results

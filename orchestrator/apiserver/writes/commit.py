@@ -7,6 +7,7 @@ write that takes a cluster address or a node port is committed through ``allocat
 from __future__ import annotations
 
 from collections.abc import Awaitable, Callable, Sequence
+from functools import partial
 
 import msgspec
 
@@ -18,7 +19,7 @@ from orchestrator.apiserver.call import stored_object_response
 from orchestrator.apiserver.cause import encode_cause
 from orchestrator.apiserver.mirror import ObjectMirror
 from orchestrator.apiserver.retention import EventLeases
-from orchestrator.apiserver.storage import StoreClient
+from orchestrator.apiserver.storage import SideChanges, StoreClient, summarize_transaction
 from orchestrator.apiserver.versions import convert_stored_object
 from orchestrator.apiserver.writes.allocation_guard import AllocationGuard
 from orchestrator.apiserver.writes.last_value_cache import LastValueCache
@@ -82,19 +83,10 @@ class WriteCommitter:
             retries += await self._commit_and_respond(allocating, self._commit_allocations)
         return retries
 
-    async def commit_internal_changes(self, changes: Sequence[Change], actor: str) -> bool:
-        """Commit the server's own changes, each conditional on its revision. Returns whether all succeeded.
-
-        Afterwards the mirror has the current state of these objects.
-        """
-        cause = encode_cause(None, actor)
-        changes_with_cause = [msgspec.structs.replace(change, cause=cause) for change in changes]
-        results = await self._storage.commit(changes_with_cause)
-        for value in (await self._storage.get([change.key for change in changes])).values:
-            if value is not None:
-                self._last_values.put(value)
-                self._mirror.put(value.key, value.parts, value.mod_revision)
-        return all(result.outcome == ChangeOutcome.DONE for result in results)
+    async def commit_with_side_changes(self, write: Write, side: SideChanges) -> list[Write]:
+        """Like ``commit``, for one write without a predecessor. Raises ``CompareFailed`` and leaves the write pending
+        if a condition of ``side`` does not hold."""
+        return await self._commit_and_respond([write], partial(self._commit_transaction, side))
 
     async def _commit_and_respond(
         self,
@@ -122,6 +114,14 @@ class WriteCommitter:
 
     async def _commit_allocations(self, writes: list[Write], changes: list[Change]) -> Sequence[ChangeResult | None]:
         return await self._addresses.commit([write.allocation_epoch for write in writes], changes)
+
+    async def _commit_transaction(
+        self, side: SideChanges, writes: list[Write], changes: list[Change]
+    ) -> Sequence[ChangeResult | None]:
+        if writes[0].release_allocations is not None:
+            return [await self._addresses.commit_with_side_changes(writes[0].allocation_epoch, changes[0], side)]
+        changes[:] = await self._leases.attach(self._storage, changes, self._clock.monotonic())
+        return [summarize_transaction(await self._storage.commit_atomically([*changes, *side.changes], side.compares))]
 
     def _handle_commit_result(self, write: Write, change: Change, result: ChangeResult | None) -> bool:
         """Respond to the write according to the store's result. Returns False if the write has to start again. A

@@ -260,9 +260,9 @@ class WritePipeline:
             write.old = write.new = None
 
     async def charge_and_commit(self, writes: list[Write]) -> list[Write]:
-        """Charge quotas for a turn's writes, then commit them and respond. Returns those that must start again."""
-        if self._quotas is not None:
-            writes = await self._quotas.charge(writes)
+        """Commit a turn's writes with their charges to quotas, and respond. Returns those that must start again."""
+        if self._quotas is not None and self._quotas.has_quotas:
+            return await self._quotas.charge_and_commit(writes)
         return await self._committer.commit(writes) if writes else []
 
     # The stages

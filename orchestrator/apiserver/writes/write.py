@@ -12,7 +12,6 @@ import msgspec
 
 from actors import Trace
 from orchestrator.api.custom.catalog import ResourceCatalog
-from orchestrator.api.quota_usage import Usage
 from orchestrator.api.reason import EXPLAINING_MANAGER, Reason, add_reasons_to_status
 from orchestrator.api.schema import Resource
 from orchestrator.apimachinery import errors
@@ -129,8 +128,6 @@ class Write(msgspec.Struct, gc=False, eq=False):
     """Whether the write was requested alone, not in a batch."""
     is_heavy: bool = False
     """Whether the stages are too long for the event loop, so that they run in a thread. It stays set at a restart."""
-    quota_charges: dict[str, Usage] | None = None
-    """What earlier attempts were charged, by the uid of the quota. It stays set at a restart."""
     attempts: int = 0
     stage: int = 0
     """The next stage: a position in ``plan``."""
