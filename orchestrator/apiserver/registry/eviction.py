@@ -11,7 +11,7 @@ from functools import partial
 import msgspec
 
 from orchestrator.api.custom.catalog import ResourceCatalog
-from orchestrator.apimachinery import errors
+from orchestrator.apimachinery import conditions, errors
 from orchestrator.apimachinery.encoded import EncodedObject, Object, decode_part, encode_part
 from orchestrator.apimachinery.meta import rfc3339
 from orchestrator.apimachinery.selectors import from_label_selector
@@ -30,6 +30,8 @@ MAX_DISRUPTED = 2000
 """The maximum size of a budget's ``disruptedPods``. Beyond it, evictions are refused until the controller catches
 up."""
 
+MAX_ATTEMPTS = 20
+"""How often an eviction starts again because its pod has changed since the check of its budget."""
 DISRUPTION_TARGET: Object = {
     "type": "DisruptionTarget",
     "status": "True",
@@ -55,26 +57,32 @@ async def evict_pod(storage: StoreClient, kinds: ResourceCatalog, admit: Admit, 
     """201 when the pod is deleted, 429 with the cause DisruptionBudget when a budget refuses."""
     body = await admit(call, EVICTION)
     options = merge_body_options(call.options, body.get("deleteOptions") or {})
-    value = (await storage.get([call.key])).values[0]
-    if value is None:
-        raise call.not_found()
-    pod = to_encoded_object(value).decode()
-    check_preconditions(call, options, pod)
-    if not _needs_no_budget(pod):
-        budget = await _find_disruption_budget(storage, call, pod)
+    for _ in range(MAX_ATTEMPTS):
+        value = (await storage.get([call.key])).values[0]
+        if value is None:
+            raise call.not_found()
+        pod = to_encoded_object(value).decode()
+        check_preconditions(call, options, pod)
+        budget = None if _needs_no_budget(pod) else await _find_disruption_budget(storage, call, pod)
         if budget is not None:
             response = await submit(_build_budget_call(kinds, call, budget, options), _make_disruption_action(pod))
             if response.code >= 400 and response.code != 404:  # 404: the budget is gone by now
                 return response
-    request = msgspec.structs.replace(
-        call.request, verb=Verb.DELETE, target=_without_subresource(call.request.target), options=options, body=b""
-    )
-    response = await submit(call.for_resource(call.resource, request), EVICTED)
+        is_provisional = _is_pod_pending(pod) or (budget is not None and not _is_pod_ready(pod))
+        response = await submit(_build_delete_call(call, options, pod if is_provisional else None), EVICTED)
+        if response.code != 409 or not is_provisional:
+            break
     return response if response.code >= 400 else body_response(CREATED, 201)
 
 
-def _without_subresource(target: Target) -> Target:
-    return msgspec.structs.replace(target, subresource="")
+def _build_delete_call(call: Call, options: Options, unchanged_pod: Object | None) -> Call:
+    """The deletion of the pod. A pod that bypasses its budget must be unchanged, because it may become ready."""
+    if unchanged_pod is not None:
+        revision = unchanged_pod["metadata"]["resourceVersion"]
+        options = msgspec.structs.replace(options, precondition_resource_version=revision)
+    target = msgspec.structs.replace(call.request.target, subresource="")
+    request = msgspec.structs.replace(call.request, verb=Verb.DELETE, target=target, options=options, body=b"")
+    return call.for_resource(call.resource, request)
 
 
 def _plan_evicted_pod_deletion(write: Write, kinds: ResourceCatalog) -> None:
@@ -101,6 +109,10 @@ EVICTED = WriteAction(
 def _needs_no_budget(pod: Object) -> bool:
     phase = (pod.get("status") or {}).get("phase")
     return phase in ("Succeeded", "Failed", "Pending") or bool(pod["metadata"].get("deletionTimestamp"))
+
+
+def _is_pod_pending(pod: Object) -> bool:
+    return (pod.get("status") or {}).get("phase") == "Pending" and not pod["metadata"].get("deletionTimestamp")
 
 
 async def _find_disruption_budget(storage: StoreClient, call: Call, pod: Object) -> Value | None:
@@ -144,20 +156,29 @@ def _consume_disruption(pod: Object, call: Call, budget: Object | None, kinds: R
     if not _is_pod_ready(pod) and _allows_unready_eviction(budget):
         return changed
     _require_current_budget(budget, status)
-    name, pod_name = budget["metadata"]["name"], pod["metadata"]["name"]
     allowed = status.get("disruptionsAllowed", 0)
     if allowed <= 0:
-        needed, healthy = status.get("desiredHealthy", 0), status.get("currentHealthy", 0)
-        raise _build_budget_error(
-            f"The disruption budget {name} needs {needed} healthy pods and has {healthy} currently"
-        )
-    disrupted = (status.get("disruptedPods") or {}) | {pod_name: rfc3339(call.now)}
+        raise _build_budget_error(f"The disruption budget {budget['metadata']['name']} {_describe_refusal(status)}")
+    disrupted = (status.get("disruptedPods") or {}) | {pod["metadata"]["name"]: rfc3339(call.now)}
     changed["status"] |= {
         "disruptionsAllowed": allowed - 1,
         "disruptedPods": disrupted,
         "conditions": _update_budget_conditions(status, budget, allowed - 1, rfc3339(call.now)),
     }
     return changed
+
+
+def _describe_refusal(status: Object) -> str:
+    """Why a budget with this status allows no disruption."""
+    condition = conditions.find(status.get("conditions") or (), "DisruptionAllowed") or {}
+    message = condition.get("message") if condition.get("status") == "False" else ""
+    needed, healthy = status.get("desiredHealthy", 0), status.get("currentHealthy", 0)
+    refusal = "does not allow evicting pods currently"
+    if message and condition.get("reason") == "SyncFailed":
+        return f"{refusal} because it failed sync: {message}"
+    if healthy <= needed:
+        return f"needs {needed} healthy pods and has {healthy} currently"
+    return f"{refusal} ({condition.get('reason')}): {message}" if message else refusal
 
 
 def _update_budget_conditions(status: Object, budget: Object, allowed: int, now: str) -> list[Object]:
@@ -184,7 +205,8 @@ def _require_current_budget(budget: Object, status: Object) -> None:
     if status.get("observedGeneration", 0) < budget["metadata"].get("generation", 0):
         raise _build_budget_error(f"The disruption budget {name} is still being processed by the server.", seconds=10)
     if len(status.get("disruptedPods") or {}) > MAX_DISRUPTED:
-        raise _build_budget_error("DisruptedPods map too big - too many evictions not confirmed by PDB controller")
+        text = "DisruptedPods map too big - too many evictions not confirmed by PDB controller"
+        raise errors.forbidden("policy", "poddisruptionbudget", name, text)
 
 
 def _build_budget_error(text: str, seconds: int = 0) -> errors.StatusError:
@@ -194,8 +216,7 @@ def _build_budget_error(text: str, seconds: int = 0) -> errors.StatusError:
 
 
 def _is_pod_ready(pod: Object) -> bool:
-    conditions = (pod.get("status") or {}).get("conditions") or ()
-    return any(condition.get("type") == "Ready" and condition.get("status") == "True" for condition in conditions)
+    return conditions.is_true((pod.get("status") or {}).get("conditions") or (), "Ready")
 
 
 def _allows_unready_eviction(budget: Object) -> bool:

@@ -53,6 +53,8 @@ class NoOpCache:
         current, plan = write.current, write.plan
         if write.stage or not plan.caches_no_ops:
             return False
+        if not write.call.request.body:  # The server's own update of a budget depends on the pod that is evicted.
+            return False
         write.settings_generation = self._mirror.settings_generation
         no_op = self._no_ops.get((write.key, plan.serial, write.call.manager))
         if current is None or no_op is None or no_op.settings_generation != write.settings_generation:
