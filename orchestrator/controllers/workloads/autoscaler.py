@@ -18,7 +18,7 @@ from orchestrator.apimachinery import conditions
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.errors import StatusError
 from orchestrator.apimachinery.quantity import NANO, Quantity
-from orchestrator.apimachinery.selectors import Selector, parse_label_selector
+from orchestrator.apimachinery.selectors import Selector, SelectorError, parse_label_selector
 from orchestrator.apimachinery.timestamps import rfc3339
 from orchestrator.client.cache import Index
 from orchestrator.client.kinds import CUSTOMRESOURCEDEFINITIONS, HORIZONTALPODAUTOSCALERS, PODS, Kind
@@ -65,6 +65,8 @@ PERIOD_SECONDS = 15.0
 """Interval between evaluations. They run at multiples of it on the clock, so that all autoscalers run together."""
 MEASUREMENT_CACHE_SECONDS = 1.0
 """Autoscalers that run within this time share one measurement."""
+MAX_SCALE_ATTEMPTS = 5
+"""How often a scale is written in one evaluation. The status of a busy workload changes often, causing conflicts."""
 NO_READINGS: MetricReadings = {}
 STEADY_CHECK_KEY = ""
 """A special queue key that triggers the comparison of the inputs of all ``SteadyInputs`` autoscalers."""
@@ -72,6 +74,7 @@ STEADY_CHECK_KEY = ""
 READY = "ReadyForNewScale"
 ABLE, ACTIVE, LIMITED = "AbleToScale", "ScalingActive", "ScalingLimited"
 NO_REPLICA_COUNT = "FailedComputeMetricsReplicas"
+BELOW_MINIMUM = "Current number of replicas below Spec.MinReplicas"
 SCALED_TO_ZERO = "ScaledToZero"
 """True if this controller has scaled the target to zero, and so may scale it up again."""
 
@@ -135,15 +138,12 @@ def plan_scale(
     if target.replicas > max_replicas:
         return AutoscalerPlan(max_replicas, None, "Current number of replicas above Spec.MaxReplicas", (), [able])
     if 0 < target.replicas < min_replicas:
-        return AutoscalerPlan(min_replicas, None, "Current number of replicas below Spec.MinReplicas", (), [able])
-    if not target.selector:
-        text = "the HPA target's scale is missing a selector"
-        warnings = [(reason, "selector is required") for reason in ("SelectorRequired", NO_REPLICA_COUNT)]
-        return AutoscalerPlan(None, None, "", (), [able, (ACTIVE, False, "InvalidSelector", text)], warnings)
-    if rivals:
-        text = f"pods by selector {target.selector} are controlled by more than one HPA (e.g. [{' '.join(rivals)}])"
-        warnings = [(reason, text) for reason in ("AmbiguousSelector", NO_REPLICA_COUNT)]
-        return AutoscalerPlan(None, None, "", (), [able, (ACTIVE, False, "AmbiguousSelector", text)], warnings)
+        return AutoscalerPlan(min_replicas, None, BELOW_MINIMUM, (), [able])
+    if problem := _find_selector_problem(target.selector, rivals):
+        reason, text = problem
+        event = (reason, text) if target.selector else ("SelectorRequired", "selector is required")
+        warnings = [event, (NO_REPLICA_COUNT, event[1])]
+        return AutoscalerPlan(None, None, "", (), [able, (ACTIVE, False, reason, text)], warnings)
     recommendation = recommend_replicas(spec, target, pods, measured, now, readings)
     active = (ACTIVE, *recommendation.active_condition)
     if recommendation.replicas is None:
@@ -157,11 +157,25 @@ def plan_scale(
     return AutoscalerPlan(
         replicas,
         recommendation.replicas,
-        recommendation.rescale_reason,
+        BELOW_MINIMUM if target.replicas == recommendation.replicas == 0 else recommendation.rescale_reason,
         recommendation.metrics,
         [able, active, bound],
         recommendation.warnings,
     )
+
+
+def _find_selector_problem(selector: str, rivals: Sequence[str]) -> tuple[str, str] | None:
+    """The reason and the message if the target's selector cannot be used."""
+    if not selector:
+        return "InvalidSelector", "the HPA target's scale is missing a selector"
+    try:
+        parse_label_selector(selector)
+    except SelectorError as error:
+        return "InvalidSelector", f"couldn't convert selector into a corresponding internal selector object: {error}"
+    if rivals:
+        text = f"pods by selector {selector} are controlled by more than one HPA (e.g. [{' '.join(rivals)}])"
+        return "AmbiguousSelector", text
+    return None
 
 
 def recommend_replicas(
@@ -193,7 +207,8 @@ def recommend_replicas(
     warnings = [(failure.reason, str(failure)) for failure in failures]
     if failures and (best is None or best.replicas < current):
         text = f"the HPA was unable to compute the replica count: {failures[0]}"
-        summary = f"invalid metrics ({len(failures)} invalid out of {len(entries)}), first error is: {failures[0]}"
+        summary = f"invalid metrics ({len(failures)} invalid out of {len(entries)}), first error is: "
+        summary += failures[0].summary
         warnings.append((NO_REPLICA_COUNT, summary))
         return ReplicaRecommendation(None, "", entries, (False, failures[0].reason, text), warnings)
     if best is None:
@@ -290,7 +305,8 @@ class AutoscalerController(Controller, kind=HORIZONTALPODAUTOSCALERS):
         """Scale the target if necessary. Returns the new status."""
         now = self.now()
         reference = view.spec["scaleTargetRef"]
-        kind = resolve_target_kind(reference, self.cache(CUSTOMRESOURCEDEFINITIONS).list())
+        definitions = self.cache(CUSTOMRESOURCEDEFINITIONS).list()
+        kind = resolve_target_kind(reference, definitions)
         try:
             target = await self._read_target_scale(kind, reference["name"], view.namespace)
         except StatusError as error:
@@ -301,9 +317,12 @@ class AutoscalerController(Controller, kind=HORIZONTALPODAUTOSCALERS):
         history = self._histories.setdefault(view.uid, ScalingHistory([TimedReplicas(now, target.replicas)]))
         history.drop_expired(now)
         measured = await self._get_pod_usage()
-        pods = self._select_pods(parse_label_selector(target.selector), view.namespace) if target.selector else ()
+        has_selector = _find_selector_problem(target.selector, ()) is None
+        pods = self._select_pods(parse_label_selector(target.selector), view.namespace) if has_selector else ()
         rivals = self._find_rivals(view, pods)
-        readings = await read_aggregated_metrics(view.spec, view.namespace, target.selector, self._read_metrics)
+        readings = await read_aggregated_metrics(
+            view.spec, view.namespace, target.selector, self._read_metrics, definitions
+        )
         idle = conditions.is_true(view.status.get("conditions") or (), SCALED_TO_ZERO)
         planned = plan_scale(view.spec, target, pods, measured, history, now, readings, idle=idle, rivals=rivals)
         if planned.recommended is not None:
@@ -416,12 +435,7 @@ class AutoscalerController(Controller, kind=HORIZONTALPODAUTOSCALERS):
     async def _write_scale(
         self, view: View, kind: Kind, target: ScaleTarget, replicas: int, reason: str
     ) -> tuple[str, bool, str, str]:
-        name = view.spec["scaleTargetRef"]["name"]
-        metadata = {"name": name, "namespace": view.namespace, "resourceVersion": target.revision}
-        body = {"apiVersion": "autoscaling/v1", "kind": "Scale", "metadata": metadata, "spec": {"replicas": replicas}}
-        failures = list_failed_writes(await self.write(view.key, kind, [update(kind, body, subresource="scale")]))
-        if failures:
-            error = failures[0][2]
+        if error := await self._update_replicas(view, kind, target, replicas):
             text = f"New size: {replicas}; reason: {reason}; error: {error}"
             self.event(self.kind, view, "FailedRescale", text, warning=True)
             text = f"the HPA controller was unable to update the target scale: {error}"
@@ -429,6 +443,22 @@ class AutoscalerController(Controller, kind=HORIZONTALPODAUTOSCALERS):
         self.event(self.kind, view, "SuccessfulRescale", f"New size: {replicas}; reason: {reason}")
         text = f"the HPA controller was able to update the target scale to {replicas}"
         return (ABLE, True, "SucceededRescale", text)
+
+    async def _update_replicas(self, view: View, kind: Kind, target: ScaleTarget, replicas: int) -> str:
+        """Write the scale, again if only other fields of the target have changed. Returns the error's message or ""."""
+        name, revision = view.spec["scaleTargetRef"]["name"], target.revision
+        for _ in range(MAX_SCALE_ATTEMPTS):
+            metadata = {"name": name, "namespace": view.namespace, "resourceVersion": revision}
+            body = {"apiVersion": "autoscaling/v1", "kind": "Scale", "metadata": metadata}
+            request = update(kind, body | {"spec": {"replicas": replicas}}, subresource="scale")
+            failures = list_failed_writes(await self.write(view.key, kind, [request]))
+            if not failures or failures[0][1] != "Conflict":
+                break
+            latest = parse_scale(await self.client.get(kind, name, view.namespace, subresource="scale"))
+            if latest.replicas != target.replicas:
+                break
+            revision = latest.revision
+        return failures[0][2] if failures else ""
 
     def _build_status(
         self,

@@ -156,7 +156,7 @@ def _compute_scale_up_limit(scaling_rules: Object, current: int, changes: Sequen
     if scaling_rules["selectPolicy"] == "Disabled":
         return current
     limits = [
-        start + value if kind == "Pods" else math.ceil(start * (100 + value) / 100)
+        start + value if kind == "Pods" else math.ceil(start * (1 + value / 100))
         for kind, value, start in _iter_policies(scaling_rules, current, changes, now)
     ]
     return min(limits) if scaling_rules["selectPolicy"] == "Min" else max(limits)
@@ -166,7 +166,7 @@ def _compute_scale_down_limit(scaling_rules: Object, current: int, changes: Sequ
     if scaling_rules["selectPolicy"] == "Disabled":
         return current
     limits = [
-        start - value if kind == "Pods" else start * (100 - value) // 100
+        start - value if kind == "Pods" else int(start * (1 - value / 100))
         for kind, value, start in _iter_policies(scaling_rules, current, changes, now)
     ]
     return max(limits) if scaling_rules["selectPolicy"] == "Min" else min(limits)
@@ -175,7 +175,10 @@ def _compute_scale_down_limit(scaling_rules: Object, current: int, changes: Sequ
 def _iter_policies(
     scaling_rules: Object, current: int, changes: Sequence[TimedReplicas], now: float
 ) -> Iterable[tuple[str, int, int]]:
-    """For each policy its type, its value, and the replica count at the start of its period."""
+    """For each policy its type, its value, and the replica count at the start of its period.
+
+    Percentages are applied in floating point, as in Kubernetes, whose rounding lets 10 % of 50 replicas add six.
+    """
     for policy in scaling_rules["policies"]:
         start = current - sum(_list_replicas_since(changes, now - policy["periodSeconds"]))
         yield policy["type"], policy["value"], start

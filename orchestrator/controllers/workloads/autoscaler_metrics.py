@@ -20,6 +20,7 @@ from orchestrator.client.view import View
 from orchestrator.controllers.framework.pods import FAILED, PENDING, find_pod_condition, get_pod_info
 
 CPU, MEMORY = "cpu", "memory"
+MILLI = NANO // 1000
 TOLERANCE = 0.1
 """The scale stays when the ratio of usage to target differs from 1 by at most this."""
 CPU_INITIALIZATION_SECONDS = 300.0
@@ -29,11 +30,12 @@ READINESS_DELAY_SECONDS = 30.0
 
 
 class MetricError(Exception):
-    """No replica count can be computed. ``reason`` is for the ScalingActive condition."""
+    """No replica count can be computed. ``reason`` is for the ScalingActive condition; ``subject`` names the metric."""
 
-    def __init__(self, reason: str, message: str) -> None:
+    def __init__(self, reason: str, message: str, subject: str = "") -> None:
         super().__init__(message)
         self.reason = reason
+        self.summary = f"failed to get {subject} metric value: {message}" if subject else message
 
 
 class Tolerances(msgspec.Struct, frozen=True):
@@ -88,8 +90,9 @@ def propose_for_resource_metric(
         for key, measurement in measurements.items()
         if (amount := _sum_measured_usage(measurement, query)) is not None
     }
-    if not usage:
-        raise _build_metric_error(query, "no metrics returned from resource metrics API")
+    if not measurements:
+        text = f"unable to get metrics for resource {query.resource}: no metrics returned from resource metrics API"
+        raise _build_metric_error(query, text)
     groups = group_pods(pods, usage, measurements, query.resource, now)
     if not groups.usage:
         raise _build_metric_error(query, "did not receive metrics for targeted pods (pods might be unready)")
@@ -111,6 +114,8 @@ def _propose_by_utilization(
     query: _ResourceMetric, target: int, current: int, pods: Sequence[View], groups: PodGroups, tolerances: Tolerances
 ) -> ReplicaProposal:
     requests = {view.key: _sum_requests(view, query) for view in pods}
+    if not any(requests[key] for key in groups.usage):
+        raise _build_metric_error(query, f"expected a request for {query.resource} in some pod, found only zeros")
     assumed_percent = max(100, target)
 
     def compute_ratio(usage: Mapping[str, int]) -> float:
@@ -175,6 +180,7 @@ class _PodReadiness(msgspec.Struct, frozen=True):
     """A pod's readiness, with the time of its last change and the pod's start time in Unix seconds."""
 
     ready: bool
+    """As in Kubernetes, a Ready condition with the status Unknown counts as ready here."""
     changed_at: float
     started_at: float
 
@@ -185,7 +191,7 @@ def _read_readiness(view: View) -> _PodReadiness | None:
     if ready_condition is None or not started:
         return None
     changed = parse_time(ready_condition.lastTransitionTime) if ready_condition.lastTransitionTime else 0.0
-    return _PodReadiness(ready_condition.status == "True", changed, parse_time(started))
+    return _PodReadiness(ready_condition.status != "False", changed, parse_time(started))
 
 
 def is_past_initialization(view: View, now: float) -> bool:
@@ -219,19 +225,21 @@ def _parse_resource_metric(metric: Object) -> _ResourceMetric:
 
 
 def _build_metric_error(query: _ResourceMetric, reason: str) -> MetricError:
-    text = f"failed to get {query.resource} resource metric value: {reason}"
-    return MetricError(f"FailedGet{query.kind}Metric", text)
+    measure = "usage" if query.target.get("averageUtilization") is None else "utilization"
+    subject = f"{query.container} container" if query.container else f"{query.resource} resource"
+    return MetricError(f"FailedGet{query.kind}Metric", f"failed to get {query.resource} {measure}: {reason}", subject)
 
 
 def _sum_measured_usage(measured: Measurement, query: _ResourceMetric) -> int | None:
     amounts = measured.amounts
     if query.container:
         return _to_nanos(amounts[query.container], query.resource) if query.container in amounts else None
-    return sum(_to_nanos(amount, query.resource) for amount in amounts.values())
+    return sum(_to_nanos(amount, query.resource) for amount in amounts.values()) if amounts else None
 
 
 def _to_nanos(amount: ResourceAmount, resource: str) -> int:
-    return amount.cpu_nanocores if resource == CPU else amount.memory_bytes * NANO
+    """The usage of a container. As in Kubernetes, its CPU usage is rounded up to whole millicores."""
+    return -(-amount.cpu_nanocores // MILLI) * MILLI if resource == CPU else amount.memory_bytes * NANO
 
 
 _ResourceRequests = Mapping[str, int]
@@ -267,8 +275,6 @@ def _sum_requests(view: View, query: _ResourceMetric) -> int:
                     query, f"missing request for {query.resource} in container {name} of Pod {view.name}"
                 )
             total += requests[query.resource]
-    if not total:
-        raise _build_metric_error(query, f"expected a request for {query.resource} in Pod {view.name}, found none")
     return total
 
 
@@ -283,7 +289,7 @@ def make_average_ratio(target_average: int) -> Callable[[Mapping[str, int]], flo
 
 def _build_metric_status(query: _ResourceMetric, usage: Mapping[str, int], utilization: int | None) -> Object:
     average = sum(usage.values()) // len(usage)
-    amount = Quantity.from_milli(average // 1_000_000) if query.resource == CPU else _nanos_to_byte_quantity(average)
+    amount = Quantity.from_milli(average // MILLI) if query.resource == CPU else _nanos_to_byte_quantity(average)
     current: Object = {"averageValue": str(amount)}
     if utilization is not None:
         current["averageUtilization"] = utilization
@@ -299,5 +305,5 @@ def _nanos_to_byte_quantity(nanos: int) -> Quantity:
 
 
 def _describe_metric(query: _ResourceMetric, *, utilization: bool) -> str:
-    subject = f"{query.resource} container" if query.container else query.resource
+    subject = f"{query.resource} container" if query.container and utilization else query.resource
     return f"{subject} resource{' utilization (percentage of request)' if utilization else ''}"

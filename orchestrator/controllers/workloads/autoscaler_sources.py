@@ -7,7 +7,7 @@ Adapters such as prometheus-adapter and KEDA serve them in the aggregated groups
 from __future__ import annotations
 
 import math
-from collections.abc import Awaitable, Callable, Mapping, Sequence
+from collections.abc import Awaitable, Callable, Iterable, Mapping, Sequence
 
 import msgspec
 
@@ -55,21 +55,24 @@ def can_scale_from_zero(spec: Object) -> bool:
 
 
 async def read_aggregated_metrics(
-    spec: Object, namespace: str, selector: str, read_metrics: ReadMetrics | None
+    spec: Object, namespace: str, selector: str, read_metrics: ReadMetrics | None, definitions: Sequence[View] = ()
 ) -> MetricReadings:
-    """Ask for the metrics of ``spec`` that other servers provide. ``selector`` selects the target's pods."""
+    """Ask for the metrics of ``spec`` that other servers provide.
+
+    ``selector`` selects the target's pods. ``definitions`` are the CustomResourceDefinitions.
+    """
     readings: dict[int, MetricReading | MetricError] = {}
     for position, metric in enumerate(spec.get("metrics") or ()):
         if metric["type"] in SOURCE_FIELDS:
             try:
-                readings[position] = await _read_metric(metric, namespace, selector, read_metrics)
+                readings[position] = await _read_metric(metric, namespace, selector, read_metrics, definitions)
             except MetricError as error:
                 readings[position] = error
     return readings
 
 
 async def _read_metric(
-    metric: Object, namespace: str, selector: str, read_metrics: ReadMetrics | None
+    metric: Object, namespace: str, selector: str, read_metrics: ReadMetrics | None, definitions: Sequence[View]
 ) -> MetricReading:
     kind = metric["type"]
     source = metric[SOURCE_FIELDS[kind]]
@@ -81,8 +84,9 @@ async def _read_metric(
             query = {"labelSelector": metric_selector} if metric_selector else {}
             items = (await read_metrics(Place(EXTERNAL_GROUP, "v1beta1", name, namespace), query)).get("items") or []
         else:
+            query = {"labelSelector": selector if kind == "Pods" else "", "metricLabelSelector": metric_selector}
             items = await _read_custom_metric(
-                source, namespace, selector if kind == "Pods" else "", metric_selector, read_metrics
+                _locate_custom_metric(source, namespace, definitions), query, read_metrics
             )
         if not items:
             raise _build_metric_error(metric, f"no metrics returned from {_get_api_name(kind)} metrics API")
@@ -105,18 +109,18 @@ async def _read_metric(
     return MetricReading({"": sum(values)})
 
 
-async def _read_custom_metric(
-    source: Object, namespace: str, pod_selector: str, metric_selector: str, read_metrics: ReadMetrics
-) -> list[Object]:
-    """The values of a metric of the target's pods, or of the object that ``source`` describes."""
+def _locate_custom_metric(source: Object, namespace: str, definitions: Iterable[View]) -> Place:
+    """The path of a metric of the target's pods, or of the object that ``source`` describes."""
     name, described = source["metric"]["name"], source.get("describedObject")
-    query = {"labelSelector": pod_selector, "metricLabelSelector": metric_selector}
-    target = Place(CUSTOM_GROUP, "", "pods", namespace, "*", name)
-    if described is not None and described["kind"] == "Namespace":
-        target = Place(CUSTOM_GROUP, "", "metrics", namespace, name)
-    elif described is not None:
-        kind = resolve_target_kind(described)
-        target = Place(CUSTOM_GROUP, "", kind.label, namespace, described["name"], name)
+    if described is None:
+        return Place(CUSTOM_GROUP, "", "pods", namespace, "*", name)
+    kind = resolve_target_kind(described, definitions)
+    if (kind.group, kind.kind) == ("", "Namespace"):
+        return Place(CUSTOM_GROUP, "", "metrics", namespace, name)
+    return Place(CUSTOM_GROUP, "", kind.label, namespace, described["name"], name)
+
+
+async def _read_custom_metric(target: Place, query: Mapping[str, str], read_metrics: ReadMetrics) -> list[Object]:
     failure: StatusError | None = None
     for version in CUSTOM_VERSIONS:
         try:
@@ -148,9 +152,9 @@ def propose_for_aggregated_metric(
     if metric["type"] == "Pods":
         return _propose_by_pods_metric(metric, source, target, pods, reading.values, tolerances, now)
     total, target_spec = reading.values[""], source["target"]
-    if target_spec.get("value") is not None:
+    if _has_total_target(metric):
         ratio = total / _parse_positive_milli(target_spec["value"])
-        replicas, current = _scale_by_ratio(target, pods, ratio, tolerances), {"value": total}
+        replicas, current = _scale_by_ratio(metric, target, pods, ratio, tolerances), {"value": total}
     elif target_spec.get("averageValue") is not None:
         per_pod_target, running = _parse_positive_milli(target_spec["averageValue"]), target.running
         within_tolerance = running > 0 and tolerances.is_within(total / (per_pod_target * running))
@@ -188,11 +192,21 @@ def _propose_by_pods_metric(
     )
 
 
-def _scale_by_ratio(target: ScaleTarget, pods: Sequence[View], ratio: float, tolerances: Tolerances) -> int:
+def _has_total_target(metric: Object) -> bool:
+    """Whether the target is a total rather than an average. The target of an Object metric may set both values."""
+    target = metric[SOURCE_FIELDS[metric["type"]]]["target"]
+    return target.get("value") is not None and (target.get("averageValue") is None or target["type"] == "Value")
+
+
+def _scale_by_ratio(
+    metric: Object, target: ScaleTarget, pods: Sequence[View], ratio: float, tolerances: Tolerances
+) -> int:
     if not target.replicas:
         return math.ceil(ratio)
     if tolerances.is_within(ratio):
         return target.replicas
+    if not pods:
+        raise _build_metric_error(metric, "unable to calculate ready pods: no pods returned by selector")
     ready = sum(pod_info.ready and pod_info.phase == RUNNING for pod_info in map(get_pod_info, pods))
     return math.ceil(ratio * ready)
 
@@ -213,7 +227,7 @@ def _describe_metric(metric: Object, source: Object) -> str:
     match metric["type"]:
         case "Pods":
             return f"pods metric {name}"
-        case "Object" if source["target"].get("value") is not None:
+        case "Object" if _has_total_target(metric):
             return f"{source['describedObject']['kind']} metric {name}"
     return f"external metric {name}({_format_metric_selector(metric) or 'nil'})"
 
@@ -233,4 +247,5 @@ def _get_api_name(kind: str) -> str:
 def _build_metric_error(metric: Object, reason: str) -> MetricError:
     kind = metric["type"]
     name = ((metric.get(SOURCE_FIELDS[kind]) or {}).get("metric") or {}).get("name", "")
-    return MetricError(f"FailedGet{kind}Metric", f"unable to get metric {name}: {reason}" if name else reason)
+    subject = f"{name} external" if kind == "External" else kind.lower()
+    return MetricError(f"FailedGet{kind}Metric", f"unable to get metric {name}: {reason}" if name else reason, subject)
