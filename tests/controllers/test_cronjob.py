@@ -11,8 +11,10 @@ from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.timestamps import parse_time, rfc3339
 from orchestrator.client.kinds import CRONJOBS, EVENTS, JOBS
 from orchestrator.controllers.jobs.cronjob import CronJobController
+from orchestrator.controllers.jobs.cronjob_plan import CronJobSnapshot, plan_cronjob
 from orchestrator.controllers.jobs.schedule import CronSchedule, ScheduleError
 from tests.controllers.harness import ControllerHarness, template
+from tests.controllers.views import view
 
 
 def cronjob(schedule: str = "*/1 * * * *", **spec: Any) -> Object:
@@ -352,3 +354,13 @@ async def test_jobs_start_although_the_timer_fires_early_by_the_wall_clock(behin
         harness.system.clock.time = lambda: wall() - behind
         await harness.settle(150)
         assert len(await harness.objects(JOBS)) == 2
+
+
+def test_a_job_that_never_started_is_the_last_to_leave_the_history() -> None:
+    failed = {"conditions": [{"type": "Failed", "status": "True"}]}
+    jobs = [
+        view({"metadata": {"name": name, "uid": name}, "status": failed | status})
+        for name, status in (("never", {}), ("started", {"startTime": "2026-01-01T00:00:00Z"}))
+    ]
+    planned = plan_cronjob(CronJobSnapshot(view(cronjob()), jobs, lambda name: False, 0.0, 0.0), None)
+    assert [job.name for job in planned.expired] == ["started"]

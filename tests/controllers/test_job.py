@@ -11,6 +11,7 @@ from orchestrator.apimachinery.timestamps import rfc3339
 from orchestrator.client.kinds import JOBS, PODS
 from orchestrator.controllers.jobs import indexes as job_indexes
 from orchestrator.controllers.jobs.job import JobController
+from orchestrator.controllers.jobs.pod import TRACKING_FINALIZER
 from tests.controllers.harness import ControllerHarness, bare_pod, template
 
 HOLD_FINALIZER = "example.com/hold"
@@ -360,3 +361,47 @@ async def test_each_ended_pod_is_counted_once_although_the_controller_is_killed(
         ended = [pod for pod in await harness.objects(PODS) if pod["status"]["phase"] == "Succeeded"]
         assert (await get_job_status(harness))["succeeded"] == len(ended) >= 40
         assert "Complete" in await get_true_conditions(harness)
+
+
+async def test_an_index_is_retried_after_a_pod_that_failed_without_any_timestamp() -> None:
+    async with ControllerHarness.start() as harness:
+        await harness.start_controller(JobController)
+        await harness.client.create(JOBS, job(completions=1, completionMode="Indexed", backoffLimitPerIndex=1))
+        await harness.settle()
+        await finish_pods(harness, "Failed", await list_active_pods(harness), containerStatuses=[])
+        await harness.settle(60.0)
+        assert get_completion_indexes(await list_active_pods(harness)) == [0]
+
+
+async def test_the_backoff_begins_when_the_last_sidecar_has_ended() -> None:
+    async with ControllerHarness.start() as harness:
+        await harness.start_controller(JobController)
+        manifest = job()
+        manifest["spec"]["template"]["spec"]["initContainers"] = [{"name": "proxy", "restartPolicy": "Always"}]
+        await harness.client.create(JOBS, manifest)
+        await harness.settle(60.0)
+        main, sidecar = (
+            [{"name": name, "state": {"terminated": {"finishedAt": rfc3339(harness.system.clock.time() - age)}}}]
+            for name, age in (("c", 30), ("proxy", 0))
+        )
+        pods = await list_active_pods(harness)
+        await finish_pods(harness, "Failed", pods, containerStatuses=main, initContainerStatuses=sidecar)
+        await harness.settle(5.0)
+        assert await list_active_pods(harness) == []
+        await harness.settle(10.0)
+        assert len(await list_active_pods(harness)) == 1
+
+
+async def test_the_pods_of_a_finished_job_of_another_controller_keep_their_finalizer() -> None:
+    async with ControllerHarness.start() as harness:
+        owner = await harness.client.create(JOBS, job(managedBy="example.com/queue"))
+        await harness.client.update_status(
+            JOBS, {**owner, "status": {"conditions": [{"type": "Complete", "status": "True"}]}}
+        )
+        reference = {"apiVersion": "batch/v1", "kind": "Job", "name": "web", "uid": owner["metadata"]["uid"]}
+        pod = bare_pod("web-1", {"app": "web"})
+        pod["metadata"] |= {"ownerReferences": [reference | {"controller": True}], "finalizers": [TRACKING_FINALIZER]}
+        await harness.client.create(PODS, pod)
+        await harness.start_controller(JobController)
+        await harness.settle()
+        assert (await harness.client.get(PODS, "web-1", "default"))["metadata"]["finalizers"] == [TRACKING_FINALIZER]

@@ -45,7 +45,8 @@ def compute_backoff(count: int) -> float:
 def update_backoff(previous: JobBackoff, pod_tally: PodTally, now: float) -> JobBackoff:
     """The Job's consecutive failures, updated with the newly ended pods. A success resets the count."""
     count, last = previous.count, previous.last_failure_at
-    for view, _ in sorted(pod_tally.newly_ended, key=lambda entry: (get_end_time(entry[0], now), entry[0].name)):
+    ended_pods = (view for view, _ in pod_tally.newly_ended)
+    for view in sorted(ended_pods, key=lambda view: (get_end_time(view, now), has_pod_succeeded(view))):
         if view.uid in previous.counted_uids:
             continue
         if has_pod_succeeded(view):

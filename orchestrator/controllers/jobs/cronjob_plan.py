@@ -171,9 +171,7 @@ def _trim_history(cron: View, jobs: Sequence[View], planned: CronJobPlan) -> Non
     }
     for condition_type, limit in limits.items():
         finished_jobs = [job for job in jobs if get_finished_condition(job) == condition_type and not job.deleting]
-        finished_jobs.sort(
-            key=lambda job: (job.status.get("startTime", ""), job.meta.creationTimestamp or "", job.name)
-        )
+        finished_jobs.sort(key=lambda job: ("startTime" not in job.status, job.status.get("startTime", ""), job.name))
         planned.expired += finished_jobs[: max(0, len(finished_jobs) - limit)]
 
 

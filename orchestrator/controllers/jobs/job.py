@@ -81,14 +81,13 @@ class JobController(Controller, kind=JOBS):
     async def reconcile(self, key: str) -> Outcome:
         job = self.cache(JOBS).get_key(key)
         tracked_pods = self.cache(PODS).by_index(BY_TRACKING_JOB, key)
+        if job is not None and job.memoize(read_job_info).managed_elsewhere:
+            return await self._remove_finalizers(key, _list_foreign_pods(job, tracked_pods))
         if job is None or is_job_finished(job):
             self._backoffs.pop(key, None)
             return await self._remove_finalizers(key, tracked_pods)
         job_info = job.memoize(read_job_info)
-        if job_info.managed_elsewhere:
-            return DONE
-        foreign = [view for view in tracked_pods if view.owner is None or view.owner.uid != job.uid]
-        await self._remove_finalizers(key, foreign)
+        await self._remove_finalizers(key, _list_foreign_pods(job, tracked_pods))
         claimed = await self._claim_pods(key, job)
         if claimed.adopt:
             return DONE  # continue when the cache shows the adopted pods with their owner
@@ -210,6 +209,11 @@ class JobController(Controller, kind=JOBS):
             self.event(JOBS, job, "Completed", "Job completed")
         else:
             self.event(JOBS, job, result.reason, result.message, warning=True)
+
+
+def _list_foreign_pods(job: View, pods: Iterable[View]) -> list[View]:
+    """The pods that belong to an earlier Job of the same name."""
+    return [view for view in pods if view.owner is None or view.owner.uid != job.uid]
 
 
 def _keys_if_tracked_orphan(old: View | None, new: View | None) -> Iterable[str]:

@@ -106,20 +106,25 @@ def counts_as_failed(view: View, job_info: JobInfo) -> bool:
 
 
 def get_end_time(view: View, now: float) -> float:
-    """When the last container ended, or the closest known time."""
-    finish_times = []
-    for status in view.status.get("containerStatuses") or ():
-        finished = ((status.get("state") or {}).get("terminated") or {}).get("finishedAt")
-        if finished:
-            finish_times.append(parse_time(finished))
-    if finish_times:
-        return max(finish_times)
+    """When the last container or sidecar ended, or the closest known time."""
+    sidecars = {
+        entry["name"] for entry in view.spec.get("initContainers") or () if entry.get("restartPolicy") == "Always"
+    }
+    statuses = [
+        *(view.status.get("containerStatuses") or ()),
+        *(status for status in view.status.get("initContainerStatuses") or () if status["name"] in sidecars),
+    ]
+    finish_times = [
+        ((status.get("state") or {}).get("terminated") or {}).get("finishedAt") or "" for status in statuses
+    ]
+    if finish_times and all(finish_times):
+        return max(map(parse_time, finish_times))
     ready_condition = find_pod_condition(view, "Ready")
     if ready_condition is not None and ready_condition.status == "False" and ready_condition.lastTransitionTime:
         return parse_time(ready_condition.lastTransitionTime)
     if view.meta.deletionTimestamp:
         return parse_time(view.meta.deletionTimestamp) - (view.meta.deletionGracePeriodSeconds or 0)
-    return now
+    return parse_time(view.meta.creationTimestamp) if view.meta.creationTimestamp else now
 
 
 def build_job_pod(
