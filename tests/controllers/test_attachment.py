@@ -82,7 +82,7 @@ async def test_a_volume_of_one_node_waits_until_the_other_has_unmounted_it() -> 
         await create_pod_with_claim(harness, "b", "n2")
         assert await list_attached_nodes(harness) == ["n1"]
         [event] = [item for item in await harness.objects(EVENTS) if item["reason"] == "FailedAttachVolume"]
-        assert "Multi-Attach error" in event["message"]
+        assert event["message"].endswith("Volume is already used by pod(s) a")
         await harness.client.delete(PODS, "a", "default")
         await harness.settle(60.0)
         assert await list_attached_nodes(harness) == ["n1"]
@@ -149,3 +149,48 @@ async def test_an_attachment_of_somebody_else_stays_without_its_volume() -> None
         await harness.client.delete(PERSISTENTVOLUMES, "pv")
         await harness.settle()
         assert await list_attached_nodes(harness) == ["n2"]
+
+
+async def test_a_lost_node_gets_the_whole_time_to_unmount_after_its_pod_is_deleted() -> None:
+    async with ControllerHarness.start() as harness:
+        await create_nodes_and_claim(harness)
+        await create_pod_with_claim(harness, "a", "n1")
+        conditions = [{"type": "Ready", "status": "Unknown", "lastTransitionTime": rfc3339(0)}]
+        await patch_node_status(harness, "n1", volumesInUse=[IN_USE], conditions=conditions)
+        await harness.client.delete(PODS, "a", "default")
+        await harness.settle(UNMOUNT_SECONDS - 10)
+        assert await list_attached_nodes(harness) == ["n1"]
+        await harness.settle(20)
+        assert await list_attached_nodes(harness) == []
+
+
+async def test_a_volume_is_attached_without_any_driver_object() -> None:
+    async with ControllerHarness.start() as harness:
+        await create_nodes_and_claim(harness)
+        await harness.client.delete(CSIDRIVERS, DRIVER)
+        await harness.settle()
+        await create_pod_with_claim(harness, "a", "n1")
+        assert await list_attached_nodes(harness) == ["n1"]
+
+
+async def test_the_result_of_an_attachment_shows_in_events_and_in_the_node() -> None:
+    async def get_attached_volumes():
+        return (await harness.client.get(NODES, "n1")).get("status", {}).get("volumesAttached")
+
+    async with ControllerHarness.start() as harness:
+        await create_nodes_and_claim(harness)
+        pod = await create_pod_with_claim(harness, "a", "n1")
+        await harness.client.update_status(PODS, {**pod, "status": {"phase": "Pending"}})
+        for status in ({"attached": False, "attachError": {"message": "no free slot"}}, {"attached": True}):
+            assert await get_attached_volumes() is None
+            [attachment] = await harness.objects(VOLUMEATTACHMENTS)
+            await harness.client.update_status(VOLUMEATTACHMENTS, {**attachment, "status": status})
+            await harness.settle()
+        assert await get_attached_volumes() == [{"name": IN_USE, "devicePath": ""}]
+        assert {event["reason"]: event["message"] for event in await harness.objects(EVENTS)} == {
+            "FailedAttachVolume": 'AttachVolume.Attach failed for volume "pv" : no free slot',
+            "SuccessfulAttachVolume": 'AttachVolume.Attach succeeded for volume "pv"',
+        }
+        await harness.client.delete(PODS, "a", "default")
+        await harness.settle()
+        assert await get_attached_volumes() is None

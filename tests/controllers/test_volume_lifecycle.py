@@ -7,15 +7,25 @@ from typing import Any
 import pytest
 
 from orchestrator.apimachinery.encoded import Object
-from orchestrator.client.kinds import PERSISTENTVOLUMECLAIMS, PERSISTENTVOLUMES, PODS, STORAGECLASSES
+from orchestrator.client.kinds import (
+    EVENTS,
+    PERSISTENTVOLUMECLAIMS,
+    PERSISTENTVOLUMES,
+    PODS,
+    STORAGECLASSES,
+    VOLUMEATTRIBUTESCLASSES,
+    Kind,
+)
 from orchestrator.controllers.volumes.binder import BindingStep, ClaimSnapshot, plan_claim
 from orchestrator.controllers.volumes.protection import is_holding_claim
 from orchestrator.scheduler.volumes.info import read_claim_info, read_volume_info
 from tests.controllers.control_plane import ControlPlaneHarness, start_control_plane
-from tests.controllers.harness import bare_pod
+from tests.controllers.harness import ControllerHarness, bare_pod
+from tests.controllers.machines import Machine, start_provisioner
 from tests.controllers.test_volumes import claim, get_claim_binding, get_volume_phase, pod_with_claim, volume
 from tests.controllers.views import view
 
+ATTRIBUTES_CLASS = {"metadata": {"name": "fast"}, "driverName": "disks.example.com", "parameters": {"iops": "9"}}
 RESERVATION = {"namespace": "default", "name": "data"}
 
 
@@ -153,3 +163,30 @@ def test_an_ephemeral_claim_is_held_only_by_its_owner_until_that_has_stopped(
     reference = {"apiVersion": "v1", "kind": "Pod", "name": "p", "uid": owner, "controller": True}
     ephemeral["metadata"]["ownerReferences"] = [reference]
     assert is_holding_claim(view(pod), view(ephemeral)) is holds
+
+
+@pytest.mark.parametrize(
+    ("kind", "manifest", "finalizer"),
+    [
+        (PERSISTENTVOLUMECLAIMS, claim(), "kubernetes.io/pvc-protection"),
+        (PERSISTENTVOLUMES, volume("pv"), "kubernetes.io/pv-protection"),
+        (VOLUMEATTRIBUTESCLASSES, ATTRIBUTES_CLASS, "kubernetes.io/vac-protection"),
+    ],
+)
+async def test_a_removed_protection_finalizer_is_restored(kind: Kind, manifest: Object, finalizer: str) -> None:
+    async with start_control_plane("claim-protection", "volume-protection", "attributes-protection") as harness:
+        metadata = (await harness.client.create(kind, manifest))["metadata"]
+        identity = metadata["name"], metadata.get("namespace", "")
+        await harness.client.patch(kind, *identity, {"metadata": {"finalizers": None}})
+        await harness.settle()
+        assert (await harness.client.get(kind, *identity))["metadata"]["finalizers"] == [finalizer]
+
+
+async def test_a_claim_of_another_driver_is_told_that_its_expansion_is_external() -> None:
+    async with ControllerHarness.start() as harness:
+        await start_provisioner(harness, Machine("n1"))
+        bound = await harness.client.create(PERSISTENTVOLUMECLAIMS, claim(volumeName="pv"))
+        status = {"phase": "Bound", "capacity": {"storage": "1Mi"}}
+        await harness.client.update_status(PERSISTENTVOLUMECLAIMS, {**bound, "status": status})
+        await harness.settle()
+        assert [event["reason"] for event in await harness.objects(EVENTS)] == ["ExternalExpanding"]

@@ -184,7 +184,7 @@ async def test_a_volume_without_a_deleter_fails() -> None:
         assert await get_volume_phase(harness, "odd") == "Failed"
 
 
-async def test_wait_for_first_consumer_provisions_on_the_pods_node() -> None:
+async def test_a_delayed_claim_waits_for_the_scheduler_even_if_its_pod_has_a_node() -> None:
     async with ControllerHarness.start() as harness:
         await harness.client.create(
             STORAGECLASSES, {**build_default_storage_class(), "volumeBindingMode": "WaitForFirstConsumer"}
@@ -195,6 +195,10 @@ async def test_wait_for_first_consumer_provisions_on_the_pods_node() -> None:
         await harness.settle()
         assert await get_claim_binding(harness) == ("Pending", "")
         await harness.client.create(PODS, pod_with_claim(nodeName="n2"))
+        await harness.settle()
+        assert await get_claim_binding(harness) == ("Pending", "")
+        selection = {"metadata": {"annotations": {"volume.kubernetes.io/selected-node": "n2"}}}
+        await harness.client.patch(PERSISTENTVOLUMECLAIMS, "data", "default", selection)
         await harness.settle()
         assert (await get_claim_binding(harness))[0] == "Bound"
         terms = (await harness.objects(PERSISTENTVOLUMES))[0]["spec"]["nodeAffinity"]["required"]["nodeSelectorTerms"]

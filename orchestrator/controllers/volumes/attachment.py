@@ -8,11 +8,12 @@ from __future__ import annotations
 
 import hashlib
 from collections.abc import Collection, Iterable
+from typing import Any
 
 import msgspec
 
+from orchestrator.apimachinery import conditions
 from orchestrator.apimachinery.encoded import Object
-from orchestrator.apimachinery.timestamps import parse_time
 from orchestrator.client.kinds import (
     CSIDRIVERS,
     NODES,
@@ -22,17 +23,17 @@ from orchestrator.client.kinds import (
     VOLUMEATTACHMENTS,
 )
 from orchestrator.client.protocol import Request, ResponseDetail
-from orchestrator.client.requests import create, delete
+from orchestrator.client.requests import create, delete, patch
 from orchestrator.client.subscription import IdleFilteredKeys
 from orchestrator.client.view import View
 from orchestrator.controllers.framework.controller import Controller
 from orchestrator.controllers.framework.keys import WatchedKind, own_keys
 from orchestrator.controllers.framework.outcome import DONE, Outcome, list_failed_writes, requeue_after, retry
-from orchestrator.controllers.framework.pods import get_pod_info
+from orchestrator.controllers.framework.pods import PENDING, get_pod_info
 from orchestrator.controllers.volumes.matching import BY_CLAIM, index_by_claim_ref, list_pod_claim_keys
 
 UNMOUNT_SECONDS = 360.0
-"""After this long a volume is detached from a node that is not ready, whatever its last status said."""
+"""After a volume has been unused for this long, it is detached from an unready node that has not unmounted it."""
 OUT_OF_SERVICE = "node.kubernetes.io/out-of-service"
 """The taint by which an administrator says that a node is switched off."""
 SINGLE_NODE_MODES = frozenset(("ReadWriteOnce", "ReadWriteOncePod"))
@@ -43,6 +44,12 @@ prefix are left to their creator."""
 
 BY_VOLUME = "persistentVolumeName"
 """Index of VolumeAttachments: their volume."""
+
+
+BY_NODE = "nodeName"
+"""Index of VolumeAttachments: their node."""
+NODE_KEY_PREFIX = "node/"
+"""The prefix of the queue keys that name a node. The other keys name a volume."""
 
 
 class VolumeUse(msgspec.Struct, frozen=True):
@@ -99,20 +106,49 @@ def index_by_volume(view: View) -> tuple[str, ...]:
     return (name,) if name else ()
 
 
+def describe_attachment(volume: str, attachment: View) -> tuple[str, str] | None:
+    """The reason and message of the Event about an attachment; None until its attacher has reported a result."""
+    if attachment.status.get("attached"):
+        return "SuccessfulAttachVolume", f'AttachVolume.Attach succeeded for volume "{volume}"'
+    if message := (attachment.status.get("attachError") or {}).get("message"):
+        return "FailedAttachVolume", f'AttachVolume.Attach failed for volume "{volume}" : {message}'
+    return None
+
+
+def describe_wait(volume: str, other_pods: Collection[str]) -> tuple[str, str]:
+    """The reason and message of the Event about a pod whose volume is attached to another node."""
+    cause = (
+        f"used by pod(s) {', '.join(sorted(other_pods))}"
+        if other_pods
+        else "exclusively attached to one node, waiting on detach before it can be attached to another node"
+    )
+    return "FailedAttachVolume", f'Waiting for detach for volume "{volume}" Volume is already {cause}'
+
+
 class AttachDetachController(Controller, kind=PERSISTENTVOLUMES):
     """A volume of a driver that attaches has one VolumeAttachment for each node that uses it."""
+
+    def __init__(self, *args: Any, **options: Any) -> None:
+        super().__init__(*args, **options)
+        self._unused_since: dict[str, dict[str, float]] = {}
+        """By volume, then by node: the monotonic time since which no pod of the node has needed the attachment."""
+        self._reported: dict[str, set[tuple[str, tuple[str, str]]]] = {}
+        """By volume: the uids of its pods, each with the last Event that the pod got."""
 
     def watches(self) -> list[WatchedKind]:
         return [
             WatchedKind(PERSISTENTVOLUMES, own_keys),
             WatchedKind(PERSISTENTVOLUMECLAIMS, _keys_for_claim),
-            WatchedKind(VOLUMEATTACHMENTS, _keys_for_attachment, {BY_VOLUME: index_by_volume}),
+            WatchedKind(VOLUMEATTACHMENTS, _keys_for_attachment, {BY_VOLUME: index_by_volume, BY_NODE: _index_by_node}),
             WatchedKind(CSIDRIVERS, self._keys_for_driver),
             WatchedKind(
-                PODS, IdleFilteredKeys(self._has_no_drivers, self._keys_for_pod), {BY_CLAIM: list_pod_claim_keys}
+                PODS, IdleFilteredKeys(self._has_no_volumes, self._keys_for_pod), {BY_CLAIM: list_pod_claim_keys}
             ),
-            WatchedKind(NODES, IdleFilteredKeys(self._has_no_drivers, self._volume_keys_for_node)),
+            WatchedKind(NODES, IdleFilteredKeys(self._has_no_drivers, self._keys_for_node)),
         ]
+
+    def _has_no_volumes(self) -> bool:
+        return not len(self.cache(PERSISTENTVOLUMES))
 
     def _has_no_drivers(self) -> bool:
         """Whether no driver is installed."""
@@ -140,38 +176,73 @@ class AttachDetachController(Controller, kind=PERSISTENTVOLUMES):
         claim_views = (self.cache(PERSISTENTVOLUMECLAIMS).get_key(key) for key in claims)
         return [name for claim in claim_views if claim is not None for name in _keys_for_claim(None, claim)]
 
-    def _volume_keys_for_node(self, old: View | None, new: View | None) -> Iterable[str]:
-        """The volumes that are attached to a node that is gone, or that has unmounted some."""
-        if old is None or (
-            new is not None
-            and _get_volumes_in_use(old) == _get_volumes_in_use(new)
-            and _list_taint_keys(old) == _list_taint_keys(new)
-        ):
+    def _keys_for_node(self, old: View | None, new: View | None) -> Iterable[str]:
+        """The node and its attached volumes, if the node is new, is gone, or has changed in a way that affects them."""
+        node = new or old
+        if node is None or (old is not None and new is not None and _fingerprint_node(old) == _fingerprint_node(new)):
             return ()
-        attachments = self.cache(VOLUMEATTACHMENTS).list()
-        return [name for view in attachments if view.spec["nodeName"] == old.name for name in index_by_volume(view)]
+        attachments = self.cache(VOLUMEATTACHMENTS).by_index(BY_NODE, node.name)
+        return [NODE_KEY_PREFIX + node.name, *(name for view in attachments for name in index_by_volume(view))]
 
     async def reconcile(self, key: str) -> Outcome:
+        if key.startswith(NODE_KEY_PREFIX):
+            return await self._report_attached_volumes(key)
         volume = self.cache(PERSISTENTVOLUMES).get_key(key)
         attachments = list(self.cache(VOLUMEATTACHMENTS).by_index(BY_VOLUME, key))
         if volume is None:
+            self._unused_since.pop(key, None)
+            self._reported.pop(key, None)
             managed = [view for view in attachments if view.name.startswith(NAME_PREFIX) and not view.deleting]
             return await self._write_or_retry(key, [_build_detach_request(view) for view in managed])
         if "csi" not in volume.spec or not self._requires_attachment(volume):
             return DONE
         users = self._list_consuming_pods(volume)
-        use = VolumeUse({get_pod_info(view).node for view in users}, self._find_mounting_nodes(volume, attachments))
+        needed_on = {get_pod_info(view).node for view in users}
+        waits = self._compute_unmount_waits(key, {view.spec["nodeName"] for view in attachments} - needed_on)
+        use = VolumeUse(needed_on, {name for name, wait in waits.items() if self._may_be_mounted(volume, name, wait)})
         plan = plan_attachments(volume.spec.get("accessModes") or (), use, attachments)
-        for view in users:
-            if get_pod_info(view).node in plan.waiting:
-                attached_nodes = ", ".join(attachment.spec["nodeName"] for attachment in attachments)
-                text = (
-                    f'Multi-Attach error for volume "{key}" Volume is already exclusively attached to {attached_nodes}'
-                )
-                self.event(PODS, view, "FailedAttachVolume", text, warning=True)
+        self._record_pod_events(key, users, attachments, plan)
         requests = [create(VOLUMEATTACHMENTS, build_attachment(volume, node)) for node in plan.attach]
         outcome = await self._write_or_retry(key, [*requests, *map(_build_detach_request, plan.detach)])
-        return requeue_after(UNMOUNT_SECONDS) if outcome == DONE and plan.mounted_on else outcome
+        remaining = [waits[name] for name in plan.mounted_on if waits[name] > 0]
+        return requeue_after(min(remaining)) if outcome == DONE and remaining else outcome
+
+    def _compute_unmount_waits(self, key: str, unused_on: Iterable[str]) -> dict[str, float]:
+        """For each node that no longer needs the volume, the seconds until a detach may be forced."""
+        now, earlier = self.context.clock.monotonic(), self._unused_since.get(key, {})
+        unused_since = self._unused_since[key] = {name: earlier.get(name, now) for name in unused_on}
+        return {name: since + UNMOUNT_SECONDS - now for name, since in unused_since.items()}
+
+    def _record_pod_events(self, key: str, users: list[View], attachments: list[View], plan: AttachmentPlan) -> None:
+        """Tell each pod once whether its volume is attached, cannot be attached, or is held by another node."""
+        events = {view.spec["nodeName"]: describe_attachment(key, view) for view in attachments if not view.deleting}
+        other_pods = [view.name for view in users if get_pod_info(view).node in events]
+        events |= dict.fromkeys(plan.waiting, describe_wait(key, other_pods))
+        earlier, self._reported[key] = self._reported.get(key, set()), set()
+        for view in users:
+            if event := events.get(get_pod_info(view).node):
+                self._reported[key].add((view.uid, event))
+                if (view.uid, event) not in earlier and get_pod_info(view).phase == PENDING:
+                    self.event(PODS, view, *event, warning=event[0] == "FailedAttachVolume")
+
+    async def _report_attached_volumes(self, key: str) -> Outcome:
+        """Write the Node's ``volumesAttached``, on which tools wait before they remove a drained node."""
+        node = self.cache(NODES).get_key(key.removeprefix(NODE_KEY_PREFIX))
+        if node is None:
+            return DONE
+        volumes = (
+            self.cache(PERSISTENTVOLUMES).get_key(name)
+            for view in self.cache(VOLUMEATTACHMENTS).by_index(BY_NODE, node.name)
+            if view.status.get("attached") and not view.deleting
+            for name in index_by_volume(view)
+        )
+        names = sorted({format_unique_volume_name(view) for view in volumes if view is not None and "csi" in view.spec})
+        if names == sorted(entry["name"] for entry in node.status.get("volumesAttached") or ()):
+            return DONE
+        change = {"status": {"volumesAttached": [{"name": name, "devicePath": ""} for name in names] or None}}
+        request = patch(NODES, node.name, "", change, subresource="status", want=ResponseDetail.REVISION)
+        failures = list_failed_writes(await self.write(key, NODES, [request]))
+        return retry(failures[0][2]) if failures and failures[0][1] != "NotFound" else DONE
 
     async def _write_or_retry(self, key: str, requests: list[Request]) -> Outcome:
         if not requests:
@@ -194,24 +265,25 @@ class AttachDetachController(Controller, kind=PERSISTENTVOLUMES):
                 pods += [view for view in self.cache(PODS).by_index(BY_CLAIM, key) if _is_running_on_node(view)]
         return pods
 
-    def _find_mounting_nodes(self, volume: View, attachments: Iterable[View]) -> set[str]:
-        """The nodes that may still have the volume mounted."""
-        node_names, volume_name = set(), format_unique_volume_name(volume)
-        for view in attachments:
-            node = self.cache(NODES).get_key(view.spec["nodeName"])
-            if node is not None and volume_name in _get_volumes_in_use(node) and not self._is_node_lost(node):
-                node_names.add(node.name)
-        return node_names
-
-    def _is_node_lost(self, node: View) -> bool:
-        if OUT_OF_SERVICE in _list_taint_keys(node):
-            return True
-        ready = next(
-            (condition for condition in node.status.get("conditions") or () if condition["type"] == "Ready"), None
-        )
-        if ready is None or ready["status"] == "True":
+    def _may_be_mounted(self, volume: View, node_name: str, wait_seconds: float) -> bool:
+        """Whether the detach has to wait until the node reports that it has unmounted the volume."""
+        node = self.cache(NODES).get_key(node_name)
+        if node is None or OUT_OF_SERVICE in _list_taint_keys(node):
             return False
-        return self.now() - self.correct_timestamp(parse_time(ready["lastTransitionTime"])) >= UNMOUNT_SECONDS
+        is_in_use = format_unique_volume_name(volume) in _get_volumes_in_use(node)
+        return is_in_use and (wait_seconds > 0 or _is_node_ready(node))
+
+
+def _fingerprint_node(node: View) -> tuple[object, ...]:
+    return _get_volumes_in_use(node), node.status.get("volumesAttached"), _list_taint_keys(node), _is_node_ready(node)
+
+
+def _is_node_ready(node: View) -> bool:
+    return conditions.is_true(node.status.get("conditions") or (), "Ready")
+
+
+def _index_by_node(attachment: View) -> tuple[str, ...]:
+    return (attachment.spec["nodeName"],)
 
 
 def _is_running_on_node(view: View) -> bool:
@@ -239,4 +311,4 @@ def _keys_for_claim(old: View | None, new: View | None) -> Iterable[str]:
 
 def _keys_for_attachment(old: View | None, new: View | None) -> Iterable[str]:
     view = new or old
-    return index_by_volume(view) if view is not None else ()
+    return (*index_by_volume(view), NODE_KEY_PREFIX + view.spec["nodeName"]) if view is not None else ()

@@ -390,11 +390,8 @@ class VolumeBinder(Controller, kind=PERSISTENTVOLUMECLAIMS):
         return await self._execute_step(name, PERSISTENTVOLUMES, volume, plan_volume(volume, claim))
 
     def _find_consumer_node(self, claim: View) -> View | None:
-        """The node that the scheduler selected for the claim, or else the node of a pod that uses it."""
+        """The node that the scheduler selected for the claim. A pod that bypasses the scheduler selects none."""
         node_name = claim.annotations.get(SELECTED_NODE, "")
-        if not node_name:
-            users = self.cache(PODS).by_index(BY_CLAIM, claim.key)
-            node_name = next((get_pod_info(user).node for user in users if get_pod_info(user).node), "")
         return self.cache(NODES).get_key(node_name) if node_name else None
 
     async def _volume_exists(self, name: str) -> bool:

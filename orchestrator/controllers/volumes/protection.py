@@ -1,8 +1,10 @@
 """Storage object in use protection: claims used by pods, bound volumes and the VolumeAttributesClasses of both are not
 removed until they are free.
 
-Admission adds the finalizers; these controllers remove them from deleted objects that are no longer in use. A bound
-claim also gets the condition ``Unused``, whose transition time tells since when no pod has needed the claim.
+Admission adds the finalizers; these controllers restore them, and remove them from deleted objects that are no longer
+in use.
+
+A bound claim also gets the condition ``Unused``, whose transition time tells since when no pod has needed the claim.
 """
 
 from __future__ import annotations
@@ -90,6 +92,13 @@ def build_unprotect_patch(kind: Kind, view: View, finalizer: str) -> Request | N
 
 
 class _ProtectionController(Controller):
+    async def _restore_finalizer(self, key: str, view: View, finalizer: str) -> Outcome:
+        if finalizer in view.meta.finalizers:
+            return DONE
+        metadata = {"finalizers": [*view.meta.finalizers, finalizer], "resourceVersion": str(view.revision)}
+        request = patch(self.kind, view.name, view.namespace, {"metadata": metadata}, want=ResponseDetail.REVISION)
+        return await self._write_or_retry(key, request)
+
     async def _remove_finalizer(self, key: str, view: View, finalizer: str) -> Outcome:
         return await self._write_or_retry(key, build_unprotect_patch(self.kind, view, finalizer))
 
@@ -118,6 +127,8 @@ class ClaimProtectionController(_ProtectionController, kind=PERSISTENTVOLUMECLAI
         if claim is None:
             return DONE
         pods = self.cache(PODS).by_index(BY_CLAIM, key)
+        if not claim.deleting and CLAIM_FINALIZER not in claim.meta.finalizers:
+            return await self._restore_finalizer(key, claim, CLAIM_FINALIZER)
         if not claim.deleting:
             return await self._write_or_retry(key, build_unused_patch(claim, pods, self.now()))
         if any(is_holding_claim(pod, claim) for pod in pods):
@@ -139,6 +150,8 @@ class VolumeProtectionController(_ProtectionController, kind=PERSISTENTVOLUMES):
 
     async def reconcile(self, key: str) -> Outcome:
         volume = self.cache(self.kind).get_key(key)
+        if volume is not None and not volume.deleting:
+            return await self._restore_finalizer(key, volume, VOLUME_FINALIZER)
         if volume is None or volume.status.get("phase") == "Bound":
             return DONE
         return await self._remove_finalizer(key, volume, VOLUME_FINALIZER)
@@ -159,6 +172,8 @@ class AttributesClassProtectionController(_ProtectionController, kind=VOLUMEATTR
 
     async def reconcile(self, key: str) -> Outcome:
         attributes_class = self.cache(self.kind).get_key(key)
+        if attributes_class is not None and not attributes_class.deleting:
+            return await self._restore_finalizer(key, attributes_class, ATTRIBUTES_FINALIZER)
         if attributes_class is None or any(
             self.cache(kind).by_index(BY_ATTRIBUTES_CLASS, key) for kind in REFERRING_KINDS
         ):

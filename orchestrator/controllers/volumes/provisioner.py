@@ -85,11 +85,7 @@ def needs_expansion(claim: View) -> bool:
 
     Admission accepts such a request only if the StorageClass allows expansion.
     """
-    if (
-        claim.deleting
-        or claim.status.get("phase") != "Bound"
-        or claim.annotations.get(PROVISIONER) != LOCAL_PROVISIONER
-    ):
+    if claim.deleting or claim.status.get("phase") != "Bound":
         return False
     return compare_quantities(get_requested_size(claim), (claim.status.get("capacity") or {}).get("storage", "0")) > 0
 
@@ -207,6 +203,10 @@ class VolumeProvisioner(Controller, kind=PERSISTENTVOLUMECLAIMS):
         return DONE
 
     async def _expand_volume(self, claim: View) -> Outcome:
+        if claim.annotations.get(PROVISIONER) != LOCAL_PROVISIONER:
+            text = "waiting for an external controller to expand this PVC"
+            self.event(PERSISTENTVOLUMECLAIMS, claim, "ExternalExpanding", text)
+            return DONE
         """Record the larger size in the volume; the binder copies it to the claim. The directory has no size."""
         volume = self.cache(PERSISTENTVOLUMES).get_key(claim.spec.get("volumeName", ""))
         if volume is None or volume.annotations.get(PROVISIONED_BY) != LOCAL_PROVISIONER:
