@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from itertools import product
+
 from orchestrator.apimachinery import conditions
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.quantity import Quantity
@@ -45,19 +47,22 @@ def sum_pod_resources(spec: Object) -> Object:
 def include_actual_resources(spec: Object, status: Object, generation: int) -> Object:
     """The spec with the resources that a pod occupies during a resize.
 
-    A container occupies the larger of its desired and its actual resources, because only a finished resize frees any.
-    A resize that the node has refused as infeasible occupies nothing.
+    Only a finished resize frees resources. For each resource, the pod therefore occupies the largest of its desired,
+    allocated and actual totals. A resize that the node has refused as infeasible occupies nothing.
     """
-    statuses = (*(status.get("containerStatuses") or ()), *(status.get("initContainerStatuses") or ()))
-    actual = {entry.get("name"): entry["resources"] for entry in statuses if entry.get("resources")}
-    if not actual:
+    versions = [_apply_reported_resources(spec, status, is_actual=is_actual) for is_actual in (False, True)]
+    if all(version == spec for version in versions):
         return spec
-    infeasible = is_resize_infeasible(status, generation)
-    return spec | {
-        key: [_merge_resources(container, actual.get(container["name"], {}), infeasible) for container in spec[key]]
-        for key in ("containers", "initContainers")
-        if spec.get(key)
-    }
+    if not is_resize_infeasible(status, generation):
+        versions.insert(0, spec)
+    totals = [sum_pod_resources(version) for version in versions]
+    occupied = _copy_resources(spec)
+    for part, name in product(("requests", "limits"), RESIZABLE):
+        amounts = [Quantity.parse(total[part].get(name, "0")) for total in totals]
+        largest = versions[amounts.index(max(amounts))]
+        for holder, source in zip(_list_holders(occupied), _list_holders(largest), strict=True):
+            _set_amount(holder, part, name, ((source.get("resources") or {}).get(part) or {}).get(name))
+    return occupied
 
 
 def is_resize_infeasible(status: Object, generation: int) -> bool:
@@ -66,18 +71,43 @@ def is_resize_infeasible(status: Object, generation: int) -> bool:
     return bool(pending.get("reason") == "Infeasible" and pending.get("observedGeneration", generation) == generation)
 
 
-def _merge_resources(container: Object, actual: Object, infeasible: bool) -> Object:
-    if not actual:
-        return container
-    resources = dict(container.get("resources") or {})
-    for part in ("requests", "limits"):
-        desired = resources.pop(part, None) or {}
-        amounts = {name: amount for name, amount in desired.items() if not (infeasible and name in RESIZABLE)}
-        for name, amount in (actual.get(part) or {}).items():
-            amounts[name] = max(amounts.get(name, amount), amount, key=Quantity.parse)
-        if amounts:
-            resources[part] = amounts
-    return container | {"resources": resources}
+def _apply_reported_resources(spec: Object, status: Object, *, is_actual: bool) -> Object:
+    """The spec with the resources that the node has allocated or, if ``is_actual``, put into effect."""
+    statuses = (*(status.get("containerStatuses") or ()), *(status.get("initContainerStatuses") or ()))
+    reports = {entry.get("name"): entry for entry in statuses}
+    if not reports and not status.get("resources"):
+        return spec
+    version = _copy_resources(spec)
+    for holder in _list_holders(version):
+        report = status if holder is version else reports.get(holder["name"], {})
+        actual, allocated = report.get("resources") or {}, report.get("allocatedResources")
+        requests = actual.get("requests") or allocated if is_actual else allocated or actual.get("requests")
+        for part, amounts in (("requests", requests), ("limits", actual.get("limits"))):
+            # The status of a pod also reports totals for which the pod has no pod-level value.
+            names = RESIZABLE if holder is not version else _read_amounts(spec, part).keys() & RESIZABLE
+            for name in names if amounts else ():
+                _set_amount(holder, part, name, amounts.get(name))
+    return version
+
+
+def _copy_resources(spec: Object) -> Object:
+    """A copy of the spec in which ``_set_amount`` may change the pod and its containers."""
+    return spec | {
+        key: [dict(entry) for entry in spec[key]] for key in ("containers", "initContainers") if spec.get(key)
+    }
+
+
+def _list_holders(spec: Object) -> list[Object]:
+    """The pod and its containers, each of which may have ``resources``."""
+    return [spec, *(spec.get("containers") or ()), *(spec.get("initContainers") or ())]
+
+
+def _set_amount(holder: Object, part: str, name: str, amount: str | None) -> None:
+    resources = holder.get("resources") or {}
+    amounts = resources.get(part) or {}
+    if amounts.get(name) != amount:
+        others = {key: value for key, value in amounts.items() if key != name}
+        holder["resources"] = resources | {part: others if amount is None else others | {name: amount}}
 
 
 def _read_amounts(holder: Object, part: str) -> dict[str, Quantity]:
