@@ -27,6 +27,7 @@ from orchestrator.controllers.framework.controller import Controller
 from orchestrator.controllers.framework.keys import WatchedKind, own_keys
 from orchestrator.controllers.framework.outcome import DONE, Outcome, list_failed_writes, requeue_after, retry
 from orchestrator.controllers.framework.pods import get_pod_info
+from orchestrator.controllers.framework.reconciler import get_committed_revision
 from orchestrator.controllers.nodes.disruption_target import build_disruption_patch
 
 REASON = "DeletionByDeviceTaintManager"
@@ -52,13 +53,16 @@ def index_claim_by_pool(view: View) -> Iterable[str]:
 def compute_eviction_time(
     taint: Object, result: Object, correct_timestamp: Callable[[float], float] = float
 ) -> float | None:
-    """When a taint evicts the pods of an allocated device, in Unix seconds; None if never."""
+    """When a taint evicts the pods of an allocated device, in Unix seconds; None if never.
+
+    A toleration without an effect lets the scheduler allocate the device, but does not prevent the eviction.
+    """
     if taint.get("effect") != NO_EXECUTE:
         return None
     limits = [
         toleration.get("tolerationSeconds")
         for toleration in result.get("tolerations") or ()
-        if tolerates(toleration, taint)
+        if toleration.get("effect") == NO_EXECUTE and tolerates(toleration, taint)
     ]
     if None in limits:
         return None
@@ -119,13 +123,12 @@ class DeviceTaintEvictionController(Controller, kind=RESOURCECLAIMS):
             elif not view.deleting and not get_pod_info(view).finished:
                 self.event(PODS, view, "DeviceTaintManagerEviction", "Marking for deletion")
                 await self.write(key, PODS, [build_disruption_patch(view, REASON, MESSAGE, now)])
-                failures = list_failed_writes(
-                    await self.write(key, PODS, [delete(PODS, view.name, view.namespace, uid=view.uid)])
-                )
-                if failures and failures[0][1] != "NotFound":
+                responses = await self.write(key, PODS, [delete(PODS, view.name, view.namespace, uid=view.uid)])
+                if (failures := list_failed_writes(responses)) and failures[0][1] != "NotFound":
                     return retry(failures[0][2])
                 self._evicted.update(rules)
                 for rule in rules:
+                    self.expect(rule, PODS, get_committed_revision(responses[0]))
                     self.queue.add_after(rule, RECHECK_SECONDS, ())
         return outcome
 

@@ -307,5 +307,6 @@ def _read_status_heartbeat(node: View) -> str:
 
 
 def _build_conditions_patch(node: View, changed: list[Object]) -> Any:
-    change = {"metadata": {"uid": node.uid}, "status": {"conditions": changed}}
+    """The patch replaces all conditions, so it must fail if the cache lacks a newer status of the node."""
+    change = {"metadata": {"uid": node.uid, "resourceVersion": str(node.revision)}, "status": {"conditions": changed}}
     return patch(NODES, node.name, "", change, subresource="status", want=ResponseDetail.REVISION)
