@@ -101,6 +101,8 @@ class ServerConfig:
     bootstrap_tokens: bool = True
     """Whether Secrets of the type ``bootstrap.kubernetes.io/token`` authenticate."""
     admission: tuple[str, ...] = ADMISSION_ORDER
+    enforces_quota_spec: bool = True
+    """Whether a quota's ``spec.hard`` applies at once. Otherwise ``status.hard`` applies, which a controller writes."""
     pod_security: PodSecuritySettings = NO_SETTINGS
     static_admission: tuple[StaticManifests, ...] = ()
     """The webhooks and policies from files. The server reloads the files when they change."""

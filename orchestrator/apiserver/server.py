@@ -309,7 +309,9 @@ class ApiServer(Actor):
         leases = EventLeases(config.event_ttl_seconds)
         addresses = AllocationGuard(storage, mirror, uses_token=config.joins_updates)
         commits = WriteCommitter(storage, mirror, last_values, leases, addresses, context.clock)
-        quotas = QuotaAdmission(mirror, storage, commits) if "ResourceQuota" in config.admission else None
+        quotas = None
+        if "ResourceQuota" in config.admission:
+            quotas = QuotaAdmission(mirror, storage, commits, enforces_spec=config.enforces_quota_spec)
         endpoints = EndpointResolver(storage, mirror, context.clock, context.random)
         self._client = client = WebhookClient(endpoints, context.clock)
         self._converter = converter = WebhookConverter(client, self._kinds, context.random)

@@ -37,7 +37,10 @@ _CAUSE = encode_cause(None, "quota")
 class QuotaAdmission:
     """Commits the writes of a server and charges them to quotas."""
 
-    def __init__(self, mirror: ObjectMirror, storage: StoreClient, committer: WriteCommitter) -> None:
+    def __init__(
+        self, mirror: ObjectMirror, storage: StoreClient, committer: WriteCommitter, *, enforces_spec: bool
+    ) -> None:
+        self._limits_part = "spec" if enforces_spec else "status"
         self._mirror = mirror
         self._storage = storage
         self._committer = committer
@@ -57,7 +60,7 @@ class QuotaAdmission:
         limited: dict[str, deque[Write]] = defaultdict(deque)
         retries: list[Write] = []
         for write in writes:
-            if not _is_limited(write, quotas.get(write.call.namespace, ())):
+            if not _is_limited(write, quotas.get(write.call.namespace, ()), self._limits_part):
                 unlimited.append(write)
             elif write.predecessor is not None:
                 retries.append(write)  # The write cannot share its transaction with the write that it builds on.
@@ -94,7 +97,7 @@ class QuotaAdmission:
         quotas = self._mirror.items("", "resourcequotas", namespace)
         keys = [object_key("", "resourcequotas", namespace, quota["metadata"]["name"]) for quota in quotas]
         reply = self._storage.get_nowait(keys) or await self._storage.get(keys)
-        return [_QuotaLedger(value) for value in reply.values if value is not None]
+        return [_QuotaLedger(value, self._limits_part) for value in reply.values if value is not None]
 
     async def _commit_round(self, planned: Sequence[tuple[Write, SideChanges]], pending: deque[Write]) -> list[Write]:
         """Send the transactions together. Each expects the quotas as the previous transaction leaves them.
@@ -118,9 +121,10 @@ class QuotaAdmission:
 class _QuotaLedger:
     """A stored quota with the charges that are planned for it."""
 
-    def __init__(self, value: Value) -> None:
+    def __init__(self, value: Value, limits_part: str) -> None:
         self.quota = to_encoded_object(value).decode()
-        self.used = _parse_used_amounts(self.quota)
+        self.hard = _get_hard_limits(self.quota, limits_part)
+        self.used = _parse_used_amounts(self.quota, self.hard)
         self._key = value.key
         self._metadata, self._status, self._rest = value.parts
 
@@ -129,7 +133,7 @@ class _QuotaLedger:
         previous = self._metadata + self._status + self._rest
         self.used = {name: amount + added[name] if name in added else amount for name, amount in self.used.items()}
         used = {name: str(amount) for name, amount in self.used.items()}
-        self._status = encode_part({"hard": _get_hard_limits(self.quota), "used": used})
+        self._status = encode_part({"hard": self.hard, "used": used})
         compare = Compare(self._key, CompareTarget.VALUE, CompareRelation.EQUAL, previous)
         return compare, Change(self._key, (None, self._status, None), cause=_CAUSE)
 
@@ -162,18 +166,18 @@ def _plan_round(ledgers: Sequence[_QuotaLedger], pending: deque[Write], size: in
 def _find_violation(write: Write, deltas: Sequence[tuple[_QuotaLedger, Usage]]) -> errors.StatusError | None:
     if write.call.subresource == "status":  # A status reports storage that is allocated already.
         return None
-    violations = (_check_quota_exceeded(write, ledger.quota, ledger.used, added) for ledger, added in deltas)
+    violations = (_check_quota_exceeded(write, ledger, added) for ledger, added in deltas)
     return next((error for error in violations if error is not None), None)
 
 
-def _is_limited(write: Write, quotas: Sequence[Object]) -> bool:
+def _is_limited(write: Write, quotas: Sequence[Object], limits_part: str) -> bool:
     """Whether one of the quotas may be charged for the write, or may refuse it."""
     call, change = write.call, write.change
     affects_usage = call.subresource in ("", "resize") or call.resource.plural == "persistentvolumeclaims"
     if not (quotas and affects_usage and write.new and change and change.parts is not None):
         return False
     return any(
-        write.resource.kind == "Pod" or not added.keys().isdisjoint(_get_hard_limits(quota))
+        write.resource.kind == "Pod" or not added.keys().isdisjoint(_get_hard_limits(quota, limits_part))
         for quota in quotas
         if (added := _compute_usage_delta(write, quota))
     )
@@ -197,14 +201,14 @@ def _matches_scopes(quota: Object, obj: Object) -> bool:
     )
 
 
-def _get_hard_limits(quota: Object) -> Object:
-    hard: Object = (quota.get("spec") or {}).get("hard") or {}
+def _get_hard_limits(quota: Object, part: str) -> Object:
+    hard: Object = (quota.get(part) or {}).get("hard") or {}
     return hard
 
 
-def _parse_used_amounts(quota: Object) -> Usage:
+def _parse_used_amounts(quota: Object, hard: Object) -> Usage:
     recorded = (quota.get("status") or {}).get("used") or {}
-    return {name: Quantity.parse(recorded.get(name, "0")) for name in _get_hard_limits(quota)}
+    return {name: Quantity.parse(recorded.get(name, "0")) for name in hard}
 
 
 def _subtract_usage(added: Usage, credit: Usage) -> Usage:
@@ -213,9 +217,9 @@ def _subtract_usage(added: Usage, credit: Usage) -> Usage:
     return {name: value for name, value in difference.items() if value > zero}
 
 
-def _check_quota_exceeded(write: Write, quota: Object, used: Usage, added: Usage) -> errors.StatusError | None:
+def _check_quota_exceeded(write: Write, ledger: _QuotaLedger, added: Usage) -> errors.StatusError | None:
     assert write.new is not None
-    hard = _get_hard_limits(quota)
+    quota, hard, used = ledger.quota, ledger.hard, ledger.used
     if write.resource.kind == "Pod" and (unspecified := find_unspecified_resources(hard, write.new["spec"])):
         text = "; ".join(f"{name} for: {','.join(sorted(containers))}" for name, containers in unspecified.items())
         remedy = "Set these resources in the template, or a default for them in a LimitRange."

@@ -9,8 +9,6 @@ from __future__ import annotations
 from collections.abc import Awaitable, Callable, Sequence
 from functools import partial
 
-import msgspec
-
 from actors import Clock
 from orchestrator.api.schema import Resource
 from orchestrator.apimachinery import errors

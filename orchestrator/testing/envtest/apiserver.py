@@ -94,7 +94,7 @@ class EnvtestApiServer(ClusterRuntime):
         if self.pki is not None and not _is_authority(self.pki.ca_certificate):
             # A ClusterTrustBundle can hold only the certificates of authorities.
             self._controller_names = tuple(name for name in self._controller_names if name != "trust-bundle")
-        self._server_fields = flags.server if flags else {}
+        self._server_fields = {**(flags.server if flags else {}), "enforces_quota_spec": False}
 
     async def _start_components(self) -> None:
         components, system = self.components, self.system

@@ -43,3 +43,15 @@ async def test_the_controllers_decide_whether_dependents_and_namespaces_are_dele
         assert (await api.get("configmaps", "dependent")).get("code") == code
         assert (await api.get("namespaces", "suite")).get("code") == code
         assert ((await api.get("serviceaccounts", "default")).get("code") != 404) is (controllers == "all")
+
+
+async def test_a_quota_applies_once_its_status_is_written() -> None:
+    async with EnvtestApiServer(None, MemoryLog()) as plane:
+        api = ApiServerHarness(plane.system, plane.api)
+        await api.create("resourcequotas", {"metadata": {"name": "q"}, "spec": {"hard": {"configmaps": "0"}}})
+        creation = {"metadata": {"generateName": "settings-"}}
+        codes = [(await api.create("configmaps", creation)).code]
+        status = {"hard": {"configmaps": "1"}, "used": {"configmaps": "0"}}
+        await api.patch("resourcequotas", "q", {"status": status}, subresource="status")
+        codes += [(await api.create("configmaps", creation)).code for _ in range(2)]
+        assert codes == [201, 201, 403]
