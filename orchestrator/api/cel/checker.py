@@ -151,6 +151,8 @@ class TypeChecker:
             field_type = target.parameters[1]
         elif target.kind == "object":
             fields = self._environment.objects.get(target.name, {})
+            if target.name.partition(".")[0] in ("Object", "JSONPatch") and self._environment.allows_patches:
+                fields = PATCH_FIELDS if target.name == "JSONPatch" else {field: DYN}
             declared_type = fields.get(field) or (fields.get(f"__{field}__") if field in RESERVED else None)
             field_type = declared_type or self._report_error(node.at, f"undefined field '{field}'")
         elif target.kind == "param":

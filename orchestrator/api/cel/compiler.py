@@ -279,9 +279,25 @@ class Compiler:
         return compile_constant(code.value) if fixed else code
 
     def _compile_struct_literal(self, node: StructLiteral) -> CompiledNode:
+        if mismatch := _find_type_name_mismatch(node):
+            return CompiledNode(lambda values: _raise_type_mismatch(mismatch), 0)
         parts = [(field.name, self.compile(field.value), field.optional) for field in node.fields]
         entries = [(compile_constant(name).run, value.run, optional) for name, value, optional in parts]
         return CompiledNode(lambda values: _build_map(values, entries), sum(value.cost for _, value, _ in parts) + 40)
+
+
+def _find_type_name_mismatch(node: StructLiteral) -> str:
+    """Describe a literal in a field of ``node`` whose type name is not the path of that field; "" if there is none."""
+    for field in node.fields if node.name != "JSONPatch" else ():
+        expected = f"{node.name}.{field.name}"
+        for item in field.value.items if isinstance(field.value, ListLiteral) else (field.value,):
+            if isinstance(item, StructLiteral) and item.name != expected:
+                return f'unexpected type name "{item.name}", expected "{expected}"'
+    return ""
+
+
+def _raise_type_mismatch(mismatch: str) -> None:
+    raise EvaluationError(f"type mismatch: {mismatch}, which matches field name path from root Object type")
 
 
 _OPERATOR_COMPILERS = {

@@ -25,6 +25,10 @@ class PatchError(ValueError):
     """The patch does not apply: a test failed or a path does not exist. The API answers 422."""
 
 
+class PatchTestError(PatchError):
+    """The operation ``test`` found another value."""
+
+
 class PatchLimitError(PatchError):
     """The patch copies too much, or its result is beyond the limits of a document. ``limit`` says which."""
 
@@ -235,7 +239,7 @@ def _apply_test(root: list[Any], path: str, operation: dict[str, Any]) -> None:
         raise PatchError(f"error in test for path: '{path}': {error}") from None
     actual = None if value is _MISSING else value
     if not _is_json_equal(actual, operation.get("value")):
-        raise PatchError(f"testing value {path} failed: test failed")
+        raise PatchTestError(f"testing value {path} failed: test failed")
 
 
 def _is_json_equal(left: Any, right: Any) -> bool:

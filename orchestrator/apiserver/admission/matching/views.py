@@ -72,20 +72,35 @@ def apply_admission_patch(
 
 
 def normalize_mutated_object(
-    kinds: ResourceCatalog, obj: Object, mutated: Object, resource: Resource, subresource: str
+    kinds: ResourceCatalog, obj: Object, mutated: Object, resource: Resource, subresource: str, *, strict: bool = False
 ) -> Object:
     """Type-checks, prunes and defaults ``mutated``, the result of mutating ``obj`` by a webhook or a policy.
 
-    Raises InternalError.
+    ``strict`` refuses unknown fields instead of dropping them. Raises InternalError, or BadRequest if the mutation has
+    moved the object to another namespace.
     """
     kind = get_body_kind(resource, subresource)
     if kinds.has_type(*kind):
         result = check_and_prune(mutated, kinds.type(*kind))
         if result.errors:
             raise errors.internal(result.errors[0])
+        if strict and result.unknown:
+            raise errors.internal(f"strict decoding error: {', '.join(result.unknown)}")
         mutated = deep_copy(result.obj)
     mutated |= {name: obj[name] for name in ("apiVersion", "kind") if name in obj}
     if kind[2] == resource.kind:
-        mutated.setdefault("metadata", {})
+        _keep_namespace(mutated.setdefault("metadata", {}), (obj.get("metadata") or {}).get("namespace"))
         rules_of(resource).default(mutated)
     return mutated
+
+
+def _keep_namespace(metadata: Object, namespace: str | None) -> None:
+    """The request's namespace decides where an object is stored, and who may store it there."""
+    if not namespace:
+        metadata.pop("namespace", None)
+    elif (metadata.get("namespace") or namespace) == namespace:
+        metadata["namespace"] = namespace
+    else:
+        raise errors.bad_request(
+            "the namespace of the provided object does not match the namespace sent on the request"
+        )

@@ -1,14 +1,14 @@
 """Mutating policies: one after the other by name, each sees what the ones before it changed.
 
-If one changed the object, the built-in plugins run again. Then the policies with ``reinvocationPolicy: IfNeeded`` run a
-second time, if the object was changed after they had seen it.
+Rules and selectors are matched against the object before the first mutation. If any mutation was applied, the built-in
+plugins run again, and then so do the policies with ``reinvocationPolicy: IfNeeded``, even the one that ran last.
 """
 
 from __future__ import annotations
 
 from orchestrator.api.admission.expressions import CONFIGURATION, PATCH, OutOfBudget
 from orchestrator.api.custom.catalog import ResourceCatalog
-from orchestrator.apimachinery.copying import deep_copy
+from orchestrator.api.custom.definition import CustomResource
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.patch import json_patch
 from orchestrator.apiserver.admission.matching.reinvocation import ReinvocationState
@@ -39,10 +39,9 @@ class MutatingPolicyPlugin:
         ``StatusError``."""
         first = write.invoked_policies is None
         invoked = write.invoked_policies = write.invoked_policies or ReinvocationState()
-        if not first:
-            invoked.detect_changes(write.new)
+        invoked.mark_object_changed()
         denials: list[Denial] = []
-        for invocation in self._selection.iter_invocations(MUTATING, write):
+        for invocation in list(self._selection.iter_invocations(MUTATING, write)):
             write.cache_key = None  # ``writes.template_cache`` must not give this result to equal writes
             if invocation.error:
                 denials.append(Denial(invocation, invocation.error))
@@ -50,15 +49,10 @@ class MutatingPolicyPlugin:
             key = _build_reinvocation_key(invocation)
             if not first and key not in invoked.to_reinvoke:
                 continue
-            before = write.new
             if not self._apply_policy(write, invocation, denials):
                 continue
-            if write.new != before:
-                invoked.mark_object_changed()
-                write.reinvokes = True
             if invocation.policy.spec.get("reinvocationPolicy") == "IfNeeded":
                 invoked.up_to_date.add(key)
-        invoked.last_object = deep_copy(write.new) if first and invoked.up_to_date else None
         fatal = [denial for denial in denials if not denial.invocation.policy.ignores_failure]
         if fatal:
             raise mutation_failed_error(write, fatal)
@@ -76,6 +70,7 @@ class MutatingPolicyPlugin:
                 break
             try:
                 self._apply_mutation(write, invocation, mutation)
+                write.reinvokes = True
             except (EvaluationFailed, OutOfBudget, MutationError) as error:
                 denials.append(Denial(invocation, str(error), "Invalid"))
         return True
@@ -91,9 +86,9 @@ class MutatingPolicyPlugin:
             patch = evaluation.evaluate(mutation["jsonPatch"]["expression"].strip(), PATCH)
             try:
                 mutated = json_patch.apply(obj, patch)
+            except json_patch.PatchTestError:
+                return  # a failed ``test`` operation means that the patch does not apply to this object
             except json_patch.PatchError as error:
-                if "test failed" in str(error):
-                    return  # a failed ``test`` operation means that the patch does not apply to this object
                 raise MutationError(f"JSON Patch: {error}") from error
         else:
             configuration = evaluation.evaluate(mutation["applyConfiguration"]["expression"].strip(), CONFIGURATION)
@@ -103,9 +98,9 @@ class MutatingPolicyPlugin:
             )
         if not isinstance(mutated, dict):
             raise MutationError("JSON Patch: the result is no object")
-        write.new = convert_to_version(
-            self._kinds, normalize_mutated_object(self._kinds, obj, mutated, resource, subresource), write.resource
-        )
+        is_built_in = not isinstance(resource, CustomResource)
+        normalized = normalize_mutated_object(self._kinds, obj, mutated, resource, subresource, strict=is_built_in)
+        write.new = convert_to_version(self._kinds, normalized, write.resource)
 
 
 def _build_reinvocation_key(invocation: PolicyInvocation) -> tuple[str, str, str, str]:

@@ -51,7 +51,7 @@ class PolicySelector:
         self._parameters = parameters
 
     def iter_invocations(self, phase: PolicyPhase, write: Write) -> Iterator[PolicyInvocation]:
-        """Yield the invocations one by one, so that selectors see earlier mutations. A worker thread may call this."""
+        """Yield the invocations one by one. A worker thread may call this."""
         invocations = self._select_invocations(phase, write)
         while (invocation := call_on_loop(next, invocations, None)) is not None:
             yield invocation

@@ -26,6 +26,7 @@ async def api() -> AsyncIterator[ApiServerHarness]:
     ("expression", "data"),
     [
         ("Object{data: {'y': '2'}}", {"x": "1", "y": "2"}),
+        ("Object{data: {'x': Object{a: 'b'}.a + JSONPatch{op: 'add'}.op}}", {"x": "badd"}),
         ("Object{data: object.data.x == '1' ? {'x': 'one'} : {}}", {"x": "one"}),
         ("[JSONPatch{op: 'add', path: '/data/y', value: '2'}]", {"x": "1", "y": "2"}),
         ("[JSONPatch{op: 'replace', path: '/data', value: {'z': '3'}}]", {"z": "3"}),
@@ -77,12 +78,14 @@ async def test_policies_run_by_name_and_again_if_needed(api: ApiServerHarness) -
     ("expression", "why"),
     [
         (
-            "Object{metadata: Object.metadata{finalizers: ['a/b'], ownerReferences: [Object{uid: 1}]}}",
+            "Object{metadata: Object.metadata{ownerReferences: [Object.metadata.ownerReferences{uid: 1}]}}",
             "error applying patch: failed to convert patch object to typed object: ",
         ),
         ("Object{nothing: 1}", "error applying patch: failed to convert patch object to typed object: unknown field"),
         ("Object{data: {'x': object.nothing}}", "expression 'Object{data: {'x': object.nothing}}' resulted in error: "),
         ("[JSONPatch{op: 'remove', path: '/data/nothing'}]", "JSON Patch: "),
+        ("[JSONPatch{op: 'remove', path: '/data/test failed'}]", "JSON Patch: "),
+        ("Object{metadata: Object.meta{}}", "expression 'Object{metadata: Object.meta{}}' resulted in error: type mis"),
     ],
 )
 async def test_a_mutation_that_does_not_fit(api: ApiServerHarness, expression: str, why: str) -> None:
@@ -108,3 +111,30 @@ async def test_validating_policies_see_what_mutating_ones_made(api: ApiServerHar
     checks: dict[str, Any] = {"validations": [{"expression": "object.data.x == '2'"}]}
     await create_bound_policy(api, "Validating", "v", checks)
     assert (await api.create("configmaps", config_map("a", x="1"))).code == 201
+
+
+async def test_a_policy_that_asks_for_it_runs_again_after_its_own_mutation(api: ApiServerHarness) -> None:
+    await create_mutating_policy(api, "Object{data: {'x': object.data.x + 'a'}}", reinvocationPolicy="IfNeeded")
+    assert body_of(await api.create("configmaps", config_map("c", x="-")))["data"] == {"x": "-aa"}
+
+
+async def test_a_selector_does_not_see_the_labels_of_an_earlier_policy(api: ApiServerHarness) -> None:
+    await create_mutating_policy(api, "Object{metadata: Object.metadata{labels: {'team': 'blue'}}}", "a")
+    constraints = {"resourceRules": [RULE], "objectSelector": {"matchLabels": {"team": "blue"}}}
+    await create_mutating_policy(api, "Object{data: {'x': 'changed'}}", "b", matchConstraints=constraints)
+    assert body_of(await api.create("configmaps", config_map("c", x="-")))["data"] == {"x": "-"}
+
+
+@pytest.mark.parametrize(
+    ("operation", "code"),
+    [
+        ("op: 'replace', path: '/metadata/namespace', value: 'kube-system'", 400),
+        ("op: 'remove', path: '/metadata/namespace'", 201),
+        ("op: 'add', path: '/date', value: {}", 500),
+    ],
+)
+async def test_a_patch_keeps_the_namespace_and_the_schema(api: ApiServerHarness, operation: str, code: int) -> None:
+    await create_mutating_policy(api, f"[JSONPatch{{{operation}}}]", failurePolicy="Ignore")
+    response = await api.create("configmaps", config_map("c"))
+    assert response.code == code
+    assert code != 201 or body_of(response)["metadata"]["namespace"] == "default"
