@@ -82,7 +82,7 @@ def _apply_reported_resources(spec: Object, status: Object, *, is_actual: bool) 
         report = status if holder is version else reports.get(holder["name"], {})
         actual, allocated = report.get("resources") or {}, report.get("allocatedResources")
         requests = actual.get("requests") or allocated if is_actual else allocated or actual.get("requests")
-        for part, amounts in (("requests", requests), ("limits", actual.get("limits"))):
+        for part, amounts in (("requests", requests or {}), ("limits", actual.get("limits") or {})):
             # The status of a pod also reports totals for which the pod has no pod-level value.
             names = RESIZABLE if holder is not version else _read_amounts(spec, part).keys() & RESIZABLE
             for name in names if amounts else ():
