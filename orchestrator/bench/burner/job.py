@@ -160,14 +160,13 @@ class JobRun:
             await asyncio.sleep(job.job_iteration_delay)
 
     async def _select_objects(self, step: Step, kind: Kind) -> list[Object]:
-        selector = format_selector(step.spec.label_selector)
-        objects, _ = await self._api.list_objects(kind, selector)
-        if not objects:
-            self.notes.add(f"No {step.kind} has the labels {selector}.")
+        objects, _ = await self._api.list_objects(kind, format_selector(step.spec.label_selector))
         return objects
 
     async def _start_changes(self, step: Step, objects: list[Object]) -> None:
         kind = await self._api.require_kind(step.api_version, step.kind)
+        if not objects:
+            self.notes.add(f"No {step.kind} has the labels {format_selector(step.spec.label_selector)}.")
         for obj in objects:
             if self._job.job_type == "delete":
                 request = Request(Verb.DELETE, find_target(kind, obj))
@@ -296,7 +295,7 @@ class JobRun:
                 checked_at, reason = now, await self._explain_pending_pods()
                 if reason and idle_seconds >= self._options.stall_seconds:
                     raise BenchmarkError(reason)
-            state = reason or f"{len(self.writes):,} requests done, waiting for {pending:,} objects"
+            state = reason or f"requests done: {len(self.writes):,}, objects to wait for: {pending:,}"
             self._options.show_progress(f"{self._job.name}: {now - self.started_at:.0f} s, {state}")
 
 

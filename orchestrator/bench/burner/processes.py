@@ -64,12 +64,14 @@ async def wait_until_idle(pid: int) -> None:
 
 async def stop_process_group(process: asyncio.subprocess.Process) -> None:
     """Stop a process that leads its own session, and its descendants."""
-    with suppress(ProcessLookupError, TimeoutError):
-        os.killpg(process.pid, signal.SIGTERM)
-        await asyncio.wait_for(process.wait(), STOP_SECONDS)
-    with suppress(ProcessLookupError):
-        os.killpg(process.pid, signal.SIGKILL)
-    await process.wait()
+    try:
+        with suppress(ProcessLookupError, TimeoutError):
+            os.killpg(process.pid, signal.SIGTERM)
+            await asyncio.wait_for(process.wait(), STOP_SECONDS)
+    finally:  # A second Ctrl-C cancels the wait.
+        with suppress(ProcessLookupError):
+            os.killpg(process.pid, signal.SIGKILL)
+        await process.wait()
 
 
 @asynccontextmanager

@@ -43,7 +43,7 @@ def describe_job(job: JobResult) -> Iterator[str]:
     if MIN_LIMITED_SHARE <= job.requests_per_second / job.qps_limit <= MAX_LIMITED_SHARE:
         yield f"The job's qps ({job.qps_limit:g}) limits these rates."
     if job.refused_requests:
-        yield f"{job.refused_requests:,} further requests were refused because of a conflict or a missing object."
+        yield f"Further requests that were refused because of a conflict or a missing object: {job.refused_requests:,}."
     if job.retries:
         yield f"{job.retries:,} requests were repeated because the server was overloaded or a namespace was not ready."
     yield from job.notes

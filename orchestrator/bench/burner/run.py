@@ -9,7 +9,7 @@ import sys
 import tempfile
 import time
 import uuid
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from contextlib import AsyncExitStack
 from dataclasses import dataclass, field
 from datetime import UTC, datetime
@@ -25,6 +25,7 @@ from orchestrator.bench.burner.latency import check_thresholds, summarize_job
 from orchestrator.bench.burner.own_cluster import ClusterOptions, OwnCluster, start_own_cluster
 from orchestrator.bench.burner.plan import RUN_LABEL, JobPlan, Planner
 from orchestrator.bench.burner.processes import read_cpu_seconds, run_operator
+from orchestrator.bench.burner.readiness import describe_object
 from orchestrator.bench.burner.results import ClusterFacts, JobResult, RunReport
 from orchestrator.bench.burner.templates import read_text_file
 from orchestrator.bench.failure import BenchmarkError, open_task_group
@@ -82,6 +83,8 @@ class BenchmarkRun:
         self._manifests = [obj for path in options.manifests for obj in _read_manifests(path)]
         self._pids = dict(options.server_pids)
         self._own_cluster: OwnCluster | None = None
+        self._describe_activity: Callable[[], str] = str
+        """Describes what the run is waiting for, for the message after a timeout."""
         started = datetime.now(UTC).isoformat(timespec="seconds")
         self._report = RunReport(str(options.file), started, ClusterFacts(""), describe_machine(), notes=notes)
 
@@ -102,15 +105,20 @@ class BenchmarkRun:
         except (BenchmarkError, KubeconfigError) as error:
             report.errors.append(str(error))
         except TimeoutError:
-            report.errors.append(f"the run did not finish within --timeout ({self._options.timeout_seconds:g} s)")
+            problem = f"the run did not finish within --timeout ({self._options.timeout_seconds:g} s)"
+            report.errors.append("; ".join(filter(None, (problem, self._describe_activity()))))
         if len(report.jobs) == len(self._plans):
             report.thresholds += check_thresholds(self._file.settings.measurements, report.jobs)
         return report
 
+    def _begin_activity(self, text: str) -> None:
+        self._describe_activity = lambda: text
+        self._options.load.show_progress(text)
+
     async def _connect(self, stack: AsyncExitStack, directory: Path) -> ClusterApi:
         options, kubeconfig = self._options, self._options.kubeconfig
         if kubeconfig is None:
-            options.load.show_progress("starting the cluster")
+            self._begin_activity("starting the cluster")
             self._own_cluster = await stack.enter_async_context(start_own_cluster(options.cluster, directory))
             kubeconfig, self._report.cluster = self._own_cluster.kubeconfig, self._own_cluster.facts
             self._pids["cluster"] = self._own_cluster.process.pid
@@ -127,6 +135,7 @@ class BenchmarkRun:
 
     async def _apply_manifests(self, api: ClusterApi) -> None:
         for obj in self._manifests:
+            self._begin_activity(f"applying {describe_object(obj)}")
             kind, metadata = await api.require_kind(obj["apiVersion"], obj["kind"]), obj["metadata"]
             target = kind.target(metadata.get("namespace", "default") if kind.namespaced else "", metadata["name"])
             await api.send(Request(Verb.PATCH, target, encode_part(obj), PatchType.APPLY, MANIFEST_OPTIONS))
@@ -156,7 +165,7 @@ class BenchmarkRun:
             )
         variable = os.pathsep.join(str(path.absolute()) for path in kubeconfigs)
         for number, (name, command) in enumerate(commands.items()):
-            options.load.show_progress(f"starting {name}")
+            self._begin_activity(f"starting {name}")
             operator = run_operator(name, command, variable, directory / f"operator-{number}.log", group)
             self._pids[name] = await stack.enter_async_context(operator)
 
@@ -177,13 +186,14 @@ class BenchmarkRun:
 
     async def _clean_up(self, api: ClusterApi, plans: list[JobPlan]) -> None:
         for plan in reversed(plans):
-            self._options.load.show_progress(f"{plan.job.name}: cleaning up")
+            self._begin_activity(f"{plan.job.name}: cleaning up")
             await delete_job_objects(api, plan)
 
     async def _run_job(self, api: ClusterApi, plan: JobPlan) -> None:
         job, earlier_retries = plan.job, api.retries
         async with open_task_group() as group:
             run = JobRun(api, plan, self._file.settings.measurements + job.measurements, self._options.load, group)
+            self._describe_activity = lambda: f"{job.name}: {run.describe_pending_objects()}"
             await run.prepare()
             cpu_before = await self._read_cpu_seconds()
             await run.execute()

@@ -2,6 +2,8 @@
 
 import asyncio
 import json
+import os
+import signal
 import sys
 from dataclasses import replace
 from pathlib import Path
@@ -115,6 +117,52 @@ async def test_a_job_that_cannot_finish_ends_with_the_cause(run_jobs):
         build_pod_job("slow"), operators=[[sys.executable, "-S", "-c", "raise SystemExit('no luck')"]]
     )
     assert report.errors[0].endswith("exited with status 1: no luck")
+
+
+async def test_a_timeout_names_the_job_and_an_object_that_is_not_ready(run_jobs, monkeypatch):
+    timeouts, create_timeout = [], asyncio.timeout
+
+    def record_timeout(seconds):
+        timeouts.append(create_timeout(seconds))
+        return timeouts[-1]
+
+    def expire_while_waiting(text):
+        if text.endswith("objects to wait for: 1"):
+            timeouts[0].reschedule(0)
+
+    monkeypatch.setattr(asyncio, "timeout", record_timeout)
+    report = await run_jobs(build_pod_job("slow"), load=LoadOptions(show_progress=expire_while_waiting))
+    assert (
+        "--timeout (14400 s); pods: the job still waits for 1 of its objects, such as Pod pods-0/p-" in report.errors[0]
+    )
+
+
+async def test_only_a_selection_that_is_empty_at_its_turn_is_reported(run_jobs, tmp_path):
+    (tmp_path / "label.yaml").write_text("metadata: {labels: {step: second}}")
+    patch = {"kind": "ConfigMap", "objectTemplate": "label.yaml", "patchType": "application/merge-patch+json"}
+    selectors = [{"kube-burner.io/job": "same"}, {"step": "second"}, {"step": "third"}]
+    objects = [{**patch, "labelSelector": selector} for selector in selectors]
+    report = await run_jobs(
+        {"name": "same", "objects": [{"objectTemplate": "configmap.yaml"}]},
+        {"name": "relabel", "jobType": "patch", "executionMode": "sequential", "objects": objects, **FAST},
+    )
+    assert (report.jobs[1].requests, report.jobs[1].notes) == (2, ["No ConfigMap has the labels step=third."])
+
+
+async def test_a_closed_terminal_stops_the_operator_and_deletes_the_files(run_jobs, tmp_path, monkeypatch):
+    await run_jobs(build_pod_job())
+    (tmp_path / "temporary").mkdir()
+    monkeypatch.setenv("TMPDIR", str(tmp_path / "temporary"))
+    operator = f"sh -c 'echo $$ > {tmp_path}/pid; kill -HUP $PPID; kill -HUP $PPID; exec sleep 60'"
+    arguments = ["run", tmp_path / "jobs.yaml", f"--kubeconfig={tmp_path / 'kubeconfig'}", f"--operator={operator}"]
+    process = await asyncio.create_subprocess_exec(
+        *(sys.executable, "-m", "orchestrator.cli.main", "bench", *arguments),
+        preexec_fn=lambda: signal.signal(signal.SIGHUP, signal.SIG_DFL),
+    )
+    assert await process.wait() == 130
+    with pytest.raises(ProcessLookupError):
+        os.kill(int((tmp_path / "pid").read_text()), 0)
+    assert list((tmp_path / "temporary").iterdir()) == []
 
 
 async def test_a_taken_name_fails_the_verification_and_gc_deletes_only_the_jobs_objects(cluster, run_jobs):
