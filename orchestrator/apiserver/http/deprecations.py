@@ -21,10 +21,15 @@ def get_deprecation_warning(resource: Resource) -> str:
     return DEPRECATED.get((resource.group, resource.plural), "")
 
 
+def find_removal_minor(resource: Resource) -> int | None:
+    """The minor version of Kubernetes that removes an alpha or beta resource; None for other resources."""
+    key = (resource.group, resource.version, resource.kind)
+    return next((api.last_minor + 1 for api in PRERELEASE_APIS if api[:3] == key), None)
+
+
 def _get_prerelease_warning(resource: Resource) -> str:
     """Kubernetes deprecates an alpha or beta version three releases before it removes the version."""
-    for api in PRERELEASE_APIS:
-        deprecated, removed = api.last_minor - 2, api.last_minor + 1
-        if api[:3] == (resource.group, resource.version, resource.kind) and deprecated <= LATEST_MINOR:
-            return f"{resource.api_version} {api.kind} is deprecated in v1.{deprecated}+, unavailable in v1.{removed}+"
-    return ""
+    removed = find_removal_minor(resource)
+    if removed is None or (deprecated := removed - 3) > LATEST_MINOR:
+        return ""
+    return f"{resource.api_version} {resource.kind} is deprecated in v1.{deprecated}+, unavailable in v1.{removed}+"

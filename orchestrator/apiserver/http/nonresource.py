@@ -79,8 +79,9 @@ async def serve_metrics(
     context = exchange.server.actor.context
     components = collect_local_metrics(context.system) if fetch_components is None else await fetch_components()
     levels = (await exchange.server.api.ask(FetchServerInfo("flows"), REQUEST_SECONDS)).body or {}
+    deprecated_apis = requests.collect_deprecated_apis(exchange.server.definitions.catalog)
     families = [
-        *group_samples([*requests.collect_samples(), *list_component_samples(components)]),
+        *group_samples([*requests.collect_samples(), *deprecated_apis, *list_component_samples(components)]),
         *collect_flow_control_metrics(levels),
         *collect_certificate_metrics(exchange.server.config.keys),
         *collect_actor_metrics(context.system.tree()),

@@ -4,10 +4,13 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Iterator
+from http import HTTPStatus
 from typing import NamedTuple
 
 from aiohttp import web
 
+from orchestrator.api.custom.catalog import ResourceCatalog
+from orchestrator.apiserver.http.deprecations import find_removal_minor, get_deprecation_warning
 from orchestrator.apiserver.http.paths import ResourcePath
 from orchestrator.apiserver.http.query import parse_boolean
 from orchestrator.apiserver.http.routing import Exchange, Handler
@@ -49,6 +52,11 @@ SLI_DURATION = Metric(
 )
 LONG_RUNNING = Metric("apiserver_longrunning_requests", "Number of open watches and streams.", LABELS[:-1])
 IN_FLIGHT = Metric("apiserver_current_inflight_requests", "Number of requests in progress.", ("request_kind",))
+DEPRECATED_APIS = Metric(
+    "apiserver_requested_deprecated_apis",
+    "The deprecated APIs that clients have requested.",
+    ("group", "version", "resource", "subresource", "removed_release"),
+)
 
 
 class RequestMetrics:
@@ -88,6 +96,17 @@ class RequestMetrics:
         for (metric, label_values), histogram in durations.items():
             yield Sample(metric, label_values, histogram)
         yield from self._collect_gauges()
+
+    def collect_deprecated_apis(self, catalog: ResourceCatalog) -> Iterator[Sample]:
+        """One sample for each deprecated resource that has had an authorized request or has an open watch."""
+        requests = [labels for labels, code in self._series if code != HTTPStatus.FORBIDDEN]
+        requests += map(label_request, self._open_exchanges.values())
+        apis = {(labels.group, labels.version, labels.resource, labels.subresource) for labels in requests}
+        for api in sorted(apis):
+            resource = catalog.resource(*api[:3])
+            if resource is not None and get_deprecation_warning(resource):
+                minor = find_removal_minor(resource)
+                yield Sample(DEPRECATED_APIS, (*api, f"1.{minor}" if minor else ""), 1)
 
     def _collect_gauges(self) -> Iterator[Sample]:
         # A series whose streams have all ended reports zero instead of disappearing.

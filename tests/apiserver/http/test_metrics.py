@@ -91,6 +91,18 @@ async def test_an_open_watch_is_long_running_and_not_in_flight():
     assert sum_samples(samples, "apiserver_current_inflight_requests") == 1  # the request for the metrics
 
 
+async def test_only_the_deprecated_apis_that_clients_have_requested_are_listed():
+    async with open_http_session() as session, session.get("/api/v1/endpoints?watch=1"):
+        for path in (CONFIG_MAPS, "/api/v1/componentstatuses", "/api/v1/componentstatuses/scheduler"):
+            async with session.get(path) as response:
+                await response.read()
+        samples = [sample for sample in await scrape(session) if sample.name == "apiserver_requested_deprecated_apis"]
+    labels = {"group": "", "version": "v1", "subresource": "", "removed_release": ""}
+    assert [(sample.labels, sample.value) for sample in samples] == [
+        (labels | {"resource": resource}, 1) for resource in ("componentstatuses", "endpoints")
+    ]
+
+
 @asynccontextmanager
 async def open_busy_cluster():
     """A session with a cluster that has three running pods, a gated pod and a pod that fits on no node."""
