@@ -9,6 +9,7 @@ from __future__ import annotations
 
 from collections import OrderedDict, deque
 from collections.abc import Sequence
+from copy import copy
 from sys import intern
 from typing import assert_never
 from uuid import UUID
@@ -68,6 +69,10 @@ class EventRecord(Tell, gc=False, wire_name="orchestrator.client.recorder.Record
     action: str = ""
     time: int = 0
     """When it happened, in Unix nanoseconds. If zero, the writer uses the time at which it receives the record."""
+    component: str = ""
+    """The component that reports the Event. If empty, the writer uses its own component."""
+    host: str = ""
+    """The node on which the component runs. If empty, the writer uses its own host."""
 
 
 class EventRecords(Tell, wire_name="orchestrator.client.recorder.Records"):
@@ -112,6 +117,13 @@ class EventRecorder:
     def __init__(self, writer: Ref[EventRecord | EventRecords] | None, clock: EventClock | None = None) -> None:
         self._writer = writer
         self._clock = clock
+        self._component = self._host = ""
+
+    def with_source(self, *, component: str = "", host: str = "") -> EventRecorder:
+        """A recorder that shares this recorder's writer, and whose Events name another component or host."""
+        recorder = copy(self)
+        recorder._component, recorder._host = component, host
+        return recorder
 
     def take_timestamp(self) -> int:
         """The ``time`` for a record that is reported later."""
@@ -119,11 +131,16 @@ class EventRecorder:
 
     def event(self, about: InvolvedObject, type: str, reason: str, message: str, *, action: str = "") -> None:
         if self._writer is not None:
-            record = build_event_record(about, type, reason, message, action=action, time=self.take_timestamp())
-            self._writer.tell_nowait(record)
+            message, time = message[:MAX_MESSAGE_CHARACTERS], self.take_timestamp()
+            self._writer.tell_nowait(
+                EventRecord(about, type, reason, message, action, time, self._component, self._host)
+            )
 
     def events(self, records: Sequence[EventRecord]) -> None:
         """Report many Events with few messages."""
+        if self._component or self._host:
+            source = {"component": self._component, "host": self._host}
+            records = [msgspec.structs.replace(record, **source) for record in records]
         if self._writer is not None:
             for start in range(0, len(records), MAX_RECORDS_PER_MESSAGE):
                 self._writer.tell_nowait(EventRecords(list(records[start : start + MAX_RECORDS_PER_MESSAGE])))
@@ -136,7 +153,7 @@ class _WrittenEvent(msgspec.Struct):
 
 
 class EventWriter(Actor):
-    """Writes and counts the Events of one component. After a restart the counts begin anew."""
+    """Writes and counts the Events of a group of components. After a restart the counts begin anew."""
 
     def __init__(self, client: Client, component: str, host: str = "") -> None:
         self._client = client
@@ -165,6 +182,8 @@ class EventWriter(Actor):
     def _enqueue_record(self, record: EventRecord) -> None:
         about = record.about
         subject = intern(about.uid) or f"{about.kind}/{about.namespace}/{about.name}"
+        if record.component:
+            subject = f"{record.component}/{subject}"
         if not self._take_rate_token(subject if record.type == NORMAL else f"{subject}/{record.type}"):
             return
         self._pending.append(record if record.time else self._stamp_record(record))
@@ -230,7 +249,8 @@ class EventWriter(Actor):
         self._written_events[key] = _WrittenEvent(name, intern(namespace), len(equal_records))
         if len(self._written_events) > MAX_CACHE_ENTRIES:
             self._written_events.popitem(last=False)
-        event = build_event_object(first, name, self._component, self._host, len(equal_records), last_time)
+        component, host = first.component or self._component, first.host or self._host
+        event = build_event_object(first, name, component, host, len(equal_records), last_time)
         return requests.create(EVENTS, event, namespace, options=Options(), want=ResponseDetail.REVISION)
 
     def _generate_name(self, record: EventRecord) -> str:
@@ -242,7 +262,7 @@ class EventWriter(Actor):
 def _build_repetition_key(record: EventRecord) -> tuple[str, ...]:
     about = record.about
     key = (about.kind, about.namespace, about.name, about.uid, about.field_path, record.type, record.reason)
-    return (*map(intern, key), record.message)
+    return (*map(intern, key), intern(record.component), intern(record.host), record.message)
 
 
 def _attach_event_cause(request: Request, record: EventRecord) -> Request:

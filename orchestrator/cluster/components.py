@@ -227,7 +227,7 @@ class ComponentFactory:
     def _create_controller_factory(self, part: str) -> ActorFactory:
         entry = CONTROLLERS_BY_PART[part]
         client = self.client_for(entry.identity)
-        recorder = self.get_recorder("controllers")
+        recorder = self.get_recorder("controllers").with_source(component=entry.event_source)
         available_options: dict[str, Any] = {
             "certificate": self._pki.ca_certificate if self._pki else "",
             "key_feed": self._pki.feed if self._pki and self._pki.snapshot else None,

@@ -88,7 +88,7 @@ EVENT_SOURCES = {
     "kubelets": "kubelet",
     "proxy": "kube-proxy",
 }
-"""Maps each actor that writes Events to the component name that it puts into their ``source``."""
+"""Maps each actor that writes Events to the component name that it puts into their ``source`` by default."""
 
 
 class ClusterRuntime:

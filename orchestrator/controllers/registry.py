@@ -15,6 +15,22 @@ from orchestrator.client.protocol import Identity
 if TYPE_CHECKING:
     from orchestrator.controllers.framework.controller import Controller
 
+EVENT_SOURCES = {
+    "daemonset": "daemonset-controller",
+    "disruption": "controllermanager",
+    "endpointslice": "endpoint-slice-controller",
+    "endpointslice-mirroring": "endpoint-slice-mirroring-controller",
+    "ephemeral-volume": "ephemeral_volume",
+    "garbage-collector": "garbage-collector-controller",
+    "node-ipam": "cidrAllocator",
+    "resource-claim": "resource_claim",
+    "service-cidr": "service-cidr-controller",
+    "taint-eviction": "taint-eviction-controller",
+    "volume-binder": "persistentvolume-controller",
+    "volume-provisioner": "persistentvolume-controller",
+}
+"""The controllers that Kubernetes does not name after their ServiceAccounts in Events."""
+
 
 class ControllerEntry(msgspec.Struct, frozen=True):
     name: str
@@ -29,6 +45,10 @@ class ControllerEntry(msgspec.Struct, frozen=True):
         module, _, name = self.class_path.partition(":")
         controller_class: type[Controller] = getattr(import_module(f"orchestrator.controllers.{module}"), name)
         return controller_class
+
+    @property
+    def event_source(self) -> str:
+        return EVENT_SOURCES.get(self.name, self.account)
 
     @property
     def identity(self) -> Identity:

@@ -139,7 +139,7 @@ class Kubelet(Reflector):
         self._runtime = runtime
         self._prober = prober
         self._volume_manager = volume_manager
-        self._recorder = recorder
+        self._recorder = recorder.with_source(host=config.name)
         self._pod_states: dict[str, PodState] = {}
         self._heartbeat_count = 0
         self._stop_by: float | None = None

@@ -2,12 +2,15 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Iterable
 from typing import Any
 
 from orchestrator.apimachinery.timestamps import format_short_duration, parse_time
 
 Object = dict[str, Any]
+NAME_TIME = re.compile(r"\.[0-9a-f]{16}$")
+"""The end of an Event's name: the time of the first occurrence, in hexadecimal nanoseconds."""
 
 
 def get_last_timestamp(event: Object) -> float | None:
@@ -31,10 +34,15 @@ def get_first_timestamp(event: Object) -> float | None:
     return next((parse_time(stamp) for stamp in stamps if stamp), None)
 
 
-def event_sort_key(event: Object) -> tuple[float, str]:
-    """Sort key: by time of the last occurrence, then by resourceVersion."""
-    revision = (event.get("metadata") or {}).get("resourceVersion") or ""
-    return get_last_timestamp(event) or 0.0, revision.rjust(20, "0")
+def event_sort_key(event: Object) -> tuple[float, str, str]:
+    """Sort key: by time of the last occurrence, then by the time in the name, then by resourceVersion.
+
+    Timestamps have whole seconds, and components store their Events independently, so only the names give the order.
+    """
+    metadata = event.get("metadata") or {}
+    name_time = NAME_TIME.search(metadata.get("name") or "")
+    revision = metadata.get("resourceVersion") or ""
+    return get_last_timestamp(event) or 0.0, name_time[0] if name_time else "", revision.rjust(20, "0")
 
 
 def format_event_age(event: Object, now: float) -> str:

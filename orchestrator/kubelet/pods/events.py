@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from orchestrator.client.recorder import NORMAL, WARNING, EventRecorder, InvolvedObject
+from orchestrator.kubelet.pods.pod import Pod
 from orchestrator.kubelet.pods.state import PodState
 
 
@@ -30,8 +31,15 @@ class PodEventReporter:
 
 
 def _involved_object(pod_state: PodState, container: str) -> InvolvedObject:
-    path = ""
-    if container:
-        init = any(init_container.name == container for init_container in pod_state.pod().init_containers())
-        path = f"spec.{'initContainers' if init else 'containers'}{{{container}}}"
+    path = f"spec.{_find_container_field(pod_state.pod(), container)}{{{container}}}" if container else ""
     return InvolvedObject("v1", "Pod", pod_state.namespace, pod_state.name, pod_state.uid, pod_state.revision, path)
+
+
+def _find_container_field(pod: Pod, name: str) -> str:
+    for container in pod.init_containers():
+        if container.name == name:
+            return "initContainers"
+    for container in pod.ephemeral_containers():
+        if container.name == name:
+            return "ephemeralContainers"
+    return "containers"

@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 import contextlib
 from collections.abc import Callable, Coroutine
+from functools import partial
 from typing import Any
 
 import msgspec
@@ -54,6 +55,8 @@ from orchestrator.kubelet.volumes.volume_manager import DeviceProvider, VolumeMa
 RETRY_SECONDS = 2.0
 """Delay before a failed volume, sandbox or container configuration is tried again."""
 IMAGE_PRESENT_MESSAGE = 'Container image "{}" already present on machine'
+FINAL_IMAGE_FAILURES = {"ErrImageNeverPull": "ErrImageNeverPull", "InvalidImageName": "InspectFailed"}
+"""The failures that no pull can resolve, each with the reason of its Event."""
 HOOK_SECONDS = 120.0
 """Timeout of a postStart hook."""
 MAX_SANDBOXES = 5
@@ -158,14 +161,16 @@ class ActionExecutor:
         if isinstance(failure, ImageFailure):
             local_state.image_backoff = increase_backoff(local_state.image_backoff, now)
             retry_at = now + local_state.image_backoff.seconds
-            backoff_reason = "" if failure.reason in ("ErrImageNeverPull", "InvalidImageName") else "ImagePullBackOff"
+            backoff_reason = "" if failure.reason in FINAL_IMAGE_FAILURES else "ImagePullBackOff"
             local_state.failure = StartFailure(failure.reason, failure.message, now, backoff_reason, retry_at)
-            self._reporter.warning(pod_state, "Failed", failure.message, name)
+            message = failure.message.replace("failed to pull", "Failed to pull", 1)
+            self._reporter.warning(pod_state, FINAL_IMAGE_FAILURES.get(failure.reason, "Failed"), message, name)
             self._reporter.warning(pod_state, "Failed", f"Error: {failure.reason}", name)
             if backoff_reason:
                 container = pod_state.pod().container(name)
                 image = container.image if container is not None else ""
                 self._reporter.normal(pod_state, "BackOff", f'Back-off pulling image "{image}"', name)
+                self._reporter.warning(pod_state, "Failed", f"Error: {backoff_reason}", name)
             return
         local_state.failure = StartFailure(failure.reason, failure.message, now, retry_at=now + RETRY_SECONDS)
         self._reporter.warning(pod_state, "Failed", f"Error: {failure.message}", name)
@@ -289,22 +294,25 @@ class ActionExecutor:
         find_logins, image = self._volume_manager.login_finder(pod_state), container.image
         if find_logins is not None:
             return await self._ensure_image_with_logins(pod_state, container, find_logins)
-        local_state = pod_state.observed.container_states.get(container.name)
-        if local_state is not None and local_state.failure is not None and local_state.failure.backoff_reason:
-            self._reporter.normal(pod_state, "Pulling", f'Pulling image "{image}"', container.name)
-        image_id = await self._runtime.ensure_image(image, container.image_pull_policy)
+        # A runtime that pulls no images has every image, unless it simulates a failed pull.
+        try:
+            image_id = await self._runtime.ensure_image(image, container.image_pull_policy)
+        except ImageFailure as failure:
+            if failure.reason not in FINAL_IMAGE_FAILURES:
+                self._report_pull(pod_state, container)
+            raise
         self._reporter.normal(pod_state, "Pulled", IMAGE_PRESENT_MESSAGE.format(image), container.name)
         return image_id
+
+    def _report_pull(self, pod_state: PodState, container: Container) -> None:
+        self._reporter.normal(pod_state, "Pulling", f'Pulling image "{container.image}"', container.name)
 
     async def _ensure_image_with_logins(
         self, pod_state: PodState, container: Container, find_logins: FindLogins
     ) -> str:
         """Provide an image, pulling it if needed, and report where it came from."""
         image, start_time = container.image, self._clock.monotonic()
-
-        def report_pull() -> None:
-            self._reporter.normal(pod_state, "Pulling", f'Pulling image "{image}"', container.name)
-
+        report_pull = partial(self._report_pull, pod_state, container)
         provided = await self._images.provide_image(image, container.image_pull_policy, find_logins, report_pull)
         if provided.pull_error:
             message = f'Using image "{image}", which was built or loaded on this machine: {provided.pull_error}'

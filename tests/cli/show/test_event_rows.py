@@ -30,3 +30,11 @@ def test_a_new_style_event_uses_its_event_time() -> None:
 def test_events_of_the_same_second_are_sorted_by_revision() -> None:
     older, newer = ({"lastTimestamp": "1970-01-01T00:00:01Z", "metadata": {"resourceVersion": v}} for v in ("9", "10"))
     assert sorted([newer, older], key=event_rows.event_sort_key) == [older, newer]
+
+
+def test_the_events_of_one_second_are_sorted_by_their_names():
+    def build_event(name, revision):
+        return {"metadata": {"name": name, "resourceVersion": revision}, "lastTimestamp": "2026-01-01T00:00:00Z"}
+
+    scheduled, started = build_event("p.1886700000000001", "9"), build_event("p.1886700000000002", "8")
+    assert sorted([started, scheduled], key=event_rows.event_sort_key) == [scheduled, started]
