@@ -58,7 +58,9 @@ def pytest_runtest_teardown(item):
 
 
 @pytest.hookimpl(wrapper=True)
-def pytest_runtest_makereport(item):
+def pytest_runtest_makereport(item, call):
+    if call.excinfo is not None and SETTINGS in item.stash:
+        signal.setitimer(signal.ITIMER_REAL, 0)  # An alarm while the traceback is formatted would crash pytest.
     report = yield
     if item.stash.get(ALARM_COUNT, 0) and not report.failed:
         report.outcome = "failed"
