@@ -1,29 +1,32 @@
 """Podium as a systemd service on cgroup v2, with the systemd cgroup driver of Docker and containerd.
 
-Only the daemon and its pods run in the virtual machine. The tests and kubectl run on the host, which is much faster.
+Only the daemon and its pods run in the virtual machine. The tests run on the host, which is much faster.
 """
 
 from __future__ import annotations
 
+import base64
 import contextlib
+import http.client
 import io
 import json
+import ssl
 import sys
 import tarfile
+import tempfile
 
 import pytest
 import yaml
 
 from tests.e2e import workloads
 from tests.e2e.binaries import skip_unavailable
-from tests.e2e.daemon import Daemon
 from tests.e2e.images import IMAGE, build_busybox_archive
 from tests.e2e.registry import digest
 from tests.engines import vm
 from tests.engines.measure_runtime import HOLD_MEMORY, MIB
 from tests.engines.root import find_missing_requirement
 
-pytestmark = [pytest.mark.vm, pytest.mark.timeout(3600)]
+pytestmark = [pytest.mark.vm, pytest.mark.timeout(0)]  # Each wait has a limit that depends on the host's load.
 
 PODIUM = f"HOME=/root {sys.executable} -m orchestrator.cli.main"
 NAMESPACE_PATH = "/api/v1/namespaces/default"
@@ -31,46 +34,59 @@ LOAD_COMMANDS = {"docker": "docker load --input", "cri": "ctr --namespace k8s.io
 CONFIG = "kubelet: {memory: 400Mi}"
 
 
-class GuestDaemon(Daemon):
-    """The daemon in the virtual machine. Only the kubeconfig is in ``data_dir`` on the host.
+class GuestDaemon:
+    """The daemon in the virtual machine, with one connection to its API.
 
-    Most requests name their path, which spares the guest kubectl's discovery requests.
+    kubectl is unsuitable, because a guest on a busy host misses kubectl's fixed deadline for the TLS handshake.
     """
 
-    def __init__(self, machine, data_dir, runtime, kubectl):
-        super().__init__(data_dir, runtime, kubectl)
+    def __init__(self, machine, runtime):
         self.machine = machine
-        self.guest_data_dir = f"/var/lib/podium-{runtime}"
+        self.runtime = runtime
+        self.data_dir = f"/var/lib/podium-{runtime}"
+        self.connection = None
 
     def install(self):
         self.machine.run(
-            f"echo '{CONFIG}' >/etc/podium.yaml; {PODIUM} service install --data-dir {self.guest_data_dir} --"
+            f"echo '{CONFIG}' >/etc/podium.yaml; {PODIUM} service install --data-dir {self.data_dir} --"
             f" --runtime {self.runtime} --listen 0.0.0.0:{vm.GUEST_API_PORT} --config /etc/podium.yaml"
         )
-        kubeconfig = yaml.safe_load(self.machine.run(f"cat {self.guest_data_dir}/kubeconfig"))
-        kubeconfig["clusters"][0]["cluster"]["server"] = f"https://127.0.0.1:{self.machine.api_port}"
-        self.kubeconfig.write_text(yaml.safe_dump(kubeconfig))
-        self.wait("the default account", lambda: self.read(f"{NAMESPACE_PATH}/serviceaccounts/default"))
 
-    def log(self):
-        return self.machine.run("journalctl --no-pager --output=cat --lines=40 --unit=podium")
+    def connect(self):
+        kubeconfig = yaml.safe_load(self.machine.run(f"cat {self.data_dir}/kubeconfig"))
+        authority, user = kubeconfig["clusters"][0]["cluster"], kubeconfig["users"][0]["user"]
+        context = ssl.create_default_context(cadata=base64.b64decode(authority["certificate-authority-data"]).decode())
+        with tempfile.NamedTemporaryFile(buffering=0) as file:
+            file.write(b"\n".join(base64.b64decode(user[f"client-{part}-data"]) for part in ("certificate", "key")))
+            context.load_cert_chain(file.name)
+        port, timeout = self.machine.api_port, vm.scale_timeout()
+        self.connection = http.client.HTTPSConnection("127.0.0.1", port, timeout=timeout, context=context)
+        self.wait("the default account", lambda: self.request("GET", "serviceaccounts/default")["metadata"]["uid"])
+        return self.connection
 
-    def wait(self, description, check, seconds=vm.TIMEOUT_SECONDS):
-        return super().wait(description, check, seconds, interval_seconds=8)
+    def wait(self, description, condition):
+        try:
+            return vm.wait_for_guest(description, condition, retry_on=(OSError, http.client.HTTPException, LookupError))
+        except AssertionError as error:
+            error.add_note(self.machine.run("journalctl --no-pager --output=cat --lines=40 --unit=podium"))
+            raise
 
-    def kubectl(self, *arguments, stdin=None):
-        return super().kubectl(*arguments, stdin=stdin, timeout=vm.TIMEOUT_SECONDS)
-
-    def read(self, path):
-        return json.loads(self.kubectl("get", "--raw", path))
+    def request(self, method, path, manifest=None):
+        """Send a request for the default namespace. After a connection error, the next request reconnects."""
+        body, headers = manifest and json.dumps(manifest), {"Content-Type": "application/json"}
+        try:
+            self.connection.request(method, f"{NAMESPACE_PATH}/{path}", body, headers)
+            return json.load(self.connection.getresponse())
+        except (OSError, http.client.HTTPException):
+            self.connection.close()
+            raise
 
     def read_pod(self, name):
-        return self.read(f"{NAMESPACE_PATH}/pods/{name}")
+        return self.request("GET", f"pods/{name}")
 
     def create(self, manifest):
-        """Create the object. A busy guest can miss kubectl's fixed deadline for the TLS handshake."""
-        command = ("create", "--raw", f"{NAMESPACE_PATH}/{manifest['kind'].lower()}s", "-f", "-")
-        self.wait("the creation", lambda: self.kubectl(*command, stdin=json.dumps(manifest)))
+        response = self.wait("the creation", lambda: self.request("POST", f"{manifest['kind'].lower()}s", manifest))
+        assert response["kind"] == manifest["kind"], response
 
     def create_pod(self, name, script, resources, **spec):
         self.create(workloads.pod(name, workloads.shell(self.runtime, script, resources=resources), **spec))
@@ -125,13 +141,14 @@ def measurements(machine, guest_runtime):
 
 
 @pytest.fixture(scope="module")
-def cluster(machine, guest_runtime, newest_kubectl, tmp_path_factory):
-    daemon = GuestDaemon(machine, tmp_path_factory.mktemp("podium"), guest_runtime, newest_kubectl)
+def cluster(machine, guest_runtime):
+    daemon = GuestDaemon(machine, guest_runtime)
     try:
         daemon.install()
-        yield daemon
+        with contextlib.closing(daemon.connect()):
+            yield daemon
     finally:
-        machine.run(f"{PODIUM} service uninstall; {PODIUM} reset --yes --data-dir {daemon.guest_data_dir}")
+        machine.run(f"{PODIUM} service uninstall; {PODIUM} reset --yes --data-dir {daemon.data_dir}")
 
 
 on_both_runtimes = pytest.mark.parametrize("guest_runtime", ["cri", "docker"], indirect=True)
@@ -148,9 +165,10 @@ def web(cluster):
     return "web"
 
 
-def wait_for_service(cluster, pod):
-    request = ("exec", pod, "--", "wget", "-T", "20", "-qO-", "http://web")
-    cluster.wait("a response from the Service", lambda: cluster.kubectl(*request) == "hello\n")
+def wait_for_service(cluster):
+    """Request the Service from the web pod. The name ``web`` alone would be that pod's own host name."""
+    script = "timeout 20 nsenter --target $(pidof -s httpd) --net --mount /bin/wget -qO- http://web.default || true"
+    cluster.wait("a response from the Service", lambda: cluster.machine.run(script) == "hello\n")
 
 
 @on_both_runtimes
@@ -178,12 +196,14 @@ def test_a_container_that_exceeds_its_memory_limit_is_oom_killed(measurements):
 
 @on_both_runtimes
 def test_a_service_is_reachable_by_name(cluster, web):
-    wait_for_service(cluster, web)
+    cluster.create_pod("client", "until wget -O- http://web; do sleep 1; done", {}, restartPolicy="Never")
+    cluster.wait("the end of the client", lambda: cluster.read_pod("client")["status"]["phase"] == "Succeeded")
+    wait_for_service(cluster)
 
 
 @on_both_runtimes
 def test_memory_pressure_evicts_the_pod_that_exceeds_its_request(cluster, web):
-    cluster.create_pod("large", HOLD_MEMORY.format(300), {"requests": {"memory": "16Mi"}})
+    cluster.create_pod("large", HOLD_MEMORY.format(320), {"requests": {"memory": "16Mi"}})
     cluster.wait("the eviction", lambda: cluster.read_pod("large")["status"]["reason"] == "Evicted")
     assert cluster.read_status(web)["ready"]
 
@@ -196,7 +216,7 @@ def test_systemd_restarts_a_killed_daemon_and_the_containers_keep_running(cluste
     cluster.wait(
         "the restart", lambda: set(cluster.machine.run(state).split()) == {"NRestarts=1", "ActiveState=active"}
     )
-    wait_for_service(cluster, web)
+    wait_for_service(cluster)
     assert cluster.read_status(web)["containerID"] == container_id
 
 
@@ -205,5 +225,5 @@ def test_pods_and_services_return_after_a_reboot(cluster, web):
     restart_count = cluster.read_status(web)["restartCount"]
     cluster.machine.reboot()
     cluster.wait("the restart of the container", lambda: cluster.read_status(web)["restartCount"] > restart_count)
-    wait_for_service(cluster, web)
+    wait_for_service(cluster)
     assert cluster.read_status(web)["restartCount"] == restart_count + 1

@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import base64
 import contextlib
+import os
 import shutil
 import signal
 import socket
@@ -25,7 +26,7 @@ DIRECTORY = CACHE / "vm"
 CONSOLE, SHELL_SOCKET, PORT_FILE, DISK = (DIRECTORY / name for name in ("console.log", "shell", "port", "disk"))
 GUEST_API_PORT = 6443
 TIMEOUT_SECONDS = 900
-"""The limit for a boot or a command. Emulation is about twenty times slower than the host."""
+"""The limit for a boot or a command on an idle host. Emulation is about fifty times slower than the host."""
 READY_MESSAGE = "The test shell is ready."
 GUEST_FILES = {
     # Each request on the second serial port is a script in base64. Each response is its status and its output.
@@ -83,12 +84,23 @@ class VirtualMachine:
     def reboot(self) -> None:
         boot_count = count_boots()
         self.run("systemd-run --on-active=1 --timer-property=AccuracySec=1 systemctl reboot")
-        block_until(lambda: count_boots() > boot_count, timeout_seconds=TIMEOUT_SECONDS, interval_seconds=1)
+        wait_for_guest("the reboot", lambda: count_boots() > boot_count)
+
+
+def scale_timeout() -> float:
+    """``TIMEOUT_SECONDS``, extended by the factor by which the host's other processes slow down the guest."""
+    return TIMEOUT_SECONDS * max(1, max(os.getloadavg()) / len(os.sched_getaffinity(0)))
+
+
+def wait_for_guest(description, condition, retry_on=()):
+    return block_until(
+        condition, timeout_seconds=scale_timeout(), interval_seconds=3, description=description, retry_on=retry_on
+    )
 
 
 def connect_to_shell() -> socket.socket:
     connection = socket.socket(socket.AF_UNIX)
-    connection.settimeout(TIMEOUT_SECONDS)
+    connection.settimeout(scale_timeout())
     try:
         with contextlib.chdir(DIRECTORY):  # The absolute path may be too long for a socket address.
             connection.connect(SHELL_SOCKET.name)
@@ -159,9 +171,7 @@ def boot_machine() -> Iterator[VirtualMachine]:
         create_disk()
         qemu = cleanup.enter_context(subprocess.Popen(command, stdin=subprocess.DEVNULL))
         cleanup.callback(qemu.kill)
-        block_until(
-            lambda: count_boots() or qemu.poll() is not None, timeout_seconds=TIMEOUT_SECONDS, interval_seconds=1
-        )
+        wait_for_guest("the boot", lambda: count_boots() or qemu.poll() is not None)
         assert qemu.poll() is None, f"QEMU ended with {qemu.returncode}"
         yield VirtualMachine()
 
