@@ -10,7 +10,7 @@ from orchestrator.client.kinds import CONFIGMAPS, NODES, PODS
 from orchestrator.client.protocol import PatchType
 from tests.differential.kubelets import Kubelets, count_restarts, has_ended, is_ready
 from tests.differential.scenario import KINDS, SCENARIO_LABEL, Object
-from tests.differential.state import Normalizer
+from tests.differential.state import RETRY_LABEL, Normalizer
 
 if TYPE_CHECKING:
     from tests.differential.play import ControlPlane
@@ -84,12 +84,28 @@ class User:
     async def patch(self, kind: str, name: str, document: Object, subresource: str = "") -> None:
         await self.send(self.client.patch(KINDS[kind], name, self.get_scope(kind), document, subresource=subresource))
 
+    async def patch_if_available(self, kind: str, name: str, document: Object) -> None:
+        for workload in await self.list_in_order(kind):
+            if (
+                workload["status"]["replicas"]
+                == workload["status"]["availableReplicas"]
+                == workload["spec"]["replicas"]
+            ):
+                await self.patch(kind, name, document)
+
     async def delete(self, kind: str, name: str, propagation: str = "Background") -> None:
         await self.send(self.client.delete(KINDS[kind], name, self.get_scope(kind), propagation=propagation))
 
-    async def delete_dependent(self, kind: str, position: int) -> None:
+    async def delete_dependent(self, kind: str, position: int, propagation: str = "Background") -> None:
         for obj in pick(await self.list_in_order(kind), position):
-            await self.delete(kind, obj["metadata"]["name"])
+            await self.delete(kind, obj["metadata"]["name"], propagation)
+
+    async def request_reconcile(self, kind: str) -> None:
+        """Change a label once the control plane is idle, so that the controller of this kind reads all inputs again."""
+        await self.plane.settle()
+        for obj in await self.list_in_order(kind):
+            labels = {RETRY_LABEL: f"at-{obj['metadata']['resourceVersion']}"}
+            await self.patch(kind, obj["metadata"]["name"], {"metadata": {"labels": labels}})
 
     async def create_dependent(
         self, name: str, owners: list[str], workload_kind: str, blocks: bool, finalizers: list[str]

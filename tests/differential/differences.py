@@ -11,6 +11,7 @@ from pathlib import Path
 from tests.differential.play import describe_observation
 from tests.differential.podium import play_on_podium
 from tests.differential.recording import Recording
+from tests.differential.state import State
 
 KNOWN = Path(__file__).with_name("known.txt")
 MAX_VALUE_CHARACTERS = 200
@@ -51,6 +52,17 @@ def list_differences(expected: object, actual: object, path: str = "") -> Iterat
         yield f"{path.replace(' .', ': ', 1).replace(' .', '.')}: Kubernetes {kubernetes}, Podium {podium}"
 
 
+def list_state_differences(expected: State, actual: State) -> Iterator[str]:
+    """An Event that only one side has gets a line for each of its messages."""
+    for key in sorted(expected | actual):
+        if not key.startswith("Event "):
+            yield from list_differences(expected.get(key, ...), actual.get(key, ...), key)
+        elif key not in actual:
+            yield from (f"{key}: only Kubernetes: {message}" for message in expected[key])
+        elif key not in expected:
+            yield from (f"{key}: only Podium: {message}" for message in actual[key])
+
+
 def format_value(value: object, is_object: bool) -> str:
     return "absent" if value is ... else "present" if is_object else repr(value)[:MAX_VALUE_CHARACTERS]
 
@@ -60,8 +72,8 @@ async def compare_recording(recording: Recording) -> Comparison:
     states = await play_on_podium(recording.scenario, recording.began)
     for number, (expected, actual) in enumerate(zip(recording.iterate_states(), states, strict=True)):
         observation = describe_observation(recording.scenario, number)
-        for difference in list_differences(expected, actual):
-            line = f"seed {comparison.seed}, {observation}: {difference}"
+        for difference in list_state_differences(expected, actual):
+            line = f"{observation}: {difference}"
             if patterns := [pattern for pattern in read_known_patterns() if re.search(pattern, line)]:
                 comparison.known.update(patterns)
             else:

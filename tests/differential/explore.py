@@ -20,7 +20,7 @@ def main() -> int:
     parser.add_argument("--seeds", type=int, default=sys.maxsize)
     options = parser.parse_args()
     prepare_process()
-    agreeing = differing = 0
+    agreeing = identical = differing = 0
     known: Counter[str] = Counter()
     for recording in read_recordings(options.recordings):
         if not options.first <= recording.scenario.seed < options.first + options.seeds:
@@ -32,9 +32,10 @@ def main() -> int:
             differing += 1
         else:
             agreeing += 1
+            identical += not comparison.known
     for pattern, count in known.most_common():
         print(f"known difference in {count} scenarios: {pattern}")
-    print(f"{agreeing} scenarios agree, {differing} have unlisted differences")
+    print(f"{agreeing} scenarios agree ({identical} without known differences), {differing} have unlisted differences")
     return 1 if differing or not agreeing else 0
 
 

@@ -48,6 +48,10 @@ def create_objects(title: str, *objects: Object, wait_seconds: float = 0.0) -> S
     return Step(title, [{"do": "create", "manifest": manifest} for manifest in objects], wait_seconds)
 
 
+def add_reconcile(step: Step, kind: str) -> Step:
+    return Step(step.title, [*step.actions, {"do": "request_reconcile", "kind": kind}])
+
+
 class Surroundings:
     """The steps that apply to every workload kind: changes of pods, nodes, budgets, quotas and owners."""
 
@@ -60,6 +64,11 @@ class Surroundings:
         self.repairs: list[Step] = []
         """Steps that undo earlier steps."""
         self.added_objects = 0
+        self.deleted_nodes: set[str] = set()
+        self.holds_pod = False
+        self.may_take_names = not (self.has_quota and workload.kind == "StatefulSet")
+        """Whether a pod that the workload does not own may have the name of a replica. Kubernetes charges a quota for
+        every attempt to create such a replica, so the usage depends on the number of retries."""
 
     def set_up(self) -> Step:
         objects = [manifests.build_object("Namespace", self.namespace)]
@@ -86,7 +95,8 @@ class Surroundings:
         return {"hard": {self.quota_resource: amounts.get(self.quota_resource, str(pods))}}
 
     def list_step_makers(self) -> list[StepMaker]:
-        makers = [self.delete_pod, self.evict_pod, self.make_pod_unready, self.fail_pod, self.relabel_pod]
+        makers = [self.delete_pod, self.evict_pod, self.make_pod_unready, self.fail_pod]
+        makers += [self.relabel_pod] if self.may_take_names else []
         makers += [self.add_stray_pod, self.hold_pod, self.add_dependent, self.drain_node, self.change_node]
         makers += [self.taint_node] * 2
         makers += [self.evict_pod, self.drain_node, self.make_pod_unready] * 2 if self.has_budget else []
@@ -107,10 +117,13 @@ class Surroundings:
         return self.workload.build_pod_step(f"a pod ends with {exit_code}", "end_pod", exit_code=exit_code)
 
     def relabel_pod(self) -> Step:
+        """Kubernetes does not update a budget for a pod that has left it, so the step requests that update."""
         labels = {"app": "debug", "batch.kubernetes.io/controller-uid": None}
-        return self.workload.build_pod_step("take a pod's labels", "patch_pod", metadata={"labels": labels})
+        step = self.workload.build_pod_step("take a pod's labels", "patch_pod", metadata={"labels": labels})
+        return add_reconcile(step, "PodDisruptionBudget") if self.has_budget else step
 
     def hold_pod(self) -> Step:
+        self.holds_pod = True
         self.repairs.append(Step("remove the finalizer", [{"do": "remove_finalizer", "finalizer": HOLD_FINALIZER}]))
         return self.workload.build_pod_step("delete a pod with a finalizer", "hold_pod", finalizer=HOLD_FINALIZER)
 
@@ -118,8 +131,9 @@ class Surroundings:
         """The pod names its node, because otherwise the scheduler would race with the controller that deletes it."""
         self.added_objects += 1
         name = self.random.choice([f"stray{self.added_objects}", f"{NAME}-{self.added_objects + 3}"])
-        pod = manifests.build_pod(self.namespace, name, LABELS, nodeName=self.choose_node())
-        return create_objects("add a stray pod", pod)
+        node = self.choose_node()
+        pod = manifests.build_pod(self.namespace, name, LABELS, nodeName=node)
+        return create_objects("add a stray pod", pod, wait_seconds=POD_GC_SECONDS if node in self.deleted_nodes else 0)
 
     def add_dependent(self) -> Step:
         self.added_objects += 1
@@ -142,10 +156,12 @@ class Surroundings:
         return Step(title, [action | {"document": change}])
 
     def taint_node(self) -> Step:
+        """Kubernetes does not update a DaemonSet's status for a taint that moves no pod, so the step requests that."""
         effect = self.random.choice(["NoSchedule", "NoExecute", "NoExecute", "PreferNoSchedule"])
         action = {"do": "set_taint", "node": self.choose_node(), "key": manifests.TAINT_KEY}
         self.repairs.append(Step("remove the taint", [action | {"effect": ""}]))
-        return Step(f"taint a node with {effect}", [action | {"effect": effect}])
+        step = Step(f"taint a node with {effect}", [action | {"effect": effect}])
+        return add_reconcile(step, "DaemonSet") if (self.workload.kind, effect) == ("DaemonSet", "NoSchedule") else step
 
     def drain_node(self) -> Step:
         cordon = self.patch_node("cordon", {"spec": {"unschedulable": True}}, {"spec": {"unschedulable": None}})
@@ -153,7 +169,9 @@ class Surroundings:
 
     def change_node(self) -> Step:
         if self.workload.chance(0.2):
-            return Step("delete a node", [{"do": "delete", "kind": "Node", "name": self.choose_node()}], POD_GC_SECONDS)
+            node = self.choose_node()
+            self.deleted_nodes.add(node)
+            return Step("delete a node", [{"do": "delete", "kind": "Node", "name": node}], POD_GC_SECONDS)
         if self.workload.chance(0.5):
             change, repair = ({"metadata": {"labels": {manifests.POOL_LABEL: pool}}} for pool in ("spare", "main"))
             return self.patch_node("move a node to another pool", change, repair)
@@ -172,4 +190,5 @@ class Surroundings:
         propagation = self.random.choice(["Background", "Foreground", "Orphan"])
         action = {"do": "delete", "kind": self.workload.kind, "name": NAME, "propagation": propagation}
         deletion = Step(f"delete the {self.workload.kind} ({propagation})", [action])
-        return [deletion, self.workload.create()] if propagation == "Orphan" else [deletion]
+        creates_again = propagation == "Orphan" and (self.may_take_names or not self.holds_pod)
+        return [deletion, self.workload.create()] if creates_again else [deletion]

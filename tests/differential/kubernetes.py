@@ -123,9 +123,8 @@ def write_kubeconfig(directory: Path, url: str) -> Path:
 
 
 def build_event_key(event: Object) -> str:
-    """The key includes the object's name, because the Events of taint evictions do not have the pod's uid."""
     subject = event["involvedObject"]
-    return f"{subject.get('name')} {subject.get('uid')} {event['type']} {event['reason']}"
+    return f"{subject.get('namespace')} {subject.get('name')} {subject.get('uid')} {event['reason']}"
 
 
 class Kubernetes:
@@ -139,6 +138,8 @@ class Kubernetes:
         )
         self.objects: defaultdict[tuple[str, str], dict[str, Object]] = defaultdict(dict)
         """By namespace of the scenario and kind, then by uid."""
+        self.warnings: set[str] = set()
+        """The keys of the warnings that have been seen."""
         self.changes: Counter[str] = Counter()
         """The number of changes in each scenario."""
         self.changed_at = time.monotonic()
@@ -197,13 +198,14 @@ class Kubernetes:
         subject = obj["involvedObject"] if kind == EVENTS else obj["metadata"]
         namespace = subject.get("namespace") or subject.get("name", "").partition("-")[0]
         objects = self.objects[namespace, kind.kind]
-        key = build_event_key(obj) if kind == EVENTS else subject["uid"]
-        if kind == EVENTS and key in objects and obj["type"] == "Warning":
-            return  # A warning is repeated for as long as its cause lasts.
         if change_type == "DELETED":
-            del objects[key]
+            del objects[obj["metadata"]["uid"]]
         else:
-            objects[key] = obj
+            objects[obj["metadata"]["uid"]] = obj
+        if kind == EVENTS and obj["type"] == "Warning":
+            if build_event_key(obj) in self.warnings:
+                return  # A warning is repeated for as long as its cause lasts.
+            self.warnings.add(build_event_key(obj))
         self.changes[namespace] += 1
         self.changed_at = time.monotonic()
 

@@ -146,6 +146,8 @@ class Deployment(Workload):
 
     def build_spec(self) -> Object:
         self.template["metadata"]["labels"][COST_LABEL] = "true"
+        if self.chance(0.3):
+            self.template["spec"]["topologySpreadConstraints"] = NO_SPREADING
         spec = self.build_replicated_spec() | self.choose_fields(revisionHistoryLimit=[None, None, 0, 1])
         surge, unavailable = self.random.choice([("25%", "25%"), (1, 0), (0, 1), ("50%", "50%"), (2, 1), ("100%", 0)])
         rolling = {"rollingUpdate": {"maxSurge": surge, "maxUnavailable": unavailable}}
@@ -172,7 +174,11 @@ class Deployment(Workload):
         return Step("roll back by annotation", [self.build_patch({"metadata": {"annotations": annotations}})])
 
     def delete_replicaset(self) -> Step:
-        return self.build_pod_step("delete a ReplicaSet", "delete_dependent", kind="ReplicaSet")
+        """After a background deletion, the default spreading counts the old pods only if the collector is slow."""
+        is_spread = "topologySpreadConstraints" not in self.template["spec"]
+        propagation = self.random.choice(["Foreground", "Orphan"]) if is_spread else "Background"
+        title = f"delete a ReplicaSet ({propagation})"
+        return self.build_pod_step(title, "delete_dependent", kind="ReplicaSet", propagation=propagation)
 
 
 class StatefulSet(Workload):
@@ -209,11 +215,15 @@ class StatefulSetWithVolumes(StatefulSet):
         self.allows_quota = True
         self.volume_count = self.random.randint(2, 4)
         self.are_volumes_local = self.chance(0.5)
+        self.deleting_fields: set[str] = set()
+        """The fields of the retention policy that have been set to ``Delete`` at some time."""
         claim = {"metadata": {"name": "data"}, "spec": manifests.build_claim_spec(self.namespace, 1)}
         return spec | {"volumeClaimTemplates": [claim], "persistentVolumeClaimRetentionPolicy": self.choose_retention()}
 
     def choose_retention(self) -> Object:
-        return self.choose_fields(whenDeleted=["Retain", "Delete"], whenScaled=["Retain", "Delete"])
+        policy = self.choose_fields(whenDeleted=["Retain", "Delete"], whenScaled=["Retain", "Delete"])
+        self.deleting_fields |= {field for field, value in policy.items() if value == "Delete"}
+        return policy
 
     def list_prerequisites(self) -> list[Object]:
         binding_mode = self.random.choice(["Immediate", "WaitForFirstConsumer"])
@@ -236,7 +246,12 @@ class StatefulSetWithVolumes(StatefulSet):
         return self.build_pod_step(f"delete a {kind}", "delete_dependent", kind=kind)
 
     def change_retention(self) -> Step:
-        return self.change_spec("change the retention", persistentVolumeClaimRetentionPolicy=self.choose_retention())
+        """Podium applies ``Retain`` to all claims at once, whereas Kubernetes stops at the first unavailable pod."""
+        policy = self.choose_retention()
+        step = self.change_spec("change the retention", persistentVolumeClaimRetentionPolicy=policy)
+        if all(policy[field] == "Delete" for field in self.deleting_fields):
+            return step
+        return Step("retain the claims of an available set", [step.actions[0] | {"do": "patch_if_available"}])
 
 
 class DaemonSet(Workload):
@@ -309,6 +324,7 @@ class IndexedJob(Job):
     allows_quota = False  # The indexes compete for a quota in random order.
 
     def build_spec(self) -> Object:
+        self.template["spec"]["topologySpreadConstraints"] = NO_SPREADING  # A Service would spread the indexes.
         spec = super().build_spec() | {"completionMode": "Indexed", "completions": self.random.randint(2, 4)}
         if self.template["spec"]["restartPolicy"] == "Never" and self.chance(0.6):
             del spec["backoffLimit"]
