@@ -69,6 +69,8 @@ class Plugin(msgspec.Struct, frozen=True):
     one."""
     side_effects: bool = False
     """Whether the plugin has side effects. A dry run skips such a plugin."""
+    rechecks: bool = False
+    """Whether the plugin runs again after each wait for an external service, because its verdict may have changed."""
     of_nodes: bool = False
     """The plugin runs only for kubelets that connect over HTTPS."""
     repeatable: bool = False
@@ -124,6 +126,7 @@ def build_builtin_plugins(
             run if name in UPDATE_PLUGINS else restrict_to_creates(run),
             handles,
             mutates=mutates,
+            rechecks=name == "NamespaceLifecycle",  # Nothing would delete an object of a namespace that is gone.
             repeatable=True,
             thread_safe=True,
         )

@@ -226,6 +226,9 @@ class WritePipeline:
         pending = run(write)
         assert pending is not None, "a stage with a wait condition is a coroutine function"
         await pending
+        for plugin in self._plugins:
+            if plugin.rechecks and plugin.handles(write.action.operation, write.resource, write.call.subresource):
+                plugin.run(write)
         write.stage += 1
 
     async def admit_without_storing(self, call: Call, action: WriteAction) -> Object:

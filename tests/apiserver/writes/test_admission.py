@@ -364,3 +364,16 @@ async def test_requests_that_wait_outside_hold_no_concurrency_slot() -> None:
         assert (await jane.create("configmaps", config_map("quick"))).code == 201
         assert api.system.clock.monotonic() - started_at < 1.0
         assert {response.code for response in await asyncio.gather(*waiting)} == {201}
+
+
+async def test_no_object_enters_a_namespace_that_was_deleted_while_a_webhook_decided() -> None:
+    async def delete_namespace(write: Write) -> None:
+        await api.delete("namespaces", "team")
+
+    def handles(operation: Operation, resource: Any, subresource: str) -> bool:
+        return resource.kind == "ConfigMap"
+
+    async with start_with_plugins(Plugin("Test", delete_namespace, handles, outside=True)) as api:
+        await api.create("namespaces", {"metadata": {"name": "team"}})
+        refusal = body_of(await api.create("configmaps", {"metadata": {"name": "late"}}, namespace="team"))
+        assert refusal["details"]["causes"][0]["reason"] == "NamespaceTerminating"
