@@ -66,6 +66,8 @@ class Surroundings:
         self.added_objects = 0
         self.deleted_nodes: set[str] = set()
         self.holds_pod = False
+        self.has_relative_budget = False
+        """Such a budget warns about a stray pod only if the budget's controller sees the pod before its adoption."""
         self.may_take_names = not (self.has_quota and workload.kind == "StatefulSet")
         """Whether a pod that the workload does not own may have the name of a replica. Kubernetes charges a quota for
         every attempt to create such a replica, so the usage depends on the number of retries."""
@@ -74,7 +76,9 @@ class Surroundings:
         objects = [manifests.build_object("Namespace", self.namespace)]
         objects += [manifests.build_node(self.namespace, letter) for letter in NODE_LETTERS]
         if self.has_budget:
-            objects.append(manifests.build_object("PodDisruptionBudget", NAME, spec=self.choose_budget()))
+            budget = self.choose_budget()
+            self.has_relative_budget = not isinstance(budget.get("minAvailable"), int)
+            objects.append(manifests.build_object("PodDisruptionBudget", NAME, spec=budget))
         if self.has_quota:
             self.quota_resource = self.random.choice(["pods", "count/pods", "requests.cpu", "requests.memory"])
             objects.append(manifests.build_object("ResourceQuota", NAME, spec=self.choose_quota()))
@@ -97,7 +101,8 @@ class Surroundings:
     def list_step_makers(self) -> list[StepMaker]:
         makers = [self.delete_pod, self.evict_pod, self.make_pod_unready, self.fail_pod]
         makers += [self.relabel_pod] if self.may_take_names else []
-        makers += [self.add_stray_pod, self.hold_pod, self.add_dependent, self.drain_node, self.change_node]
+        makers += [] if self.has_relative_budget else [self.add_stray_pod]
+        makers += [self.hold_pod, self.add_dependent, self.drain_node, self.change_node]
         makers += [self.taint_node] * 2
         makers += [self.evict_pod, self.drain_node, self.make_pod_unready] * 2 if self.has_budget else []
         makers += [self.change_quota] * 4 if self.has_quota else []
@@ -161,7 +166,10 @@ class Surroundings:
         action = {"do": "set_taint", "node": self.choose_node(), "key": manifests.TAINT_KEY}
         self.repairs.append(Step("remove the taint", [action | {"effect": ""}]))
         step = Step(f"taint a node with {effect}", [action | {"effect": effect}])
-        return add_reconcile(step, "DaemonSet") if (self.workload.kind, effect) == ("DaemonSet", "NoSchedule") else step
+        if not isinstance(self.workload, workloads.DaemonSet) or effect != "NoSchedule":
+            return step
+        self.workload.may_have_misscheduled_pods = True
+        return add_reconcile(step, "DaemonSet")
 
     def drain_node(self) -> Step:
         cordon = self.patch_node("cordon", {"spec": {"unschedulable": True}}, {"spec": {"unschedulable": None}})

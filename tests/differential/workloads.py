@@ -257,6 +257,8 @@ class StatefulSetWithVolumes(StatefulSet):
 class DaemonSet(Workload):
     kind = "DaemonSet"
     allows_quota = False  # The nodes compete for a quota in random order.
+    may_have_misscheduled_pods = False
+    """A rollout that gets stuck reaches such a pod only if Kubernetes happens to update the pod's node early."""
 
     def build_spec(self) -> Object:
         surge, unavailable = self.random.choice([(0, 1), (0, 2), (0, "50%"), (1, 0), ("50%", 0)])
@@ -267,7 +269,7 @@ class DaemonSet(Workload):
         return spec | self.choose_fields(revisionHistoryLimit=[None, None, 0, 1])
 
     def list_step_makers(self) -> list[StepMaker]:
-        return [self.update] * 3 + [self.roll_back, self.update_badly]
+        return [self.update] * 3 + [self.roll_back] + ([] if self.may_have_misscheduled_pods else [self.update_badly])
 
     def update_badly(self) -> Step:
         step = super().update_badly()
