@@ -5,7 +5,7 @@ Source: kubernetes.io/docs/concepts/services-networking/dns-pod-service.
 
 from __future__ import annotations
 
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 
 from orchestrator.kubelet.pods.pod import DnsConfig, Pod
 
@@ -42,7 +42,15 @@ def pod_resolver_config(
             (f"{pod.metadata.namespace}.svc.{domain}", f"svc.{domain}", domain, *node_config.searches)
         )
         base = ResolverConfig(cluster_dns, searches[:MAX_SEARCHES], ("ndots:5",))
+    elif spec.dns_policy == "Default" and not spec.host_network and cluster_dns and node_config.servers:
+        # The pod cannot reach a resolver on the node's loopback interface, but cluster DNS forwards to that resolver.
+        servers = tuple(server for server in node_config.servers if not _is_loopback(server))
+        base = replace(node_config, servers=(servers or cluster_dns)[:MAX_SERVERS])
     return _merge_dns_config(base, spec.dns_config) if spec.dns_config else base
+
+
+def _is_loopback(server: str) -> bool:
+    return server.startswith("127.") or server == "::1"
 
 
 def _merge_dns_config(base: ResolverConfig, dns_config: DnsConfig) -> ResolverConfig:

@@ -32,6 +32,15 @@ def test_without_cluster_dns_pods_use_the_configuration_of_the_node() -> None:
     assert pod_resolver_config(pod(), (), "cluster.local") == ResolverConfig()
 
 
+def test_the_policy_default_uses_no_server_on_the_loopback_interface_of_the_node() -> None:
+    def resolve(*servers: str) -> ResolverConfig:
+        node_config = ResolverConfig(servers, ("corp.example.com",), ("edns0",))
+        return pod_resolver_config(pod(dnsPolicy="Default"), CLUSTER_DNS_SERVERS, "cluster.local", node_config)
+
+    assert resolve("127.0.0.1", "192.0.2.1") == ResolverConfig(("192.0.2.1",), ("corp.example.com",), ("edns0",))
+    assert resolve("127.0.0.53", "::1") == ResolverConfig(CLUSTER_DNS_SERVERS, ("corp.example.com",), ("edns0",))
+
+
 def test_the_search_domains_of_the_node_follow_those_of_the_cluster() -> None:
     node_config = ResolverConfig(("192.0.2.1",), ("corp.example.com", "cluster.local"))
     resolver = pod_resolver_config(pod(), CLUSTER_DNS_SERVERS, "cluster.local", node_config)
