@@ -193,6 +193,13 @@ async def test_pods_run_again_after_the_engine_was_restarted(node: SlowRuntimeHa
     assert ((await node.ready())[0], await node.restarts("one"), await node.restarts("two")) == ("True", 1, 0)
 
 
+async def test_a_pod_shows_container_creating_during_a_slow_start(node: SlowRuntimeHarness) -> None:
+    await node.create("slow")
+    await asyncio.sleep(START_SECONDS / 2)
+    status = (await node.client.get(PODS, "slow", "default"))["status"]
+    assert status["containerStatuses"][0]["state"] == {"waiting": {"reason": "ContainerCreating"}}
+
+
 async def test_a_pod_that_was_removed_by_hand_runs_again(node: SlowRuntimeHarness) -> None:
     await node.create("one", "two")
     await asyncio.sleep(5 * START_SECONDS)

@@ -342,6 +342,8 @@ class ActionExecutor:
             "",
         )
         local_state.attempt, local_state.post_start = attempt, has_hook
+        sandbox = pod_state.observed.sandbox
+        local_state.sandbox_id = "" if sandbox is None else sandbox.id
         return local_state
 
     async def _run_post_start_hook(self, pod_state: PodState, container: Container, container_id: str) -> None:

@@ -62,6 +62,8 @@ class ContainerState(msgspec.Struct, gc=False):
     """The attempt number to use next if all earlier attempts were removed from the runtime."""
     reported: int = -1
     """The attempt for which a BackOff Event was recorded."""
+    sandbox_id: str = ""
+    """The sandbox in which this kubelet started the latest attempt. Unlike timestamps, it survives a clock change."""
 
 
 class TerminationVerdict(msgspec.Struct, frozen=True, gc=False):
@@ -132,6 +134,17 @@ class ObservedPod(msgspec.Struct, gc=False):
     def is_running(self, name: str) -> bool:
         container = self.containers.get(name)
         return container is not None and container.state is RunState.RUNNING
+
+    def is_in_current_sandbox(self, name: str) -> bool:
+        """Whether the container's latest attempt exists and did not end with an earlier sandbox."""
+        container, sandbox = self.containers.get(name), self.sandbox
+        if container is None or sandbox is None or not sandbox.ready:
+            return False
+        state = self.container_states.get(name)
+        if state is not None and state.sandbox_id:
+            return state.sandbox_id == sandbox.id
+        # The creation time of a pruned container is known only in whole seconds.
+        return container.state is not RunState.EXITED or container.created_at >= int(sandbox.created_at)
 
     def has_started(self, container: view.Container) -> bool:
         """Whether the container runs, its postStart hook has ended, and its startup probe, if any, has passed."""

@@ -52,6 +52,9 @@ class _PlanBuilder:
 def plan_pod(pod: Pod, observed: ObservedPod, now: float) -> PodPlan:
     """Plan the next actions for ``pod``. There are none if it is as specified."""
     builder = _PlanBuilder()
+    for former in observed.previous_containers.values():
+        if former.state is RunState.RUNNING:  # `docker restart` started an attempt that the kubelet has replaced.
+            builder.actions.append(action.RemoveContainer(former.id))
     if _must_end(pod, observed):
         plan_termination(pod, observed, now, builder)
         return builder.build()
@@ -139,11 +142,14 @@ def _stop_orphaned_containers(observed: ObservedPod, now: float, builder: _PlanB
 
 
 def _plan_init(pod: Pod, observed: ObservedPod, now: float, builder: _PlanBuilder) -> bool:
-    """Plan the init containers. True if the main containers may run."""
+    """Plan the init containers. True if the main containers may run.
+
+    Init containers run again in each new sandbox, such as after a reboot, because their work may have been lost.
+    """
     init = pod.spec.init_containers
     if not init:
         return True
-    mains_began = any(main_container.name in observed.containers for main_container in pod.spec.containers)
+    mains_began = any(observed.is_in_current_sandbox(main_container.name) for main_container in pod.spec.containers)
     for container in init:
         if is_sidecar(container):
             _plan_container(pod, container, observed, now, builder, init=True)
@@ -155,6 +161,9 @@ def _plan_init(pod: Pod, observed: ObservedPod, now: float, builder: _PlanBuilde
         current = observed.containers.get(container.name)
         if current is None or current.state is not RunState.EXITED or current.exit_code != 0:
             _plan_container(pod, container, observed, now, builder, init=True)
+            return False
+        if not observed.is_in_current_sandbox(container.name):
+            _plan_next_attempt(container, observed, now, builder)
             return False
     return True
 
@@ -206,10 +215,14 @@ def _plan_container_restart(
     if now < due:
         builder.wake_up_at(due)
         return
+    _plan_next_attempt(container, observed, now, builder)
+
+
+def _plan_next_attempt(container: Container, observed: ObservedPod, now: float, builder: _PlanBuilder) -> None:
     former = observed.previous_containers.get(container.name)
     if former is not None:
         builder.actions.append(action.RemoveContainer(former.id))
-    _plan_container_start(container, observed, now, builder, current.attempt + 1)
+    _plan_container_start(container, observed, now, builder, observed.containers[container.name].attempt + 1)
 
 
 def _plan_running_container(

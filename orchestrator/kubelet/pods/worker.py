@@ -6,6 +6,7 @@ from actors import Clock
 from actors.log import Log
 from orchestrator.kubelet.pods.executor import ActionExecutor
 from orchestrator.kubelet.pods.plan import plan_pod
+from orchestrator.kubelet.pods.pruned import restore_pruned_containers
 from orchestrator.kubelet.pods.state import PodState
 from orchestrator.kubelet.pods.terminations import TerminationCounter
 from orchestrator.kubelet.probes.manager import ProbeManager
@@ -85,6 +86,8 @@ class PodWorker:
         pod, observed, now = pod_state.pod(), pod_state.observed, self._clock.time()
         before = observed.containers
         observed.update_from_runtime(await self._runtime.observe(pod_state.uid))
+        if self._runtime.does_io:
+            restore_pruned_containers(pod_state.pod(), observed, self._clock.time())
         self.terminations.count_exits(pod, before, observed.containers)
         ending = observed.is_ending(pod)
         if ending and observed.terminating_since is None:
@@ -94,10 +97,11 @@ class PodWorker:
             observed.verdict = plan.verdict
             return True
         if plan.actions:
+            if self._runtime.does_io and not ending and "containerStatuses" not in pod.status:
+                self._publish_status(pod_state)  # The pod shows ContainerCreating while its images are pulled.
             await self._executor.execute_actions(pod_state, plan.actions)
             if self._runtime.does_io:
-                self._writer.mark_dirty(pod_state)
-                self._writer.flush_soon()
+                self._publish_status(pod_state)
             return True
         pod_state.wake_at = plan.wake_at
         if is_terminal(pod):
@@ -113,6 +117,10 @@ class PodWorker:
         if observed.container_states and not ending:
             self._executor.report_back_off(pod_state, now)
         return pod_state.needs_resync or (changed and _needs_plan(pod_state, wake_at, now))
+
+    def _publish_status(self, pod_state: PodState) -> None:
+        self._writer.mark_dirty(pod_state)
+        self._writer.flush_soon()
 
     def _schedule_backoff_wakeup(self, pod_state: PodState, now: float) -> None:
         """Wake up when a failed pull changes its reason from ErrImagePull to ImagePullBackOff."""

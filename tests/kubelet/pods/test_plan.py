@@ -57,6 +57,13 @@ def test_init_containers_run_one_after_the_other_and_before_the_main_ones() -> N
     assert containers_to_run(desired, observed(exited("one", 0), exited("two", 0))) == ["app"]
 
 
+def test_an_init_container_of_this_sandbox_does_not_run_again_after_the_clock_was_set_back() -> None:
+    desired, init = pod(initContainers=[INIT]), exited("init", 0, at=NOW - 3600)
+    assert containers_to_run(desired, observed(init)) == ["init"]
+    state = observed(init, container_states={"init": ContainerState(sandbox_id="sandbox")})
+    assert containers_to_run(desired, state) == ["app"]
+
+
 def test_a_failed_init_container_is_restarted_after_its_back_off() -> None:
     desired = pod(initContainers=[INIT])
     state = observed(
@@ -207,6 +214,10 @@ def test_a_lost_sandbox_is_replaced_after_its_containers_are_stopped() -> None:
     state = observed(running(), sandbox=None)
     assert action_names(plan_pod(pod(), state, NOW)) == ["StopContainer"]
     assert plan_pod(pod(), observed(sandbox=None), NOW).actions[0] == CreateSandbox(0)
+
+
+def test_a_replaced_attempt_that_runs_again_is_removed() -> None:
+    assert plan_pod(pod(), observed(running(), running(attempt=1)), NOW).actions == (RemoveContainer("app-0"),)
 
 
 def test_a_pod_with_a_final_phase_is_never_started_again() -> None:

@@ -1,0 +1,81 @@
+"""Exited containers that another program removes from the runtime."""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import AsyncIterator
+
+import pytest
+
+from orchestrator.client.kinds import PODS
+from orchestrator.kubelet.runtime.behaviour import Behaviour, Rule
+from orchestrator.kubelet.runtime.runtime import RunState
+from tests.kubelet.pod_builders import container, manifest
+from tests.kubelet.test_slow_runtime import CRASH, SlowRuntimeHarness
+
+ONCE = Rule(Behaviour(run_seconds=1.0), image="once*")
+SETUP = container("setup", "once:1")
+
+
+@pytest.fixture
+async def node() -> AsyncIterator[SlowRuntimeHarness]:
+    async with SlowRuntimeHarness.start() as harness:
+        await harness.start_kubelet(CRASH, ONCE)
+        yield harness
+
+
+async def read_status_after(node: SlowRuntimeHarness, seconds: float):
+    await asyncio.sleep(seconds)
+    return (await node.client.get(PODS, "web", "default"))["status"]
+
+
+async def prune(node: SlowRuntimeHarness) -> None:
+    exited = [entry for entry in (await node.pod("web")).containers if entry.state is RunState.EXITED]
+    assert exited
+    for entry in exited:
+        await node.runtime.remove_container(entry.id)
+        node.runtime.tell(entry.pod_uid)
+        await asyncio.sleep(0.1)
+
+
+@pytest.mark.parametrize("image", ["nginx:1", "once:1"], ids=["running pod", "succeeded pod"])
+async def test_pruning_changes_no_status_and_runs_no_container_again(node: SlowRuntimeHarness, image: str) -> None:
+    containers = container("task", "once:1"), container("app", image)
+    await node.client.create(PODS, manifest(*containers, initContainers=[SETUP], restartPolicy="Never"))
+    before = await read_status_after(node, 20)
+    await prune(node)
+    assert await read_status_after(node, 60) == before
+
+
+async def test_a_pruned_container_keeps_its_back_off_and_is_restarted(node: SlowRuntimeHarness) -> None:
+    await node.client.create(PODS, manifest(container(image="crash:1"), initContainers=[SETUP]))
+    before = await read_status_after(node, 100)
+    await prune(node)
+    assert await read_status_after(node, 1) == before
+    after = await read_status_after(node, 300)
+    assert after["containerStatuses"][0]["restartCount"] > before["containerStatuses"][0]["restartCount"]
+    assert after["initContainerStatuses"] == before["initContainerStatuses"]
+
+
+async def test_init_containers_run_again_if_the_whole_pod_was_removed(node: SlowRuntimeHarness) -> None:
+    await node.client.create(PODS, manifest(initContainers=[SETUP]))
+    await asyncio.sleep(20)
+    uid = (await node.pod("web")).uid
+    await node.runtime.remove_pod(uid)
+    node.runtime.tell(uid)
+    assert (await read_status_after(node, 20))["initContainerStatuses"][0]["restartCount"] == 1
+
+
+@pytest.mark.parametrize("is_pruned", [False, True])
+async def test_init_containers_run_again_in_a_new_sandbox(node: SlowRuntimeHarness, is_pruned: bool) -> None:
+    await node.client.create(PODS, manifest(initContainers=[SETUP, container("second", "once:1")]))
+    await asyncio.sleep(20)
+    if is_pruned:
+        await prune(node)
+    node.runtime.power_off()
+    node.runtime.notify_all_pods()
+    status = await read_status_after(node, 60)
+    first, second, app = *status["initContainerStatuses"], *status["containerStatuses"]
+    assert [entry["restartCount"] for entry in (first, second, app)] == [1, 1, 1]
+    assert first["state"]["terminated"]["finishedAt"] <= second["state"]["terminated"]["startedAt"]
+    assert second["state"]["terminated"]["finishedAt"] <= app["state"]["running"]["startedAt"]
