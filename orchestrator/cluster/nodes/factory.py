@@ -42,6 +42,7 @@ from orchestrator.kubelet.node.skewed_clock import SkewedClock
 from orchestrator.kubelet.probes.prober import Prober, SimulatedProber, SlowProber
 from orchestrator.kubelet.runtime.behaviour import Behaviours, read_rule
 from orchestrator.kubelet.runtime.cri.address import find_socket, is_installed
+from orchestrator.kubelet.runtime.errors import RuntimeFailure
 from orchestrator.kubelet.runtime.process.network import LoopbackNetwork, PodNetwork
 from orchestrator.kubelet.runtime.runtime import Runtime
 from orchestrator.kubelet.runtime.simulated import SimulatedRuntime, SimulatedWorld
@@ -166,10 +167,26 @@ class NodeFactory:
         if self.runtime == "process":
             self.pod_network = await _create_pod_network(self._config, self._report_degradation)
             await self._prepare_isolation()
-        if self.runtime == "docker" and self._config.kernel and self._needs_docker_network():
-            self._docker_network = await self._open_docker_network()
+        if self.runtime == "docker":
+            await self._prepare_docker()
         if self._config.kernel and self._pod_interface:
             await self._allow_services_in_firewall()
+
+    async def _prepare_docker(self) -> None:
+        from orchestrator.kubelet.runtime.docker.engine import EngineSettings
+
+        try:
+            settings = await self._get_docker_engine().fetch_settings()
+        except RuntimeFailure:  # The nodes report an engine that does not respond.
+            settings = EngineSettings()
+        if self._config.kernel and (self._needs_docker_network() or not settings.default_network_connects_pods):
+            self._docker_network = await self._open_docker_network()
+        if self._docker_network is None and not settings.default_network_connects_pods:
+            remedy = 'remove "icc": false and "bridge": "none" from the daemon.json of Docker'
+            self._report_degradation("Docker's default network does not connect pods", remedy)
+        if settings.remaps_users:
+            problem = "Docker remaps user IDs, so hostNetwork, fsGroup and volume files with private modes do not work"
+            self._report_degradation(problem, 'remove "userns-remap" from the daemon.json of Docker')
 
     def _report_degradation(self, problem: str, remedy: str) -> None:
         log.warning(problem, remedy=remedy)

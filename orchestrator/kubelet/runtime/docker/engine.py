@@ -4,9 +4,9 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
-from collections.abc import AsyncIterator, Iterable, Iterator
+from collections.abc import AsyncIterator, Iterable, Iterator, Mapping
 from contextlib import AbstractAsyncContextManager
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, NamedTuple
 
 from orchestrator.kubelet.runtime.docker.address import EngineAddress, find_address
 from orchestrator.kubelet.runtime.docker.group_lock import GroupLock
@@ -30,6 +30,27 @@ REQUEST_SECONDS = 120.0
 """Timeout of a request that does not stream, like ``runtimeRequestTimeout`` of the Kubernetes kubelet."""
 HEALTH_CHECK_SECONDS = 10.0
 """Timeout of a health check. An engine with a deadlock still answers pings, but not questions about its networks."""
+DEFAULT_NETWORKS = ("bridge", "podman")
+"""The names of the default network in Docker and in Podman."""
+ICC_OPTION = "com.docker.network.bridge.enable_icc"
+
+
+class EngineSettings(NamedTuple):
+    """The settings in the engine's ``daemon.json`` that affect pods and that Podium does not override."""
+
+    default_network_connects_pods: bool = True
+    """False with ``"icc": false`` or ``"bridge": "none"``."""
+    remaps_users: bool = False
+    """True with ``userns-remap``."""
+
+
+def parse_engine_settings(info: Mapping[str, Any], networks: list[dict[str, Any]]) -> EngineSettings:
+    """Parse the engine's responses to ``docker info`` and ``docker network ls``."""
+    options = [network.get("Options") or {} for network in networks if network["Name"] in DEFAULT_NETWORKS]
+    return EngineSettings(
+        default_network_connects_pods=bool(options) and options[0].get(ICC_OPTION) != "false",
+        remaps_users="name=userns" in (info.get("SecurityOptions") or ()),
+    )
 
 
 class DockerEngine:
@@ -99,6 +120,16 @@ class DockerEngine:
                     await sandbox.delete(force=True, v=True)
                     return
             await sandbox.delete(force=True, v=True)
+
+    async def fetch_settings(self) -> EngineSettings:
+        """Ask the engine for its settings. Raises ``RuntimeFailure``."""
+        docker = self.connect()
+        try:
+            with translate_engine_errors("EngineFailed"):
+                async with asyncio.timeout(HEALTH_CHECK_SECONDS):
+                    return parse_engine_settings(await docker.system.info(), await request_json(docker, "networks"))
+        finally:
+            await disconnect(docker)
 
     async def check_health(self, docker: aiodocker.Docker) -> str:
         """Why the engine cannot work; "" if it answers."""

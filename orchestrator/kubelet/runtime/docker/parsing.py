@@ -54,16 +54,18 @@ def network_names(settings: InspectResult | None) -> list[str]:
 def parse_sandbox(inspected: InspectResult) -> Sandbox:
     """Parse a sandbox from the engine's inspect reply.
 
-    A sandbox without a network is not ready: its removal was interrupted, or a user disconnected it.
+    A sandbox without a network is not ready: its removal was interrupted, or a user disconnected it. A sandbox
+    that a user restarted is not ready either, because the pod's containers remain in its former namespaces.
     """
     labels = inspected["Config"]["Labels"]
     settings = inspected.get("NetworkSettings") or {}
     disconnected = settings.get("Networks") == {} and inspected["HostConfig"]["NetworkMode"] != "host"
+    has_exited = bool(parse_timestamp(inspected["State"].get("FinishedAt", "")))
     return Sandbox(
         inspected["Id"],
         labels[POD_UID],
         int(labels[ATTEMPT]),
-        bool(inspected["State"]["Running"]) and not disconnected,
+        bool(inspected["State"]["Running"]) and not disconnected and not has_exited,
         _read_address(settings),
         parse_timestamp(inspected["Created"]),
         _read_address(settings, "GlobalIPv6Address"),

@@ -496,7 +496,8 @@ class DockerRuntime:
         return read_log(self._docker_client, container_id, options, tail_counts_lines=self._is_podman)
 
     async def disk_bytes(self, container_id: str) -> int:
-        with translate_engine_errors("StatsFailed"):
+        inspected: parsing.InspectResult = {}  # A pruned container uses no space.
+        with translate_engine_errors("StatsFailed", ignore_missing=True):
             inspected = await request_json(
                 self._docker_client, f"containers/{container_id}/json", params={"size": "true"}
             )

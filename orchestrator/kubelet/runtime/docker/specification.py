@@ -32,6 +32,8 @@ SANDBOX_NAME = "POD"
 LOG_CONFIG = {"Type": "json-file", "Config": {"max-size": str(10 * 2**20), "max-file": "2"}}
 """A log begins a new file at 10 MiB, and one older file is kept. The engine's own default has no limit, and some of its
 drivers cannot be read."""
+COMMON_HOST_CONFIG = {"RestartPolicy": {"Name": "no"}, "LogConfig": LOG_CONFIG, "Init": False}
+"""The settings of all containers and sandboxes, which override the defaults in the engine's ``daemon.json``."""
 RELABEL_OPTIONS = {Relabel.NONE: "", Relabel.PRIVATE: "Z", Relabel.SHARED: "z"}
 EngineSpec = dict[str, Any]
 
@@ -57,7 +59,7 @@ def build_sandbox_spec(owner: str, pod: SandboxConfig, network: str = "", *, gro
     An empty ``network`` selects Docker's default network. ``grouped`` says that the pod has its own control group.
     """
     host: EngineSpec = {
-        "RestartPolicy": {"Name": "no"},
+        **COMMON_HOST_CONFIG,
         "IpcMode": "host" if pod.sharing.host_ipc else "shareable",
         "Sysctls": pod.sysctls,
         "Dns": list(pod.dns_servers),
@@ -154,8 +156,7 @@ def _host_config(config: ContainerConfig, joined: JoinedNamespaces, message_file
         "NetworkMode": f"container:{joined.sandbox}",
         "IpcMode": "host" if config.sharing.host_ipc else f"container:{joined.sandbox}",
         "PidMode": _pid_mode(config.sharing.processes, joined),
-        "RestartPolicy": {"Name": "no"},
-        "LogConfig": LOG_CONFIG,
+        **COMMON_HOST_CONFIG,
         "Binds": [_format_bind(mount) for mount in mounts if not _has_colon(mount)],
         "Mounts": [_build_mount(mount) for mount in mounts if _has_colon(mount)],
         "ReadonlyRootfs": config.read_only_root,

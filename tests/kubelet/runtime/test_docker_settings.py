@@ -1,0 +1,43 @@
+"""Docker engines whose settings or containers a user has changed."""
+
+from __future__ import annotations
+
+import pytest
+
+from orchestrator.kubelet.runtime.docker.engine import ICC_OPTION, EngineSettings, parse_engine_settings
+from orchestrator.kubelet.runtime.docker.parsing import parse_sandbox
+from tests.kubelet.runtime.test_specification import container, sandbox
+
+
+def test_pods_ignore_the_default_init_and_log_driver_of_the_engine() -> None:
+    for spec in (sandbox(), container()):
+        assert spec["HostConfig"]["Init"] is False
+        assert spec["HostConfig"]["LogConfig"]["Type"] == "json-file"
+
+
+@pytest.mark.parametrize(
+    ("network", "connects_pods"),
+    [
+        ({"Name": "bridge", "Options": {ICC_OPTION: "true"}}, True),
+        ({"Name": "podman", "Options": None}, True),
+        ({"Name": "bridge", "Options": {ICC_OPTION: "false"}}, False),
+        ({"Name": "host", "Options": {}}, False),
+    ],
+)
+def test_the_default_network_must_exist_and_allow_traffic_between_containers(network, connects_pods) -> None:
+    assert parse_engine_settings({}, [network]) == EngineSettings(connects_pods, remaps_users=False)
+
+
+def test_remapped_users_are_detected() -> None:
+    assert parse_engine_settings({"SecurityOptions": ["name=seccomp,profile=default", "name=userns"]}, []).remaps_users
+
+
+@pytest.mark.parametrize(("finished_at", "ready"), [("0001-01-01T00:00:00Z", True), ("2026-01-01T00:05:00Z", False)])
+def test_a_restarted_sandbox_is_not_ready(finished_at, ready) -> None:
+    inspected = {
+        "Id": "id",
+        "Created": "2026-01-01T00:00:00Z",
+        "Config": sandbox(),
+        "State": {"Running": True, "FinishedAt": finished_at},
+    }
+    assert parse_sandbox(inspected).ready is ready
