@@ -211,7 +211,8 @@ class DisruptionController(Controller, kind=PODDISRUPTIONBUDGETS):
             self.event(self.kind, budget, "NoPods", "No matching pods found")
         elif condition.get("reason") == "SyncFailed":
             text = f"Failed to calculate the number of expected pods: {condition['message']}"
-            self.event(self.kind, budget, "CalculateExpectedPodCountFailed", text, warning=True)
+            if status != budget.status:  # A warning at each retry would use up the budget's rate limit for Events.
+                self.event(self.kind, budget, "CalculateExpectedPodCountFailed", text, warning=True)
         elif needs_workload_sizes(budget.spec) and any(pod.owner is None for pod in pods):
             text = (
                 "Some selected pods have no controller, so they are missing from the expected pods. "
