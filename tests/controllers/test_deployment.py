@@ -68,6 +68,32 @@ async def test_a_rolling_update_stays_within_surge_and_unavailable() -> None:
         assert (await get_deployment(harness))["metadata"]["annotations"][REVISION] == "2"
 
 
+async def test_a_stale_replicaset_status_does_not_break_max_unavailable() -> None:
+    """The ReplicaSet controller does not run, so the old status still counts the pod that was scaled away."""
+    async with ControllerHarness.start() as harness:
+
+        async def report_available(name: str, count: int) -> None:
+            status = dict.fromkeys(("replicas", "readyReplicas", "availableReplicas"), count)
+            await harness.client.patch(REPLICASETS, name, "default", {"status": status}, subresource="status")
+            await harness.settle()
+
+        async def read_sizes() -> dict[str, int]:
+            return {rs["metadata"]["name"]: rs["spec"]["replicas"] for rs in await harness.objects(REPLICASETS)}
+
+        await harness.start_controller(DeploymentController)
+        strategy = {"type": "RollingUpdate", "rollingUpdate": {"maxSurge": 2, "maxUnavailable": 1}}
+        await harness.client.create(DEPLOYMENTS, deployment(replicas=6, strategy=strategy))
+        await harness.settle()
+        (old_name,) = await read_sizes()
+        await report_available(old_name, 6)
+        await set_image(harness, "web:2")
+        await harness.settle()
+        (new_name,) = (await read_sizes()).keys() - {old_name}
+        assert await read_sizes() == {old_name: 5, new_name: 3}
+        await report_available(new_name, 2)
+        assert await read_sizes() == {old_name: 3, new_name: 5}
+
+
 async def test_a_late_write_does_not_apply_to_a_newer_spec() -> None:
     """The patch requires the generation that was read; otherwise it would revert the scaling in between."""
     async with ControllerHarness.start() as harness:

@@ -98,25 +98,27 @@ def scale_new_replicaset(bounds: RolloutBounds, new: View, old: Sequence[View]) 
 
 def scale_down_old_replicasets(bounds: RolloutBounds, new: View | None, old: Sequence[View]) -> list[ScaleChange]:
     """Scale down unavailable pods first, then, as long as enough stay available, the oldest ReplicaSets."""
-    new_replicas, new_ready = (
-        (spec_replicas(new), read_status_count(new, "availableReplicas")) if new is not None else (0, 0)
-    )
-    max_scale_down = total_replicas(old) + new_replicas - bounds.min_available - (new_replicas - new_ready)
+    new_available = _count_available_replicas(new) if new is not None else 0
+    max_scale_down = total_replicas(old) + new_available - bounds.min_available
     if total_replicas(old) == 0 or max_scale_down <= 0:
         return []
     sizes = {view.name: spec_replicas(view) for view in old}
     removed = 0
     for view in sort_by_age(old):
-        unavailable = spec_replicas(view) - read_status_count(view, "availableReplicas")
-        decrease = max(0, min(max_scale_down - removed, unavailable, spec_replicas(view)))
+        decrease = min(max_scale_down - removed, spec_replicas(view) - _count_available_replicas(view))
         sizes[view.name] -= decrease
         removed += decrease
-    spare = sum(read_status_count(view, "availableReplicas") for view in old) + new_ready - bounds.min_available
+    spare = sum(_count_available_replicas(view) for view in old) + new_available - bounds.min_available
     for view in sort_by_age(old):
         decrease = max(0, min(sizes[view.name], spare))
         sizes[view.name] -= decrease
         spare -= decrease
     return [ScaleChange(view, sizes[view.name]) for view in sort_by_age(old) if sizes[view.name] != spec_replicas(view)]
+
+
+def _count_available_replicas(replicaset: View) -> int:
+    """Count the available pods that will remain. After a scale-down, the status still counts the surplus pods."""
+    return min(spec_replicas(replicaset), read_status_count(replicaset, "availableReplicas"))
 
 
 def scale_old_to_zero(old: Sequence[View]) -> list[ScaleChange]:
