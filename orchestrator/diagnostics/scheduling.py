@@ -50,6 +50,10 @@ CLUSTER_KINDS = (
 MAX_REJECTIONS = 4
 """The most reasons of filters in one sentence."""
 COMPARE_ADVICE = "Compare the pod's spec with the nodes: kubectl describe nodes"
+DAEMON_PORT_ADVICE = (
+    "Free the port on that node. If the DaemonSet's older pod uses the port, set maxSurge to 0 and maxUnavailable to 1."
+)
+"""A pod of a DaemonSet is tied to its node, so the usual advice to add a node does not help."""
 
 
 def explain_unscheduled(pod: Object) -> Search[RootCause | None]:
@@ -110,7 +114,8 @@ def _report_rejections(pod: Object, explanation: SchedulingExplanation, node_cou
     name, rejections = object_title(PODS, pod), explanation.rejections[:MAX_REJECTIONS]
     clauses = [_format_rejection(rejection, node_count) for rejection in rejections]
     reasons = [rejection.reason for rejection in rejections]
-    remedy = reasons[0].remedy
+    is_daemon_pod = any(owner["kind"] == "DaemonSet" for owner in pod["metadata"].get("ownerReferences") or ())
+    remedy = DAEMON_PORT_ADVICE if is_daemon_pod and reasons[0].field == "hostPort" else reasons[0].remedy
     if explanation.preemption is not None:
         clauses.append(explanation.preemption.clause)
         reasons.append(explanation.preemption)

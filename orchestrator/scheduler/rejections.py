@@ -14,6 +14,7 @@ from orchestrator.scheduler.configuration import default_configuration
 from orchestrator.scheduler.cycle import SchedulingRun
 from orchestrator.scheduler.framework import Nodes, Profile
 from orchestrator.scheduler.plugins.node_affinity import NodeAffinity, explain_node_selection, matching_nodes
+from orchestrator.scheduler.plugins.volume_binding import VolumeBinding
 from orchestrator.scheduler.pod_info import PodInfo, read_pod_info
 from orchestrator.scheduler.preemption import explain_preemption
 from orchestrator.scheduler.profiles.builder import build_profiles
@@ -86,6 +87,7 @@ def _collect_rejections(snapshot: Snapshot, shape: Shape, profile: Profile) -> t
     """The deciding rejections, and the messages of all filters that reject some node.
 
     The nodes that the pod selects matter first. If some filters reject all of these nodes, only those filters decide.
+    Rejections of the nodes that can use the pod's volumes come first, because a volume is hard to move.
     """
     all_nodes, present = Nodes(snapshot, shape), snapshot.present[: snapshot.size]
     selected = matching_nodes(shape, all_nodes) & present
@@ -104,7 +106,9 @@ def _collect_rejections(snapshot: Snapshot, shape: Shape, profile: Profile) -> t
         if plugin.name != NodeAffinity.name
         for reason in plugin.explain(shape, Nodes(snapshot, shape, np.flatnonzero(mask)), block.reason)
     ]
-    rejections.sort(key=lambda rejection: -len(rejection.nodes))
+    volume_masks = [mask for plugin, _, mask in relevant if plugin.name == VolumeBinding.name]
+    nodes_with_volumes = set(_list_node_names(snapshot, candidates & ~np.any(volume_masks, axis=0)))
+    rejections.sort(key=lambda rejection: (nodes_with_volumes.isdisjoint(rejection.nodes), -len(rejection.nodes)))
     universal = [rejection for rejection in rejections if len(rejection.nodes) == candidates.sum()]
     rejections = universal if universal or not selected.any() else rejections
     if (excluded := present & ~selected).any():

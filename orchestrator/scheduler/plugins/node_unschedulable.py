@@ -25,5 +25,6 @@ class NodeUnschedulable(Filter):
         return [Block(nodes.cut(nodes.snapshot.unschedulable), REASON, False)]
 
     def explain(self, shape: Shape, nodes: Nodes, reason: str) -> Sequence[Reason]:
-        text = f"{format_names(f'node/{name}' for name in nodes.names())} accept no pods"
+        titles = [f"node/{name}" for name in nodes.names()]
+        text = f"{format_names(titles)} {'accepts' if len(titles) == 1 else 'accept'} no pods"
         return [Reason(text, "spec.unschedulable", remedy=f"kubectl uncordon {min(nodes.names())}")]
