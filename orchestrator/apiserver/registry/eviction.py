@@ -24,7 +24,7 @@ from orchestrator.apiserver.writes.delete import check_preconditions, plan_delet
 from orchestrator.apiserver.writes.delete_options import merge_body_options
 from orchestrator.apiserver.writes.write import Admit, Operation, Submit, Write, WriteAction
 from orchestrator.client.protocol import Options, Request, Response, Target, Verb
-from orchestrator.store.protocol import Value
+from orchestrator.store.protocol import Change, Value
 
 MAX_DISRUPTED = 2000
 """The maximum size of a budget's ``disruptedPods``. Beyond it, evictions are refused until the controller catches
@@ -86,12 +86,17 @@ def _build_delete_call(call: Call, options: Options, unchanged_pod: Object | Non
 
 
 def _plan_evicted_pod_deletion(write: Write, kinds: ResourceCatalog) -> None:
-    """Delete an evicted pod. If the pod has a grace period, it gets the condition ``DisruptionTarget``."""
+    """Delete an evicted pod. A pod that remains gets the condition ``DisruptionTarget``, even if it is terminating."""
     plan_deletion(write, kinds)
-    change, encoded = write.change, write.result
-    if change is None or change.parts is None or encoded is None:
+    current, encoded = write.current, write.result
+    if current is None or encoded is None:
+        return
+    change = write.change or Change(current.key, (None, None, None), current.mod_revision)
+    if change.parts is None:
         return
     status = decode_part(encoded.status)
+    if any(DISRUPTION_TARGET.items() <= condition.items() for condition in status.get("conditions") or ()):
+        return
     others = [
         condition for condition in status.get("conditions") or () if condition.get("type") != DISRUPTION_TARGET["type"]
     ]

@@ -32,6 +32,18 @@ async def test_a_pod_that_becomes_ready_during_its_eviction_is_protected(phase: 
         assert eviction.code == 429
 
 
+async def test_a_terminating_pod_gets_the_condition_once() -> None:
+    async with start_api_server() as api:
+        await create_pod_and_budget(api, READY)
+        await api.delete("pods", "p")
+        assert (await api.ask(EVICTION)).code == 201
+        evicted = await api.get("pods", "p")
+        assert evicted["status"]["conditions"][-1]["reason"] == "EvictionByEvictionAPI"
+        await asyncio.sleep(5)
+        assert (await api.ask(EVICTION)).code == 201
+        assert await api.get("pods", "p") == evicted
+
+
 async def test_a_pending_pod_without_a_node_is_removed_at_once() -> None:
     async with start_api_server() as api:
         await api.create("pods", pod("p"))
