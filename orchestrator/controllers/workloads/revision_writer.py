@@ -67,6 +67,8 @@ async def truncate_history(
     controller: Controller, key: str, owner: View, synced: SyncedHistory, live_revisions: Iterable[str]
 ) -> None:
     """Delete the oldest revisions that no pod has, beyond the owner's ``revisionHistoryLimit``."""
+    if owner.deleting:  # Pods that are being orphaned still need their revisions.
+        return
     requests = histories.plan_history_truncation(owner, synced.history, live_revisions)
     if requests:
         await controller.write(key, CONTROLLERREVISIONS, requests)
