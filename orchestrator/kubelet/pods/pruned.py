@@ -1,10 +1,15 @@
-"""Restores exited containers that another program removed from the runtime, as ``docker system prune`` does. Pure.
+"""Restores containers that another program removed, as ``docker system prune`` and ``docker rm -f`` do. Pure.
 
 Without this step, such a container would look as if it had never run: a completed container would run again, and a
 finished init container would be reported as waiting. The pod's status still records how each container ended.
+A container that was removed while it was running counts as killed, so its restart policy applies.
 """
 
 from __future__ import annotations
+
+from collections.abc import Mapping
+
+import msgspec
 
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.timestamps import parse_time
@@ -12,38 +17,87 @@ from orchestrator.kubelet.pods.observed import ObservedPod
 from orchestrator.kubelet.pods.pod import Pod
 from orchestrator.kubelet.pods.terminations import STATUS_FIELDS
 from orchestrator.kubelet.runtime.runtime import RunState, RuntimeContainer
+from orchestrator.kubelet.status.container_status import LOST_EXIT_CODE
 from orchestrator.kubelet.status.phase import is_terminal
 
+LOST_MESSAGE = "The container was removed from the runtime while it was running"
 
-def restore_pruned_containers(pod: Pod, observed: ObservedPod, now: float) -> None:
-    """Add to ``observed`` the exited containers that the pod's status names and the runtime no longer has."""
+
+def restore_pruned_containers(
+    pod: Pod, observed: ObservedPod, previous_report: Mapping[str, RuntimeContainer], now: float
+) -> None:
+    """Add to ``observed`` the containers that have run and that the runtime no longer has.
+
+    ``previous_report`` has the containers of the previous observation, which may be newer than the pod's status.
+    """
+    for container in previous_report.values():
+        if _is_missing(observed, container) and _was_just_removed(pod, observed, container):
+            _restore_container(observed, container, now)
     for field in STATUS_FIELDS:
         for status in pod.status.get(field) or ():
-            if status["name"] in observed.containers:
+            current = observed.containers.get(status["name"])
+            if current is not None and current.attempt >= status.get("restartCount", 0):
                 continue
-            container = _parse_exited_container(pod.uid, status)
-            if container is not None and _was_pruned(pod, observed, container, now):
-                observed.containers[container.name] = container
+            recorded = _parse_started_container(pod.uid, status)
+            if recorded is not None and _was_pruned(pod, observed, recorded, now):
+                _restore_container(observed, recorded, now)
+
+
+def _is_missing(observed: ObservedPod, container: RuntimeContainer) -> bool:
+    current = observed.containers.get(container.name)
+    return current is None or current.attempt < container.attempt
+
+
+def _restore_container(observed: ObservedPod, container: RuntimeContainer, now: float) -> None:
+    if container.state is RunState.RUNNING:
+        container = msgspec.structs.replace(
+            container,
+            state=RunState.EXITED,
+            finished_at=now,
+            exit_code=LOST_EXIT_CODE,
+            reason="ContainerStatusUnknown",
+            message=LOST_MESSAGE,
+        )
+    earlier_attempt = observed.containers.get(container.name)
+    if earlier_attempt is not None:
+        observed.previous_containers = {**observed.previous_containers, container.name: earlier_attempt}
+    observed.containers[container.name] = container
+
+
+def _was_just_removed(pod: Pod, observed: ObservedPod, container: RuntimeContainer) -> bool:
+    """False if the container never started, if the kubelet may have removed it, or if the whole pod starts again."""
+    if container.state is RunState.CREATED or is_terminal(pod) or _was_reset(observed, container):
+        return False
+    return observed.sandbox is not None or (pod.spec.restart_policy == "Never" and not observed.is_ending(pod))
+
+
+def _was_reset(observed: ObservedPod, container: RuntimeContainer) -> bool:
+    """Whether the kubelet removed the container to restart all containers of the pod."""
+    local_state = observed.container_states.get(container.name)
+    return local_state is not None and local_state.next_attempt > container.attempt
 
 
 def _was_pruned(pod: Pod, observed: ObservedPod, container: RuntimeContainer, now: float) -> bool:
     """False if the container is missing because the whole pod starts again, such as after ``podium down``."""
     if is_terminal(pod):
         return bool(observed.containers)
-    local_state = observed.container_states.get(container.name)
-    if observed.sandbox is None or (local_state is not None and local_state.next_attempt > container.attempt):
+    if observed.sandbox is None or _was_reset(observed, container):
         return False
     # A pod keeps its containers when its sandbox is replaced. Timestamps in the status have whole seconds.
     return observed.sandbox.attempt > 0 or int(observed.sandbox.created_at) <= container.started_at <= now
 
 
-def _parse_exited_container(pod_uid: str, status: Object) -> RuntimeContainer | None:
-    """The latest attempt in a container status; None unless that attempt has exited."""
-    # While a container waits for its restart, its exit is the last state.
-    ended = (status.get("state") or {}).get("terminated") or (status.get("lastState") or {}).get("terminated")
-    if not ended or not status.get("containerID") or ended.get("containerID") != status["containerID"]:
+def _parse_started_container(pod_uid: str, status: Object) -> RuntimeContainer | None:
+    """The latest attempt in a container status; None unless that attempt is running or has exited."""
+    if not status.get("containerID"):
         return None
-    started_at = _parse_optional_time(ended.get("startedAt"))
+    state = status.get("state") or {}
+    # While a container waits for its restart, its exit is the last state.
+    details = state.get("running") or state.get("terminated") or (status.get("lastState") or {}).get("terminated")
+    is_running = bool(state.get("running"))
+    if not details or (not is_running and details.get("containerID") != status["containerID"]):
+        return None
+    started_at = _parse_optional_time(details.get("startedAt"))
     return RuntimeContainer(
         status["containerID"].partition("://")[2],
         pod_uid,
@@ -51,14 +105,14 @@ def _parse_exited_container(pod_uid: str, status: Object) -> RuntimeContainer | 
         status.get("restartCount", 0),
         status.get("image", ""),
         status.get("imageID", ""),
-        RunState.EXITED,
+        RunState.RUNNING if is_running else RunState.EXITED,
         created_at=started_at,
         started_at=started_at,
-        finished_at=_parse_optional_time(ended.get("finishedAt")),
-        exit_code=ended.get("exitCode", 0),
-        signal=ended.get("signal", 0),
-        reason=ended.get("reason", ""),
-        message=ended.get("message", ""),
+        finished_at=_parse_optional_time(details.get("finishedAt")),
+        exit_code=details.get("exitCode", 0),
+        signal=details.get("signal", 0),
+        reason=details.get("reason", ""),
+        message=details.get("message", ""),
     )
 
 

@@ -87,7 +87,7 @@ class PodWorker:
         before = observed.containers
         observed.update_from_runtime(await self._runtime.observe(pod_state.uid))
         if self._runtime.does_io:
-            restore_pruned_containers(pod_state.pod(), observed, self._clock.time())
+            restore_pruned_containers(pod_state.pod(), observed, before, self._clock.time())
         self.terminations.count_exits(pod, before, observed.containers)
         ending = observed.is_ending(pod)
         if ending and observed.terminating_since is None:

@@ -1,4 +1,4 @@
-"""Exited containers that another program removes from the runtime."""
+"""Containers that another program removes from the runtime."""
 
 from __future__ import annotations
 
@@ -79,3 +79,44 @@ async def test_init_containers_run_again_in_a_new_sandbox(node: SlowRuntimeHarne
     assert [entry["restartCount"] for entry in (first, second, app)] == [1, 1, 1]
     assert first["state"]["terminated"]["finishedAt"] <= second["state"]["terminated"]["startedAt"]
     assert second["state"]["terminated"]["finishedAt"] <= app["state"]["running"]["startedAt"]
+
+
+async def remove_running_container(node: SlowRuntimeHarness) -> None:
+    [running] = [entry for entry in (await node.pod("web")).containers if entry.state is RunState.RUNNING]
+    await node.runtime.remove_container(running.id)
+    node.runtime.tell(running.pod_uid)
+
+
+@pytest.mark.parametrize("with_sandbox", [False, True])
+async def test_a_removed_running_container_fails_a_pod_that_never_restarts(
+    node: SlowRuntimeHarness, with_sandbox: bool
+) -> None:
+    await node.client.create(PODS, manifest(initContainers=[SETUP], restartPolicy="Never"))
+    before = await read_status_after(node, 20)
+    if with_sandbox:
+        uid = (await node.pod("web")).uid
+        await node.runtime.remove_pod(uid)
+        node.runtime.tell(uid)
+    else:
+        await remove_running_container(node)
+    status = await read_status_after(node, 60)
+    [app] = status["containerStatuses"]
+    assert (status["phase"], app["restartCount"]) == ("Failed", 0)
+    assert app["state"]["terminated"]["exitCode"] == 137
+    assert app["state"]["terminated"]["reason"] == "ContainerStatusUnknown"
+    assert status["initContainerStatuses"] == before["initContainerStatuses"]
+
+
+async def test_each_removal_of_a_running_container_counts_as_a_restart(node: SlowRuntimeHarness) -> None:
+    await node.client.create(PODS, manifest(initContainers=[SETUP]))
+    await asyncio.sleep(20)
+    [_, first_attempt] = (await node.pod("web")).containers
+    await node.runtime.kill_container(first_attempt.id)
+    node.runtime.tell(first_attempt.pod_uid)
+    await asyncio.sleep(60)
+    for restarts in (2, 3):
+        await remove_running_container(node)
+        status = await read_status_after(node, 60)
+        [app] = status["containerStatuses"]
+        assert (app["restartCount"], app["ready"]) == (restarts, True)
+        assert status["initContainerStatuses"][0]["restartCount"] == 0
