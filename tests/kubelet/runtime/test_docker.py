@@ -147,6 +147,17 @@ async def test_a_sandbox_that_was_disconnected_is_not_ready(kit: RuntimeKit) -> 
     assert await kit.runtime.pods() == []
 
 
+async def test_a_disconnected_sandbox_is_reported(kit: RuntimeKit) -> None:
+    changed = asyncio.Event()
+    await kit.runtime.start(lambda uid: changed.set())
+    created = await kit.runtime.create_sandbox(SandboxConfig(UID, "default", "pod", 0))
+    await changed.wait()
+    assert (await kit.runtime.observe(UID)).sandbox.ready
+    changed.clear()
+    await asyncio.to_thread(subprocess.run, ["docker", "network", "disconnect", "bridge", created.id], check=True)
+    await changed.wait()
+
+
 async def test_pods_start_after_the_image_of_sandboxes_was_removed(kit: RuntimeKit) -> None:
     await kit.runtime.start(lambda uid: None)
     await asyncio.to_thread(subprocess.run, ["docker", "rmi", "--force", pause.PAUSE_IMAGE], check=True)

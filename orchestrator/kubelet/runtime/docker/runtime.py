@@ -72,6 +72,8 @@ if TYPE_CHECKING:
 UNCONFINED = "unconfined"
 STATE_CHANGE_EVENTS = ("start", "die", "destroy", "oom")
 """The events after which a container's state differs."""
+DISCONNECTS = {"type": ["network"], "event": ["disconnect"]}
+"""The filter for the events of ``docker network disconnect``. These events lack the container's labels."""
 REOPEN_SECONDS = 1.0
 """Delay before the engine's event stream is opened again after an error."""
 MAX_STATS = 16
@@ -146,7 +148,10 @@ class DockerRuntime:
         await images.ensure_pause_image(self._docker_client)
         await self._remove_unstarted_containers()
         if not self._tasks:
-            self._tasks.append(asyncio.create_task(self._follow_events(), name="docker events"))
+            own_containers = {"type": ["container"], "label": [f"{OWNER_LABEL}={self._owner}"]}
+            self._tasks.append(asyncio.create_task(self._follow_events(own_containers), name="docker events"))
+            if not self._is_podman:
+                self._tasks.append(asyncio.create_task(self._follow_events(DISCONNECTS), name="docker disconnects"))
             self._tasks.append(asyncio.create_task(self._monitor_health(), name="docker health"))
 
     async def _monitor_health(self) -> None:
@@ -178,11 +183,11 @@ class DockerRuntime:
             if inspected["State"]["Status"] == "created":
                 await self.remove_container(inspected["Id"])
 
-    async def _follow_events(self) -> None:
-        """Report each start and exit of our containers. After an error, open the event stream again."""
+    async def _follow_events(self, filters: dict[str, list[str]]) -> None:
+        """Report the pods that the matching events concern. After an error, open the event stream again."""
         while True:
             try:
-                await self._read_event_stream()
+                await self._read_event_stream(filters)
             except (RuntimeFailure, OSError, ValueError) as failure:
                 log.warning("the engine's events broke off", reason=str(failure))
             await asyncio.sleep(REOPEN_SECONDS)
@@ -190,13 +195,13 @@ class DockerRuntime:
             for pod in await self._pods_or_empty():
                 self._notify_pod_changed(pod.uid)
 
-    async def _read_event_stream(self) -> None:
-        filters = json.dumps({"type": ["container"], "label": [f"{OWNER_LABEL}={self._owner}"]})
+    async def _read_event_stream(self, filters: dict[str, list[str]]) -> None:
+        cache_scope = contextlib.nullcontext if filters is DISCONNECTS else self._inspect_cache.while_receiving_events
         with translate_engine_errors("EngineFailed"):
             # aiodocker does not close the response itself.
-            query = open_request(self._docker_client, "events", params={"filters": filters}, timeout=None)
+            query = open_request(self._docker_client, "events", params={"filters": json.dumps(filters)}, timeout=None)
             async with query as response, contextlib.aclosing(ResponseCloser(response)):
-                with self._inspect_cache.while_receiving_events():
+                with cache_scope():
                     async for line in response.content:
                         self._handle_engine_event(json.loads(line))
 
@@ -204,6 +209,10 @@ class DockerRuntime:
         if str(event.get("Action")) in STATE_CHANGE_EVENTS:
             self._inspect_cache.invalidate(event["Actor"]["ID"])
             self._notify_pod_changed(event["Actor"]["Attributes"].get(POD_UID, ""))
+        elif event.get("Action") == "disconnect":
+            inspected = self._inspect_cache.get_cached(event["Actor"]["Attributes"].get("container", ""))
+            if inspected is not None:
+                self._notify_pod_changed(inspected["Config"]["Labels"][POD_UID])
 
     async def _pods_or_empty(self) -> list[RuntimePod]:
         try:
