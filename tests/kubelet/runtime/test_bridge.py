@@ -6,6 +6,7 @@ import asyncio
 import ipaddress
 import os
 import subprocess
+import sys
 from collections.abc import AsyncIterator
 from pathlib import Path
 
@@ -179,3 +180,23 @@ async def test_two_owners_have_separate_networks(network: BridgeNetwork) -> None
     finally:
         await other.release(keep=False)
     assert other.name not in list_links()
+
+
+async def test_a_container_writes_its_termination_message_at_the_absolute_path(kit: RuntimeKit) -> None:
+    await create_sandbox(kit)
+    command = ("sh", "-c", "echo bye > /dev/termination-log")
+    container = ContainerConfig("c", 0, "podium/sh", "", command=command, user=1234)
+    container_id = await kit.runtime.create_container(UID, container)
+    await kit.runtime.start_container(container_id)
+    assert (await wait_for_state(kit, container_id, RunState.EXITED)).message == "bye\n"
+
+
+@pytest.mark.parametrize(("uplink_mtu", "pod_mtu"), [(1300, 1300), (9000, 1500), (1000, 1280)])
+def test_the_mtu_of_pods_follows_the_default_route(uplink_mtu: int, pod_mtu: int) -> None:
+    setup = (
+        f"ip link add up0 mtu {uplink_mtu} type veth peer name up1 && ip link set up0 up && ip link set up1 up"
+        " && ip route add default dev up0"
+    )
+    program = f"import pyroute2, {BridgeNetwork.__module__} as bridge; print(bridge.find_pod_mtu(pyroute2.IPRoute()))"
+    command = ["unshare", "--net", "sh", "-c", f'{setup} && exec "$@"', "sh", sys.executable, "-c", program]
+    assert int(subprocess.run(command, capture_output=True, check=True).stdout) == pod_mtu

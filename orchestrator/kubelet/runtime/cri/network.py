@@ -61,7 +61,9 @@ def write_configuration(folders: CniFolders, ipv6: ipaddress.IPv6Network | None 
         network = _read_subnet(existing[0].read_text()) if existing else _find_free_network(str(folder))
         extra = [name for name in OPTIONAL_PLUGINS if _is_installed(folders, name)]
         folder.mkdir(parents=True, exist_ok=True)
-        text = json.dumps(build_configuration(str(folder), network, extra, ipv6), indent=2) + "\n"
+        configuration = build_configuration(str(folder), network, extra, ipv6)
+        configuration["plugins"][0]["mtu"] = _find_mtu()
+        text = json.dumps(configuration, indent=2) + "\n"
         write_private_file(folder / CONFIG_FILE, text.encode(), mode=0o644)  # Runtimes must not read half a file.
     except OSError as failure:
         raise RuntimeFailure("NetworkNotReady", f"cannot write a CNI configuration: {failure}") from failure
@@ -117,6 +119,15 @@ def _is_installed(folders: CniFolders, name: str) -> bool:
 def _read_subnet(text: str) -> ipaddress.IPv4Network:
     """The subnet in a CNI configuration that Podium wrote. The bridge already uses it."""
     return ipaddress.IPv4Network(json.loads(text)["plugins"][0]["ipam"]["ranges"][0][0]["subnet"])
+
+
+def _find_mtu() -> int:
+    from pyroute2 import IPRoute
+
+    from orchestrator.kubelet.runtime.process.bridge import find_pod_mtu
+
+    with IPRoute() as netlink:
+        return find_pod_mtu(netlink)
 
 
 def _find_free_network(owner: str) -> ipaddress.IPv4Network:

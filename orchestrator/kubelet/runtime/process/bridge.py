@@ -31,6 +31,8 @@ POD_NETWORK_POOL = ipaddress.IPv4Network("10.240.0.0/12")
 """Each data directory takes one network from this range: there are 256 with 4,094 addresses each."""
 PREFIX_LENGTH = 20
 INTERFACE = "eth0"
+ETHERNET_MTU = 1500
+MIN_IPV6_MTU = 1280
 IPV6_SYSCTL_FOLDER = Path(f"/proc/sys/net/ipv6/conf/{INTERFACE}")
 SINGLE_STACK_SYSCTLS = {"disable_ipv6": "1"}
 """Disables IPv6 in single-stack pods. They could otherwise use link-local addresses, which no NetworkPolicy covers."""
@@ -73,6 +75,7 @@ class BridgeNetwork:
         self._wanted = network
         self.ipv6 = ipv6
         self._number = int(digest[:8], 16)
+        self._mtu = ETHERNET_MTU
         self._thread = ThreadPoolExecutor(1, thread_name_prefix="netlink")
         """A separate thread for netlink calls, because it enters the namespaces of pods."""
         self.addresses = AddressAllocator(network or POD_NETWORK_POOL)
@@ -119,6 +122,7 @@ class BridgeNetwork:
         from pyroute2 import IPRoute
 
         with IPRoute() as netlink:
+            self._mtu = find_pod_mtu(netlink)
             indexes = netlink.link_lookup(ifname=self.name)
             network = self._wanted or (_interface_ipv4_network(netlink, indexes[0]) if indexes else None)
             network = network or find_free_network(netlink, POD_NETWORK_POOL, PREFIX_LENGTH, self._number)
@@ -148,7 +152,8 @@ class BridgeNetwork:
         from pyroute2 import IPRoute, netns
 
         with IPRoute() as netlink:
-            netlink.link("add", ifname=name, kind="veth", peer={"ifname": INTERFACE, "net_ns_pid": pid})
+            peer = {"ifname": INTERFACE, "net_ns_pid": pid, "mtu": self._mtu}
+            netlink.link("add", ifname=name, kind="veth", mtu=self._mtu, peer=peer)
             [bridge] = netlink.link_lookup(ifname=self.name)
             [index] = netlink.link_lookup(ifname=name)
             netlink.link("set", index=index, master=bridge, state="up")
@@ -215,6 +220,17 @@ def find_free_network(netlink: IPRoute, pool: ipaddress.IPv4Network, prefix: int
         if not any(network.overlaps(other) for other in used):
             return network
     raise OSError(errno.EADDRINUSE, f"expected a free network in {pool}, found routes to all of it")
+
+
+def find_pod_mtu(netlink: IPRoute) -> int:
+    """The MTU for pods: the smallest MTU of the interfaces with a default route, between 1280 and 1500.
+
+    With a larger MTU than the uplink, connections hang wherever a firewall drops ICMP, as in many VPNs and clouds.
+    """
+    default_routes = [route for route in netlink.get_routes(family=socket.AF_INET) if not route["dst_len"]]
+    indexes = {route.get_attr("RTA_OIF") for route in default_routes} - {None}
+    uplink_mtus = [link.get_attr("IFLA_MTU") for index in indexes for link in netlink.get_links(index)]
+    return int(max(min([ETHERNET_MTU, *uplink_mtus]), MIN_IPV6_MTU))
 
 
 def _routed_networks(netlink: IPRoute) -> list[ipaddress.IPv4Network]:

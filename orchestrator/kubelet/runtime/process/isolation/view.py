@@ -30,6 +30,7 @@ DEVICE_LINKS = {
     "/dev/stderr": "/proc/self/fd/2",
     "/dev/ptmx": "pts/ptmx",
 }
+TERMINATION_LOG = "/dev/termination-log"
 READ_ONLY_PROC = ("/proc/bus", "/proc/fs", "/proc/irq", "/proc/sys", "/proc/sysrq-trigger")
 HIDDEN_PROC = ("/proc/acpi", "/proc/kcore", "/proc/keys", "/proc/scsi", "/proc/timer_list")
 RESOLV_CONF = Path("/etc/resolv.conf")
@@ -137,6 +138,7 @@ def _plan_dev(view: ContainerView) -> Iterator[Step]:
     else:
         yield from (_bind(os.path.realpath(device), device, optional=True) for device in (*DEVICES, *view.devices))
         yield from (("link", path, {"destination": destination}) for path, destination in DEVICE_LINKS.items())
+        yield "link", TERMINATION_LOG, {"destination": f"{view.root}{TERMINATION_LOG}"}
         yield "mount", "/dev/pts", {"kind": "devpts", "options": "newinstance,ptmxmode=0666,mode=0620"}
     shared_memory = Path("/dev/shm").resolve() if view.host_ipc else view.folder.parent / SHARED_MEMORY_FOLDER
     yield _bind(shared_memory, "/dev/shm")
