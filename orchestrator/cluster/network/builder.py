@@ -45,6 +45,7 @@ from orchestrator.cluster.network.nftables_rules import (
     RulesWriter,
     has_service_rules,
     release_rules,
+    restore_tables,
 )
 from orchestrator.cluster.network.service_range import reserve_range, uses_network_container
 from orchestrator.cluster.owner_labels import compute_owner_hash
@@ -118,6 +119,7 @@ class ClusterNetwork:
         self.pod_interfaces = True
         """Whether each pod has a network interface of its own. Known once the nodes are prepared."""
         self._degradations: list[Degradation] = []
+        self._tables: dict[str, NftablesTable] = {}
 
     @property
     def nameservers(self) -> tuple[str, ...]:
@@ -302,7 +304,8 @@ class ClusterNetwork:
         def create_writer() -> Any:
             from orchestrator.network.proxy.nftables.kernel import NftablesTable
 
-            return make(NftablesTable(f"{name}{compute_owner_hash(data_dir)}", data_dir))
+            self._tables[name] = NftablesTable(f"{name}{compute_owner_hash(data_dir)}", data_dir)
+            return make(self._tables[name])
 
         return LazyRulesWriter(data_dir, create_writer)
 
@@ -317,7 +320,9 @@ class ClusterNetwork:
         def create_enforcer() -> NetworkPolicyEnforcer:
             from orchestrator.network.proxy.policy.enforcer import NetworkPolicyEnforcer
 
-            return NetworkPolicyEnforcer(informers, recorder, filter_)
+            return NetworkPolicyEnforcer(
+                informers, recorder, filter_, lambda: restore_tables(list(self._tables.values()))
+            )
 
         return create_enforcer
 

@@ -71,6 +71,22 @@ class NftablesTable:
         self._current: Ruleset | None = None
         """The content of the table. None if unknown: an earlier daemon may have left content in it."""
         self._exit_commands = ""
+        self._lock = asyncio.Lock()
+
+    async def restore_if_removed(self) -> bool:
+        """Load the table again if another program removed it, as ``nft flush ruleset`` does.
+
+        Returns whether the table was missing. Raises ``RulesError``.
+        """
+        async with self._lock:
+            if not self._current or not self._current.chains:
+                return False
+            try:
+                await self._load(f"list chain {self.name} {next(iter(self._current.chains))}\n")
+            except RulesError:
+                await self._load(build_replace_commands(self.name, self._current))
+                return True
+            return False
 
     async def add_chain_on_exit(self, name: str, hook: ChainHook, rules: tuple[str, ...]) -> None:
         """Have a base chain added when this process ends, if the table exists then. This needs libnftables."""
@@ -84,6 +100,10 @@ class NftablesTable:
     async def set_rules(self, wanted: Ruleset) -> None:
         """Make ``wanted`` the content; an empty one removes the table. Raises ``RulesError``, and then the content is
         what it was before."""
+        async with self._lock:
+            await self._update_table(wanted)
+
+    async def _update_table(self, wanted: Ruleset) -> None:
         if self._current is None and not wanted and not self._marker_file.exists():
             self._current = wanted
         if self._current is wanted or self._current == wanted:

@@ -5,7 +5,7 @@ The modules that compute the rules are imported when the first policy appears.
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterable
+from collections.abc import Awaitable, Callable, Collection, Iterable
 from typing import TYPE_CHECKING, Any, Protocol, assert_never
 
 from actors import Actor, Tell
@@ -26,6 +26,8 @@ if TYPE_CHECKING:
 DEBOUNCE_SECONDS = 0.01
 """The delay before the rules are updated, so that changes in quick succession are applied together."""
 RETRY_SECONDS = 5.0
+CHECK_SECONDS = 5.0
+"""How often the kernel is checked for tables that another program has removed."""
 STARTING_SECONDS = 5.0
 """How long a starting pod is remembered while it is missing from the pod cache, which can lag behind the kubelet."""
 MAX_LOOP_POLICY_BYTES = 32 * 1024
@@ -51,13 +53,25 @@ class RetryRules(Tell, wire_name="orchestrator.proxy.policy.enforcer.Retry"):
     """Try again to load the rules that the kernel refused."""
 
 
+class CheckTables(Tell, wire_name="orchestrator.proxy.policy.enforcer.Check"):
+    """Restore the tables that another program has removed from the kernel."""
+
+
 class NetworkPolicyEnforcer(Actor):
     """The actor that enforces NetworkPolicies, one per machine.
 
-    The rules stay in place when the actor stops, because the pods may go on without it.
+    The rules stay in place when the actor stops, because the pods may go on without it. The actor calls
+    ``restore_tables`` periodically, because a reload of the machine's firewall may remove all tables.
     """
 
-    def __init__(self, informers: Informers, recorder: EventRecorder, filter_: PacketFilter) -> None:
+    def __init__(
+        self,
+        informers: Informers,
+        recorder: EventRecorder,
+        filter_: PacketFilter,
+        restore_tables: Callable[[], Awaitable[None]] | None = None,
+    ) -> None:
+        self._restore_tables = restore_tables
         self._informers = informers
         self._recorder = recorder
         self._filter = filter_
@@ -73,8 +87,10 @@ class NetworkPolicyEnforcer(Actor):
 
     async def start(self) -> None:
         self._policies = await self._informers.subscribe(NETWORKPOLICIES, self.context.ref, _policy_change_keys)
+        if self._restore_tables is not None:
+            self.context.send_after(CHECK_SECONDS, CheckTables())
 
-    async def receive(self, message: Enqueue | SyncRules | RetryRules | IsolatePod) -> Any:
+    async def receive(self, message: Enqueue | SyncRules | RetryRules | CheckTables | IsolatePod) -> Any:
         match message:
             case Enqueue():
                 if not self._sync_scheduled:
@@ -86,6 +102,10 @@ class NetworkPolicyEnforcer(Actor):
             case RetryRules():
                 self._retry_scheduled = False
                 await self._sync_rules()
+            case CheckTables():
+                assert self._restore_tables is not None
+                await self._restore_tables()
+                self.context.send_after(CHECK_SECONDS, CheckTables())
             case IsolatePod():
                 await self._isolate_starting_pod(message)
             case _:

@@ -69,3 +69,15 @@ async def test_the_table_of_a_killed_daemon_is_removed_when_nothing_needs_it(tmp
     await later.set_rules(Ruleset())
     await later.set_rules(Ruleset())
     assert loader.commands == ["add table inet t\ndelete table inet t\n"]
+
+
+async def test_a_table_is_restored_only_if_another_program_removed_it(tmp_path: Path) -> None:
+    loader = RecordingLoader()
+    table = NftablesTable("t", tmp_path, loader)
+    assert not await table.restore_if_removed()
+    await table.set_rules(DROP_RULES)
+    assert not await table.restore_if_removed()
+    loader.refuse = 1
+    assert await table.restore_if_removed()
+    initial_load, *checks, restoring_load = loader.commands
+    assert (checks, restoring_load) == (["list chain inet t a\n"] * 2, initial_load)
