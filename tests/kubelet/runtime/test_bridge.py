@@ -182,15 +182,6 @@ async def test_two_owners_have_separate_networks(network: BridgeNetwork) -> None
     assert other.name not in list_links()
 
 
-async def test_a_container_writes_its_termination_message_at_the_absolute_path(kit: RuntimeKit) -> None:
-    await create_sandbox(kit)
-    command = ("sh", "-c", "echo bye > /dev/termination-log")
-    container = ContainerConfig("c", 0, "podium/sh", "", command=command, user=1234)
-    container_id = await kit.runtime.create_container(UID, container)
-    await kit.runtime.start_container(container_id)
-    assert (await wait_for_state(kit, container_id, RunState.EXITED)).message == "bye\n"
-
-
 @pytest.mark.parametrize(("uplink_mtu", "pod_mtu"), [(1300, 1300), (9000, 1500), (1000, 1280)])
 def test_the_mtu_of_pods_follows_the_default_route(uplink_mtu: int, pod_mtu: int) -> None:
     setup = (

@@ -231,6 +231,13 @@ async def test_only_a_privileged_container_has_the_devices_and_settings_of_the_m
     assert await machine.run_script(privileged_id, script) == "settings\ndevices\n"
 
 
+@with_namespaces
+async def test_a_termination_message_is_written_at_the_absolute_path(machine: Machine) -> None:
+    await machine.start_pod()
+    container_id = await run_container(machine.kit, "sh", "-c", "echo bye > /dev/termination-log", name="writer")
+    assert (await wait_for_state(machine.kit, container_id, RunState.EXITED)).message == "bye\n"
+
+
 @with_any_means
 async def test_a_termination_message_is_not_read_through_a_link(machine: Machine) -> None:
     await machine.start_pod()

@@ -316,7 +316,7 @@ class ShimProcess:
         """Handle the exit of the program: kill the rest of its session, read the remaining output, save the state."""
         self.signal = os.WTERMSIG(status) if os.WIFSIGNALED(status) else 0
         self.code = 128 + self.signal if self.signal else os.WEXITSTATUS(status)
-        self.finished = time.time_ns()
+        exited_at = time.time_ns()
         for pid in session_pids(self.pid):
             try:
                 os.kill(pid, _signal.SIGKILL)
@@ -338,6 +338,7 @@ class ShimProcess:
             self.input = None
         self.release_namespaces()
         self.message = self.termination_message()
+        self.finished = exited_at  # Set last, because closing the output above would report an incomplete state.
         self.save_state()
         self.report_exit()
 
