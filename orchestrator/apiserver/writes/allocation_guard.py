@@ -76,7 +76,7 @@ class AllocationGuard:
         if epoch != self.epoch:
             return None
         token = str(self._revision).encode()  # It is unique, because only one transaction succeeds at a revision.
-        guard = Change(SERVICE_RANGES_KEY, (token,), self._revision)
+        guard = Change(SERVICE_RANGES_KEY, (token,), self._revision, cause=change.cause)
         results = await self._storage.commit_atomically([change, *side.changes, guard], side.compares)
         result = summarize_transaction(results)
         if results[-1].outcome is ChangeOutcome.CONFLICT:
@@ -88,19 +88,22 @@ class AllocationGuard:
 
     async def _commit_with_token(self, epochs: Sequence[int], changes: Sequence[Change]) -> list[ChangeResult | None]:
         condition = [Compare(SERVICE_RANGES_KEY, CompareTarget.VALUE, CompareRelation.EQUAL, self._token)]
-        guard = Change(SERVICE_RANGES_KEY, (self._token,))  # The new revision stops the servers that have no token.
-        commits = {
-            position: self._storage.commit_atomically([guard, change], condition)
+        commits = {  # Writing the token again gives the key a new revision, which stops the servers that have no token.
+            position: self._storage.commit_atomically(
+                [change, Change(SERVICE_RANGES_KEY, (self._token,), cause=change.cause)], condition
+            )
             for position, change in enumerate(changes)
             if epochs[position] == self.epoch
         }
         results: list[ChangeResult | None] = [None] * len(changes)
         has_lost_token = False
         for position, reply in zip(commits, await asyncio.gather(*commits.values()), strict=True):
-            results[position] = reply[-1] if reply else None
-            has_lost_token = has_lost_token or not reply
-            if reply and reply[-1].outcome is ChangeOutcome.DONE:
-                self._revision = max(self._revision or 0, reply[-1].revision)
+            if not reply:
+                has_lost_token = True
+                continue
+            result = results[position] = summarize_transaction(reply)
+            if result.outcome is ChangeOutcome.DONE:
+                self._revision = max(self._revision or 0, result.revision)
         if has_lost_token:
             await self._reload_services()
         return results

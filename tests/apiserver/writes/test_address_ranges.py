@@ -125,10 +125,10 @@ async def test_the_services_of_one_server_do_not_wait_for_each_other(monkeypatch
 
     async def count_commits(storage, changes, *args):
         nonlocal most_in_flight
-        started.add(changes[-1].key)
+        started.add(changes[0].key)
         most_in_flight = max(most_in_flight, len(started))
         results = await commit(storage, changes, *args)
-        started.remove(changes[-1].key)
+        started.remove(changes[0].key)
         return results
 
     async with start_servers() as (first, _):
