@@ -200,10 +200,15 @@ class HttpServer(Actor):
         return await bind_sockets(host=None if self._host == "::" else self._host, port=self._port)
 
     async def stop(self, exit: Exit) -> None:
-        await self._server.stop_listening()
-        await self._streams.end_all()
-        await self._server.close(STOP_SECONDS)
-        self._offloader.close()
+        try:
+            await self._server.stop_listening()
+            await self._streams.end_all()
+            await self._server.close(STOP_SECONDS)
+        except asyncio.CancelledError:  # In virtual time, the supervisor's deadline does not wait for real sockets.
+            self._server.abort_connections()
+            raise
+        finally:
+            self._offloader.close()
 
     async def receive(self, message: ItemSlice) -> bool:
         return self._items.add_slice(message)

@@ -10,7 +10,7 @@ from __future__ import annotations
 import asyncio
 import socket
 from collections import Counter
-from collections.abc import Callable
+from collections.abc import Callable, Collection
 from contextlib import suppress
 
 MAX_CONNECTIONS = 20_000
@@ -33,6 +33,11 @@ class AcceptedSocket(socket.socket):
         self.accepted_at = asyncio.get_running_loop().time()
         self.caller: str | None = None
         self._on_closed = on_closed
+
+    def disconnect(self) -> None:
+        """End the connection. The transport that owns the socket then closes it."""
+        with suppress(OSError):  # The client may have disconnected already.
+            self.shutdown(socket.SHUT_RDWR)
 
     def close(self) -> None:
         self._on_closed(self)
@@ -70,8 +75,7 @@ class ConnectionTable:
         if self._unidentified_count >= MAX_UNIDENTIFIED_CONNECTIONS:
             evicted = self._choose_eviction()
             self._remove(evicted)
-            with suppress(OSError):  # The client may have disconnected already.
-                evicted.shutdown(socket.SHUT_RDWR)  # The transport that owns the socket then closes it.
+            evicted.disconnect()
         connection = AcceptedSocket(accepted, address, self._remove)
         self._by_descriptor[connection.fileno()] = connection
         self._unidentified.setdefault(address, {})[connection] = None
@@ -98,6 +102,11 @@ class ConnectionTable:
         connection.caller = caller
         self._caller_counts[caller] += 1
         return True
+
+    def disconnect_all(self, spared_descriptors: Collection[int] = ()) -> None:
+        for descriptor, connection in self._by_descriptor.items():
+            if descriptor not in spared_descriptors:
+                connection.disconnect()
 
     def _choose_eviction(self) -> AcceptedSocket:
         """The oldest unidentified connection of the address that has the most."""

@@ -70,10 +70,22 @@ class LimitedWebServer(web.Server):
         transports = [connection.transport for connection in self.connections if connection.transport is not None]
         self.pre_shutdown()
         await self.shutdown(seconds)
+        draining_descriptors = set()
         for transport in transports:  # asyncio would wait 30 s for a silent client to close TLS.
             with suppress(AttributeError):  # asyncio's TLS transport has no connection left once it was closed twice.
-                if not transport.get_write_buffer_size():
+                if transport.get_write_buffer_size():
+                    draining_descriptors.add(transport.get_extra_info("socket").fileno())
+                else:
                     transport.abort()
+        self.connection_table.disconnect_all(draining_descriptors)
+
+    def abort_connections(self) -> None:
+        """End all connections at once, for an owner whose time to ``close`` the server has run out."""
+        for connection in self.connections:
+            with suppress(AttributeError):  # See ``close``.
+                if connection.transport is not None:
+                    connection.transport.abort()
+        self.connection_table.disconnect_all()
 
     def _create_request(
         self,

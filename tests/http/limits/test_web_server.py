@@ -23,7 +23,7 @@ from orchestrator.http.limits.web_server import (
     LimitedWebServer,
 )
 from orchestrator.http.server import HTTP2_PREFACE, DualProtocolServer
-from tests.http.limits.clients import ManualTime, RawClients, run_until
+from tests.http.limits.clients import ManualTime, RawClients, run_until, settle
 
 pytestmark = pytest.mark.real_loop
 GET = b"GET / HTTP/1.1\r\nHost: a\r\n\r\n"
@@ -241,4 +241,27 @@ async def test_a_server_that_lets_streams_pause_still_cuts_an_unread_complete_re
         assert len(server.connection_table) == 1
         await time.advance(2)
         assert len(server.connection_table) == 0
+    await server.close(0.1)
+
+
+async def test_a_closed_server_ends_a_connection_whose_transport_cannot_be_aborted():
+    server = LimitedWebServer(handle_request)
+    with RawClients(server.listen(await bind_sockets(host="127.0.0.1", port=0)).port) as clients:
+        client = clients.connect()
+        await settle()
+        [connection] = server.connections
+        connection.transport = None  # aiohttp forgets a TLS transport while asyncio waits for the client to close TLS.
+        await server.close(0.1)
+        await settle()
+        assert client.is_closed
+        assert len(server.connection_table) == 0
+
+
+async def test_aborting_ends_the_connections_of_open_requests():
+    server = LimitedWebServer(handle_request)
+    with RawClients(server.listen(await bind_sockets(host="127.0.0.1", port=0)).port) as clients:
+        client = await clients.connect().send(b"POST / HTTP/1.1\r\nHost: a\r\nContent-Length: 9\r\n\r\n")
+        server.abort_connections()
+        await settle()
+        assert client.is_closed
     await server.close(0.1)
