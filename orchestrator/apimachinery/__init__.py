@@ -6,7 +6,8 @@ callers pass in the time and random numbers.
 Reading order:
 
 - Objects: ``encoded`` (three MessagePack parts), ``metadata`` (decodes without managedFields), ``interned`` (shares
-  equal parts in memory), ``copying`` (copy-on-write), ``differences`` (between two versions), ``tables``
+  equal parts in memory), ``copying`` (copy-on-write), ``differences`` (between two versions),
+  ``secret_masking`` (hides the values of Secrets), ``tables``
   (``kubectl get``).
 - Bounds: ``limits`` (size and nesting of documents), ``work_budget`` (work on the event loop).
 - Validation: ``quoting`` (Go's ``%q``), ``field`` (paths and field errors), ``status_error`` and ``errors``

@@ -5,16 +5,27 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import Any
 
+from orchestrator.apimachinery.secret_masking import mask_secret_versions
+
 QUIET_FIELDS = ("metadata.resourceVersion", "metadata.managedFields", "metadata.generation")
 """Fields that change with every write, and are left out of the differences."""
 MAX_VALUE = 80
 
 
-def describe_differences(before: Any, after: Any, path: str = "", *, leaves: bool = False) -> Iterator[str]:
+def describe_differences(
+    before: dict[str, Any], after: dict[str, Any], *, leaves: bool = False, show_secrets: bool = False
+) -> Iterator[str]:
     """A line such as ``status.readyReplicas: 2 -> 3`` for each field that differs.
 
     ``leaves``: a map or list that appears or disappears gets a line for each value in it, not one for the whole.
+    The values of a Secret are masked unless ``show_secrets`` is true, so the objects must have their ``kind``.
     """
+    if not show_secrets:
+        before, after = mask_secret_versions({"before": before, "after": after})
+    return _compare_values(before, after, "", leaves=leaves)
+
+
+def _compare_values(before: Any, after: Any, path: str, *, leaves: bool) -> Iterator[str]:
     if before == after or path in QUIET_FIELDS:
         return
     if leaves and before is None and isinstance(after, dict | list):
@@ -24,9 +35,9 @@ def describe_differences(before: Any, after: Any, path: str = "", *, leaves: boo
     if isinstance(before, dict) and isinstance(after, dict):
         for name in dict.fromkeys([*before, *after]):
             child_path = f"{path}.{name}" if path else name
-            yield from describe_differences(before.get(name), after.get(name), child_path, leaves=leaves)
+            yield from _compare_values(before.get(name), after.get(name), child_path, leaves=leaves)
     elif isinstance(before, list) and isinstance(after, list):
-        yield from describe_differences(_index_by_identity(before), _index_by_identity(after), path, leaves=leaves)
+        yield from _compare_values(_index_by_identity(before), _index_by_identity(after), path, leaves=leaves)
     else:
         yield f"{path}: {_abbreviate_value(before)} -> {_abbreviate_value(after)}"
 

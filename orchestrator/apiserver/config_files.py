@@ -16,7 +16,7 @@ def read_config_file(path: Path, document_type: type[T], api_version: str, kind:
 
     Raises ValueError, whose message names the file and the field.
     """
-    from orchestrator.api.files.syntax import FileSyntaxError, describe_value, load_yaml_document
+    from orchestrator.api.files.syntax import FileSyntaxError, describe_document, load_yaml_document
 
     try:
         document: Any = load_yaml_document(path.read_bytes())
@@ -25,7 +25,7 @@ def read_config_file(path: Path, document_type: type[T], api_version: str, kind:
     except FileSyntaxError as error:
         raise ValueError(f"{path} is not YAML: {error}") from error
     if not isinstance(document, dict):
-        raise ValueError(f"{path}: expected a mapping, found {describe_value(document)}")
+        raise ValueError(f"{path}: expected a mapping, found {describe_document(document)}")
     type_meta = (document.pop("apiVersion", ""), document.pop("kind", ""))
     if type_meta != (api_version, kind):
         raise ValueError(f"{path}: expected {kind} of {api_version}, found {type_meta[1]} of {type_meta[0]}")

@@ -273,7 +273,7 @@ def load(path: Path, base: ClusterConfig) -> ClusterConfig:
 
 
 def read_yaml_mapping(setting: str, path: Path) -> dict[str, Any]:
-    from orchestrator.api.files.syntax import FileSyntaxError, describe_value, load_yaml_document
+    from orchestrator.api.files.syntax import FileSyntaxError, describe_document, load_yaml_document
 
     try:
         document = load_yaml_document(path.read_bytes()) or {}
@@ -282,7 +282,7 @@ def read_yaml_mapping(setting: str, path: Path) -> dict[str, Any]:
     except FileSyntaxError as error:
         raise ConfigError(setting, f"{path} is not YAML: {error}") from error
     if not isinstance(document, dict):
-        raise ConfigError(setting, f"{path}: expected a mapping of settings, found {describe_value(document)}")
+        raise ConfigError(setting, f"{path}: expected a mapping of settings, found {describe_document(document)}")
     if tool := TOOLS_BY_API_GROUP.get(str(document.get("apiVersion")).partition("/")[0]):
         advice = '"Coming from kind" in docs/guides/switch.md explains how to switch'
         raise ConfigError(setting, f"{path} is a {tool} configuration file, which Podium does not read; {advice}")

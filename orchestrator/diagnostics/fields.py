@@ -10,7 +10,7 @@ from orchestrator.diagnostics.text import format_taint
 
 MAX_LINES = 4
 BOOKKEEPING_ANNOTATIONS = ("kubectl.kubernetes.io/last-applied-configuration", "deployment.kubernetes.io/")
-"""Annotations that repeat other fields. last-applied-configuration repeats the whole object, even a Secret's values."""
+"""Annotations that repeat other fields."""
 METADATA_FIELDS = ("labels", "annotations", "finalizers")
 IGNORED_STATUS_FIELDS = frozenset(
     ("observedGeneration", "hostIP", "hostIPs", "podIPs", "qosClass", "nodeInfo", "images", "terminatingReplicas")
@@ -24,8 +24,6 @@ IMPLIED_CONDITIONS = frozenset(("PodReadyToStartContainers", "Initialized", "Con
 def changed_fields(before: Object, after: Object) -> tuple[str, ...]:
     """Lines such as ``spec.replicas: 2 -> 3``, those of the spec first."""
     lines = list(describe_differences(_summarize_object(before), _summarize_object(after), leaves=True))
-    if after.get("kind") == "Secret":
-        lines = [f"{line.partition(': ')[0]} changed" if line.startswith("data") else line for line in lines]
     more = len(lines) - MAX_LINES
     return tuple(lines) if more <= 1 else (*lines[:MAX_LINES], f"and {more} more fields")
 

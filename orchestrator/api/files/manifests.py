@@ -13,7 +13,7 @@ from orchestrator.api.codec import jsontext, yamltext
 from orchestrator.api.codec.jsontext import BodyParseError
 from orchestrator.api.files import positions, syntax
 from orchestrator.api.files.positions import FieldPath
-from orchestrator.api.files.syntax import FileSyntaxError, describe_value
+from orchestrator.api.files.syntax import FileSyntaxError, describe_document, describe_value
 
 Object = dict[str, Any]
 SUFFIXES = (".yaml", ".yml", ".json")
@@ -89,7 +89,7 @@ def describe_missing_identity(document: Any, *, require_name: bool = True) -> st
     """Why a document does not identify an object by apiVersion, kind and name; "" if it does."""
     expectation = "expected an object with apiVersion and kind"
     if not isinstance(document, dict):
-        return f"{expectation}, found {describe_value(document)}"
+        return f"{expectation}, found {describe_document(document)}"
     for field in ("apiVersion", "kind"):
         if not isinstance(document.get(field), str) or not document[field]:
             similar = next((key for key in document if key != field and field.lower() in str(key).lower()), None)

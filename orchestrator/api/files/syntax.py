@@ -113,6 +113,11 @@ def describe_value(value: Any) -> str:
     return f"the text {str(value)[:40]!r}"
 
 
+def describe_document(document: Any) -> str:
+    """Like ``describe_value``, but text is not quoted: a file that was passed by mistake may hold a credential."""
+    return "plain text" if isinstance(document, str) else describe_value(document)
+
+
 def count_lines(text: str) -> int:
     """The number of the line on which ``text`` ends."""
     return len(_LINE_BREAK.findall(text)) + 1

@@ -6,6 +6,7 @@ from base64 import b64decode
 from collections.abc import Sequence
 from typing import Any
 
+from orchestrator.apimachinery.secret_masking import mask_secret
 from orchestrator.cli.describe.page import (
     NONE,
     DescribePage,
@@ -30,7 +31,7 @@ VERBATIM_KEY_MAPS = frozenset(
 def describe_object(obj: Object, events: Sequence[Object], now: float) -> list[str]:
     page = DescribePage()
     add_name_and_namespace(page, obj)
-    add_labels_and_annotations(page, obj)
+    add_labels_and_annotations(page, mask_secret(obj))
     page.add_field("Kind", f"{obj.get('kind', '')} ({obj.get('apiVersion', '')})")
     page.add_field("CreationTimestamp", format_timestamp(obj["metadata"].get("creationTimestamp")))
     for key, value in obj.items():

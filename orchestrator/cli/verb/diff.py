@@ -29,6 +29,7 @@ def arguments(parser: argparse.ArgumentParser) -> None:
     sessions.add_manifest_arguments(parser, "show what `podium apply -f FILE` would change")
     parser.add_argument("-l", "--selector", default="", metavar="LABELS")
     parser.add_argument("--status", action="store_true", help="show changes of the status too")
+    parser.add_argument("--show-secrets", action="store_true", help="print the values of Secrets instead of ***")
     sessions.add_cluster_arguments(parser, every_namespace=True)
 
 
@@ -38,7 +39,7 @@ def run(options: argparse.Namespace) -> int:
     if has_manifests == bool(options.at):
         raise CommandError("expected --at REVISION|TIME with objects, or -f FILE", code=2)
     before, after = read_current_and_dry_run_objects(options) if has_manifests else read_both_versions(options)
-    diff_lines = list(format_diff(before, after, status=options.status))
+    diff_lines = list(format_diff(before, after, status=options.status, show_secrets=options.show_secrets))
     print(*diff_lines, sep="\n", end="\n" if diff_lines else "")
     return 1 if diff_lines else 0
 
@@ -89,14 +90,17 @@ def read_current_and_dry_run_objects(options: argparse.Namespace) -> tuple[Objec
     return before, after
 
 
-def format_diff(before: Mapping[str, Object], after: Mapping[str, Object], *, status: bool = False) -> Iterator[str]:
+def format_diff(
+    before: Mapping[str, Object], after: Mapping[str, Object], *, status: bool = False, show_secrets: bool = False
+) -> Iterator[str]:
     for title in sorted({*before, *after}):
         old, new = before.get(title), after.get(title)
         if old is None or new is None:
             yield f"{title} {'created' if old is None else 'deleted'}"
             continue
         replaced = old["metadata"].get("uid") != new["metadata"].get("uid")
-        changed = list(describe_differences(_select_compared_fields(old, status), _select_compared_fields(new, status)))
+        old, new = _select_compared_fields(old, status), _select_compared_fields(new, status)
+        changed = list(describe_differences(old, new, show_secrets=show_secrets))
         if replaced or changed:
             yield f"{title} {'deleted and created again' if replaced else 'changed'}"
         yield from (f"  {line}" for line in changed[:MAX_FIELDS_PER_OBJECT])

@@ -8,6 +8,7 @@ from collections.abc import Iterator
 from typing import Any
 
 from orchestrator.apimachinery.differences import describe_differences
+from orchestrator.apimachinery.secret_masking import mask_secret, mask_secret_versions
 from orchestrator.apimachinery.timestamps import format_short_duration, parse_time
 from orchestrator.cli.errors import CommandError
 from orchestrator.cli.remote import arguments as words
@@ -28,6 +29,7 @@ def arguments(parser: argparse.ArgumentParser) -> None:
     parser.add_argument("what", nargs="+", help="deployment/web · configmap settings")
     parser.add_argument("--limit", type=int, default=200, metavar="N", help="print the newest N changes (default 200)")
     parser.add_argument("--status", action="store_true", help="show changes of the status too")
+    parser.add_argument("--show-secrets", action="store_true", help="print the values of Secrets instead of ***")
     parser.add_argument("--revision", type=int, metavar="R", help="print the whole object as it was at this revision")
     parser.add_argument("-o", "--output", choices=("json",), help="all versions as JSON")
     sessions.add_cluster_arguments(parser)
@@ -39,6 +41,7 @@ def run(options: argparse.Namespace) -> int:
         if options.revision:
             point_in_time.pin_connection_to_time(session.connection, str(options.revision))
             document = {"apiVersion": resource.api_version, "kind": resource.kind, **session.get(resource, name)}
+            document = document if options.show_secrets else mask_secret(document)
             print(
                 json.dumps(document, indent=2) if options.output else format_yaml(strip_managed_fields(document)),
                 end="",
@@ -47,12 +50,14 @@ def run(options: argparse.Namespace) -> int:
         document = fetch_history(session, resource, name, options.limit, status=options.status)
         versions = document["versions"]
         if options.output:
-            print(json.dumps(document, indent=2))
+            print(json.dumps(document if options.show_secrets else mask_history(document), indent=2))
             return 0
         title = resource.format_name(name)
         if not versions:
             raise CommandError(f"{title} is unknown, or was deleted before the recorded history")
-        print("\n".join(format_history(versions, session.now, status=options.status)))
+        print(
+            "\n".join(format_history(versions, session.now, status=options.status, show_secrets=options.show_secrets))
+        )
         if not document["exists"]:
             print(f"{title} was deleted since; `podium undelete {name and title}` creates it again")
     return 0
@@ -80,7 +85,15 @@ def fetch_history(
             return {"exists": page["exists"], "versions": versions}
 
 
-def format_history(versions: list[Object], now: float, *, status: bool = False) -> Iterator[str]:
+def mask_history(history: Object) -> Object:
+    versions = history["versions"]
+    objects = mask_secret_versions({f"revision {version['revision']}": version["object"] for version in versions})
+    return history | {"versions": [version | {"object": obj} for version, obj in zip(versions, objects, strict=True)]}
+
+
+def format_history(
+    versions: list[Object], now: float, *, status: bool = False, show_secrets: bool = False
+) -> Iterator[str]:
     """Lines for each version and its changed fields. The oldest version has no predecessor, so it shows no fields.
 
     Changes of the object's status are shown only if ``status`` is true.
@@ -89,7 +102,9 @@ def format_history(versions: list[Object], now: float, *, status: bool = False) 
     for version in versions:
         obj = {name: value for name, value in version["object"].items() if status or name != "status"}
         deleted = version.get("deleted")
-        changed = [] if before is None or deleted else list(describe_differences(before, obj))
+        changed = (
+            [] if before is None or deleted else list(describe_differences(before, obj, show_secrets=show_secrets))
+        )
         first = before is None
         before = None if deleted else obj
         if not changed and not first and not deleted:

@@ -6,6 +6,7 @@ import argparse
 from collections.abc import Sequence
 from typing import Any
 
+from orchestrator.apimachinery.secret_masking import mask_secret
 from orchestrator.cli.errors import CommandError
 from orchestrator.cli.remote import arguments as words
 from orchestrator.cli.remote import session as sessions
@@ -67,6 +68,7 @@ def update_metadata_map(options: argparse.Namespace, field: str, verb: str) -> i
                 if not options.list:
                     print(f"{title} {verb}" if result != current else f"{title} not changed")
             if options.list:
-                for key, value in sorted(result.items()):
+                masked = mask_secret({"kind": resource.kind, "metadata": {field: result}})
+                for key, value in sorted(masked["metadata"][field].items()):
                     print(f"{key}={value}")
     return 0

@@ -3,18 +3,22 @@
 from __future__ import annotations
 
 import argparse
+import re
 from pathlib import Path
 
 from orchestrator.api.codec import yamltext
 from orchestrator.api.codec.jsontext import BodyParseError
+from orchestrator.apimachinery.secret_masking import MASK
 from orchestrator.cli.errors import CommandError
 from orchestrator.cli.remote import arguments as words
 from orchestrator.cli.remote import session as sessions
-from orchestrator.cli.remote.connection import JSON_PATCH, MERGE, STRATEGIC
+from orchestrator.cli.remote.connection import JSON_PATCH, MERGE, STRATEGIC, ApiError
 from orchestrator.cli.remote.session import CommandSession
 from orchestrator.cli.show import output
 
 PATCH_TYPES = {"strategic": STRATEGIC, "merge": MERGE, "json": JSON_PATCH}
+QUOTED_PATCH = re.compile(r'(?<=patch: Invalid value: )"(?:[^"\\]|\\.)*"')
+"""The patch, or the whole patched object, in the message of an API server that cannot decode the result."""
 
 
 def arguments(parser: argparse.ArgumentParser) -> None:
@@ -36,14 +40,19 @@ def run(options: argparse.Namespace) -> int:
     with CommandSession.from_options(options) as session:
         resource, name = words.select_one_object(session, options.what)
         before = session.get(resource, name)["metadata"].get("resourceVersion")
-        after = session.patch(
-            resource,
-            name,
-            body,
-            kind=PATCH_TYPES[options.type],
-            subresource=options.subresource,
-            dry_run=options.dry_run == "server",
-        )
+        try:
+            after = session.patch(
+                resource,
+                name,
+                body,
+                kind=PATCH_TYPES[options.type],
+                subresource=options.subresource,
+                dry_run=options.dry_run == "server",
+            )
+        except ApiError as error:
+            if resource.kind != "Secret":
+                raise
+            raise CommandError(QUOTED_PATCH.sub(MASK, str(error))) from None
         if options.output:
             for line in output.format_objects(
                 [(resource, after)], options.output, single=True, managed=options.show_managed_fields

@@ -5,6 +5,7 @@ from __future__ import annotations
 import argparse
 import json
 import os
+import re
 from base64 import b64encode
 from collections.abc import Iterator
 from pathlib import Path
@@ -66,9 +67,11 @@ def read_env_file(path: Path) -> Iterator[tuple[str, str]]:
         raise CommandError(
             f"{path} is not UTF-8 text: byte {error.start + 1} is {error.object[error.start]:#x}"
         ) from error
-    for line in text.split("\n"):
+    for number, line in enumerate(text.split("\n"), 1):
         key, equals, value = line.removesuffix("\r").lstrip().partition("=")
         if key and not key.startswith("#"):
+            if not re.fullmatch(r"[-.\w]+", key, re.ASCII):  # The server would quote the line, which may be a secret.
+                raise CommandError(f"{path}: line {number} must be KEY=VALUE, with a key of letters, digits and -._")
             yield key, value if equals else os.environ.get(key, "")
 
 
