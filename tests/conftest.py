@@ -2,6 +2,9 @@
 
 from __future__ import annotations
 
+import os
+
+import pytest
 import structlog
 from hypothesis import settings
 
@@ -19,3 +22,11 @@ structlog.configure(
     ],
     cache_logger_on_first_use=False,
 )
+
+
+@pytest.fixture
+def open_umask():
+    """A umask that removes no permission, so a file has the mode that its creator asks for."""
+    previous = os.umask(0)
+    yield
+    os.umask(previous)

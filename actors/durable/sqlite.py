@@ -7,10 +7,12 @@ before to ``MIGRATIONS``; files of all earlier versions must open.
 from __future__ import annotations
 
 import asyncio
+import os
 import sqlite3
 import sys
 from collections.abc import Callable, Sequence
 from concurrent.futures import ThreadPoolExecutor
+from contextlib import suppress
 from pathlib import Path
 from typing import Any, TypeVar
 
@@ -42,7 +44,7 @@ class SqliteStore:
         self._thread: ThreadPoolExecutor | None = None
 
     async def open(self) -> None:
-        """Create or open the file. Raises ``StoreFailed``."""
+        """Open the file, or create it readable only by its owner. Raises ``StoreFailed``."""
         if not hasattr(asyncio.get_running_loop(), "wall_time"):  # A loop with virtual time has no threads.
             self._thread = ThreadPoolExecutor(1, f"actors store {self.path}")
         try:
@@ -80,7 +82,15 @@ class SqliteStore:
         if self._thread is not None:
             self._thread.shutdown(wait=False)
 
+    def _create_private_file(self) -> None:
+        """SQLite would create a file that all users can read. Its journals get the mode of this file."""
+        if self.path not in ("", ":memory:") and not self.path.startswith("file:"):
+            # Closing an existing file would release the locks that this process has on it. SQLite reports other errors.
+            with suppress(OSError):
+                Path(os.path.realpath(self.path)).touch(mode=0o600, exist_ok=False)
+
     def _open_connection(self) -> None:
+        self._create_private_file()
         self._connection = sqlite3.connect(
             self.path, timeout=LOCK_SECONDS, isolation_level=None, check_same_thread=False
         )

@@ -71,9 +71,15 @@ class SocketNetwork:
         loop = asyncio.get_running_loop()
         if isinstance(endpoint, str):
             server = await loop.create_unix_server(
-                make, endpoint, ssl=tls, backlog=BACKLOG, ssl_handshake_timeout=_get_tls_timeout(tls)
+                make,
+                endpoint,
+                ssl=tls,
+                backlog=BACKLOG,
+                ssl_handshake_timeout=_get_tls_timeout(tls),
+                start_serving=False,
             )
-            os.chmod(endpoint, 0o600)
+            os.chmod(endpoint, 0o600)  # Nobody can connect before the socket listens.
+            await server.start_serving()
             return SocketListener(server, address)
         host, port = endpoint
         acceptor = None if tls is None else TlsAcceptor(make, tls, TLS_SECONDS)

@@ -14,7 +14,7 @@ from orchestrator.cluster.keys import load_or_create_pki
 from orchestrator.cluster.runtime import ClusterRuntime
 from orchestrator.cluster.specs import build_component_spec
 from orchestrator.daemon.memory.housekeeper import MemoryHousekeeper
-from orchestrator.pki.certificates import write_private_file
+from orchestrator.private_files import write_private_file
 
 
 @asynccontextmanager

@@ -14,6 +14,7 @@ from typing import Any
 from orchestrator.cli.errors import CommandError
 from orchestrator.cluster.config import ClusterConfig, document
 from orchestrator.daemon import datadir
+from orchestrator.private_files import create_private_directory, open_private_file
 
 START_SECONDS = 60.0
 """How long a daemon may take until its API answers. Replaying a large log takes far less."""
@@ -41,8 +42,8 @@ def launch_daemon(
     Raises ``CommandError``, with the name of the ``command`` that a person has typed.
     """
     try:
-        data_dir.mkdir(parents=True, exist_ok=True, mode=0o700)
-        log = (data_dir / "daemon.log").open("ab")
+        create_private_directory(data_dir)
+        log = open(data_dir / "daemon.log", "ab", opener=open_private_file)  # noqa: SIM115
     except OSError as error:
         raise CommandError(
             f"{command}: cannot use {data_dir}: {error.strerror}; choose another with --data-dir"

@@ -23,6 +23,7 @@ from orchestrator.client.nodes.joining import CA_HASH_PATTERN, NODE_NAME_SYNTAX
 from orchestrator.cluster.config import DEFAULT_PORT, RUNTIMES, document
 from orchestrator.cluster.host.addresses import resolve_local_address
 from orchestrator.daemon import datadir
+from orchestrator.private_files import create_private_directory
 
 if TYPE_CHECKING:
     from orchestrator.daemon.joining.membership_file import Membership
@@ -196,7 +197,7 @@ def join_with_token(options: argparse.Namespace, data_dir: Path) -> None:
     url, cluster = discover_first_reachable_server(options.server, options.ca_hash)
     membership = build_membership(options, data_dir, url, cluster)
     try:
-        data_dir.mkdir(parents=True, exist_ok=True, mode=0o700)
+        create_private_directory(data_dir)
     except OSError as error:
         raise CommandError(
             f"podium join: cannot use {data_dir}: {error.strerror}; choose another with --data-dir"

@@ -9,7 +9,7 @@ from pathlib import Path
 from typing import Any
 
 from orchestrator.cli.clusters.feature_options import FLAGS_BY_OPTION
-from orchestrator.pki.certificates import write_private_file
+from orchestrator.private_files import write_private_file
 
 FILE = "options.json"
 APISERVER_FLAGS_BY_OPTION = FLAGS_BY_OPTION | {
@@ -38,7 +38,7 @@ def save_start_options(data_dir: Path, options: StartOptions) -> None:
         if name in options and Path(options[name]).is_relative_to(data_dir):
             options = options | {name: str(Path(options[name]).relative_to(data_dir))}
     if options != load_start_options(data_dir) or not (data_dir / FILE).exists():
-        write_private_file(data_dir / FILE, json.dumps(options).encode(), mode=0o644)
+        write_private_file(data_dir / FILE, json.dumps(options).encode())
 
 
 def load_start_options(data_dir: Path) -> StartOptions:

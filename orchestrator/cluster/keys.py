@@ -29,6 +29,7 @@ from orchestrator.pki.key_directory import KEYRING_FILE, Inventory, KeyDirectory
 from orchestrator.pki.keyring import AUTHORITIES, CLUSTER_CA, FRONT_PROXY_CA, TOKENS, KeyEntry, Keyring
 from orchestrator.pki.signing_keys import SigningKeyFeed, SigningKeys
 from orchestrator.pki.tls import TransientCertificate, build_renewing_context
+from orchestrator.private_files import create_private_directory, write_private_file
 
 ADMIN_SPEC = CertificateSpec("admin", "client", ADMIN, ADMIN_GROUPS, exported=True)
 FRONT_PROXY_SPEC = CertificateSpec("front-proxy-client", "client", CLIENT_NAME, authority=FRONT_PROXY_CA)
@@ -204,7 +205,7 @@ def copy_shared_keys(source: Path, target: Path, now: float) -> None:
             source_keys.renew([ADMIN_SPEC, FRONT_PROXY_SPEC], now)
             for name in list_shared_files(source_keys.path):
                 if not (target_keys.path / name).exists():
-                    certificates.write_private_file(target_keys.path / name, (source_keys.path / name).read_bytes())
+                    write_private_file(target_keys.path / name, (source_keys.path / name).read_bytes())
 
 
 def ensure_member_certificate(authority: Path, folder: Path, member: int, now: float) -> None:
@@ -216,9 +217,9 @@ def ensure_member_certificate(authority: Path, folder: Path, member: int, now: f
         return
     with directory.lock():
         issuer, authorities = directory.load_cluster_authority(now)
-        folder.mkdir(parents=True, exist_ok=True, mode=0o700)
+        create_private_directory(folder)
         if not (folder / "ca.crt").exists() or (folder / "ca.crt").read_text(errors="replace") != authorities:
-            certificates.write_private_file(folder / "ca.crt", authorities.encode())
+            write_private_file(folder / "ca.crt", authorities.encode())
         if find_renewal_reason(pair, spec, issuer.certificate, now):
             issue_certificate(spec, issuer, now).save(folder, spec.name)
 

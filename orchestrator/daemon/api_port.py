@@ -9,7 +9,7 @@ from orchestrator.cluster.config import DEFAULT_PORT
 from orchestrator.cluster.host.ports import find_free_ports, is_port_free
 from orchestrator.cluster.host.reservations import reserve
 from orchestrator.daemon import datadir, named_clusters
-from orchestrator.pki.certificates import write_private_file
+from orchestrator.private_files import write_private_file
 
 PORT_FILE = "port"
 

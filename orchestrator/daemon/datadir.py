@@ -13,6 +13,7 @@ from typing import Any
 
 from orchestrator.cluster.degradation import Degradation
 from orchestrator.daemon.progress import format_duration
+from orchestrator.private_files import open_private_file, restrict_to_owner
 
 LOG_FILE = "store/log.sqlite"
 REMOVED_STORE = "store.removed"
@@ -39,11 +40,20 @@ CONTAINER_FILE = "container.json"
 CONTAINER_LOCK_FILE = "container.lock"
 ADMIN_KUBECONFIG = "admin.kubeconfig"
 """The kubeconfig as the daemon has generated it. The user may edit the file ``kubeconfig``, but not this file."""
+PRIVATE_ENTRIES = ("daemon.log*", "options.json", "store", "pki", "joined", "nodes", "claims")
+"""Patterns of the entries that an earlier release may have left open to other users."""
 
 
 def default_data_dir() -> Path:
     """The default data directory: ``$PODIUM_DATA_DIR`` or ``~/.podium``."""
     return Path(os.environ.get("PODIUM_DATA_DIR") or Path.home() / ".podium")
+
+
+def restrict_private_entries(data_dir: Path) -> None:
+    """The data directory itself keeps its mode, because it may have other uses."""
+    for pattern in PRIVATE_ENTRIES:
+        for path in data_dir.glob(pattern):
+            restrict_to_owner(path)
 
 
 def find_admin_kubeconfig(data_dir: Path) -> Path:
@@ -103,7 +113,8 @@ def write_record(data_dir: Path, record: DaemonRecord) -> None:
     temp_path = path.with_suffix(".tmp")
     data = json.dumps(asdict(record)).encode()
     try:
-        temp_path.write_bytes(data)
+        with open(temp_path, "wb", opener=open_private_file) as draft:
+            draft.write(data)
         temp_path.replace(path)
     except OSError:
         if not path.exists():

@@ -13,7 +13,7 @@ from pathlib import Path
 from typing import Any
 
 from orchestrator.daemon.kubeconfig_entries import SECTIONS, Object
-from orchestrator.pki.certificates import write_private_file
+from orchestrator.private_files import create_private_directory, write_private_file
 
 LOCK_SECONDS = 5.0
 """kubectl holds its lock for milliseconds, so a lock that stays this long was left by a killed process."""
@@ -46,7 +46,7 @@ def edit_document(path: Path) -> Iterator[Object]:
     The file keeps its format and its mode, and a symbolic link stays a link.
     """
     try:
-        path.resolve().parent.mkdir(parents=True, exist_ok=True, mode=0o700)
+        create_private_directory(path.resolve().parent)
         with _lock_file(path):
             original = read_document(path)
             document = copy.deepcopy(original)

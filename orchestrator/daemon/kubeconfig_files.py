@@ -17,7 +17,7 @@ from orchestrator.daemon import named_clusters
 from orchestrator.daemon.datadir import ADMIN_KUBECONFIG, find_admin_kubeconfig, list_member_directories
 from orchestrator.daemon.kubeconfig_editing import KubeconfigFileError, edit_document, read_document
 from orchestrator.daemon.kubeconfig_entries import SECTIONS, ClusterEntries, Object, index_section
-from orchestrator.pki.certificates import write_private_file
+from orchestrator.private_files import write_private_file
 
 COPIES_FILE = "kubeconfig-copies"
 """The file in the data directory that lists the merged kubeconfigs, one path on each line."""

@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING
 from orchestrator.cluster.config import ClusterConfig
 from orchestrator.cluster.host.disk_reserve import DiskReserve
 from orchestrator.daemon import runtime_choice
-from orchestrator.daemon.datadir import DaemonRecord
+from orchestrator.daemon.datadir import DaemonRecord, restrict_private_entries
 from orchestrator.daemon.log_file import DaemonLogFile
 from orchestrator.daemon.systemd import ServiceNotifier, WatchdogPinger
 
@@ -18,7 +18,7 @@ if TYPE_CHECKING:
 
 
 def prepare_start(config: ClusterConfig, notifier: ServiceNotifier, *, detached: bool) -> ClusterConfig:
-    """Make room on a full disk, and return ``config`` with the runtime of the last start. Raises ``StartError``."""
+    """Prepare the data directory, and return ``config`` with the runtime of the last start. Raises ``StartError``."""
     from actors.log import Log
 
     def report_wait(message: str) -> None:
@@ -26,6 +26,7 @@ def prepare_start(config: ClusterConfig, notifier: ServiceNotifier, *, detached:
         notifier.notify(f"STATUS={message}")
 
     assert config.data_dir is not None
+    restrict_private_entries(config.data_dir)
     DiskReserve(config.data_dir).release_if_full()
     with suppress(OSError):
         DaemonLogFile(config.data_dir).append(b"")  # `podium logs --daemon --follow` needs the file.

@@ -7,6 +7,8 @@ from collections.abc import Sequence
 from itertools import pairwise
 from pathlib import Path
 
+from orchestrator.private_files import open_private_file
+
 LOG_FILES = ("daemon.log", "daemon.log.1", "daemon.log.2")
 """The current file and the rotated files, from the newest to the oldest."""
 MAX_FILE_BYTES = 10 << 20
@@ -39,7 +41,7 @@ class DaemonLogFile:
             os.close(descriptor)
 
     def _open_current_file(self) -> int:
-        return os.open(self._paths[0], os.O_WRONLY | os.O_APPEND | os.O_CREAT, 0o600)
+        return open_private_file(self._paths[0], os.O_WRONLY | os.O_APPEND | os.O_CREAT)
 
     def _rotate_files(self, descriptor: int) -> None:
         import fcntl

@@ -50,6 +50,7 @@ from orchestrator.daemon.progress import ProgressPrinter
 from orchestrator.daemon.restarts import RunControl
 from orchestrator.daemon.runtime_choice import KEPT_PROCESS_NOTE
 from orchestrator.daemon.systemd import ServiceNotifier
+from orchestrator.private_files import create_private_directory
 from orchestrator.version import __version__
 
 if TYPE_CHECKING:
@@ -338,7 +339,7 @@ def _prepare_dir_and_port(config: ClusterConfig) -> ClusterConfig:
     assert config.data_dir is not None
     host, port = config.listen or ("127.0.0.1", 0)
     try:
-        config.data_dir.mkdir(parents=True, exist_ok=True, mode=0o700)
+        create_private_directory(config.data_dir)
     except OSError as error:
         raise StartError(f"cannot use {config.data_dir}: {error.strerror}; choose another with --data-dir") from error
     try:

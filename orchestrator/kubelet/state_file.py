@@ -7,7 +7,7 @@ from typing import TypeVar
 
 import msgspec
 
-from orchestrator.pki.certificates import write_private_file
+from orchestrator.private_files import write_private_file
 
 T = TypeVar("T", bound=msgspec.Struct)
 

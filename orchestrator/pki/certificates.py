@@ -13,10 +13,11 @@ import datetime
 import ipaddress
 import os
 from collections.abc import Sequence
-from contextlib import suppress
 from functools import lru_cache
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, NamedTuple
+
+from orchestrator.private_files import create_private_directory, write_private_file
 
 if TYPE_CHECKING:
     import ssl
@@ -49,7 +50,7 @@ class CertKeyPair(NamedTuple):
 
         Two files cannot be replaced at once, so ``<name>.next`` holds the new pair until both files are written.
         """
-        folder.mkdir(parents=True, exist_ok=True)
+        create_private_directory(folder)
         journal = folder / f"{name}.next"
         write_private_file(journal, self.certificate + b"\0" + self.key)
         write_private_file(folder / f"{name}.crt", self.certificate, mode=0o644)
@@ -67,38 +68,6 @@ class CertKeyPair(NamedTuple):
         if certificate_path.exists() and key_path.exists():
             return cls(certificate_path.read_bytes(), key_path.read_bytes())
         return None
-
-
-def write_private_file(path: Path, data: bytes, *, mode: int = 0o600) -> None:
-    """Write a file atomically and durably, by default readable only by its owner.
-
-    If root writes the file, it keeps the owner of the file that it replaces.
-    """
-    draft = path.with_name(path.name + ".part")
-    draft.unlink(missing_ok=True)
-    try:
-        with open(os.open(draft, os.O_WRONLY | os.O_CREAT | os.O_EXCL, mode), "wb") as file:
-            if path.exists() and hasattr(os, "geteuid") and os.geteuid() == 0:
-                owner = path.stat()
-                with suppress(OSError):  # The owner may be unknown in this user namespace.
-                    os.fchown(file.fileno(), owner.st_uid, owner.st_gid)
-            file.write(data)
-            file.flush()
-            os.fsync(file.fileno())
-        draft.replace(path)
-    finally:
-        draft.unlink(missing_ok=True)
-    sync_directory(path.parent)
-
-
-def sync_directory(path: Path) -> None:
-    if not hasattr(os, "O_DIRECTORY"):
-        return  # Windows cannot open a directory.
-    descriptor = os.open(path, os.O_RDONLY | os.O_DIRECTORY)
-    try:
-        os.fsync(descriptor)
-    finally:
-        os.close(descriptor)
 
 
 def new_key() -> EllipticCurvePrivateKey:

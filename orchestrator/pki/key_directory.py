@@ -19,7 +19,7 @@ from msgspec.structs import replace
 
 from orchestrator.pki import certificates
 from orchestrator.pki import keyring as keyrings
-from orchestrator.pki.certificates import CertKeyPair, write_private_file
+from orchestrator.pki.certificates import CertKeyPair
 from orchestrator.pki.errors import PkiError
 from orchestrator.pki.inspection import (
     EXPIRES_SOON,
@@ -30,6 +30,7 @@ from orchestrator.pki.inspection import (
     read_validity,
 )
 from orchestrator.pki.keyring import AUTHORITIES, CLUSTER_CA, FRONT_PROXY_CA, KEY_NAMES, TOKENS, KeyEntry, Keyring
+from orchestrator.private_files import create_private_directory, sync_directory, write_private_file
 
 KEYRING_FILE = "keyring.json"
 INVENTORY_FILE = "inventory.json"
@@ -58,8 +59,8 @@ class KeyDirectory:
     def lock(self) -> Iterator[None]:
         """Create the directory if necessary, and exclude other processes and threads."""
         if not self.path.is_dir():
-            self.path.mkdir(parents=True, exist_ok=True, mode=0o700)
-            certificates.sync_directory(self.path.parent)
+            create_private_directory(self.path)
+            sync_directory(self.path.parent)
         try:
             import fcntl
         except ImportError:  # Windows runs only embedded clusters, which do not share their keys.

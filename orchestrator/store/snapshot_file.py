@@ -14,6 +14,8 @@ from struct import Struct
 from typing import BinaryIO
 from zlib import crc32
 
+from orchestrator.private_files import open_private_file
+
 MAGIC = b"podium-snapshot\x01"
 END_MARKER = 0xFFFFFFFF
 MAX_CHUNK_BYTES = 256 << 20
@@ -54,8 +56,8 @@ def write_snapshot_file(path: str | os.PathLike[str], segments: Iterable[bytes])
     target = Path(path)
     draft = target.with_name(target.name + ".part")
     size = 0
-    with draft.open("wb") as file:
-        os.chmod(draft, 0o600)
+    draft.unlink(missing_ok=True)
+    with open(draft, "xb", opener=open_private_file) as file:
         for segment in segments:
             size += file.write(segment)
         file.flush()

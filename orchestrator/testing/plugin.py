@@ -20,6 +20,7 @@ import pytest
 
 from actors.testing.seed import parse_seed
 from orchestrator.cluster.host.gc_thresholds import EMBEDDED
+from orchestrator.private_files import write_private_file
 
 VERSION = "1.37"
 """The version of Kubernetes that is served by default."""
@@ -145,7 +146,7 @@ class LazyCluster:
             self._started = _create_cluster(self._setup)
             await self._started.__aenter__()
             if self._setup.kubeconfig is not None:
-                self._setup.kubeconfig.write_text(self._started.kubeconfig())
+                write_private_file(self._setup.kubeconfig, self._started.kubeconfig().encode())
         return self._started
 
     async def end(self) -> None:
@@ -347,7 +348,7 @@ def shared_cluster(request: pytest.FixtureRequest, _podium_shared: SharedCluster
 def shared_kubeconfig(shared_cluster: Any, tmp_path_factory: pytest.TempPathFactory) -> Path:
     """The kubeconfig of the shared cluster, for programs that run beside all tests of the module."""
     path = tmp_path_factory.mktemp("shared") / "kubeconfig"
-    path.write_text(shared_cluster.kubeconfig())
+    write_private_file(path, shared_cluster.kubeconfig().encode())
     return path
 
 
@@ -364,7 +365,7 @@ def kubeconfig(request: pytest.FixtureRequest, cluster: Any, tmp_path: Path) -> 
     if isinstance(cluster, LazyCluster):
         get_setup(request.node).kubeconfig = path  # The file is written when the cluster has started.
     else:
-        path.write_text(cluster.kubeconfig())
+        write_private_file(path, cluster.kubeconfig().encode())
     return path
 
 

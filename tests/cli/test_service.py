@@ -41,6 +41,11 @@ def test_install_enables_and_starts_the_unit_and_uninstall_removes_it(systemctl:
     assert calls == [f"--user {verb}" for verb in verbs]
 
 
+def test_only_its_owner_can_change_the_unit(unit_path: Path, open_umask) -> None:
+    assert main(["service", "install", "--user"]) == 0
+    assert (unit_path.stat().st_mode & 0o777, unit_path.parent.stat().st_mode & 0o777) == (0o644, 0o700)
+
+
 def test_the_unit_of_a_joined_machine_runs_its_node(tmp_path: Path, capsys) -> None:
     (tmp_path / "data" / "joined").mkdir(parents=True)
     (tmp_path / "data" / "joined" / "node.json").touch()

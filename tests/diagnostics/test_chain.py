@@ -161,7 +161,7 @@ def test_the_values_of_a_secret_are_hidden() -> None:
         annotations = {"kubectl.kubernetes.io/last-applied-configuration": value}
         return {"kind": "Secret", "metadata": {"annotations": annotations}, "data": {"code": value}}
 
-    assert changed_fields(secret("b2xk"), secret("bmV3")) == ("data.code changed",)
+    assert changed_fields(secret("b2xk"), secret("bmV3")) == ("data.code: *** (before) -> *** (after)",)
 
 
 @pytest.mark.parametrize(

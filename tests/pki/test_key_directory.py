@@ -9,6 +9,7 @@ from pathlib import Path
 
 import pytest
 
+from orchestrator import private_files
 from orchestrator.cluster.config import ClusterConfig
 from orchestrator.cluster.keys import build_kubelet_tls_context, load_or_create_pki, renew_keys
 from orchestrator.pki import certificates
@@ -100,7 +101,7 @@ def test_a_crash_at_any_write_of_a_rotation_loses_no_key(
             raise KeyboardInterrupt
 
     with monkeypatch.context() as patch:
-        patch.setattr(certificates, "sync_directory", crash_eventually)
+        patch.setattr(private_files, "sync_directory", crash_eventually)
         with pytest.raises(KeyboardInterrupt):  # noqa: PT012
             directory.update_keyring(partial(add_key, name="ca", entry=entry, now=NOW), NOW)
             directory.update_keyring(partial(retire_old_keys, name="ca"), NOW)

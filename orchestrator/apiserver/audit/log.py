@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import gzip
-import os
 import queue
 import shutil
 import sys
@@ -16,6 +15,7 @@ from typing import IO
 
 from actors.log import Log
 from orchestrator.apiserver.audit.settings import LogSettings
+from orchestrator.private_files import create_private_directory, open_private_file, restrict_to_owner
 
 MAX_BUFFERED_EVENTS = 10_000
 """The most events that may wait for the writer thread. More are dropped, and their number is logged."""
@@ -103,8 +103,11 @@ class RotatingFile:
             self.close()
             self._rotate_to_backup()
         if self._stream is None:
-            self._path.parent.mkdir(parents=True, exist_ok=True)
-            self._stream = _open_private_file(self._path)
+            create_private_directory(self._path.parent)
+            for backup in self._list_backups().values():
+                if backup.suffix == ".gz":  # Earlier releases left compressed files readable by all users.
+                    restrict_to_owner(backup)
+            self._stream = open(self._path, "ab", buffering=0, opener=open_private_file)  # noqa: SIM115
             self._size = self._stream.tell()
             if limit and self._size and self._size + len(line) > limit:  # a previous daemon left the file full
                 self.write(line)
@@ -122,7 +125,11 @@ class RotatingFile:
         backup = self._path.with_name(f"{self._path.stem}-{timestamp}{self._path.suffix}")
         self._path.rename(backup)
         if self._settings.compress:
-            with backup.open("rb") as source, gzip.open(f"{backup}.gz", "wb") as target:
+            with (
+                backup.open("rb") as source,
+                open(f"{backup}.gz", "wb", opener=open_private_file) as file,
+                gzip.open(file, "wb") as target,
+            ):
                 shutil.copyfileobj(source, target)
             backup.unlink()
         self._delete_old_backups()
@@ -147,8 +154,3 @@ class RotatingFile:
                 continue
             backups[timestamp.replace(tzinfo=UTC).timestamp()] = path
         return backups
-
-
-def _open_private_file(path: Path) -> IO[bytes]:
-    """Open the file for appending, readable only by its owner, because the log may contain Secrets."""
-    return os.fdopen(os.open(path, os.O_WRONLY | os.O_APPEND | os.O_CREAT | os.O_CLOEXEC, 0o600), "ab", buffering=0)

@@ -15,6 +15,7 @@ import pyrage
 
 from orchestrator.cli.backup.errors import BackupError, print_warning
 from orchestrator.cli.backup.locations import sync_directory
+from orchestrator.private_files import open_private_file
 
 AGE_MAGIC = b"age-encryption.org/v1"
 
@@ -47,7 +48,7 @@ def load_or_create_keys(path: Path) -> AgeKeys:
     """Read a key file, which gets a new private key if it does not exist."""
     if not path.exists():
         identity = pyrage.x25519.Identity.generate()
-        with open(os.open(path, os.O_WRONLY | os.O_CREAT | os.O_EXCL, 0o600), "w") as file:
+        with open(path, "x", opener=open_private_file) as file:
             file.write(f"# public key: {identity.to_public()}\n{identity}\n")
             file.flush()
             os.fsync(file.fileno())

@@ -15,6 +15,7 @@ from orchestrator.cli.backup.errors import BackupError
 from orchestrator.cli.backup.folder import Folder, StoredArchive
 from orchestrator.cluster.backup_policy import S3_SCHEME
 from orchestrator.extras import format_install_command
+from orchestrator.private_files import create_private_directory, open_private_file
 
 SUFFIXES = (".tar.gz", ".tar.gz.age")
 ROTATED = "rotated"
@@ -50,7 +51,7 @@ class LocalFolder:
         draft = self._path / f".podium-{compute_source_id(data_dir)}.part"
         draft.unlink(missing_ok=True)
         try:
-            with open(os.open(draft, os.O_WRONLY | os.O_CREAT | os.O_EXCL, 0o600), "wb") as file:
+            with open(draft, "xb", opener=open_private_file) as file:
                 yield file
                 file.flush()
                 os.fsync(file.fileno())
@@ -62,7 +63,7 @@ class LocalFolder:
     def _create_directory(self, data_dir: Path) -> None:
         """A folder that root creates in a data directory belongs to that directory's owner, who also makes backups."""
         is_new = not self._path.exists()
-        self._path.mkdir(mode=0o700, parents=True, exist_ok=True)
+        create_private_directory(self._path)
         if is_new and os.geteuid() == 0 and self._path.parent.samefile(data_dir):
             owner = data_dir.stat()
             with suppress(OSError):  # The owner may be unknown in this user namespace.

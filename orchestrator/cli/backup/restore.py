@@ -43,6 +43,7 @@ from orchestrator.daemon.datadir import (
 from orchestrator.daemon.log_file import LOG_FILES
 from orchestrator.kubelet.runtime.errors import RuntimeFailure
 from orchestrator.kubelet.volumes.local import CLAIMS_DIRECTORY
+from orchestrator.private_files import create_private_directory
 from orchestrator.store.backup import restore_snapshot
 from orchestrator.store.errors import LogError
 from orchestrator.store.log.encryption import load_keys
@@ -67,7 +68,7 @@ The next start needs the old kubeconfig to recognize the merged copies, into whi
 def restore_backup(data_dir: Path, location: str, *, force: bool, key_file: Path | None, s3_endpoint: str) -> list[str]:
     """Returns the lines that tell the user about the result. Raises ``BackupError`` and ``OSError``."""
     staging, is_new = data_dir / RESTORE_STAGING, not data_dir.exists()
-    data_dir.mkdir(mode=0o700, parents=True, exist_ok=True)
+    create_private_directory(data_dir)
     with lock_data_dir(data_dir):
         force = force or inspect_data_dir(data_dir).kind is DataDirKind.RESTORING
         _check_target(data_dir, _list_obstacles(data_dir, []), force=force)
@@ -186,7 +187,7 @@ def _gather_member_volumes(data_dir: Path, daemon_dirs: tuple[Path, ...]) -> Non
     target = data_dir / CLAIMS_DIRECTORY
     volumes = [path for folder in daemon_dirs if folder != data_dir for path in folder.glob(f"{CLAIMS_DIRECTORY}/*")]
     for path in sorted(volumes, key=lambda directory: not any(directory.glob("*"))):
-        target.mkdir(exist_ok=True)
+        create_private_directory(target)
         if not (target / path.name).exists():
             path.rename(target / path.name)
 

@@ -76,7 +76,7 @@ class ClusterSettings:
         if document:
             options["config"] = CONFIG_FILE
             files[CONFIG_FILE] = yaml.safe_dump(document).encode(), 0o600
-        return files | {last_start.FILE: (json.dumps(options).encode(), 0o644)}
+        return files | {last_start.FILE: (json.dumps(options).encode(), 0o600)}
 
     def _rewrite_backup_setting(self, files: FileContents) -> Document:
         """Let the restored cluster continue its backups. Only the public part of their key is added to ``files``."""

@@ -19,6 +19,7 @@ from orchestrator.cli.backup.errors import BackupError, print_warning
 from orchestrator.cli.backup.manifest import MANIFEST_FILE, Manifest, decode_manifest
 from orchestrator.cli.backup.packing import CHUNK_BYTES, XATTR_NAMES, XATTR_PREFIX, Extent
 from orchestrator.kubelet.volumes.local import CLAIMS_DIRECTORY
+from orchestrator.private_files import open_private_file
 
 GZIP_MAGIC = b"\x1f\x8b"
 MAX_MANIFEST_BYTES = 1 << 20
@@ -95,13 +96,13 @@ class _Extractor:
             self._create_parents(parent)
             if os.path.lexists(self._target / parent):
                 raise BackupError(f"the backup has the unsafe path {name!r}, whose parent is not a directory")
-            (self._target / parent).mkdir(0o755 if parent == CLAIMS_DIRECTORY else 0o700)
+            (self._target / parent).mkdir(0o700)
             self._directories[parent] = None
 
     def _write_file(self, member: tarfile.TarInfo, path: Path) -> None:
         extents = cast("list[Extent] | None", member.sparse)
         self._stream.seek(member.offset_data)
-        with open(os.open(path, os.O_WRONLY | os.O_CREAT | os.O_EXCL, 0o600), "wb") as file:
+        with open(path, "xb", opener=open_private_file) as file:
             for offset, length in [(0, member.size)] if extents is None else extents:
                 for start in range(offset, offset + length, CHUNK_BYTES):
                     size = min(CHUNK_BYTES, offset + length - start)

@@ -9,7 +9,7 @@ import msgspec
 from orchestrator.cli.container.ports import PublishedPorts
 from orchestrator.cli.errors import CommandError
 from orchestrator.daemon.datadir import CONTAINER_FILE
-from orchestrator.pki.certificates import write_private_file
+from orchestrator.private_files import write_private_file
 
 
 class ContainerRecord(msgspec.Struct, frozen=True, rename="camel"):
@@ -34,4 +34,4 @@ def load_record(data_dir: Path) -> ContainerRecord:
 
 
 def save_record(data_dir: Path, record: ContainerRecord) -> None:
-    write_private_file(data_dir / CONTAINER_FILE, msgspec.json.format(msgspec.json.encode(record)), mode=0o644)
+    write_private_file(data_dir / CONTAINER_FILE, msgspec.json.format(msgspec.json.encode(record)))

@@ -34,6 +34,7 @@ from orchestrator.cluster.config import ClusterConfig, read_yaml_mapping
 from orchestrator.cluster.host.addresses import resolve_host
 from orchestrator.daemon import datadir, named_clusters
 from orchestrator.daemon.datadir import DaemonRecord
+from orchestrator.private_files import create_private_directory
 
 START_SECONDS = 300.0
 """How long the engine in the container and the daemon may take until the API answers."""
@@ -98,7 +99,7 @@ def _lock_data_dir(data_dir: Path) -> Iterator[None]:
     """Let only one command at a time start the cluster."""
     import fcntl
 
-    data_dir.mkdir(parents=True, exist_ok=True, mode=0o700)
+    create_private_directory(data_dir)
     with (data_dir / datadir.CONTAINER_LOCK_FILE).open("w") as file:
         fcntl.flock(file, fcntl.LOCK_EX)
         yield

@@ -30,6 +30,7 @@ from orchestrator.daemon import datadir
 from orchestrator.daemon.api_port import find_reusable_port
 from orchestrator.daemon.datadir import FOUNDERS_FILE, JOIN_FILE, list_member_directories
 from orchestrator.daemon.named_clusters import list_other_data_dirs
+from orchestrator.private_files import create_private_directory, write_private_file
 
 
 def build_member_configs(config: ClusterConfig, count: int) -> list[ClusterConfig]:
@@ -125,9 +126,9 @@ def _load_or_create_founders(data_dir: Path, count: int) -> dict[int, str]:
         if len(stored) != count:
             raise CommandError(f"podium up: {len(stored)} members founded this group, {count} were requested", code=2)
         return stored
-    data_dir.mkdir(parents=True, exist_ok=True, mode=0o700)
+    create_private_directory(data_dir)
     members = {number: f"tcp://127.0.0.1:{port}" for number, port in enumerate(find_free_ports(count), 1)}
-    path.write_text(json.dumps(members))
+    write_private_file(path, json.dumps(members).encode(), mode=0o644)
     return members
 
 

@@ -14,7 +14,7 @@ from orchestrator.client.kubeconfig import ClusterAccess
 from orchestrator.client.nodes.joining import MEMBERS_PATH, Admission, AdmissionRequest
 from orchestrator.cluster.members.state_file import MEMBER_FILE, MemberState, write_member_state
 from orchestrator.daemon.datadir import JOIN_FILE, REMOVED_STORE
-from orchestrator.pki.certificates import write_private_file
+from orchestrator.private_files import create_private_directory, write_private_file
 
 RETRY_SECONDS = 90.0
 """How long to repeat the request while the cluster elects a leader, or restarts as the first member of a group."""
@@ -69,7 +69,7 @@ def prepare_member_directory(data_dir: Path, admission: Admission, state: Member
         (data_dir / name).unlink(missing_ok=True)
     for name in ("pki", "history"):
         shutil.rmtree(data_dir / name, ignore_errors=True)
-    data_dir.mkdir(parents=True, exist_ok=True, mode=0o700)
+    create_private_directory(data_dir)
     (data_dir / "pki").mkdir(mode=0o700)
     for name, text in admission.key_files.items():
         write_private_file(data_dir / "pki" / Path(name).name, text.encode())

@@ -28,6 +28,7 @@ from orchestrator.daemon import datadir
 from orchestrator.daemon.datadir import DataDirKind
 from orchestrator.daemon.joining.discovery import discover_first_reachable_server
 from orchestrator.daemon.joining.errors import JoinError
+from orchestrator.private_files import create_private_directory
 
 VOTE_SECONDS = 120.0
 """How long the command waits for the member's promotion. The member keeps trying after that."""
@@ -94,7 +95,7 @@ def _admit_machine(options: argparse.Namespace, data_dir: Path) -> None:
     if not resolve_local_address(host):
         raise JoinError(f"{host!r} is not an address of this machine: choose another with --node-ip")
     listen = _choose_listen_address(parse_listen(options.listen) if options.listen else config.listen, host)
-    data_dir.mkdir(parents=True, exist_ok=True, mode=0o700)
+    create_private_directory(data_dir)
     start_options = last_start.extract_start_options(_select_start_options(options))
     last_start.save_start_options(data_dir, start_options | {"listen": listen})
     others = tuple(other for other in options.server if other != url)

@@ -14,6 +14,7 @@ import msgspec
 from orchestrator.cli.errors import CommandError
 from orchestrator.cli.remote.connection import ApiConnection, ApiError
 from orchestrator.cli.remote.resource import DiscoveredResource
+from orchestrator.private_files import create_private_directory
 
 Object = dict[str, Any]
 CACHE_SECONDS = 600.0
@@ -122,7 +123,7 @@ class Discovery:
         """Write the cache. A failure is ignored; the next run requests discovery again."""
         draft = self._file.with_suffix(f".{os.getpid()}")
         try:
-            self._file.parent.mkdir(parents=True, exist_ok=True)
+            create_private_directory(self._file.parent)
             draft.write_bytes(msgspec.json.encode(resources))
             draft.replace(self._file)
         except OSError:

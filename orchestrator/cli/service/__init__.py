@@ -18,6 +18,7 @@ from orchestrator.cli.service.unit import HEADER, format_unit
 from orchestrator.cluster.errors import ConfigError
 from orchestrator.daemon import datadir, named_clusters
 from orchestrator.daemon.datadir import DataDirKind
+from orchestrator.private_files import create_private_directory, write_private_file
 
 SYSTEM_UNIT_DIRECTORY = Path("/etc/systemd/system")
 INHERITED_VARIABLES = ("PATH", "DOCKER_HOST", "DOCKER_CONTEXT", "DOCKER_CONFIG", "CONTAINER_RUNTIME_ENDPOINT")
@@ -100,8 +101,8 @@ def install_unit(path: Path, unit: str, data_dir: Path, *, user: bool) -> None:
     if path.exists() and mounts_line not in path.read_text().splitlines():
         raise CommandError(f"podium service: {path} runs another data directory; uninstall it or choose another --name")
     run_systemctl("daemon-reload", user=user)  # Without systemd, this fails before anything has changed.
-    path.parent.mkdir(parents=True, exist_ok=True)
-    path.write_text(unit)
+    create_private_directory(path.parent)
+    write_private_file(path.resolve(), unit.encode(), mode=0o644)  # systemd shows every unit to all users.
     run_systemctl("daemon-reload", user=user)
     run_systemctl("enable", path.name, user=user)
     if datadir.read_record(data_dir) is not None:

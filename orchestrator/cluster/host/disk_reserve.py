@@ -6,6 +6,8 @@ import os
 from contextlib import suppress
 from pathlib import Path
 
+from orchestrator.private_files import create_private_directory
+
 RESERVE_BYTES = 8 << 20
 """Enough for several starts of the daemon and for deleting some hundred objects."""
 FULL_BYTES = 2 << 20
@@ -41,7 +43,7 @@ class DiskReserve:
             if missing_bytes > 0:
                 if is_disk_full(self._data_dir, missing_bytes + 2 * FULL_BYTES):
                     return False
-                self._path.parent.mkdir(mode=0o700, parents=True, exist_ok=True)
+                create_private_directory(self._path.parent)
                 with self._path.open("wb") as file:
                     os.posix_fallocate(file.fileno(), 0, RESERVE_BYTES)
         except OSError:

@@ -11,7 +11,7 @@ import msgspec
 from orchestrator.apiserver.flags import FEATURE_FLAGS
 from orchestrator.cluster.config import ClusterConfig, document, parse_apiserver_flags, settings
 from orchestrator.cluster.errors import StartError
-from orchestrator.pki.certificates import write_private_file
+from orchestrator.private_files import write_private_file
 
 MEMBER_FILE = "member.json"
 """``daemon.datadir`` recognises the directory of a member by this file."""

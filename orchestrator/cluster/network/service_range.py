@@ -18,7 +18,7 @@ from orchestrator.cluster.config import ClusterConfig
 from orchestrator.cluster.errors import StartError
 from orchestrator.cluster.host.reservations import reserve
 from orchestrator.cluster.owner_labels import NETWORK_DIRECTORY
-from orchestrator.pki.certificates import write_private_file
+from orchestrator.private_files import create_private_directory, write_private_file
 
 RANGE_FILE = "service-range"
 """The file in the data directory that stores the chosen range, because the addresses of Services never change."""
@@ -149,7 +149,7 @@ def _try_container_for_configured_range(config: ClusterConfig, data_dir: Path) -
 
 def _save_container_range(data_dir: Path, services: str) -> None:
     # Anyone with access to this directory can get sockets from the network container.
-    (data_dir / NETWORK_DIRECTORY).mkdir(mode=0o700, parents=True, exist_ok=True)
+    create_private_directory(data_dir / NETWORK_DIRECTORY)
     _save_range(data_dir / NETWORK_DIRECTORY / RANGE_FILE, services)
 
 
@@ -196,7 +196,7 @@ def _is_udp_port_free(address: str, port: int) -> bool:
 
 
 def _save_range(path: Path, text: str) -> None:
-    path.parent.mkdir(parents=True, exist_ok=True)
+    create_private_directory(path.parent)
     write_private_file(path, f"{text}\n".encode(), mode=0o644)
 
 

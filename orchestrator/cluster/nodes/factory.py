@@ -50,6 +50,7 @@ from orchestrator.kubelet.runtime.slow import SlowRuntime
 from orchestrator.kubelet.volumes.local import CLAIMS_DIRECTORY, LocalVolumeDirectories
 from orchestrator.kubelet.volumes.removal import RemoveDirectory, remove_directory
 from orchestrator.kubelet.volumes.simulated_volume_manager import SimulatedVolumeManager
+from orchestrator.private_files import create_private_directory
 
 DOCKER_BRIDGE = "docker0"
 """The interface of Docker's default network."""
@@ -370,7 +371,7 @@ class NodeFactory:
         from orchestrator.kubelet.runtime.process.images import ImagePrograms, Program
         from orchestrator.kubelet.runtime.process.runtime import ProcessRuntime
 
-        folder = self._get_node_directory(config)
+        folder = self._create_node_directory(config)
         programs = {image: Program(tuple(command)) for image, command in self._config.images.items()}
         runtime = ProcessRuntime(folder / "pods", ImagePrograms(programs), self.pod_network, self._isolation)
         return self._build_host_kubelet_factory(config, client, recorder, runtime, None)
@@ -391,7 +392,7 @@ class NodeFactory:
         from orchestrator.kubelet.runtime.docker.runtime import DockerRuntime
 
         engine, network = self._get_docker_engine(), self._docker_network
-        folder = self._get_node_directory(config)
+        folder = self._create_node_directory(config)
         (folder / CONTAINERS_DIRECTORY).mkdir(parents=True, exist_ok=True)
         label, mirrors = format_node_label(self._config.data_dir, config.name), self._config.registry_mirrors
         runtime = DockerRuntime(label, folder / CONTAINERS_DIRECTORY, engine, mirrors, network.name if network else "")
@@ -412,7 +413,7 @@ class NodeFactory:
             raise ConfigError("containerRuntimeEndpoint", str(error)) from error
         if socket is None:
             raise ConfigError("runtime", "found no socket of containerd or CRI-O; set containerRuntimeEndpoint")
-        folder = self._get_node_directory(config)
+        folder = self._create_node_directory(config)
         store_socket(folder / CRI_DIRECTORY, socket)
         label, mirrors = format_node_label(self._config.data_dir, config.name), self._config.registry_mirrors
         runtime = CriRuntime(label, folder / CRI_DIRECTORY, socket, mirrors, get_pod_ipv6_range(self._config))
@@ -426,7 +427,7 @@ class NodeFactory:
         from orchestrator.kubelet.garbage.pulled import PulledImages
 
         if self._pulled_images is None:
-            self._pulled_images = PulledImages(self._get_node_directory(config).parent / PULLED_IMAGES_FILE)
+            self._pulled_images = PulledImages(self._create_node_directory(config).parent / PULLED_IMAGES_FILE)
         policy = config.settings.images
         return ImageCollector(config.name, store, self._pulled_images, policy=policy, disk=disk, clock=self._clock)
 
@@ -453,8 +454,7 @@ class NodeFactory:
         from orchestrator.kubelet.volumes.volumes import PodVolumes
 
         self._runtimes.append(runtime)
-        folder = self._get_node_directory(config)
-        folder.mkdir(parents=True, exist_ok=True)
+        folder = self._create_node_directory(config)
         sources = VolumeSources(client, self._clock)
         plugins = DevicePlugins(folder / "device-plugins", folder / "devices.json") if is_installed() else None
         provider = create_image_provider(runtime, collector)
@@ -488,10 +488,13 @@ class NodeFactory:
         parts = (client, config, runtime, prober, volume_manager)
         return partial(Kubelet, *parts, *shared, manifests=open_static_manifests(config), images=collector)
 
-    def _get_node_directory(self, config: NodeConfig) -> Path:
+    def _create_node_directory(self, config: NodeConfig) -> Path:
         if self._config.data_dir is None:
             raise ConfigError("runtime", f"the {self.runtime} runtime needs a data directory")
-        return self._config.data_dir / "nodes" / config.name
+        # Volumes have the modes that their pods ask for, so this directory is what keeps the machine's users out.
+        folder = self._config.data_dir / "nodes" / config.name
+        create_private_directory(folder)
+        return folder
 
 
 def is_externally_reachable(config: ClusterConfig) -> bool:

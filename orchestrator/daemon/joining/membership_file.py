@@ -13,8 +13,9 @@ from orchestrator.client.nodes.joining import ClusterInfo
 from orchestrator.cluster.config import ClusterConfig
 from orchestrator.cluster.network.dual_stack import has_ipv6
 from orchestrator.daemon.joining.errors import JoinError
-from orchestrator.pki.certificates import CertKeyPair, write_private_file
+from orchestrator.pki.certificates import CertKeyPair
 from orchestrator.pki.inspection import is_intact
+from orchestrator.private_files import create_private_directory, write_private_file
 
 FOLDER = "joined"
 CLIENT_CERT_NAME = "node"
@@ -56,7 +57,7 @@ def read_membership(data_dir: Path) -> Membership | None:
 
 def write_membership(data_dir: Path, membership: Membership) -> None:
     folder = data_dir / FOLDER
-    folder.mkdir(parents=True, exist_ok=True, mode=0o700)
+    create_private_directory(folder)
     write_private_file(folder / "node.json", msgspec.json.encode(membership))
 
 

@@ -19,7 +19,7 @@ from orchestrator.kubelet.runtime.docker.mirrors import qualify_image_name
 from orchestrator.kubelet.runtime.errors import ImageFailure, pull_error
 from orchestrator.kubelet.runtime.pulling import get_repository
 from orchestrator.kubelet.runtime.runtime import FindLogins, Login
-from orchestrator.pki.certificates import write_private_file
+from orchestrator.private_files import write_private_file
 
 MAX_GRANTS = 100
 """The most grants that are kept for an image. A pod whose grant was dropped has to ask the registry again."""

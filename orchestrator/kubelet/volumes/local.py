@@ -16,6 +16,7 @@ from actors import Refused
 from orchestrator.client.nodes.volumes import ManageVolumeDirectory, VolumeDirectory
 from orchestrator.kubelet.runtime.errors import RuntimeFailure
 from orchestrator.kubelet.volumes.removal import RemoveDirectory, remove_directory
+from orchestrator.private_files import create_private_directory
 
 CLAIMS_DIRECTORY = "claims"
 """The directory of the local volumes in a data directory."""
@@ -91,11 +92,12 @@ class LocalVolumeDirectories:
 
 
 def _create_directory(path: Path) -> None:
-    """Create the directory durably. It is world-writable, because a claim does not name a user."""
+    """Create the directory durably. It is world-writable, because a claim does not name a user. Its parent
+    is private."""
     if path.is_dir():
         return
     draft = path.with_name(f".{path.name}")
-    draft.mkdir(parents=True, exist_ok=True)
+    create_private_directory(draft)
     draft.chmod(0o777)
     draft.rename(path)
     for parent in (path.parent, path.parent.parent):

@@ -15,6 +15,7 @@ from pathlib import Path
 from msgspec.structs import replace
 
 from orchestrator.apimachinery.timestamps import is_clock_unset, rfc3339
+from orchestrator.private_files import create_private_directory
 from orchestrator.store.archive.blocks import BlockCodec, decode_changes
 from orchestrator.store.archive.protocol import HistoryPoint
 from orchestrator.store.archive.retention import ArchiveRetention
@@ -62,7 +63,7 @@ class ArchiveFiles:
 
         Raises ``UnknownFormat``, or ``sqlite3.Error`` if the disk fails.
         """
-        self._folder.mkdir(parents=True, exist_ok=True, mode=0o700)
+        create_private_directory(self._folder)
         for path in sorted(self._folder.glob("*.sqlite")):
             segment = ArchiveSegment(path, self._codec)
             try:

@@ -18,6 +18,7 @@ from typing import Any
 
 import msgspec
 
+from orchestrator.private_files import create_private_directory, write_private_file
 from orchestrator.store.errors import LogCorrupt, LogError
 from orchestrator.store.log.interface import LogStatistics, RecoveredLog, StoreLog
 from orchestrator.store.raft.entry import HardState, LogEntry, LogPosition
@@ -112,14 +113,8 @@ def rotate_keys(path: Path) -> str:
     """Adds a new key before the others and returns its name. Stores encrypt with it from their next start on."""
     before = path.read_text() if path.exists() else ""
     key = os.urandom(KEY_BYTES)
-    path.parent.mkdir(parents=True, exist_ok=True, mode=0o700)
-    draft = path.with_name(path.name + ".part")
-    draft.touch(mode=0o600)
-    with draft.open("w") as file:
-        file.write(b64encode(key).decode() + "\n" + before)
-        file.flush()
-        os.fsync(file.fileno())
-    draft.replace(path)
+    create_private_directory(path.parent)
+    write_private_file(path, b64encode(key) + b"\n" + before.encode())
     return sha256(key).digest()[:NAME_BYTES].hex()
 
 

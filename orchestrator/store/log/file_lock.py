@@ -5,6 +5,7 @@ from __future__ import annotations
 import os
 from contextlib import suppress
 
+from orchestrator.private_files import open_private_file
 from orchestrator.store.errors import LogLocked
 
 
@@ -17,7 +18,7 @@ class FileLock:
         """Acquires the lock. Raises ``LogLocked`` for ``log_path`` if another process has it."""
         import fcntl
 
-        file = os.open(self._path, os.O_RDWR | os.O_CREAT | os.O_CLOEXEC, 0o600)
+        file = open_private_file(self._path, os.O_RDWR | os.O_CREAT | os.O_CLOEXEC)
         try:
             fcntl.flock(file, fcntl.LOCK_EX | fcntl.LOCK_NB)
         except BlockingIOError:

@@ -16,6 +16,7 @@ from zlib import crc32
 
 import msgspec
 
+from orchestrator.private_files import open_private_file
 from orchestrator.store.commands import decode_command
 from orchestrator.store.errors import LogCorrupt, LogFailed
 from orchestrator.store.log.batch import BatchDamaged, decode_batch
@@ -245,7 +246,8 @@ def _back_up_files(path: str) -> str:
     name = f"{path}.damaged-{number}"
     for suffix in LOG_FILE_SUFFIXES:
         if os.path.exists(path + suffix):
-            shutil.copyfile(path + suffix, name + suffix)
+            with open(path + suffix, "rb") as source, open(name + suffix, "wb", opener=open_private_file) as copy:
+                shutil.copyfileobj(source, copy)
     return name
 
 

@@ -14,9 +14,11 @@ import os
 from collections import deque
 from collections.abc import AsyncIterator, Awaitable, Iterable
 from contextlib import suppress
+from pathlib import Path
 from typing import Any, TypeVar
 from zlib import crc32
 
+from orchestrator.private_files import create_private_directory, open_private_file
 from orchestrator.store.errors import LogCorrupt, LogFailed
 from orchestrator.store.log.batch import AppendBatch, BatchDamaged, decode_batch, encode_batch
 from orchestrator.store.log.connection import Connect, InlineWriteConnection, SqliteConnection, connect
@@ -338,9 +340,9 @@ def _splice_batch(path: str, row: int, entries: list[LogEntry], batch: AppendBat
 def _create_and_lock_file(path: str, lock: FileLock) -> None:
     """Creates directory and file, and takes the lock. Syncs the directory, so the file survives a power cut."""
     directory = os.path.dirname(os.path.abspath(path))
-    os.makedirs(directory, mode=0o700, exist_ok=True)
+    create_private_directory(Path(directory))
     lock.acquire(path)
-    descriptor = os.open(path, os.O_RDWR | os.O_CREAT | os.O_CLOEXEC, 0o600)
+    descriptor = open_private_file(path, os.O_RDWR | os.O_CREAT | os.O_CLOEXEC)
     os.close(descriptor)
     descriptor = os.open(directory, os.O_RDONLY)
     try:
@@ -351,7 +353,7 @@ def _create_and_lock_file(path: str, lock: FileLock) -> None:
 
 def _preallocate_wal(path: str, size: int) -> None:
     """Fills the WAL with zeros, which SQLite ignores as invalid frames. If the disk is full, the WAL grows later."""
-    descriptor = os.open(path, os.O_WRONLY | os.O_CREAT | os.O_CLOEXEC, 0o600)
+    descriptor = open_private_file(path, os.O_WRONLY | os.O_CREAT | os.O_CLOEXEC)
     try:
         current_size = os.fstat(descriptor).st_size
         with suppress(OSError):

@@ -11,6 +11,8 @@ import os
 from struct import Struct
 from zlib import crc32
 
+from orchestrator.private_files import open_private_file
+
 _LAYOUT = Struct("<QI")
 """The file's layout: a row number and its checksum. They fit into one disk sector, so a write cannot be torn."""
 
@@ -22,7 +24,7 @@ class Watermark:
 
     def open(self) -> int:
         """The last row that was stored; 0 if there is none or it cannot be read."""
-        descriptor = os.open(self._path, os.O_RDWR | os.O_CREAT | os.O_CLOEXEC, 0o600)
+        descriptor = open_private_file(self._path, os.O_RDWR | os.O_CREAT | os.O_CLOEXEC)
         try:
             if os.fstat(descriptor).st_size < mmap.PAGESIZE:
                 # Not a sparse file: on a full disk, touching an unallocated page of a mapping raises SIGBUS.

@@ -1,5 +1,6 @@
 from __future__ import annotations
 
+import os
 import sqlite3
 from collections.abc import Awaitable, Callable
 from contextlib import closing
@@ -63,7 +64,7 @@ async def test_damage_is_named_and_changes_nothing(path: Path) -> None:
     assert read_file(path) == before
 
 
-async def test_a_repaired_log_has_everything_before_the_damage(path: Path) -> None:
+async def test_a_repaired_log_has_everything_before_the_damage(path: Path, open_umask) -> None:
     execute_sql(path, "UPDATE batches SET data = zeroblob(90) WHERE id = 6")
     repair = await repair_log(str(path))
     assert "checksum" in repair.reason
@@ -73,6 +74,7 @@ async def test_a_repaired_log_has_everything_before_the_damage(path: Path) -> No
     assert remaining == sorted(f"k/{number}" for number in range(len(remaining)))
     assert 0 < len(remaining) < APPENDS
     assert read_file(Path(repair.backup_path))
+    assert os.stat(repair.backup_path).st_mode & 0o777 == 0o600
 
 
 async def test_a_log_without_its_end_is_accepted_by_a_repair(path: Path) -> None:

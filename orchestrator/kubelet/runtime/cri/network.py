@@ -15,7 +15,7 @@ from typing import Any, NamedTuple
 
 from orchestrator.kubelet.runtime.errors import RuntimeFailure
 from orchestrator.kubelet.runtime.process.firewall import allow_service_clients
-from orchestrator.pki.certificates import write_private_file
+from orchestrator.private_files import write_private_file
 
 CONFIG_FILE = "99-podium.conflist"
 SUFFIXES = (".conf", ".conflist", ".json")

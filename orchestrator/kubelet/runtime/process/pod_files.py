@@ -18,6 +18,7 @@ from orchestrator.kubelet.runtime.process.isolation.kernel_support import Kernel
 from orchestrator.kubelet.runtime.process.proc_stats import start_ticks
 from orchestrator.kubelet.runtime.process.shim_client import ShimContainerState, is_shim_listening, pack_frame
 from orchestrator.kubelet.runtime.runtime import RuntimeContainer, Sandbox, SandboxConfig
+from orchestrator.private_files import create_private_directory
 
 SHIM_START_SECONDS = 10.0
 LOST_EXIT_CODE = 137
@@ -49,7 +50,7 @@ def store_pod(folder: Path, stored: StoredPod) -> None:
 
 
 def create_pod_folder(folder: Path, stored: StoredPod) -> None:
-    folder.mkdir(parents=True, exist_ok=True, mode=0o700)
+    create_private_directory(folder)
     store_pod(folder, stored)
 
 

@@ -75,6 +75,7 @@ from orchestrator.kubelet.runtime.runtime import (
 )
 from orchestrator.kubelet.runtime.runtime import RunState as Phase
 from orchestrator.kubelet.volumes.limits import measure_disk_usage
+from orchestrator.private_files import create_private_directory
 
 SECONDS_PER_NANOSECOND = 1e-9
 
@@ -133,7 +134,7 @@ class ProcessRuntime:
                 await asyncio.to_thread(shutil.rmtree, folder, True)
 
     def _list_pod_folders(self) -> list[Path]:
-        self._root.mkdir(parents=True, exist_ok=True, mode=0o700)
+        create_private_directory(self._root)
         return sorted(folder for folder in self._root.iterdir() if (folder / "pod.json").exists())
 
     async def _adopt_pod(self, folder: Path) -> None:

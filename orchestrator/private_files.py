@@ -1,0 +1,65 @@
+"""Creates files and directories that only their owner can use, from their first moment and under every umask.
+
+A file that can hold credentials or request bodies is created here, or lies in a directory from here or ``tempfile``.
+"""
+
+from __future__ import annotations
+
+import os
+import stat
+from contextlib import suppress
+from pathlib import Path
+
+FILE_MODE = 0o600
+DIRECTORY_MODE = 0o700
+
+
+def open_private_file(path: str | Path, flags: int) -> int:
+    """Like ``os.open``, and an ``opener`` for ``open``. A file that exists keeps its mode."""
+    return os.open(path, flags, FILE_MODE)
+
+
+def create_private_directory(path: Path) -> None:
+    """Create a directory and its missing parents, all private. A directory that exists keeps its mode."""
+    for directory in [*(parent for parent in reversed(path.parents) if not parent.exists()), path]:
+        directory.mkdir(DIRECTORY_MODE, exist_ok=True)
+
+
+def restrict_to_owner(path: Path) -> None:
+    """Take all permissions from other users, if this user may. The target of a link is not Podium's and stays."""
+    with suppress(OSError):
+        mode = path.lstat().st_mode
+        if mode & 0o077 and not stat.S_ISLNK(mode):
+            path.chmod(stat.S_IMODE(mode) & ~0o077)
+
+
+def write_private_file(path: Path, data: bytes, *, mode: int = FILE_MODE) -> None:
+    """Write a file atomically and durably, by default readable only by its owner.
+
+    If root writes the file, it keeps the owner of the file that it replaces.
+    """
+    draft = path.with_name(path.name + ".part")
+    draft.unlink(missing_ok=True)
+    try:
+        with open(os.open(draft, os.O_WRONLY | os.O_CREAT | os.O_EXCL, mode), "wb") as file:
+            if path.exists() and hasattr(os, "geteuid") and os.geteuid() == 0:
+                owner = path.stat()
+                with suppress(OSError):  # The owner may be unknown in this user namespace.
+                    os.fchown(file.fileno(), owner.st_uid, owner.st_gid)
+            file.write(data)
+            file.flush()
+            os.fsync(file.fileno())
+        draft.replace(path)
+    finally:
+        draft.unlink(missing_ok=True)
+    sync_directory(path.parent)
+
+
+def sync_directory(path: Path) -> None:
+    if not hasattr(os, "O_DIRECTORY"):
+        return  # Windows cannot open a directory.
+    descriptor = os.open(path, os.O_RDONLY | os.O_DIRECTORY)
+    try:
+        os.fsync(descriptor)
+    finally:
+        os.close(descriptor)
