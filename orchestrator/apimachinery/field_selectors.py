@@ -24,8 +24,7 @@ class FieldTerm:
         self.equal = equal
 
     def __str__(self) -> str:
-        value = self.value.replace("\\", "\\\\").replace(",", "\\,").replace("=", "\\=")
-        return f"{self.field}{'=' if self.equal else '!='}{value}"
+        return f"{self.field}{'=' if self.equal else '!='}{escape_field_value(self.value)}"
 
 
 class FieldSelector:
@@ -86,6 +85,11 @@ def _parse_text(text: str) -> FieldSelector:
 
 
 _parse_cached = lru_cache(CACHE_SIZE)(_parse_text)
+
+
+def escape_field_value(value: str) -> str:
+    """Escape a value for a selector. The name of a role, for example, may contain a comma."""
+    return value.replace("\\", "\\\\").replace(",", "\\,").replace("=", "\\=")
 
 
 def _unescape_value(value: str) -> str:

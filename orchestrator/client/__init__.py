@@ -6,6 +6,7 @@ component.
 
 In reading order:
 
+- ``target`` (the address of an object, and its URL path)
 - ``protocol`` (requests and responses), ``errors``, ``kinds``, ``requests`` and ``splice`` (a request for each verb)
 - ``transport`` (the interface), ``mailbox`` and ``https`` (its two implementations)
 - ``kubeconfig/`` (finds the credentials), ``credentials`` (TLS context and headers), also used by the command line

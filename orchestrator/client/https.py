@@ -14,6 +14,7 @@ from urllib.parse import urlencode
 import aiohttp
 import msgspec
 import orjson
+from yarl import URL
 
 from actors import Ref
 from orchestrator.apimachinery import errors
@@ -105,7 +106,7 @@ class HttpTransport:
     async def _send_request(self, access: ClusterAccess, request: Request) -> Response:
         async with self._get_session().request(
             METHODS[request.verb],
-            access.server + build_url_path(request.target) + build_query_string(request.options),
+            _build_url(access.server, request),
             data=build_request_body(request),
             headers=_build_headers(access, request),
             timeout=self._timeout,
@@ -191,7 +192,7 @@ class HttpTransport:
         return HttpSubscription(number, task)
 
     async def _open_watch_stream(self, access: ClusterAccess, request: Request) -> aiohttp.ClientResponse:
-        url = access.server + build_url_path(request.target) + build_query_string(request.options, watch=True)
+        url = _build_url(access.server, request, watch=True)
         response = await self._get_session().get(url, headers=_build_headers(access, request), timeout=NO_TIMEOUT)
         access.note_response(response.status)
         return response
@@ -303,13 +304,10 @@ def _read_revision(obj: Object) -> int:
     return int(text) if text.isdigit() else 0
 
 
-def build_url_path(target: Target) -> str:
-    """The URL path, such as ``/apis/apps/v1/namespaces/default/deployments/web/scale``."""
-    parts = ["/api" if not target.group else f"/apis/{target.group}", target.version]
-    if target.namespace:
-        parts += ["namespaces", target.namespace]
-    parts += [part for part in (target.resource, target.name, target.subresource) if part]
-    return "/".join(parts)
+def _build_url(server: str, request: Request, *, watch: bool = False) -> URL:
+    """The URL is marked as encoded, because aiohttp would otherwise resolve the name ``..`` to the namespace."""
+    query = build_query_string(request.options, watch=watch)
+    return URL(str(URL(server)).rstrip("/") + request.target.path + query, encoded=True)
 
 
 def build_query_string(options: Options, *, watch: bool = False) -> str:

@@ -14,6 +14,7 @@ import msgspec
 
 from actors import Ask, Ref
 from orchestrator.apimachinery.encoded import EncodedObject
+from orchestrator.client.target import Target as Target
 from orchestrator.store.protocol import WatchControl, WatchFrame
 
 MAX_BATCH_REQUESTS = 512
@@ -49,17 +50,6 @@ class ResponseDetail(StrEnum):
 
 Want = ResponseDetail
 """The name of ``ResponseDetail`` in earlier releases."""
-
-
-class Target(msgspec.Struct, frozen=True, array_like=True, gc=False):
-    """What a request is about: ``resource`` is the lower-case plural, ``group`` "" for core."""
-
-    group: str
-    version: str
-    resource: str
-    namespace: str = ""
-    name: str = ""
-    subresource: str = ""
 
 
 class Options(msgspec.Struct, frozen=True, omit_defaults=True, gc=False):

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import shlex
 from collections.abc import Sequence
 
 from orchestrator.apimachinery.encoded import Object
@@ -49,17 +50,18 @@ def explain_deleted(title: str, where: str, versions: Sequence[Object]) -> Searc
     owners = meta.get("ownerReferences") or ()
     owner = next((reference for reference in owners if reference.get("controller")), next(iter(owners), None))
     if owner is None:
-        return RootCause(prefix, f"podium undelete{format_namespace_flag(last['object'])} {title} creates it again.")
+        command = f"podium undelete{format_namespace_flag(last['object'])} {shlex.quote(title)}"
+        return RootCause(prefix, f"{command} creates it again.")
     return (yield from _explain_by_owner(prefix, owner, meta.get("namespace", "")))
 
 
 def _explain_by_owner(prefix: str, owner: Object, namespace: str) -> Search[RootCause]:
     parent, kind = f"{owner['kind'].lower()}/{owner['name']}", BUILT_IN_KINDS.get(owner["kind"])
     if kind is None:
-        return RootCause(f"{prefix}; it belonged to {parent}", f"podium why {parent}")
+        return RootCause(f"{prefix}; it belonged to {parent}", f"podium why {shlex.quote(parent)}")
     live_owner = yield from get_object(kind, owner["name"], namespace)
     if live_owner is None and not (yield from is_missing(kind, owner["name"], namespace)):
-        return RootCause(f"{prefix}; it belonged to {parent}", f"podium why {parent}")
+        return RootCause(f"{prefix}; it belonged to {parent}", f"podium why {shlex.quote(parent)}")
     if live_owner is None or live_owner["metadata"]["uid"] != owner["uid"]:
         return RootCause(
             f"{prefix}, because its owner {parent} (metadata.ownerReferences) is gone",
@@ -80,4 +82,4 @@ def _explain_by_owner(prefix: str, owner: Object, namespace: str) -> Search[Root
         return RootCause(
             f"{prefix}, and {parent} has its {replicas} pods without it (spec.replicas)", f"podium history {parent}"
         )
-    return RootCause(f"{prefix}; it belonged to {parent}", f"podium why {parent}")
+    return RootCause(f"{prefix}; it belonged to {parent}", f"podium why {shlex.quote(parent)}")

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import shlex
+
 from orchestrator.api.reason import format_names
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.client.kinds import (
@@ -53,5 +55,6 @@ def explain_pending_deletion(kind: Kind, obj: Object) -> Search[RootCause | None
         f"{name} was deleted, but metadata.finalizers still has {format_names(finalizers)}, "
         "which its controller removes",
         f"Check that the controller behind {finalizer} runs. If it is gone for good, remove the finalizer: "
-        f'kubectl patch{format_namespace_flag(obj)} {name} --type=merge -p \'{{"metadata":{{"finalizers":null}}}}\'',
+        f"kubectl patch{format_namespace_flag(obj)} {shlex.quote(name)} "
+        '--type=merge -p \'{"metadata":{"finalizers":null}}\'',
     )

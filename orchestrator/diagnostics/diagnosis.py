@@ -6,6 +6,7 @@ from collections.abc import Callable
 from functools import partial
 
 from orchestrator.apimachinery.encoded import Object
+from orchestrator.apimachinery.field_selectors import escape_field_value
 from orchestrator.apimachinery.meta import controller_of
 from orchestrator.client.kinds import (
     CERTIFICATESIGNINGREQUESTS,
@@ -135,7 +136,7 @@ def _explain_missing_object(kind: Kind, name: str, namespace: str) -> Search[Roo
     """
     object_name = f"{kind.kind.lower()}/{name}"
     where = f" in {namespace}" if kind.namespaced else ""
-    field_selector = f"involvedObject.name={name},involvedObject.kind={kind.kind}"
+    field_selector = f"involvedObject.name={escape_field_value(name)},involvedObject.kind={kind.kind}"
     events = yield from list_objects(EVENTS, namespace or "default", fields=field_selector)
     ended = [event for event in events if event.get("reason") in REMOVAL_REASONS]
     ended = [event for event in ended if not event.get("message", "").startswith("Cancelling deletion")]

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import shlex
 from collections.abc import Iterator
 
 from orchestrator.apimachinery.encoded import Object
@@ -89,7 +90,8 @@ def explain_unknown(kind: Kind, obj: Object, symptom: str) -> RootCause:
     """Say that the cause of ``symptom`` is not known, and show the object's conditions."""
     name, conditions = object_title(kind, obj), "; ".join(map(_format_condition, _iter_conditions(obj)))
     evidence = f"its conditions are {conditions}" if conditions else "it has no conditions"
-    remedy = f"Ask again in a moment, or read its events: kubectl describe{format_namespace_flag(obj)} {name}"
+    command = f"kubectl describe{format_namespace_flag(obj)} {shlex.quote(name)}"
+    remedy = f"Ask again in a moment, or read its events: {command}"
     return RootCause(f"{name} {symptom}, and the cause is not known; {evidence}", remedy, is_known=False)
 
 

@@ -6,6 +6,8 @@ page; 0: there is none.
 
 from __future__ import annotations
 
+from urllib.parse import unquote
+
 import msgspec
 from aiohttp import web
 
@@ -62,17 +64,14 @@ async def serve_timeline(exchange: Exchange) -> web.Response:
 
 
 def parse_object_path(request: web.BaseRequest) -> Target:
-    """The object that the parameter ``path`` names. Raises BadRequest."""
-    parsed = parse_resource_path(request.query.get("path", ""))
+    """The object that the parameter ``path`` names. Raises BadRequest.
+
+    The value is a ``Target.path``. A path without percent-encoding works too, because no name contains ``%``.
+    """
+    parsed = parse_resource_path(unquote(request.query.get("path", "")))
     if parsed is None or not parsed.target.name or parsed.target.subresource:
         raise errors.bad_request("path: expected the path of an object, such as /api/v1/namespaces/default/pods/web")
     return parsed.target
-
-
-def format_object_path(target: Target) -> str:
-    root = f"/apis/{target.group}" if target.group else "/api"
-    namespace_part = f"/namespaces/{target.namespace}" if target.namespace else ""
-    return f"{root}/{target.version}{namespace_part}/{target.resource}/{target.name}"
 
 
 def encode_version(past_version: PastVersion) -> Object:
@@ -101,7 +100,7 @@ def _encode_change(change: PastChange) -> Object:
         "kind": change.kind,
         "namespace": target.namespace,
         "name": target.name,
-        "path": format_object_path(target),
+        "path": target.path,
     }
 
 

@@ -15,7 +15,6 @@ from orchestrator.client.requests import list_
 from orchestrator.diagnostics.chain import ChainStep, find_cause_subject, trace_chain
 from orchestrator.diagnostics.diagnosis import explain_object
 from orchestrator.diagnostics.search import ReadQuery, Result, RootCause, Search, Subject, run_search_async
-from orchestrator.ui.history import format_object_path
 from orchestrator.ui.reads import perform_read, send_read
 
 ReplayScheduling = Callable[[str, str, Mapping[str, Sequence[EncodedObject]]], Awaitable[Object]]
@@ -121,7 +120,7 @@ def _encode_step(step: ChainStep) -> Object:
         "by": step.by,
         "did": step.did,
         "object": subject.title,
-        "path": format_object_path(subject.kind.target(subject.namespace, subject.name)),
+        "path": subject.kind.target(subject.namespace, subject.name).path,
         "cause": step.cause,
         "fields": list(step.fields),
     }

@@ -15,7 +15,7 @@ from orchestrator.apimachinery.errors import StatusError
 from orchestrator.client import requests
 from orchestrator.client.client import Client
 from orchestrator.client.errors import TransportError
-from orchestrator.client.https import HttpTransport, build_query_string, build_request_body, build_url_path
+from orchestrator.client.https import HttpTransport, build_query_string, build_request_body
 from orchestrator.client.kinds import CONFIGMAPS, DEPLOYMENTS, NODES
 from orchestrator.client.kubeconfig import ClusterAccess
 from orchestrator.client.protocol import Options
@@ -28,9 +28,9 @@ def make_config_map(name: str, revision: int) -> Object:
 
 
 def test_paths_are_those_of_the_api() -> None:
-    assert build_url_path(CONFIGMAPS.target("default", "a")) == "/api/v1/namespaces/default/configmaps/a"
-    assert build_url_path(DEPLOYMENTS.target("x", "web", "scale")) == "/apis/apps/v1/namespaces/x/deployments/web/scale"
-    assert build_url_path(NODES.target("ignored", "one")) == "/api/v1/nodes/one"
+    assert CONFIGMAPS.target("default", "a").path == "/api/v1/namespaces/default/configmaps/a"
+    assert DEPLOYMENTS.target("x", "web", "scale").path == "/apis/apps/v1/namespaces/x/deployments/web/scale"
+    assert NODES.target("ignored", "one").path == "/api/v1/nodes/one"
 
 
 def test_only_options_that_are_set_are_in_the_query() -> None:

@@ -23,7 +23,7 @@ import aiohttp
 import orjson
 
 from orchestrator.client.client import Client
-from orchestrator.client.https import HttpTransport, build_url_path
+from orchestrator.client.https import HttpTransport
 from orchestrator.client.kinds import CONFIGMAPS, EVENTS, Kind
 from orchestrator.client.kubeconfig import ClusterAccess
 from tests.differential.scenario import COMPARED_KINDS, Object
@@ -181,7 +181,7 @@ class Kubernetes:
 
     async def watch_kind(self, kind: Kind) -> None:
         """The server ends a watch that falls behind, so the watch is resumed."""
-        url, revision = self.urls.api_server + build_url_path(kind.target("")), "0"
+        url, revision = self.urls.api_server + kind.target("").path, "0"
         while True:
             query = {"watch": "true", "resourceVersion": revision, "timeoutSeconds": "86400"}
             async with self.session.get(url, params=query, headers={"Authorization": f"Bearer {TOKEN}"}) as response:

@@ -10,7 +10,7 @@ from orchestrator.apimachinery.status_error import StatusError
 from orchestrator.bench.failure import BenchmarkError
 from orchestrator.client.client import Client
 from orchestrator.client.errors import TransportError
-from orchestrator.client.https import HttpTransport, build_url_path
+from orchestrator.client.https import HttpTransport
 from orchestrator.client.kinds import Kind
 from orchestrator.client.protocol import Options, Request, Response, Target, Verb
 
@@ -24,7 +24,7 @@ class RequestRefused(BenchmarkError):
     """The server has responded with an error."""
 
     def __init__(self, request: Request, error: StatusError) -> None:
-        super().__init__(f"the server refused to {request.verb} {build_url_path(request.target)}: {error.message}")
+        super().__init__(f"the server refused to {request.verb} {request.target.path}: {error.message}")
         self.code = error.code
 
 

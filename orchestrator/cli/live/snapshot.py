@@ -7,9 +7,10 @@ from typing import Any, NamedTuple
 
 from orchestrator.cli.remote.connection import TABLE, ApiError
 from orchestrator.cli.remote.session import CommandSession
-from orchestrator.cli.show.usage import METRICS_ROOT, format_usage, parse_usage
+from orchestrator.cli.show.usage import build_metrics_path, format_usage, parse_usage
 from orchestrator.cli.status import STATUS_PATH as STATUS
 from orchestrator.cli.status_view import format_count, format_summary, iter_tree_rows
+from orchestrator.client.target import Target
 
 Object = dict[str, Any]
 MAX_ROWS = 500
@@ -51,16 +52,16 @@ def read_snapshot(session: CommandSession) -> ClusterSnapshot:
 
 
 def _fetch_pod_page(session: CommandSession) -> TablePage:
-    namespace_path = f"/namespaces/{session.namespace}" if session.namespace else ""
-    table = session.connection.get(f"/api/v1{namespace_path}/pods", {"limit": MAX_ROWS}, accept=TABLE)
+    path = Target("", "v1", "pods", session.namespace).path
+    table = session.connection.get(path, {"limit": MAX_ROWS}, accept=TABLE)
     return build_page(
-        table, _fetch_usage(session, f"{METRICS_ROOT}{namespace_path}/pods"), namespaces=not session.namespace
+        table, _fetch_usage(session, build_metrics_path("pods", session.namespace)), namespaces=not session.namespace
     )
 
 
 def _fetch_node_page(session: CommandSession) -> TablePage:
     table = session.connection.get("/api/v1/nodes", {"limit": MAX_ROWS}, accept=TABLE)
-    return build_page(table, _fetch_usage(session, f"{METRICS_ROOT}/nodes"), namespaces=False)
+    return build_page(table, _fetch_usage(session, build_metrics_path("nodes")), namespaces=False)
 
 
 def _fetch_usage(session: CommandSession, path: str) -> dict[str, list[str]]:

@@ -2,9 +2,9 @@
 
 from __future__ import annotations
 
-from urllib.parse import quote
-
 import msgspec
+
+from orchestrator.client.target import Target
 
 
 class DiscoveredResource(msgspec.Struct, frozen=True):
@@ -39,8 +39,5 @@ class DiscoveredResource(msgspec.Struct, frozen=True):
     def build_path(self, namespace: str = "", name: str = "", subresource: str = "") -> str:
         """Build a URL path such as ``/apis/apps/v1/namespaces/default/deployments/web/scale``. Without a namespace, the
         path covers all namespaces."""
-        parts = [f"/apis/{self.group}" if self.group else "/api", self.version]
-        if namespace and self.namespaced:
-            parts += ["namespaces", quote(namespace)]
-        parts += [part for part in (self.resource, quote(name), subresource) if part]
-        return "/".join(parts)
+        scope = namespace if self.namespaced else ""
+        return Target(self.group, self.version, self.resource, scope, name, subresource).path

@@ -6,6 +6,7 @@ import time
 from collections.abc import Callable, Iterator
 from typing import Any, TypeVar
 
+from orchestrator.apimachinery.field_selectors import escape_field_value
 from orchestrator.cli.remote.connection import GONE, ApiError
 from orchestrator.cli.remote.resource import DiscoveredResource
 from orchestrator.cli.remote.session import CommandSession
@@ -23,7 +24,7 @@ def watch_object(
     """
     deadline = time.monotonic() + seconds
     path = resource.build_path(namespace)
-    fields = f"metadata.name={name}"
+    fields = f"metadata.name={escape_field_value(name)}"
     while True:
         listing = session.connection.get(path, {"fieldSelector": fields})
         items = listing.get("items") or []

@@ -5,10 +5,14 @@ from __future__ import annotations
 from typing import Any
 
 from orchestrator.apimachinery.quantity import Quantity
+from orchestrator.client.target import Target
 
 Object = dict[str, Any]
-METRICS_ROOT = "/apis/metrics.k8s.io/v1beta1"
 MEBI = 2**20
+
+
+def build_metrics_path(resource: str, namespace: str = "", name: str = "") -> str:
+    return Target("metrics.k8s.io", "v1beta1", resource, namespace, name).path
 
 
 def parse_usage(entry: Object) -> tuple[int, int]:

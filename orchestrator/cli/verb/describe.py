@@ -6,6 +6,7 @@ import argparse
 import sys
 from typing import Any
 
+from orchestrator.apimachinery.field_selectors import escape_field_value
 from orchestrator.apimachinery.selectors import format_selector
 from orchestrator.cli.describe import generic, node, pod, service, workload
 from orchestrator.cli.errors import print_error
@@ -68,7 +69,7 @@ def fetch_events(session: CommandSession, obj: Object) -> list[Object]:
     uid = metadata["uid"] if obj.get("kind") != "Node" else metadata["name"]
     # The events of a mirror pod have the uid of its static pod.
     uid = (metadata.get("annotations") or {}).get("kubernetes.io/config.mirror", uid)
-    fields = f"involvedObject.name={metadata['name']}"
+    fields = f"involvedObject.name={escape_field_value(metadata['name'])}"
     try:
         events = session.list(session.find_resource("events"), metadata.get("namespace", ""), fields=fields)
     except ApiError:

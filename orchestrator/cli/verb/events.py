@@ -6,6 +6,7 @@ import argparse
 from collections.abc import Sequence
 from typing import Any
 
+from orchestrator.apimachinery.field_selectors import escape_field_value
 from orchestrator.cli.remote import arguments as words
 from orchestrator.cli.remote import session as sessions
 from orchestrator.cli.remote.session import CommandSession
@@ -71,7 +72,7 @@ def build_object_selector(session: CommandSession, reference: str) -> str:
     if not reference:
         return ""
     resource, name = words.select_one_object(session, [reference])
-    return f"involvedObject.kind={resource.kind},involvedObject.name={name}"
+    return f"involvedObject.kind={resource.kind},involvedObject.name={escape_field_value(name)}"
 
 
 def print_event_table(events: Sequence[Object], session: CommandSession, options: argparse.Namespace) -> list[int]:

@@ -7,6 +7,7 @@ import sys
 from collections.abc import Iterator, Sequence
 from typing import Any
 
+from orchestrator.apimachinery.field_selectors import escape_field_value
 from orchestrator.cli.errors import CommandError
 from orchestrator.cli.remote import arguments as words
 from orchestrator.cli.remote import session as sessions
@@ -203,7 +204,7 @@ def watch_and_print(
     namespace = session.resolve_namespace(resource) if selection.names else session.namespace
     watch_query = build_selector_query(options)
     if selection.names:
-        watch_query["fieldSelector"] = f"metadata.name={selection.names[0]}"
+        watch_query["fieldSelector"] = f"metadata.name={escape_field_value(selection.names[0])}"
     accept = "application/json" if full_objects else TABLE
     path = resource.build_path(namespace)
     listing = session.connection.get(path, watch_query, accept=accept)

@@ -13,7 +13,7 @@ from orchestrator.cli.remote import session as sessions
 from orchestrator.cli.remote.connection import ApiError
 from orchestrator.cli.remote.session import CommandSession
 from orchestrator.cli.show.table import format_table
-from orchestrator.cli.show.usage import METRICS_ROOT, format_usage, parse_usage
+from orchestrator.cli.show.usage import build_metrics_path, format_usage, parse_usage
 
 Object = dict[str, Any]
 SORT_COLUMNS = {"cpu": 0, "memory": 1}
@@ -40,10 +40,13 @@ def run(options: argparse.Namespace) -> int:
     with CommandSession.from_options(options) as session:
         if options.what.startswith("n"):
             capacity = {node["metadata"]["name"]: node for node in session.list(session.find_resource("nodes"))}
-            rows = build_node_rows(fetch_metrics(session, f"{METRICS_ROOT}/nodes", options), capacity, options.sort_by)
+            rows = build_node_rows(
+                fetch_metrics(session, build_metrics_path("nodes", name=options.name), options),
+                capacity,
+                options.sort_by,
+            )
         else:
-            namespace_path = f"/namespaces/{session.namespace}" if session.namespace else ""
-            metrics = fetch_metrics(session, f"{METRICS_ROOT}{namespace_path}/pods", options)
+            metrics = fetch_metrics(session, build_metrics_path("pods", session.namespace, options.name), options)
             rows = build_pod_rows(
                 metrics, options.sort_by, namespaces=not session.namespace, containers=options.containers
             )
@@ -66,7 +69,7 @@ def start_live_view(options: argparse.Namespace) -> int:
 def fetch_metrics(session: CommandSession, path: str, options: argparse.Namespace) -> list[Object]:
     try:
         if options.name:
-            return [session.connection.get(f"{path}/{options.name}")]
+            return [session.connection.get(path)]
         metrics: list[Object] = session.connection.get(path, {"labelSelector": options.selector}).get("items") or []
     except ApiError as error:
         if (error.code in (404, 503) and error.reason != "NotFound") or "could not find" in str(error):

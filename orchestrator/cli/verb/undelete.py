@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import argparse
+import shlex
 from typing import Any
 
 from orchestrator.cli.errors import CommandError
@@ -39,7 +40,7 @@ def run(options: argparse.Namespace) -> int:
         title = resource.format_name(name)
         history = fetch_history(session, resource, name, 1)
         if history["exists"]:
-            raise CommandError(f"{title} exists; `podium history {title}` shows what it was")
+            raise CommandError(f"{title} exists; `podium history {shlex.quote(title)}` shows what it was")
         if not history["versions"]:
             raise CommandError(f"{title} is unknown, or was deleted before the recorded history")
         session.create(resource, build_recreatable_copy(history["versions"][-1]["object"]), dry_run=options.dry_run)

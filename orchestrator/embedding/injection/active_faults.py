@@ -6,11 +6,12 @@ import math
 from collections.abc import Callable, Sequence
 from fnmatch import fnmatchcase
 from typing import Any, NamedTuple, TypeVar
+from urllib.parse import unquote
 
 from actors import Clock
 from orchestrator.apimachinery import errors
 from orchestrator.apimachinery.errors import StatusError
-from orchestrator.client.protocol import Request, Target
+from orchestrator.client.protocol import Request
 from orchestrator.embedding.faults import Delay, Drop, Late, Outage, Refuse, TimeOut
 
 RequestFault = Drop | Late | Delay | Refuse | TimeOut | Outage
@@ -52,15 +53,7 @@ class ClientCall(NamedTuple):
         return self.path(self.requests[0]) if len(self.requests) == 1 else f"{len(self.requests)} requests"
 
     def path(self, request: Request) -> str:
-        return self.url or url_path(request.target)
-
-
-def url_path(target: Target) -> str:
-    """The path of the URL, such as ``/api/v1/namespaces/default/pods/web/status``."""
-    parts = ["", "apis", target.group, target.version] if target.group else ["", "api", target.version]
-    if target.namespace:
-        parts += ["namespaces", target.namespace]
-    return "/".join([*parts, target.resource, *filter(None, (target.name, target.subresource))])
+        return self.url or unquote(request.target.path)
 
 
 class ActiveFault:

@@ -1,0 +1,33 @@
+"""The address of an object or a collection in the API, and its URL path."""
+
+from __future__ import annotations
+
+from urllib.parse import quote
+
+import msgspec
+
+UNESCAPED = ":@*"
+"""Punctuation that stays readable in a path. In the APIs for custom metrics, the name ``*`` stands for all objects."""
+
+
+class Target(msgspec.Struct, frozen=True, array_like=True, gc=False):
+    """What a request is about: ``resource`` is the lower-case plural, ``group`` "" for core.
+
+    The fields are never percent-encoded, and a path always is, also in a JSON document or as the value of a parameter.
+    """
+
+    group: str
+    version: str
+    resource: str
+    namespace: str = ""
+    name: str = ""
+    subresource: str = ""
+
+    @property
+    def path(self) -> str:
+        """The URL path, such as ``/apis/apps/v1/namespaces/default/deployments/web/scale``."""
+        segments = ["apis", self.group, self.version] if self.group else ["api", self.version]
+        if self.namespace:
+            segments += ["namespaces", self.namespace]
+        segments += [self.resource, self.name, *self.subresource.split("/")]
+        return "".join(f"/{quote(segment, UNESCAPED)}" for segment in segments if segment)
