@@ -5,6 +5,6 @@
 - ``selection`` parses the selectors of a request. ``filtering`` tests the events of a watch that the store cannot
   select.
 - ``past``, ``history`` and ``timeline`` read the recorded history: objects at an earlier time, the versions of one
-  object, and the changes of all objects.
+  object, and the changes of all objects. ``visibility`` hides the history of earlier namespaces.
 - ``resource_metrics`` and ``components`` build objects that are never stored.
 """

@@ -16,9 +16,11 @@ from orchestrator.apiserver.authorization.authorizer import Authorizer, attribut
 from orchestrator.apiserver.frontend_messages import History, PastVersion, ReadHistory
 from orchestrator.apiserver.keys import object_key
 from orchestrator.apiserver.offloading import iter_slices
+from orchestrator.apiserver.reads.visibility import HistoryVisibility
+from orchestrator.apiserver.resource_lookup import resolve_resource
 from orchestrator.apiserver.storage import STORE_SECONDS, StoreClient
 from orchestrator.apiserver.versions import convert_stored_object, get_conversion
-from orchestrator.client.protocol import Verb
+from orchestrator.client.protocol import Request, Verb
 from orchestrator.store.archive.protocol import UNUSABLE, RecorderRequest
 from orchestrator.store.protocol import CommittedChange, GetChangesUntil, GetKeyChanges, StoreRequest
 
@@ -50,11 +52,12 @@ async def read_history(
     This requires the current permission to ``get`` the object. For a deleted object, access is checked by name.
     """
     target = request.target
-    resource = kinds.resource(target.group, target.version, target.resource)
-    if resource is None:
-        return History(status=errors.no_such_route().status)
+    attributes = attributes_of_target(Verb.GET, target)
+    visibility = HistoryVisibility(storage, recorder, authorizer, request.identity)
     try:
-        await authorizer.require_allowed(request.identity, attributes_of_target(Verb.GET, target))
+        resource = resolve_resource(kinds, Request(Verb.GET, target))
+        await authorizer.require_allowed(request.identity, attributes)
+        first_revision = await visibility.find_first_revision(attributes)
     except errors.StatusError as refused:
         return History(status=refused.status)
     key = object_key(target.group, target.resource, target.namespace, target.name)
@@ -63,6 +66,7 @@ async def read_history(
     before, searched = request.before, 0
     while not collector.is_full and searched < MAX_SEARCHED:
         page = await query_history(storage.store, recorder, GetKeyChanges(key, before, PAGE))
+        page = [change for change in page if change.revision >= first_revision]
         collector.add_versions(page)
         if len(page) < PAGE:
             before = 0

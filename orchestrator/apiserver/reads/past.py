@@ -5,19 +5,27 @@ from __future__ import annotations
 from collections.abc import Awaitable, Mapping, Sequence
 from typing import TypeVar, cast
 
+from msgspec.structs import replace
+
 from actors import Ref, Refused
 from orchestrator.apimachinery import errors
 from orchestrator.apimachinery.durations import parse_duration_with_days
 from orchestrator.apimachinery.timestamps import parse_time
+from orchestrator.apiserver.authorization.authorizer import attributes_of
+from orchestrator.apiserver.call import Call
 from orchestrator.apiserver.frontend_messages import FoundRevision
+from orchestrator.apiserver.reads.visibility import HistoryVisibility, fits_scope
 from orchestrator.apiserver.storage import STORE_SECONDS, StoreClient
 from orchestrator.store.archive.protocol import NOT_KEPT, UNUSABLE, FindHistoryPoint, HistoryPoint, RecorderRequest
-from orchestrator.store.protocol import GetReply, HistoryRead, RangeReply, StoreRequest
+from orchestrator.store.protocol import GetReply, HistoryRead, Range, RangeReply, StoreRequest
 
 EXPECTED = "expected a revision, a time such as 2026-12-20T14:05:00Z, or how long ago, such as 10m"
 MAX_DIGITS = 18
 """Maximum length of a revision: any number of 18 digits fits into 63 bits."""
 UNRECORDED = "this cluster records no history (setting history): give a revision of the last minutes, not a time"
+BEFORE_NAMESPACE = (
+    "the present namespace did not exist then, and earlier times need this permission at the cluster scope"
+)
 
 R = TypeVar("R")
 
@@ -49,6 +57,39 @@ class PastStoreClient(StoreClient):
 
     async def _await_reply(self, reply: Awaitable[R]) -> R:
         return await super()._await_reply(await_recorder_reply(reply))
+
+
+class VisiblePastStoreClient(PastStoreClient):
+    """The past as the caller of one request may see it.
+
+    Each read is checked, because a ``resourceVersion`` or a continue token can name another revision than ``at``.
+    """
+
+    def __init__(self, source: Ref[HistoryRead], visibility: HistoryVisibility, call: Call) -> None:
+        super().__init__(source, call.options.at)
+        self._visibility = visibility
+        self._call = call
+
+    async def get(self, keys: Sequence[str], revision: int = 0) -> GetReply:
+        await self._require_visible(revision or self._revision)
+        reply, resource = await super().get(keys, revision), self._call.resource
+        values = [value if value and fits_scope(resource, value.key) else None for value in reply.values]
+        return replace(reply, values=values)
+
+    async def _read_range(self, request: Range) -> RangeReply:
+        await self._require_visible(request.revision)
+        while True:
+            reply = await super()._read_range(request)
+            values = [value for value in reply.values if fits_scope(self._call.resource, value.key)]
+            if len(values) == len(reply.values):
+                return reply
+            if values or not reply.more:
+                return replace(reply, values=values, count=0)
+            request = replace(request, after=reply.values[-1].key)
+
+    async def _require_visible(self, revision: int) -> None:
+        if revision < await self._visibility.find_first_revision(attributes_of(self._call.request)):
+            raise self._call.forbidden(BEFORE_NAMESPACE)
 
 
 async def await_recorder_reply(reply: Awaitable[R]) -> R:

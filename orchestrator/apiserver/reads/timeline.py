@@ -8,6 +8,7 @@ from orchestrator.apiserver.authorization.authorizer import Authorizer, attribut
 from orchestrator.apiserver.frontend_messages import PastChange, ReadTimeline, Timeline
 from orchestrator.apiserver.keys import resource_prefix, split_key
 from orchestrator.apiserver.reads.history import get_writer_and_cause, query_history
+from orchestrator.apiserver.reads.visibility import HistoryVisibility, fits_scope
 from orchestrator.apiserver.storage import StoreClient
 from orchestrator.client.protocol import Target, Verb
 from orchestrator.store.archive.protocol import RecorderRequest
@@ -48,6 +49,7 @@ async def read_timeline(
     last = min(request.before - 1, newest) if request.before else newest
     changes: list[PastChange] = []
     searched = 0
+    visibility = HistoryVisibility(storage, recorder, authorizer, request.identity)
     while last > request.after and (
         page := await query_history(storage.store, recorder, GetChangesUntil(last, request.after))
     ):
@@ -60,13 +62,13 @@ async def read_timeline(
                 continue
             group, plural, namespace, name = split_key(change.value.key)
             resource = resources.get(resource_prefix(group, plural))
-            if resource is None:  # the kind's CustomResourceDefinition was deleted
+            # The kind's CustomResourceDefinition may have been deleted.
+            if resource is None or not fits_scope(resource, change.value.key):
                 continue
             target = Target(group, resource.version, plural, namespace, name)
-            if (
-                await authorizer.prefetch_and_decide(request.identity, attributes_of_target(Verb.GET, target))
-                is not None
-            ):
+            attributes = attributes_of_target(Verb.GET, target)
+            is_allowed = await authorizer.prefetch_and_decide(request.identity, attributes) is not None
+            if is_allowed and change.revision >= await visibility.find_first_revision(attributes):
                 by, _ = get_writer_and_cause(change)
                 changes.append(
                     PastChange(change.revision, change.at / 1000, by, _get_change_verb(change), resource.kind, target)
