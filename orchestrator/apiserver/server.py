@@ -38,6 +38,7 @@ from orchestrator.apiserver.bootstrap.default_objects import DefaultObjectReconc
 from orchestrator.apiserver.bootstrap.endpoint_reconciler import RECONCILE_SECONDS, EndpointReconciler
 from orchestrator.apiserver.bootstrap.endpoints import ServerAddress
 from orchestrator.apiserver.bootstrap.objects import build_bootstrap_objects
+from orchestrator.apiserver.call import Call
 from orchestrator.apiserver.config import ADMISSION_ORDER, ServerConfig, ServerIdentity
 from orchestrator.apiserver.conversion.converter import WebhookConverter
 from orchestrator.apiserver.conversion.reading import storage_for_reading
@@ -76,9 +77,10 @@ from orchestrator.apiserver.reads.get import get_object
 from orchestrator.apiserver.reads.history import read_history
 from orchestrator.apiserver.reads.list import list_objects
 from orchestrator.apiserver.reads.local import LocalReader
-from orchestrator.apiserver.reads.past import PastStoreClient, find_past_revision
+from orchestrator.apiserver.reads.past import VisiblePastStoreClient, find_past_revision
 from orchestrator.apiserver.reads.resource_metrics import ResourceMetricsHandler
 from orchestrator.apiserver.reads.timeline import read_timeline
+from orchestrator.apiserver.reads.visibility import HistoryVisibility
 from orchestrator.apiserver.reads.watch import start_watch
 from orchestrator.apiserver.registry.allocator import ServiceAllocator
 from orchestrator.apiserver.registry.eviction import evict_pod
@@ -389,7 +391,7 @@ class ApiServer(Actor):
             """Wrap a read handler, so that it is called with the storage, the arguments ``more`` and the request."""
             return lambda call: handler(
                 storage_for_reading(
-                    self._get_past_storage(call.options.at) if call.options.at else storage,
+                    self._get_past_storage(call) if call.options.at else storage,
                     self._converter,
                     call.resource,
                 ),
@@ -419,9 +421,10 @@ class ApiServer(Actor):
             components=partial(serve_component_statuses, storage),
         )
 
-    def _get_past_storage(self, revision: int) -> StoreClient:
-        """The store as it was at ``revision``."""
-        return PastStoreClient(self._recorder or self._store, revision)
+    def _get_past_storage(self, call: Call) -> StoreClient:
+        """The store as it was at the revision of the option ``at``, as far as the caller may see it."""
+        visibility = HistoryVisibility(self._storage, self._recorder, self._authorizer, call.identity)
+        return VisiblePastStoreClient(self._recorder or self._store, visibility, call)
 
     def _new_uid(self) -> str:
         return new_uid(self.context.random)
