@@ -50,7 +50,7 @@ def explain_deletion(kind: Kind, obj: Object, depth: int = 0) -> Search[RootCaus
         prefix = f"{name} was deleted, and waits for its objects"
         cause = yield from _explain_first_remaining([_read_defined_kind(obj)], obj, depth)
     if cause is not None:
-        return RootCause(f"{prefix}: {cause.sentence}", cause.next, (name, *cause.path))
+        return RootCause(f"{prefix}: {cause.sentence}", cause.next, (name, *cause.path), cause.is_known)
     own_cause = yield from (explain_pod(obj) if kind == PODS else explain_pending_deletion(kind, obj))
     return own_cause or explain_unknown(kind, obj, "is being deleted")
 
@@ -61,7 +61,7 @@ def _explain_namespace_content(namespace: Object) -> Search[RootCause | None]:
     if cause := (yield from _explain_first_remaining(namespaced_kinds, scope, 0)):
         return cause
     if is_condition_true(namespace, "NamespaceDeletionDiscoveryFailure"):
-        for service in (yield from list_objects(kinds.APISERVICES)):
+        for service in (yield from list_objects(kinds.APISERVICES, optional=True)):
             if cause := explain_conditions(kinds.APISERVICES, service):
                 remedy = f"Repair its server, or: kubectl delete {object_title(kinds.APISERVICES, service)}"
                 return RootCause(f"the objects of an API cannot be listed, because {cause.sentence}", remedy)
@@ -80,7 +80,9 @@ def _explain_first_remaining(
     """
     namespace = holder["metadata"].get("namespace", "")
     for kind in searched_kinds:
-        for obj in (yield from list_objects(kind, namespace)) if kind.namespaced or not namespace else ():
+        for obj in (
+            (yield from list_objects(kind, namespace, optional=True)) if kind.namespaced or not namespace else ()
+        ):
             references = obj["metadata"].get("ownerReferences") or ()
             blocked_uids = [reference["uid"] for reference in references if reference.get("blockOwnerDeletion")]
             if owned and holder["metadata"]["uid"] not in blocked_uids:
@@ -93,7 +95,7 @@ def _explain_first_remaining(
 def _list_kinds() -> Search[list[Kind]]:
     """The built-in kinds that components know, and all custom kinds."""
     built_in = (*kinds.WELL_KNOWN, *ROLE_KINDS.values(), *BINDING_KINDS, *WEBHOOK_KINDS)
-    custom = map(_read_defined_kind, (yield from list_objects(CUSTOMRESOURCEDEFINITIONS)))
+    custom = map(_read_defined_kind, (yield from list_objects(CUSTOMRESOURCEDEFINITIONS, optional=True)))
     return [kind for kind in dict.fromkeys((*built_in, *custom)) if kind not in UNSEARCHED_KINDS]
 
 

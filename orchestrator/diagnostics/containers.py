@@ -234,7 +234,10 @@ def _explain_crash(pod: Object, container: Object, status: Object, waiting: Obje
 def _explain_killed_run(pod: Object, container: Object, start: str, code: int, times: str) -> Search[RootCause | None]:
     """Explain a run that a failed probe or hook may have ended. Nodes drop repeated events, so the last may be old."""
     prefixes = ("Liveness", "Startup", "PostStart")
-    event = yield from find_latest_event(pod, "Unhealthy", HOOK_FAILED, container=container["name"], prefixes=prefixes)
+    has_checks = any(container.get(field) for field in ("livenessProbe", "startupProbe", "lifecycle"))
+    event = yield from find_latest_event(
+        pod, "Unhealthy", HOOK_FAILED, container=container["name"], prefixes=prefixes, optional=not has_checks
+    )
     if event is None:
         return None
     name = f"container {container['name']} of {object_title(PODS, pod)}"

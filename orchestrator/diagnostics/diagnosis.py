@@ -37,6 +37,7 @@ from orchestrator.diagnostics.deleted import explain_deleted
 from orchestrator.diagnostics.devices import explain_resource_claim
 from orchestrator.diagnostics.node import explain_static_pods
 from orchestrator.diagnostics.other import explain_certificate_request, explain_conditions, explain_quota
+from orchestrator.diagnostics.permissions import report_forbidden_reads
 from orchestrator.diagnostics.pod import explain_pod
 from orchestrator.diagnostics.policy import explain_network_policy
 from orchestrator.diagnostics.references import BINDING_KINDS, WEBHOOK_KINDS, explain_role_binding, explain_webhooks
@@ -88,7 +89,7 @@ def _explain_namespace(namespace: Object) -> Search[RootCause | None]:
                 reason = yield from DIAGNOSERS[kind](workload)
     if reason is None:
         return None
-    return RootCause(reason.sentence, reason.next, (object_title(NAMESPACES, namespace), *reason.path))
+    return RootCause(reason.sentence, reason.next, (object_title(NAMESPACES, namespace), *reason.path), reason.is_known)
 
 
 DIAGNOSERS: dict[Kind, Diagnoser] = {
@@ -117,6 +118,10 @@ DIAGNOSERS: dict[Kind, Diagnoser] = {
 
 def explain_object(kind: Kind, name: str, namespace: str = "") -> Search[RootCause | None]:
     """Why the object is in its state. None: nothing is wrong with it."""
+    return report_forbidden_reads(f"{kind.kind.lower()}/{name}", _diagnose_object(kind, name, namespace))
+
+
+def _diagnose_object(kind: Kind, name: str, namespace: str) -> Search[RootCause | None]:
     kind = next((known for known in DIAGNOSERS if (known.group, known.resource) == (kind.group, kind.resource)), kind)
     obj = yield from get_object(kind, name, namespace)
     if obj is None:
@@ -137,7 +142,7 @@ def _explain_missing_object(kind: Kind, name: str, namespace: str) -> Search[Roo
     object_name = f"{kind.kind.lower()}/{name}"
     where = f" in {namespace}" if kind.namespaced else ""
     field_selector = f"involvedObject.name={escape_field_value(name)},involvedObject.kind={kind.kind}"
-    events = yield from list_objects(EVENTS, namespace or "default", fields=field_selector)
+    events = yield from list_objects(EVENTS, namespace or "default", fields=field_selector, optional=True)
     ended = [event for event in events if event.get("reason") in REMOVAL_REASONS]
     ended = [event for event in ended if not event.get("message", "").startswith("Cancelling deletion")]
     if not ended:
@@ -146,8 +151,9 @@ def _explain_missing_object(kind: Kind, name: str, namespace: str) -> Search[Roo
             return deleted
     if not events:
         return RootCause(
-            f"{object_name} does not exist{where}, and no event of the last hour names it",
+            f"{object_name} does not exist{where}, and no event of the last hour was found for it",
             f"Check name and namespace: kubectl get {kind.resource} -A",
+            is_known=False,
         )
     event = max(ended or events, key=event_timestamp)
     return RootCause(

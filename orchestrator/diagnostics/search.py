@@ -14,6 +14,8 @@ from orchestrator.client.view import PartDecoder, View
 Result = TypeVar("Result")
 MAX_EVALUATED = 10_000
 """The most objects of one kind on which a plan or the scheduler is evaluated, which takes about a second of CPU."""
+FORBIDDEN = object()
+"""The response to a ``ReadObjects``, ``ReadAll`` or ``CheckMissing`` that is forbidden. See ``permissions``."""
 
 
 class ReadObjects(msgspec.Struct, frozen=True):
@@ -24,6 +26,8 @@ class ReadObjects(msgspec.Struct, frozen=True):
     name: str = ""
     labels: str = ""
     fields: str = ""
+    optional: bool = False
+    """Whether a forbidden list counts as empty, because the diagnosis concludes nothing from an empty list."""
 
 
 class ReadAll(msgspec.Struct, frozen=True):
@@ -130,8 +134,11 @@ def is_missing(kind: Kind, name: str, namespace: str = "") -> Search[bool]:
     return missing
 
 
-def list_objects(kind: Kind, namespace: str = "", *, labels: str = "", fields: str = "") -> Search[list[Object]]:
-    objects: list[Object] = yield ReadObjects(kind, namespace, "", labels, fields)
+def list_objects(
+    kind: Kind, namespace: str = "", *, labels: str = "", fields: str = "", optional: bool = False
+) -> Search[list[Object]]:
+    """The matching objects. If the user may not list them, the diagnosis ends, unless the list is ``optional``."""
+    objects: list[Object] = yield ReadObjects(kind, namespace, "", labels, fields, optional)
     return objects
 
 

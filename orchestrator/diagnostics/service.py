@@ -19,7 +19,7 @@ from orchestrator.client.kinds import (
 )
 from orchestrator.diagnostics.other import explain_unknown
 from orchestrator.diagnostics.policy import explain_isolated_service
-from orchestrator.diagnostics.search import RootCause, Search, get_object, is_missing, list_objects
+from orchestrator.diagnostics.search import RootCause, Search, get_object, is_missing, list_objects, list_views
 from orchestrator.diagnostics.text import (
     find_latest_event,
     format_labels,
@@ -45,7 +45,7 @@ def explain_service(service: Object) -> Search[RootCause | None]:
         if idle_reason is not None:
             return idle_reason
         namespace_pods = yield from list_objects(PODS, namespace)
-        elsewhere = yield from list_objects(PODS, labels=format_labels(selector))
+        elsewhere = yield from list_objects(PODS, labels=format_labels(selector), optional=True)
         return _explain_unmatched_selector(name, selector, namespace_pods, elsewhere)
     port_reason = _explain_port_mismatch(name, spec.get("ports") or (), pods)
     if port_reason is not None:
@@ -57,7 +57,9 @@ def explain_service(service: Object) -> Search[RootCause | None]:
     reason = yield from explain_unready_pods(pods)
     if reason is None:
         return explain_unknown(SERVICES, service, f"has no ready pod among the {len(pods)} that spec.selector matches")
-    return RootCause(f"{name} has no endpoints, because {reason.sentence}", reason.next, (name, *reason.path))
+    return RootCause(
+        f"{name} has no endpoints, because {reason.sentence}", reason.next, (name, *reason.path), reason.is_known
+    )
 
 
 def _explain_missing_address(name: str, service: Object) -> Search[RootCause | None]:
@@ -67,7 +69,7 @@ def _explain_missing_address(name: str, service: Object) -> Search[RootCause | N
     if ((service.get("status") or {}).get("loadBalancer") or {}).get("ingress"):
         return None
     prefix = f"{name} has no external address"
-    if not spec.get("loadBalancerClass") and (yield from find_latest_event(service, "NoAddress")) is not None:
+    if not spec.get("loadBalancerClass") and (yield from find_latest_event(service, "NoAddress", optional=False)):
         if spec.get("loadBalancerIP"):
             cause = f"{spec['loadBalancerIP']} (spec.loadBalancerIP) is not a free one of the setting"
             return RootCause(
@@ -107,7 +109,10 @@ def _explain_podless_workload(name: str, selector: Object, namespace: str) -> Se
                 reason = yield from explain_workload(kind, workload)
                 if reason is not None:
                     return RootCause(
-                        f"{name} has no endpoints, because {reason.sentence}", reason.next, (name, *reason.path)
+                        f"{name} has no endpoints, because {reason.sentence}",
+                        reason.next,
+                        (name, *reason.path),
+                        reason.is_known,
                     )
     return None
 
@@ -229,7 +234,7 @@ def explain_ingress(ingress: Object) -> Search[RootCause | None]:
             )
         reason = yield from explain_service(service)
         if reason is not None:
-            return RootCause(reason.sentence, reason.next, (name, *reason.path))
+            return RootCause(reason.sentence, reason.next, (name, *reason.path), reason.is_known)
     for tls in spec.get("tls") or ():
         secret = tls.get("secretName")
         if secret and (yield from is_missing(SECRETS, secret, namespace)):
@@ -243,7 +248,10 @@ def explain_ingress(ingress: Object) -> Search[RootCause | None]:
 
 
 def _explain_unserved_ingress(name: str, class_name: str | None) -> Search[RootCause]:
-    known = [ingress_class["metadata"]["name"] for ingress_class in (yield from list_objects(INGRESSCLASSES))]
+    classes = yield from list_views(INGRESSCLASSES)
+    if classes is None:
+        return RootCause(f"{name} has no address", "Check that a controller serves its class.", is_known=False)
+    known = [ingress_class.name for ingress_class in classes]
     if class_name and class_name not in known:
         return RootCause(
             f"{name} has no address: ingressclass/{class_name} (spec.ingressClassName) does not exist; "

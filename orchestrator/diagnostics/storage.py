@@ -49,6 +49,8 @@ def explain_claim(claim: Object, *, used: bool = False) -> Search[RootCause | No
         return (yield from _explain_named_volume(name, claim))
     class_name = get_storage_class_name(to_view(claim))
     storage_class = (yield from get_object(STORAGECLASSES, class_name)) if class_name else None
+    if class_name and storage_class is None and not (yield from is_missing(STORAGECLASSES, class_name)):
+        return None if used else explain_unknown(PERSISTENTVOLUMECLAIMS, claim, "is not bound")
     provisioner = (storage_class or {}).get("provisioner", NO_PROVISIONER)
     is_delayed = (storage_class or {}).get("volumeBindingMode") == "WaitForFirstConsumer"
     if provisioner == NO_PROVISIONER and (mismatch := (yield from _explain_volume_mismatch(name, claim))):

@@ -64,15 +64,22 @@ def event_timestamp(event: Object) -> str:
 
 
 def find_latest_event(
-    obj: Object, *reasons: str, since: str = "", container: str = "", prefixes: tuple[str, ...] = ("",)
+    obj: Object,
+    *reasons: str,
+    since: str = "",
+    container: str = "",
+    prefixes: tuple[str, ...] = ("",),
+    optional: bool = True,
 ) -> Search[Object | None]:
     """The newest event about ``obj`` with one of these reasons, whose message has one of the ``prefixes``.
 
     An event describes the past. The caller must check that the state still holds, or quote the event with its time.
     Events before the timestamp ``since``, and events about other containers than ``container``, are ignored.
+    A caller that concludes something from the lack of an event must clear ``optional``.
     """
     fields = f"involvedObject.uid={obj['metadata'].get('uid', '')}"
-    events = yield from list_objects(EVENTS, obj["metadata"].get("namespace") or "default", fields=fields)
+    namespace = obj["metadata"].get("namespace") or "default"
+    events = yield from list_objects(EVENTS, namespace, fields=fields, optional=optional)
     matching = [
         event
         for event in events

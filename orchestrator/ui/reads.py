@@ -9,14 +9,15 @@ from aiohttp import web
 from actors import LoopClock, Ref
 from orchestrator.api.custom.catalog import ResourceCatalog
 from orchestrator.api.reason import EXPLAINING_MANAGER
-from orchestrator.apimachinery import errors
 from orchestrator.apimachinery.encoded import decode_part
 from orchestrator.apiserver.frontend_messages import ReadHistory, ReadTimeline, ServerRequest
 from orchestrator.apiserver.http.audit import audit_additional_read, audit_as_read, get_request_origin
+from orchestrator.apiserver.resource_lookup import resolve_resource
 from orchestrator.client.kinds import Kind
-from orchestrator.client.protocol import ApiRequest, Identity, Options, Request, Response, Target
+from orchestrator.client.protocol import ApiRequest, Identity, Options, Request, Response, Target, Verb
 from orchestrator.client.requests import create, get, list_
 from orchestrator.diagnostics.search import (
+    FORBIDDEN,
     MAX_EVALUATED,
     CheckMissing,
     DryRun,
@@ -36,21 +37,25 @@ MAX_OBJECTS = 5000
 
 
 async def perform_read(api: Ref[ServerRequest], identity: Identity, query: ReadQuery, now: float | None = None) -> Any:
-    """Perform one read of a diagnosis as the user ``identity``. The result omits what that user may not read.
+    """Perform one read of a diagnosis as the user ``identity``.
 
     ``now`` is the cluster's time. It defaults to the time of the event loop.
     """
     match query:
         case ReadObjects() if query.name:
             response = await send_read(api, identity, get(query.kind, query.name, query.namespace))
+            if response.code == 403:
+                return FORBIDDEN
             return response.object.decode() if response.object is not None else None
         case ReadObjects():
             options = Options(limit=MAX_OBJECTS, label_selector=query.labels, field_selector=query.fields)
             response = await send_read(api, identity, list_(query.kind, query.namespace, options))
-            return [item.decode() for item in response.items or ()]
+            return FORBIDDEN if response.code == 403 else [item.decode() for item in response.items or ()]
         case ReadAll():
             options = Options(limit=MAX_EVALUATED, label_selector=query.labels)
             response = await send_read(api, identity, list_(query.kind, query.namespace, options))
+            if response.code == 403:
+                return FORBIDDEN
             return None if response.continue_token else response.items
         case ReadTime():
             return LoopClock().time() if now is None else now
@@ -62,7 +67,7 @@ async def perform_read(api: Ref[ServerRequest], identity: Identity, query: ReadQ
             return decode_part(response.body) if response.code >= 400 else None
         case CheckMissing():
             response = await send_read(api, identity, get(query.kind, query.name, query.namespace))
-            return response.code == 404
+            return FORBIDDEN if response.code == 403 else response.code == 404
         case ReadVersions():
             target = query.kind.target(query.namespace, query.name)
             history = await api.ask(
@@ -88,10 +93,7 @@ def parse_subject(request: web.BaseRequest, kinds: ResourceCatalog) -> Subject:
     """The object whose path is in the query, under which the request is audited. Raises BadRequest or NotFound."""
     target = parse_object_path(request)
     audit_as_read(target)
-    resource = kinds.resource(target.group, target.version, target.resource)
-    if resource is None:
-        raise errors.no_such_route()
-    return _to_subject(target, resource.kind)
+    return _to_subject(target, resolve_resource(kinds, Request(Verb.GET, target)).kind)
 
 
 def _to_subject(target: Target, kind: str) -> Subject:

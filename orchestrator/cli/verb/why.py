@@ -18,6 +18,7 @@ from orchestrator.client.kinds import PODS, Kind
 from orchestrator.diagnostics.diagnosis import explain_object
 from orchestrator.diagnostics.report import format_chain
 from orchestrator.diagnostics.search import (
+    FORBIDDEN,
     MAX_EVALUATED,
     CheckMissing,
     DryRun,
@@ -88,7 +89,7 @@ def _fetch_cause_chain(session: CommandSession, path: str) -> dict[str, Any]:
 
 
 def _perform_read(session: CommandSession, request: ReadQuery) -> Any:
-    """Perform one read of a diagnosis. The result is empty if access is denied or the server lacks the data."""
+    """Perform one read of a diagnosis. The result is empty if the server lacks the data."""
     try:
         match request:
             case ReadObjects():
@@ -116,6 +117,8 @@ def _perform_read(session: CommandSession, request: ReadQuery) -> Any:
     except ApiError as error:
         if isinstance(request, DryRun):
             return error.status
+        if error.code == 403 and isinstance(request, ReadObjects | ReadAll | CheckMissing):
+            return FORBIDDEN
         if error.code not in (400, 403, 404, 500):
             raise
         return error.code == 404 if isinstance(request, CheckMissing) else _get_empty_result(request)

@@ -57,7 +57,7 @@ def _explain_failure(scaler: Object, condition: Object) -> Search[RootCause]:
     prefix = f"{name} does not scale {_scale_target_title(scaler)}"
     lacks_samples = "no metrics returned" in message or "did not receive metrics" in message
     if lacks_samples and (cause := (yield from _explain_broken_target(scaler))):
-        return RootCause(f"{prefix}, because {cause.sentence}", cause.next, (name, *cause.path))
+        return RootCause(f"{prefix}, because {cause.sentence}", cause.next, (name, *cause.path), cause.is_known)
     for keyword, field, remedy in FAILURE_REASONS:
         if keyword in f"{condition.get('reason')} {message}":
             return RootCause(f"{prefix}: {message} ({field})", remedy)

@@ -27,7 +27,7 @@ from orchestrator.diagnostics.other import explain_unknown
 from orchestrator.diagnostics.search import (
     RootCause,
     Search,
-    list_views,
+    list_objects,
     read_time,
     to_view,
 )
@@ -51,11 +51,11 @@ def explain_cronjob(obj: Object) -> Search[RootCause | None]:
     schedule = parse_schedule_or_error(cron)
     if isinstance(schedule, str):
         return RootCause(f"{name} starts no Jobs: {to_clause(schedule)} (spec.schedule)", "Correct the schedule.")
-    listed = yield from list_views(JOBS, cron.namespace)
-    jobs, taken_names = filter_owned(listed or (), cron), {job.name for job in listed or ()}
+    listed = [to_view(job) for job in (yield from list_objects(JOBS, cron.namespace))]
+    jobs, taken_names = filter_owned(listed, cron), {job.name for job in listed}
     snapshot = CronJobSnapshot(cron, jobs, taken_names.__contains__, _read_schedule_change_time(obj), now)
     cause = yield from _explain_plan(cron, plan_cronjob(snapshot, schedule), schedule, jobs, now)
-    if cause is not None or listed is None:
+    if cause is not None:
         return cause
     return prepend_path(name, (yield from _explain_last_jobs(cron, jobs)))
 

@@ -61,7 +61,7 @@ def explain_job(obj: Object) -> Search[RootCause | None]:
                 f"{name} waits for the controller {manager} (spec.managedBy), which has not started it",
                 f"Check that {manager} runs, or create the Job without spec.managedBy.",
             )
-    elif (selected is not None or not job.status.get("active")) and (cause := (yield from _evaluate_plan(job, pods))):
+    elif (selected is not None or job.spec.get("suspend")) and (cause := (yield from _evaluate_plan(job, pods))):
         return cause
     cause = prepend_path(name, (yield from _explain_pods(pods)))
     if cause is None and not job.status.get("active") and not job.status.get("succeeded"):

@@ -80,7 +80,7 @@ def report_reason(title: str, reason: Reason, cause: RootCause | None = None) ->
     """Turn the reason of a plan for ``title`` into a diagnosis. ``cause`` explains the object that it waits for."""
     if cause is None:
         return RootCause(f"{title} {reason.clause}", reason.remedy or "Wait, or change that setting.")
-    return RootCause(f"{title} {reason.clause}: {cause.sentence}", cause.next, (title, *cause.path))
+    return RootCause(f"{title} {reason.clause}: {cause.sentence}", cause.next, (title, *cause.path), cause.is_known)
 
 
 def prepend_path(title: str, cause: RootCause | None) -> RootCause | None:

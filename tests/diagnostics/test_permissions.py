@@ -1,0 +1,49 @@
+"""A diagnosis concludes nothing from a read that its user may not make."""
+
+from __future__ import annotations
+
+import pytest
+
+from orchestrator import Behaviour, Rule
+from orchestrator.client import kinds
+from orchestrator.diagnostics.search import Subject
+from orchestrator.ui.reasons import build_why_response
+from tests.diagnostics.situations import pod, workload
+from tests.grants import BOB, build_binding, build_cluster_role
+
+pytestmark = pytest.mark.cluster(nodes=1)
+JOB = "template: {spec: {restartPolicy: Never, containers: [{name: main, image: app}]}}"
+CLAIM = "storageClassName: fast, accessModes: [ReadWriteOnce], resources: {requests: {storage: 1Gi}}"
+BACKEND = "defaultBackend: {service: {name: web, port: {number: 80}}}"
+
+
+def build_case(kind, spec, text):
+    manifest = f"{{apiVersion: {kind.api_version}, kind: {kind.kind}, metadata: {{name: web}}, spec: {{{spec}}}}}"
+    return kind, manifest, text
+
+
+CASES = [
+    build_case(kinds.SERVICES, "selector: {app: web}, ports: [{port: 80}]", "diagnosed: you may not list pods"),
+    build_case(kinds.SERVICES, "ports: [{port: 80}]", "diagnosed: you may not list endpointslices"),
+    build_case(kinds.NETWORKPOLICIES, "podSelector: {matchLabels: {app: web}}", "diagnosed: you may not list pods"),
+    build_case(kinds.INGRESSES, f"ingressClassName: podium, {BACKEND}", "has no address; you may not get service/web"),
+    build_case(kinds.PERSISTENTVOLUMECLAIMS, CLAIM, "you may not get storageclass/fast"),
+    build_case(kinds.JOBS, JOB, "only in part; you may not list pods"),
+    build_case(kinds.CRONJOBS, f"schedule: '@daily', jobTemplate: {{spec: {{{JOB}}}}}", "you may not list jobs"),
+    (kinds.DEPLOYMENTS, workload(), "only in part; you may not list pods"),
+    (kinds.PODS, pod(image="ending", container="livenessProbe: {tcpSocket: {port: 80}}"), "you may not list events"),
+    (kinds.PODS, pod("other"), "you may not list events"),
+]
+
+
+@pytest.mark.parametrize(("kind", "manifest", "text"), CASES, ids=[case[0].resource for case in CASES])
+async def test_the_missing_permission_is_named(cluster, kind, manifest, text):
+    cluster.behave(
+        Rule(Behaviour(run_seconds=1), image="ending"), Rule(Behaviour(run_seconds=float("inf")), image="app")
+    )
+    await cluster.apply([build_cluster_role("get", ["get"], [kind.resource]), build_binding("get", "default")])
+    await cluster.apply(manifest)
+    await cluster.advance(seconds=10)
+    with cluster._let_time_pass():
+        response = await build_why_response(cluster.api, BOB, Subject(kind, "default", "web"))
+    assert text in response["sentence"]
