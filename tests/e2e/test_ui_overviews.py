@@ -19,6 +19,8 @@ from tests.e2e.browser import (
     open_page,
     visit,
 )
+from tests.grants import build_binding, build_cluster_role
+from tests.object_names import PUNCTUATED_NAMES, build_role
 
 pytestmark = pytest.mark.e2e
 
@@ -306,16 +308,37 @@ def test_every_example_of_create_is_accepted(page, cluster):
         assert cluster.find(kind, "hello") is not None
 
 
-def test_a_user_with_few_permissions_is_told_what_is_missing(browser, page, cluster):
+def log_in_as_account(browser, page, account):
+    """A new page for a ServiceAccount of the namespace ``shop``."""
     request = {"apiVersion": "authentication.k8s.io/v1", "kind": "TokenRequest", "spec": {}}
     admin_token = page.evaluate("JSON.parse(localStorage['podium.session']).token")
     server = page.url.partition("/ui/")[0]
-    token_url = f"{server}/api/v1/namespaces/shop/serviceaccounts/storefront/token"
+    token_url = f"{server}/api/v1/namespaces/shop/serviceaccounts/{account}/token"
     response = page.request.post(token_url, data=request, headers={"Authorization": f"Bearer {admin_token}"})
     observer = open_page(browser)
     visit(observer, f"{server}/ui/object/{DEPLOYMENT}")
     observer.get_by_label("Or paste a bearer token").fill(response.json()["status"]["token"])
     observer.get_by_role("button", name="Log in").click()
+    return observer
+
+
+def test_a_user_who_may_list_but_not_watch_sees_changes(browser, page, cluster):
+    cluster.apply("{apiVersion: v1, kind: ServiceAccount, metadata: {name: lister, namespace: shop}}")
+    cluster.apply(
+        [build_cluster_role("list", ["list"]), build_binding("list", "shop", "system:serviceaccount:shop:lister")]
+    )
+    observer = log_in_as_account(browser, page, "lister")
+    expect(observer.get_by_text("you may not read deployment/")).to_be_visible()
+    show_screen(observer, "object/rbac.authorization.k8s.io/v1/roles/shop/late")
+    expect(observer.get_by_text("shop/late does not exist")).to_be_visible()
+    cluster.apply(build_role("late"), namespace="shop")
+    expect(observer.get_by_role("navigation", name="Views of this object")).to_be_visible()
+    expect(observer.locator(".lost[role=alert]")).to_have_count(0)
+    observer.context.close()
+
+
+def test_a_user_with_few_permissions_is_told_what_is_missing(browser, page, cluster):
+    observer = log_in_as_account(browser, page, "storefront")
     expect(get_section(observer, "CPU and memory")).to_contain_text("You do not have permission")
     expect(get_section(observer, "Related objects")).to_contain_text(re.compile("Services.*storefront.*replicasets"))
     for address, refused in (
@@ -333,6 +356,18 @@ def test_a_user_with_few_permissions_is_told_what_is_missing(browser, page, clus
     show_screen(observer, "workloads")
     expect(observer.get_by_text("If your permissions apply to one namespace, enter its name above.")).to_be_visible()
     observer.context.close()
+
+
+def test_objects_with_unusual_names_open_from_the_timeline(page, cluster):
+    for name in ("login:developers", "".join(PUNCTUATED_NAMES)):
+        cluster.apply(build_role(name))
+        cluster.apply(build_role(name, team="changed"))
+        show_screen(page, "timeline?ns=default")
+        page.get_by_role("link", name=f"role/{name}", exact=True).first.click()
+        tabs = page.get_by_role("navigation", name="Views of this object")
+        for tab, text in (("Why", f"created role/{name}"), ("History", "team: changed")):
+            tabs.get_by_role("link", name=tab, exact=True).click()
+            expect(page.get_by_role("main")).to_contain_text(text)
 
 
 def test_the_overviews_are_accessible_and_fit_a_phone(page):

@@ -91,7 +91,7 @@ export function chosen(parts: string[], kinds: Kind[]): Chosen | undefined {
 
 /** The address of the object at a path of the API, such as `/apis/apps/v1/namespaces/shop/deployments/web`. */
 export function addressOfPath(path: string): string {
-  const parts = path.split("/").filter(Boolean);
+  const parts = path.split("/").filter(Boolean).map(decodeURIComponent);
   const [group = NONE, version = ""] = parts[0] === "api" ? [NONE, parts[1]] : parts.slice(1);
   const below = parts.slice(parts[0] === "api" ? 2 : 3);
   const [resource = "", name = ""] = below.slice(-2);

@@ -1,6 +1,7 @@
 /** The objects at one path of the API, kept current by a watch. */
 
 import { useEffect, useReducer } from "preact/hooks";
+import { buildNameQuery } from "../model/selectors";
 import { ApiError, request } from "./http";
 import { openSocket } from "./socket";
 import type { ListOf, Obj } from "./types";
@@ -111,6 +112,7 @@ export class Feed {
     this.listed = true;
     this.truncated = Boolean(next);
     this.replace(found);
+    this.turn("live");
     this.watch();
   }
 
@@ -126,10 +128,7 @@ export class Feed {
     const from = `watch=true&allowWatchBookmarks=true&resourceVersion=${this.revision}`;
     const socket = (this.socket = openSocket(`${this.path}?${from}${this.query}`, ["binary.k8s.io"]));
     let expired = false;
-    socket.onopen = () => {
-      this.retry = FIRST_RETRY_MS;
-      this.turn("live");
-    };
+    socket.onopen = () => (this.retry = FIRST_RETRY_MS);
     socket.onmessage = ({ data }: MessageEvent<string>) => {
       const event = JSON.parse(data) as WatchEvent;
       if (event.type === "ERROR") expired = true;
@@ -141,8 +140,8 @@ export class Feed {
         void this.list();
         return;
       }
-      // The server ends each watch after a while. Only a failed attempt to resume means that the connection is lost.
-      if (this.retry > FIRST_RETRY_MS) this.turn("lost");
+      // The server ends each watch after a while. If it cannot be resumed, the user may lack the permission to watch:
+      // the feed then lists repeatedly, and only a failed list means that the connection is lost.
       this.again(() => (this.retry > 4 * FIRST_RETRY_MS ? void this.list() : this.watch()));
     };
   }
@@ -224,7 +223,7 @@ export function useObjects(paths: string[]): Obj[] {
 /** The path of an object's collection, and the query that selects the object. */
 function splitObjectPath(path: string): [string, string] {
   const at = path.lastIndexOf("/");
-  return [path && path.slice(0, at), `&fieldSelector=${encodeURIComponent(`metadata.name=${path.slice(at + 1)}`)}`];
+  return [path && path.slice(0, at), buildNameQuery(decodeURIComponent(path.slice(at + 1)))];
 }
 
 /** Whether a watch is waiting for the server. */

@@ -53,3 +53,8 @@ export function buildLabelQuery(selector: Selector): string {
 export function buildFieldQuery(selector: string): string {
   return `&fieldSelector=${encodeURIComponent(selector)}`;
 }
+
+/** The query that selects the object `name`. The name of a role, for example, may contain a comma. */
+export function buildNameQuery(name: string): string {
+  return buildFieldQuery(`metadata.name=${name.replace(/[\\,=]/g, "\\$&")}`);
+}

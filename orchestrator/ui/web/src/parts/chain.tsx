@@ -52,7 +52,7 @@ export function Chain({ path, version }: { path: string; version: string }) {
   }, [path, version]);
   if (error) return <Problem text={error} />;
   if (!told) return <Loading />;
-  if (!told.steps.length) return <p class="quiet">No change of it is recorded.</p>;
+  if (!told.steps.length) return <p class="quiet">No change that you may read is recorded.</p>;
   return (
     <>
       <Steps steps={told.steps} />

@@ -6,6 +6,7 @@ import { type Kind, getBuiltInName, pathOf, useKinds } from "../api/kinds";
 import { openSocket } from "../api/socket";
 import type { Meta, Table } from "../api/types";
 import { assessPodStatus } from "../model/health";
+import { buildNameQuery } from "../model/selectors";
 import { count, formatCell, formatPluralKind } from "../model/text";
 import { Age, Badge, Link, Loading, Problem, describeForbidden, messageOf } from "../parts/common";
 import { Grid, type GridColumn } from "../parts/grid";
@@ -28,7 +29,7 @@ interface Listing {
 
 async function read(path: string, pages: number, name: string): Promise<Listing> {
   const rows: Row[] = [];
-  const fields = name ? `&fieldSelector=${encodeURIComponent(`metadata.name=${name}`)}` : "";
+  const fields = name ? buildNameQuery(name) : "";
   let next = "";
   let table: Table;
   let columns: Table["columnDefinitions"] = [];

@@ -99,7 +99,7 @@ export function Timeline() {
               ))}
             </tbody>
           </table>
-          {!shown.length && <p class="quiet">No such change is recorded{page!.next ? " among the latest" : ""}.</p>}
+          {!shown.length && <p class="quiet">No such change that you may read is recorded{page!.next ? " among the latest" : ""}.</p>}
         </div>
       )}
       {page && page.next > 0 && (
@@ -131,7 +131,7 @@ function Between({ namespace, from, to }: { namespace: string; from: number; to:
         From revision {from} to {to}
       </h2>
       {page.next > 0 && <p class="quiet">Only the objects written since revision {page.next} are listed: choose closer revisions.</p>}
-      {!objects.size && <p class="quiet">Nothing differs.</p>}
+      {!objects.size && <p class="quiet">Nothing that you may read differs.</p>}
       {[...objects].map(([path, changes]) => {
         const ends = [changes.at(-1)!.verb === "created" && "created", changes[0]!.verb === "deleted" && "deleted"];
         return (
