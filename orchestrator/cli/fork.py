@@ -26,6 +26,11 @@ if TYPE_CHECKING:
     from orchestrator.embedding.cluster import Cluster
 
 Object = dict[str, Any]
+REQUIRED_RESOURCES = (
+    *("nodes", "pods", "replicationcontrollers", "jobs.batch", "cronjobs.batch"),
+    *("deployments.apps", "replicasets.apps", "statefulsets.apps", "daemonsets.apps"),
+)
+"""Without all objects of these resources, a copy says nothing about what would happen to pods."""
 
 
 def arguments(parser: argparse.ArgumentParser) -> None:
@@ -46,22 +51,30 @@ def run(options: argparse.Namespace) -> int:
     if not options.after:
         raise CommandError("podium fork: expected a command, as in: podium fork -- kubectl drain node-1", code=2)
     begin: float | None = None
+    missing: list[str] = []
+    namespace = options.namespace or ""
     if options.snapshot:
         if options.at:
             raise CommandError("podium fork: a snapshot holds one point in time: give --at or --snapshot", code=2)
         dump, begin = read_snapshot(options.snapshot)
     else:
         with CommandSession.from_options(options) as session:
-            dump = read_cluster_objects(session)
+            dump, missing = read_cluster_objects(session)
+            namespace = session.namespace
             begin = session.now if options.at else None
     from orchestrator.testing.companion import log_errors_only
 
     log_errors_only()
-    return asyncio.run(_run_on_fork(dump, options.after, options.within, begin))
+    return asyncio.run(
+        _run_on_fork(dump, options.after, options.within, begin, namespace=namespace, is_complete=not missing)
+    )
 
 
-def read_cluster_objects(session: CommandSession) -> list[Object]:
-    """Every object that the user may read."""
+def read_cluster_objects(session: CommandSession) -> tuple[list[Object], list[str]]:
+    """Every object that the user may list in the whole cluster, and the names of the other resources.
+
+    Raises ``CommandError`` if one of ``REQUIRED_RESOURCES`` is among the latter.
+    """
     from orchestrator.embedding.forks.forking import REGENERATED_RESOURCES
 
     objects: list[Object] = []
@@ -77,9 +90,11 @@ def read_cluster_objects(session: CommandSession) -> list[Object]:
             if error.code not in (403, 404, 405):
                 raise
             forbidden.append(resource.plural_name)
+    if required := [name for name in REQUIRED_RESOURCES if name in forbidden]:
+        raise CommandError(f"podium fork copies the whole cluster, but you may not list all {', '.join(required)}")
     if forbidden:
         print(f"not copied, because you may not read them: {', '.join(forbidden)}", file=sys.stderr)
-    return objects
+    return objects, forbidden
 
 
 def read_snapshot(path: Path) -> tuple[list[Object], float | None]:
@@ -98,7 +113,15 @@ def read_snapshot(path: Path) -> tuple[list[Object], float | None]:
     return decode_store_objects(values), saved or None
 
 
-async def _run_on_fork(dump: list[Object], command_line: list[str], within: float, begin: float | None) -> int:
+async def _run_on_fork(
+    dump: list[Object],
+    command_line: list[str],
+    within: float,
+    begin: float | None,
+    *,
+    namespace: str,
+    is_complete: bool,
+) -> int:
     from orchestrator.embedding.cluster import Fork
     from orchestrator.embedding.forks.forking import describe_changes, read_workload_pods
     from orchestrator.embedding.unmet import Unmet
@@ -109,18 +132,19 @@ async def _run_on_fork(dump: list[Object], command_line: list[str], within: floa
         for skipped in cluster.skipped:
             print(f"not copied: {skipped.what}: {skipped.reason}", file=sys.stderr)
         began = cluster.age()
-        code = await _run_command(cluster, command_line)
+        code = await _run_command(cluster, command_line, namespace)
         try:
             await cluster.changes(within)
         except Unmet:
             print(f"the copy did not settle within {format_duration(within)} of its time", file=sys.stderr)
         after = await read_workload_pods(cluster)
         change_lines = describe_changes(before, after)
-        print(
-            f"\nafter {format_duration(cluster.age() - began)} of its time:"
-            if change_lines
-            else "\nno pod would change"
-        )
+        if not is_complete:
+            print("\nthe copy lacks objects that you may not read, so the cluster may behave differently")
+        if change_lines:
+            print(f"\nafter {format_duration(cluster.age() - began)} of its time:")
+        else:
+            print("\nno pod would change" if is_complete else "no pod of the copy changed")
         print(*(f"  {line}" for line in change_lines), sep="\n")
         for name, workload in after.items():
             newly_waiting = len(workload.waiting) - len(before[name].waiting if name in before else ())
@@ -136,14 +160,14 @@ async def _explain_waiting_pod(cluster: Cluster, pod: str) -> str:
     return await cluster.why("pod", name, namespace=namespace) or f"pod/{name} is starting"
 
 
-async def _run_command(cluster: Cluster, command_line: list[str]) -> int:
+async def _run_command(cluster: Cluster, command_line: list[str], namespace: str) -> int:
     """Run the command against the copy, whose time passes while the command waits."""
     from orchestrator.testing.pacing import advance_time_for_clients
 
     with tempfile.TemporaryDirectory(prefix="podium-fork-") as folder:
         kubeconfig = Path(folder) / "kubeconfig"
         kubeconfig.touch(mode=0o600)
-        kubeconfig.write_text(cluster.kubeconfig())
+        kubeconfig.write_text(cluster.kubeconfig(namespace=namespace))
         environment = {**os.environ, "KUBECONFIG": str(kubeconfig), "KUBECACHEDIR": str(Path(folder) / "cache")}
         try:
             command = await asyncio.create_subprocess_exec(*command_line, env=environment)

@@ -7,19 +7,23 @@ from typing import Any
 
 import orjson
 import pytest
+import yaml
 from aiohttp import web
 
 from actors import Actor, System
+from orchestrator import Cluster
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.errors import StatusError
 from orchestrator.client import requests
 from orchestrator.client.client import Client
 from orchestrator.client.errors import TransportError
 from orchestrator.client.https import HttpTransport, build_query_string, build_request_body
-from orchestrator.client.kinds import CONFIGMAPS, DEPLOYMENTS, NODES
+from orchestrator.client.kinds import CONFIGMAPS, DEPLOYMENTS, NODES, Kind
 from orchestrator.client.kubeconfig import ClusterAccess
+from orchestrator.client.kubeconfig.reader import parse_kubeconfig
 from orchestrator.client.protocol import Options
 from orchestrator.store.protocol import Changes, Refusal, WatchEnded
+from tests.object_names import PUNCTUATED_NAMES, ROUTE_WORDS, build_role
 
 
 def make_config_map(name: str, revision: int) -> Object:
@@ -173,3 +177,20 @@ async def test_an_unreachable_server_is_a_transport_error() -> None:
     with pytest.raises(TransportError, match="expected a response"):
         await client.get(CONFIGMAPS, "a", "default")
     await client.transport.close()
+
+
+@pytest.mark.slow
+@pytest.mark.real_loop
+async def test_a_name_addresses_only_the_object_of_that_name() -> None:
+    roles = Kind("rbac.authorization.k8s.io", "v1", "roles", "Role", True)
+    async with Cluster(0, serve=True) as cluster:
+        transport = HttpTransport(parse_kubeconfig(yaml.safe_load(cluster.kubeconfig()), "kubeconfig"))
+        client = Client(transport)
+        try:
+            for name in ("a", *PUNCTUATED_NAMES, *ROUTE_WORDS):
+                await client.create(roles, build_role(name), "default")
+                assert (await client.get(roles, name, "default"))["metadata"]["name"] == name
+            with pytest.raises(StatusError):
+                await client.get(CONFIGMAPS, "..", "default")
+        finally:
+            await transport.close()

@@ -39,7 +39,13 @@ class ClusterSnapshot(NamedTuple):
 
 def read_snapshot(session: CommandSession) -> ClusterSnapshot:
     """Read the pods, the nodes and, from a Podium server, the actors. Raises ``CommandError``."""
-    pages = {PODS: _fetch_pod_page(session), NODES: _fetch_node_page(session)}
+    pages = {PODS: _fetch_pod_page(session)}
+    try:
+        pages[NODES] = _fetch_node_page(session)
+    except ApiError as error:
+        if error.code != 403:
+            raise
+        pages[NODES] = TablePage(("You may not list nodes.",), ())
     try:
         status = session.connection.get(STATUS)
     except ApiError as error:

@@ -72,7 +72,8 @@ def fetch_events(session: CommandSession, obj: Object) -> list[Object]:
     fields = f"involvedObject.name={escape_field_value(metadata['name'])}"
     try:
         events = session.list(session.find_resource("events"), metadata.get("namespace", ""), fields=fields)
-    except ApiError:
+    except ApiError as error:
+        print(f"warning: the events are left out: {error}", file=sys.stderr)
         return []
     return [event for event in events if (event.get("involvedObject") or {}).get("uid") in (uid, metadata["uid"])]
 
@@ -80,7 +81,9 @@ def fetch_events(session: CommandSession, obj: Object) -> list[Object]:
 def fetch_node_lease(session: CommandSession, obj: Object) -> Object | None:
     try:
         return session.get(session.find_resource("leases"), obj["metadata"]["name"], "kube-node-lease")
-    except ApiError:
+    except ApiError as error:
+        if error.code != 404:
+            print(f"warning: the lease is left out: {error}", file=sys.stderr)
         return None
 
 

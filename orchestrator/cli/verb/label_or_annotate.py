@@ -31,7 +31,7 @@ def split_targets_and_changes(arguments: Sequence[str]) -> tuple[list[str], dict
     changes: dict[str, str | None] = {}
     for argument in arguments:
         key, equals, value = argument.partition("=")
-        if equals:
+        if equals and targets:  # The first argument selects objects, and the name of a role may contain "=".
             changes[key] = value
         elif argument.endswith("-") and targets:
             changes[argument[:-1]] = None

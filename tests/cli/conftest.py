@@ -1,0 +1,31 @@
+from __future__ import annotations
+
+import pytest
+import yaml
+
+from orchestrator import Cluster
+from orchestrator.cli.main import main
+
+
+@pytest.fixture(scope="module")
+def served_cluster():
+    with Cluster.start(nodes=1, serve=True) as started:
+        yield started
+
+
+@pytest.fixture
+def run_podium(served_cluster, tmp_path, monkeypatch, capfd):
+    """Run a command in this process, as the administrator or as ``user``. Check its exit code and return its output."""
+    monkeypatch.setenv("KUBECONFIG", str(tmp_path / "kubeconfig"))
+    monkeypatch.setenv("XDG_CACHE_HOME", str(tmp_path))
+
+    def run(*arguments, user="", code=0):
+        kubeconfig = yaml.safe_load(served_cluster.kubeconfig())
+        kubeconfig["users"][0]["user"]["as"] = user
+        (tmp_path / "kubeconfig").write_text(yaml.safe_dump(kubeconfig))
+        exit_code = main(arguments)
+        output = "".join(capfd.readouterr())
+        assert exit_code == code, output
+        return output
+
+    return run
