@@ -27,6 +27,14 @@ class HijackedConnection(asyncio.StreamReaderProtocol):
         self._is_lost = True
         super().connection_lost(exc)
 
+    def pause_writing(self) -> None:
+        super().pause_writing()
+        self._original_protocol.pause_writing()  # The server limits the memory of blocked connections.
+
+    def resume_writing(self) -> None:
+        super().resume_writing()
+        self._original_protocol.resume_writing()
+
     def restore_and_close(self) -> None:
         """Close the connection. aiohttp's protocol is notified, because it releases what belongs to the connection."""
         self._hijacked_transport.set_protocol(self._original_protocol)

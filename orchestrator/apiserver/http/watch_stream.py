@@ -99,6 +99,8 @@ async def stream_watch(
             return stream
         finally:
             await context.stop_child(sink)
+            while not frames.empty():  # The stopped actor keeps the queue until the garbage collector's next pass.
+                frames.get_nowait()
 
 
 def _may_compress(exchange: Exchange, view: ResponseFormat) -> bool:

@@ -234,8 +234,8 @@ class WatchWriter:
             await stream.write(self.encoder.encode_bookmark(revision))
 
     async def _write_frame(self, stream: MonitoredStream, credit: WatchCreditControl, frame: Changes) -> None:
-        self._current_bytes = len(frame.encoded)
-        await credit.begin_frame(self._current_bytes, self.frames.qsize())
+        self._current_bytes = 2 * len(frame.encoded)  # The decoded events are a copy.
+        await credit.begin_frame(len(frame.encoded), self.frames.qsize())
         async for data in self.encoder.encode_events(frame.events):
             await stream.write(data)
         credit.end_turn()

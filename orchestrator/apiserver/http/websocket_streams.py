@@ -6,7 +6,7 @@ import asyncio
 import base64
 from collections.abc import Awaitable, Callable, Mapping, Sequence
 
-from aiohttp import web
+from aiohttp import WSMsgType, web
 
 from orchestrator.apiserver.http.limits.slow_readers import Stream
 from orchestrator.apiserver.streaming.headers import TOKEN_PROTOCOL
@@ -35,7 +35,7 @@ class WebSocketLineWriter:
 
     async def write(self, data: bytes, /) -> None:
         for line in data.splitlines():
-            await self._socket.send_str(line.decode())
+            await self._socket.send_frame(line, WSMsgType.TEXT)
 
 
 class WebSocketChunkWriter:
@@ -86,6 +86,9 @@ async def _serve_websocket(
             task.cancel()
         await asyncio.gather(work, closed, return_exceptions=True)
         await socket.close()
+        if (error := socket.exception()) is not None:
+            # These references form a cycle, which would keep the unsent data until the garbage collector's next pass.
+            error.__traceback__ = error.__context__ = None
     return socket
 
 

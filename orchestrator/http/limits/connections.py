@@ -18,7 +18,7 @@ MAX_CONNECTIONS = 20_000
 MAX_CALLER_CONNECTIONS = 4_096
 """The most connections of one caller to one server. Over HTTP/1.1, each watch needs a connection."""
 MAX_UNIDENTIFIED_CONNECTIONS = 512
-"""A TLS connection that receives data at full speed has about 700 KB of buffers."""
+"""A connection that receives data at full speed has several hundred kilobytes of buffers."""
 EVICTION_SECONDS = 5.0
 """The age from which an unidentified connection is closed to make room. While all are younger, new connections wait in
 the kernel's backlog, so that a burst of genuine clients loses none."""
@@ -88,8 +88,7 @@ class ConnectionTable:
         Returns False if that would exceed a limit and the caller is not ``exempt``. The server must then refuse the
         request and close the connection.
         """
-        transport_socket = transport.get_extra_info("socket")
-        connection = None if transport_socket is None else self._by_descriptor.get(transport_socket.fileno())
+        connection = self.find_connection(transport)
         if connection is None:  # The connection is closing.
             return True
         caller = connection.address if user is None else user
@@ -102,6 +101,10 @@ class ConnectionTable:
         connection.caller = caller
         self._caller_counts[caller] += 1
         return True
+
+    def find_connection(self, transport: asyncio.BaseTransport) -> AcceptedSocket | None:
+        transport_socket = transport.get_extra_info("socket")
+        return None if transport_socket is None else self._by_descriptor.get(transport_socket.fileno())
 
     def disconnect_all(self, spared_descriptors: Collection[int] = ()) -> None:
         for descriptor, connection in self._by_descriptor.items():

@@ -16,6 +16,7 @@ from typing import Any
 
 from orchestrator.http.limits.connections import ConnectionTable
 from orchestrator.http.limits.timeouts import HEAD_SECONDS
+from orchestrator.http.limits.tls import TlsTransport
 
 BACKLOG = 1_024
 ACCEPT_BATCH = 100
@@ -54,7 +55,7 @@ class Listener:
         self._sockets = sockets
         self._make_protocol = make_protocol
         self._connections = connections
-        self._tls_options: dict[str, Any] = {} if tls is None else {"ssl": tls, "ssl_handshake_timeout": HEAD_SECONDS}
+        self._tls = tls
         self._loop = asyncio.get_running_loop()
         self._handshakes: set[asyncio.Task[None]] = set()
         self._waiting_sockets: set[socket.socket] = set()
@@ -116,5 +117,17 @@ class Listener:
 
     async def _create_transport(self, connection: socket.socket) -> None:
         self._waiting_sockets.discard(connection)
-        with suppress(OSError):  # The handshake failed, and the transport has closed the socket.
-            await self._loop.connect_accepted_socket(self._make_protocol, connection, **self._tls_options)
+        with suppress(OSError):  # The client has disconnected, or its time for the handshake is over.
+            if self._tls is None:
+                await self._loop.connect_accepted_socket(self._make_protocol, connection)
+            else:
+                await self._accept_tls(connection, TlsTransport(self._tls, self._make_protocol()))
+
+    async def _accept_tls(self, connection: socket.socket, transport: TlsTransport) -> None:
+        await self._loop.connect_accepted_socket(lambda: transport, connection)
+        try:
+            async with asyncio.timeout(HEAD_SECONDS):
+                await transport.handshake
+        except BaseException:
+            transport.abort()
+            raise

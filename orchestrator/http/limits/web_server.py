@@ -11,14 +11,13 @@ import logging
 import socket
 import ssl
 from collections.abc import Coroutine, Sequence
-from contextlib import suppress
-from typing import Any, cast
+from typing import Any, Protocol, cast
 
 from aiohttp import EMPTY_PAYLOAD, StreamReader, web
 from aiohttp.abc import AbstractStreamWriter
 from aiohttp.http import HttpProcessingError, RawRequestMessage
 
-from orchestrator.http.limits.connections import ConnectionTable
+from orchestrator.http.limits.connections import AcceptedSocket, ConnectionTable
 from orchestrator.http.limits.listener import Listener
 from orchestrator.http.limits.timeouts import HEAD_SECONDS, IDLE_SECONDS, STALL_SECONDS, Deadline
 from orchestrator.http.proxying import RequestHandler
@@ -34,6 +33,14 @@ MAX_LARGE_HEADS = 32
 """The most connections of one server that may buffer more than ``LARGE_HEAD_BYTES`` of a head at the same time."""
 
 
+class BlockingObserver(Protocol):
+    """Learns when a connection has to wait for its client to read, and when that wait or the connection ends."""
+
+    def add_blocked(self, connection: AcceptedSocket, transport: asyncio.Transport) -> None: ...
+
+    def remove_blocked(self, connection: AcceptedSocket) -> None: ...
+
+
 class LimitedWebServer(web.Server):
     """Calls ``handle`` with each request, and cancels the call when the client disconnects.
 
@@ -47,6 +54,7 @@ class LimitedWebServer(web.Server):
         self.cuts_stalled_readers = cuts_stalled_readers
         self.connection_table = ConnectionTable()
         self.large_heads: set[LimitedConnection] = set()
+        self.blocking_observer: BlockingObserver | None = None
         self._listeners: list[Listener] = []
 
     def __call__(self) -> Any:
@@ -71,20 +79,18 @@ class LimitedWebServer(web.Server):
         self.pre_shutdown()
         await self.shutdown(seconds)
         draining_descriptors = set()
-        for transport in transports:  # asyncio would wait 30 s for a silent client to close TLS.
-            with suppress(AttributeError):  # asyncio's TLS transport has no connection left once it was closed twice.
-                if transport.get_write_buffer_size():
-                    draining_descriptors.add(transport.get_extra_info("socket").fileno())
-                else:
-                    transport.abort()
+        for transport in transports:  # TLS would wait for a silent client to confirm the end.
+            if transport.get_write_buffer_size() and (accepted := self.connection_table.find_connection(transport)):
+                draining_descriptors.add(accepted.fileno())
+            else:
+                transport.abort()
         self.connection_table.disconnect_all(draining_descriptors)
 
     def abort_connections(self) -> None:
         """End all connections at once, for an owner whose time to ``close`` the server has run out."""
         for connection in self.connections:
-            with suppress(AttributeError):  # See ``close``.
-                if connection.transport is not None:
-                    connection.transport.abort()
+            if connection.transport is not None:
+                connection.transport.abort()
         self.connection_table.disconnect_all()
 
     def _create_request(
@@ -133,14 +139,17 @@ class LimitedConnection(web.RequestHandler):
         self._is_serving = False
         self._is_switched = False
         self._has_handler_returned = False
+        self._accepted: AcceptedSocket | None = None
 
     def connection_made(self, transport: asyncio.BaseTransport) -> None:
         super().connection_made(transport)
-        cast(asyncio.Transport, transport).set_write_buffer_limits(BUFFER_BYTES)  # The default for TLS is 512 KiB.
+        cast(asyncio.Transport, transport).set_write_buffer_limits(BUFFER_BYTES)
+        self._accepted = self._server.connection_table.find_connection(transport)
         self._read_deadline.set(HEAD_SECONDS)
 
     def connection_lost(self, exc: BaseException | None) -> None:
         self._stop_limiting()
+        self._report_unblocked()
         super().connection_lost(exc)
 
     def set_parser(self, *args: Any, **options: Any) -> None:
@@ -162,12 +171,19 @@ class LimitedConnection(web.RequestHandler):
 
     def pause_writing(self) -> None:
         super().pause_writing()
+        if self._server.blocking_observer and self._accepted and self.transport:
+            self._server.blocking_observer.add_blocked(self._accepted, self.transport)
         if (self._server.cuts_stalled_readers or self._has_handler_returned) and not self._is_switched:
             self._write_deadline.set(STALL_SECONDS)
 
     def resume_writing(self) -> None:
         super().resume_writing()
         self._write_deadline.suspend()
+        self._report_unblocked()
+
+    def _report_unblocked(self) -> None:
+        if self._server.blocking_observer and self._accepted:
+            self._server.blocking_observer.remove_blocked(self._accepted)
 
     def begin_request(self, body: StreamReader) -> None:
         self._body, self._is_serving, self._is_idle = body, True, False

@@ -1,23 +1,28 @@
 """Disconnects clients that leave responses or watch events unread, so that the server can release the memory.
 
-A write is stalled if it is still blocked after ``CHECK_SECONDS``. Clients that keep reading are never affected. A
+A connection is stalled if it is still blocked after ``CHECK_SECONDS``. Clients that keep reading are never affected. A
 client whose watch was cut continues from the last event that it received.
 
 Until a stall is detected, each large response holds a copy of its objects. Lists, starting watches and large watch
 events of one user therefore take turns, and a turn lasts until the data is sent or the client counts as stalled.
+Watches whose clients lag take turns in a queue of their own, so that they do not delay the user's other requests.
 """
 
 from __future__ import annotations
 
 import asyncio
+import sys
 from collections import Counter
 from collections.abc import Callable
+from contextlib import suppress
+from dataclasses import dataclass
 from typing import Protocol
 
 from aiohttp import web
 
 from orchestrator.apimachinery import errors
-from orchestrator.apiserver.http.limits.turns import TimedTurn, TurnQueue
+from orchestrator.apiserver.http.limits.turns import WAIT_SECONDS, TimedTurn, TurnQueue
+from orchestrator.http.limits.connections import AcceptedSocket
 from orchestrator.http.limits.timeouts import STALL_SECONDS
 
 WRITE_BYTES = 256 * 1024
@@ -27,7 +32,14 @@ MAX_USER_UNREAD_BYTES = 64 * 1024 * 1024
 """The most bytes that the stalled responses of one user may hold. A user's only stalled response may be larger."""
 MAX_UNREAD_BYTES = 256 * 1024 * 1024
 """The most bytes that the stalled responses of all users may hold."""
+CONNECTION_BYTES = 128 * 1024
+"""The memory of a connection without its unsent data: the state and the buffers of TLS, the request and its tasks."""
+RELAY_BYTES = 2 * 1024 * 1024
+"""The estimate for the data that waits behind a log, an exec, a port-forward or a proxied response."""
 MAX_USER_TURNS = 8
+LAG_BYTES = 64 * 1024
+"""A client lags if the kernel holds more than this for the client, until the client reads again."""
+FIRST_LAG_CHECK_SECONDS = 0.02
 MAX_WAITING_TURNS = 10_000
 BUILD_TURN_SECONDS = 5.0
 """How long a turn lasts while the response is built. A slow conversion webhook must not block a user's other lists."""
@@ -63,44 +75,50 @@ class MonitoredStream:
     ) -> None:
         self._monitor = monitor
         self._stream = stream
-        self._request = request
+        self._transport = request.transport
         self._count_bytes = count_bytes
         self._write_size = 0
         self.user = user
 
     async def write(self, data: bytes, /) -> None:
         self._write_size = len(data)
-        self._monitor.begin_write(self)
+        self._monitor.writing_streams[self._transport] = self
         try:
             await self._stream.write(data)
         finally:
-            self._monitor.end_write(self)
+            self._monitor.writing_streams.pop(self._transport, None)
 
     async def take_turn(self) -> TimedTurn:
         """Wait for a turn to write a large event. Raises ConnectionError after disconnecting a user who gets none."""
         try:
-            return await self._monitor.take_turn(self.user, SEND_TURN_SECONDS)
-        except errors.StatusError as error:
-            self.disconnect()
-            raise ConnectionResetError(error.message) from error
+            return await self._monitor.take_event_turn(self.user, self._transport)
+        except (errors.StatusError, TimeoutError) as error:
+            if self._transport is not None:
+                self._transport.abort()
+            raise ConnectionResetError("the watch got no turn") from error
 
     def count_unread_bytes(self) -> int:
-        transport = self._request.transport
-        return self._count_bytes() + self._write_size + (0 if transport is None else transport.get_write_buffer_size())
+        """A blocked write exists twice: as it was passed in, and as a slice or in the format of the response."""
+        return self._count_bytes() + 2 * self._write_size
 
-    def disconnect(self) -> None:
-        if self._request.transport is not None:
-            self._request.transport.abort()
+
+@dataclass(slots=True)
+class BlockedConnection:
+    transport: asyncio.Transport
+    since: float | None = None
+    """The time of the first check that saw the connection."""
 
 
 class SlowReaderMonitor:
-    """Observes the blocked writes of one server. Its timer runs only while responses are being written."""
+    """Observes the blocked connections of one server. Its timer runs only while there are such connections."""
 
     def __init__(self) -> None:
         self._loop = asyncio.get_running_loop()
         self._turns = TurnQueue(MAX_USER_TURNS, MAX_WAITING_TURNS)
-        self._blocked_since: dict[MonitoredStream, float | None] = {}
-        """For each write in progress, oldest first: the time of the first check that saw it."""
+        self._lagging_turns = TurnQueue(MAX_USER_TURNS, MAX_WAITING_TURNS)
+        self.writing_streams: dict[asyncio.Transport | None, MonitoredStream] = {}
+        self._blocked: dict[AcceptedSocket, BlockedConnection] = {}
+        """Oldest first."""
         self._timer: asyncio.TimerHandle | None = None
 
     async def take_turn(self, user: str, seconds: float) -> TimedTurn:
@@ -108,13 +126,27 @@ class SlowReaderMonitor:
         await self._turns.acquire(user)
         return TimedTurn(self._turns, user, seconds)
 
-    def begin_write(self, stream: MonitoredStream) -> None:
-        self._blocked_since[stream] = None
-        if self._timer is None:
-            self._timer = self._loop.call_later(CHECK_SECONDS, self._check_writes)
+    async def take_event_turn(self, user: str, transport: asyncio.Transport | None) -> TimedTurn:
+        """Wait until a watch may write a large event. Raises TooManyRequests or ``TimeoutError``."""
+        queued_bytes, seconds = _count_kernel_bytes(transport), FIRST_LAG_CHECK_SECONDS
+        give_up_at = self._loop.time() + WAIT_SECONDS
+        while LAG_BYTES < queued_bytes <= _count_kernel_bytes(transport):
+            if self._loop.time() >= give_up_at:
+                raise TimeoutError
+            with suppress(TimeoutError):
+                async with asyncio.timeout(seconds):
+                    await self._lagging_turns.acquire(user)
+                return TimedTurn(self._lagging_turns, user, SEND_TURN_SECONDS)
+            seconds = min(2 * seconds, SEND_TURN_SECONDS)
+        return await self.take_turn(user, SEND_TURN_SECONDS)
 
-    def end_write(self, stream: MonitoredStream) -> None:
-        self._blocked_since.pop(stream, None)
+    def add_blocked(self, connection: AcceptedSocket, transport: asyncio.Transport) -> None:
+        self._blocked[connection] = BlockedConnection(transport)
+        if self._timer is None:
+            self._timer = self._loop.call_later(CHECK_SECONDS, self._check_connections)
+
+    def remove_blocked(self, connection: AcceptedSocket) -> None:
+        self._blocked.pop(connection, None)
 
     async def send_large_response(
         self, request: web.BaseRequest, user: str, response: web.Response
@@ -130,30 +162,43 @@ class SlowReaderMonitor:
             await stream.write(body[start : start + WRITE_BYTES])
         return sliced
 
-    def _check_writes(self) -> None:
+    def _check_connections(self) -> None:
         now, stalled_bytes = self._loop.time(), {}
-        for stream, since in list(self._blocked_since.items()):
-            if since is None:
-                self._blocked_since[stream] = now
-            elif now - since >= STALL_SECONDS:
-                self._disconnect(stream)
+        for connection, blocked in list(self._blocked.items()):
+            stream = self.writing_streams.get(blocked.transport)
+            if blocked.since is None:
+                blocked.since = now
+            elif stream is not None and now - blocked.since >= STALL_SECONDS:  # A pager may pause a log for longer.
+                self._disconnect(connection)
             else:
-                stalled_bytes[stream] = stream.count_unread_bytes()
+                waiting_bytes = RELAY_BYTES if stream is None else stream.count_unread_bytes()
+                stalled_bytes[connection] = CONNECTION_BYTES + blocked.transport.get_write_buffer_size() + waiting_bytes
         self._enforce_budgets(stalled_bytes)
-        self._timer = self._loop.call_later(CHECK_SECONDS, self._check_writes) if self._blocked_since else None
+        self._timer = self._loop.call_later(CHECK_SECONDS, self._check_connections) if self._blocked else None
 
-    def _enforce_budgets(self, stalled_bytes: dict[MonitoredStream, int]) -> None:
-        """Keep the most recently stalled responses that fit the budgets, and disconnect the others."""
-        user_bytes: Counter[str] = Counter()
+    def _enforce_budgets(self, stalled_bytes: dict[AcceptedSocket, int]) -> None:
+        """Keep the most recently stalled connections that fit the budgets, and disconnect the others."""
+        user_bytes: Counter[str | None] = Counter()
         total_bytes = 0
-        for stream, size in reversed(stalled_bytes.items()):
-            exceeds_user = stream.user in user_bytes and user_bytes[stream.user] + size > MAX_USER_UNREAD_BYTES
+        for connection, size in reversed(stalled_bytes.items()):
+            user = connection.caller
+            exceeds_user = user in user_bytes and user_bytes[user] + size > MAX_USER_UNREAD_BYTES
             if exceeds_user or (total_bytes and total_bytes + size > MAX_UNREAD_BYTES):
-                self._disconnect(stream)
+                self._disconnect(connection)
             else:
-                user_bytes[stream.user] += size
+                user_bytes[user] += size
                 total_bytes += size
 
-    def _disconnect(self, stream: MonitoredStream) -> None:
-        self.end_write(stream)
-        stream.disconnect()
+    def _disconnect(self, connection: AcceptedSocket) -> None:
+        self._blocked.pop(connection).transport.abort()
+
+
+def _count_kernel_bytes(transport: asyncio.Transport | None) -> int:
+    """The bytes in the send queue of the socket; 0 on systems other than Linux."""
+    if sys.platform != "linux" or transport is None or transport.is_closing():
+        return 0
+    import fcntl
+    import termios
+
+    count = fcntl.ioctl(transport.get_extra_info("socket").fileno(), termios.TIOCOUTQ, bytes(4))
+    return int.from_bytes(count, sys.byteorder)

@@ -1,25 +1,34 @@
 import asyncio
+import gc
 import re
+from collections import namedtuple
 from types import SimpleNamespace
 
 import aiohttp
 import pytest
+from aiohttp import web
 
 from orchestrator.apiserver.http.limits.slow_readers import (
     CHECK_SECONDS,
+    CONNECTION_BYTES,
     MAX_UNREAD_BYTES,
     MAX_USER_TURNS,
     MAX_USER_UNREAD_BYTES,
+    RELAY_BYTES,
     SEND_TURN_SECONDS,
     MonitoredStream,
     SlowReaderMonitor,
 )
+from orchestrator.apiserver.http.watching import WatchWriter
 from orchestrator.apiserver.http.websocket_streams import MAX_IGNORED_MESSAGE_BYTES
+from orchestrator.http.limits.listener import bind_sockets
 from orchestrator.http.limits.timeouts import STALL_SECONDS
+from orchestrator.http.limits.web_server import LimitedWebServer
+from orchestrator.http.tunnel import HijackedConnection
 from orchestrator.store.protocol import DEFAULT_WATCH_CREDIT
 from tests.apiserver.harness import config_map
 from tests.apiserver.http.secured_server import CONFIG_MAPS, start_secured_server
-from tests.http.limits.clients import run_until
+from tests.http.limits.clients import ManualTime, RawClients, run_until, settle
 
 MEBIBYTE = 1 << 20
 WEBSOCKET = (
@@ -28,18 +37,22 @@ WEBSOCKET = (
     "Sec-WebSocket-Version: 13",
     f"Sec-WebSocket-Key: {'A' * 22}==",
 )
+Connection = namedtuple("Connection", "caller abort get_write_buffer_size")
 
 
 async def find_disconnected(responses, seconds):
     """The positions of the blocked ``responses`` (user and size) that are disconnected within ``seconds``."""
-    monitor, disconnected, writes = SlowReaderMonitor(), [], []
+    monitor, disconnected, writes = SlowReaderMonitor(), [], {}
     blocked = SimpleNamespace(write=lambda data: asyncio.Event().wait())
     for position, (user, size) in enumerate(responses):
-        transport = SimpleNamespace(abort=lambda at=position: disconnected.append(at), get_write_buffer_size=lambda: 0)
-        stream = MonitoredStream(monitor, blocked, SimpleNamespace(transport=transport), user, lambda size=size: size)
-        writes.append(asyncio.create_task(stream.write(b"")))
+        connection = Connection(user, lambda at=position: disconnected.append(at), lambda: 1000)
+        request, waiting = SimpleNamespace(transport=connection), size - CONNECTION_BYTES - 1000
+        stream = MonitoredStream(monitor, blocked, request, user, lambda waiting=waiting: waiting)
+        monitor.add_blocked(connection, connection)
+        writes[connection] = asyncio.create_task(stream.write(b""))
     await asyncio.sleep(seconds)
-    for write in writes:
+    for connection, write in writes.items():
+        monitor.remove_blocked(connection)
         write.cancel()
     await asyncio.sleep(2 * CHECK_SECONDS)
     return disconnected
@@ -62,6 +75,39 @@ FULL_USERS = [(f"user-{number}", MAX_UNREAD_BYTES // 4) for number in range(4)]
 )
 async def test_stalled_responses_are_limited_in_size_and_time(responses, seconds, disconnected):
     assert await find_disconnected(responses, seconds) == disconnected
+
+
+@pytest.mark.slow
+@pytest.mark.real_loop
+@pytest.mark.parametrize("is_upgraded", [False, True])
+async def test_stalled_logs_and_tunnels_count_against_the_budget_but_have_no_time_limit(is_upgraded):
+    async def send_forever(request):
+        server.connection_table.identify(request.transport, request.path)
+        response = web.StreamResponse()
+        await response.prepare(request)
+        if not is_upgraded:
+            while True:
+                await response.write(bytes(65536))
+        tunnel = HijackedConnection(request.transport, request.protocol)
+        try:
+            while True:
+                tunnel.writer.write(bytes(65536))
+                await tunnel.writer.drain()
+        finally:
+            tunnel.restore_and_close()
+
+    manual_time, server, count = ManualTime(), LimitedWebServer(send_forever), MAX_USER_UNREAD_BYTES // RELAY_BYTES
+    server.blocking_observer = SlowReaderMonitor()
+    with RawClients(server.listen(await bind_sockets(host="127.0.0.1", port=0)).port) as clients:
+        for user in [b"bob", *[b"ann"] * count]:
+            await clients.connect().send(b"GET /%s HTTP/1.1\r\nHost: a\r\n\r\n" % user)
+        for seconds in (CHECK_SECONDS, CHECK_SECONDS, STALL_SECONDS):
+            await manual_time.advance(seconds)
+        open_count, is_bob_closed = len(server.connection_table), clients[0].is_closed
+    await settle()
+    await server.close(0)
+    assert count // 2 < open_count < count
+    assert not is_bob_closed
 
 
 async def create_large_objects(server, count):
@@ -117,6 +163,37 @@ async def test_a_user_starts_few_large_reads_at_once():
         assert (await server.call(token, f"{CONFIG_MAPS}/large-0"))[0] == 200
         await server.time.advance(SEND_TURN_SECONDS)
         assert await clients[-1].read_status() == 200
+
+
+@pytest.mark.slow
+@pytest.mark.real_loop
+async def test_stalled_watches_do_not_delay_a_watch_of_the_same_user_that_reads():
+    async with start_secured_server() as server:
+        token = await server.create_user("ann", "cluster-admin")
+        path = f"{CONFIG_MAPS}?watch=true"
+        *_, reader = [await server.send_head(token, "GET", path) for _ in range(2 * MAX_USER_TURNS + 1)]
+        for number in range(25):
+            await server.api.create("configmaps", config_map(f"c{number}", text="x" * 200_000 + f"end-{number}"))
+            await run_until(lambda number=number: b"end-%d" % number in reader.read()[-1000:])
+
+
+@pytest.mark.slow
+@pytest.mark.real_loop
+@pytest.mark.parametrize("headers", [(), WEBSOCKET], ids=["chunked", "websocket"])
+async def test_a_cut_watch_is_freed_without_the_garbage_collector(headers, request):
+    def count_watches():
+        return sum(type(obj) is WatchWriter for obj in gc.get_objects())
+
+    request.addfinalizer(gc.enable)
+    gc.disable()
+    async with start_secured_server() as server:
+        token = await server.create_user("ann", "cluster-admin")
+        await (await server.send_head(token, "GET", f"{CONFIG_MAPS}?watch=true", *headers)).wait_for_response()
+        await create_large_objects(server, 8)
+        count = count_watches()
+        for seconds in (CHECK_SECONDS, STALL_SECONDS):
+            await server.time.advance(seconds)
+        assert count_watches() == count - 1
 
 
 @pytest.mark.real_loop
