@@ -180,6 +180,7 @@ class HttpServer(Actor):
         self._bodies = BodyGate(self._api, self.context.random)
         self._slow_readers = SlowReaderMonitor()
         self._server = RepeatWebServer(ignore_disconnects(self._handle_request), self._build_responder)
+        self._server.blocking_observer = self._slow_readers
         self._router = Router(self.list_routes(), self.list_middleware())
         self._get_services = GetServices(
             self._state,
