@@ -19,12 +19,14 @@ class Authenticated(msgspec.Struct, frozen=True, array_like=True):
 
     ``status`` is the error if impersonation is forbidden (403). ``impersonator`` is the authenticated caller if
     ``identity`` is impersonated. ``seconds`` is how long the result holds for other requests with the same token.
+    ``reason`` says why authentication failed; it is for the log, not for the caller.
     """
 
     identity: Identity | None
     status: dict[str, Any] | None = None
     impersonator: Identity | None = None
     seconds: float = 0.0
+    reason: str = ""
 
 
 class Authenticate(Ask[Authenticated], wire_name="orchestrator.apiserver.door_messages.Authenticate"):
@@ -153,11 +155,12 @@ class MakeLink(Ask[LinkMade], wire_name="orchestrator.apiserver.door_messages.Ma
 
 
 class SessionOpened(msgspec.Struct, frozen=True, array_like=True):
-    """The reply to ``OpenSession``. ``token`` is "" if the code is unknown, used or expired."""
+    """The reply to ``OpenSession``. If the login is refused, ``token`` is "" and ``reason`` is for the log."""
 
     token: str = ""
     user: str = ""
     expires: float = 0.0
+    reason: str = ""
 
 
 class OpenSession(Ask[SessionOpened], wire_name="orchestrator.apiserver.door_messages.OpenSession"):

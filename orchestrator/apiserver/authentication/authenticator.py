@@ -25,7 +25,14 @@ UID_ATTRIBUTE = "1.3.6.1.4.1.57683.2"
 
 
 class Unauthenticated(Exception):
-    """The credentials are invalid. The message appears only in a TokenReview; other callers just get 401."""
+    """The credentials are invalid. The message appears only in a TokenReview; other callers just get 401.
+
+    ``reason`` is the text for the log, by default the message. Neither may contain the token or a part of it.
+    """
+
+    def __init__(self, message: str, reason: str = "") -> None:
+        super().__init__(message)
+        self.reason = reason or message
 
 
 def read_certificate_identity(subject: Mapping[str, Any]) -> Identity | None:
@@ -54,6 +61,11 @@ def get_certificate_seconds_left(certificate: Mapping[str, Any]) -> float:
     Like TLS, this function uses the machine's clock, even if the cluster's clock is virtual.
     """
     return _parse_certificate_time(certificate["notAfter"]) - time.time() if "notAfter" in certificate else math.inf
+
+
+def describe_certificate(certificate: Mapping[str, Any]) -> str:
+    identity = read_certificate_identity(certificate)
+    return "the client certificate" + (f" of {identity.user}" if identity else "")
 
 
 _parse_certificate_time = lru_cache(4096)(ssl.cert_time_to_seconds)
@@ -111,17 +123,24 @@ class TokenAuthenticator:
         try:
             return await self._authenticate_service_account(token, audiences)
         except Unauthenticated as error:
-            last_error = error
+            message = account_error = str(error)
+        reasons = []
         server_audiences = tuple(audience for audience in audiences if audience in self._audiences)
         for reader in self.others if server_audiences else ():
             try:
                 identity = await reader.authenticate(token)
             except Unauthenticated as error:
-                last_error = error
+                message = str(error)
+                reasons.append(error.reason)
             else:
                 if identity is not None:
                     return identity, server_audiences
-        raise last_error
+        claims = _read_unverified_claims(token)
+        if self._tokens is not None and claims.get("iss") == self._tokens.issuer:
+            reasons.insert(0, f"ServiceAccount token for {claims.get('sub')!r}: {account_error}")
+        elif not reasons and "iss" in claims:
+            reasons.append(f"the token's issuer {claims['iss']!r} is not configured")
+        raise Unauthenticated(message, "; ".join(reasons) or "no authenticator knows the bearer token")
 
     async def _authenticate_service_account(self, token: str, audiences: Sequence[str]) -> TokenIdentity:
         if self._tokens is None:
@@ -157,6 +176,16 @@ class TokenAuthenticator:
             if value is None or to_encoded_object(value).decode_metadata().get("uid") != uid:
                 reason = f"service account token has been invalidated: {key} is gone"
                 raise Unauthenticated(f"[invalid bearer token, {reason}]")
+
+
+def _read_unverified_claims(token: str) -> dict[str, Any]:
+    """The claims of a JSON Web Token; none if the token has another format."""
+    import jwt
+
+    try:
+        return jwt.decode(token, options={"verify_signature": False})
+    except jwt.PyJWTError:
+        return {}
 
 
 def impersonated_groups(user: str, groups: Iterable[str]) -> tuple[str, ...]:

@@ -34,10 +34,10 @@ class BootstrapTokenReader:
         key = object_key("", "secrets", "kube-system", f"bootstrap-token-{match[1]}")
         value = (await self._storage.get([key])).values[0]
         if value is None or to_encoded_object(value).decode_metadata().get("deletionTimestamp"):
-            raise Unauthenticated("invalid bearer token")
+            raise _build_refusal("its Secret does not exist or is being deleted")
         secret = to_encoded_object(value).decode_rest()
         if secret.get("type") != TYPE:
-            raise Unauthenticated("invalid bearer token")
+            raise _build_refusal(f"its Secret does not have the type {TYPE}")
         return verify_bootstrap_token(
             match[1], match[2], decode_secret_data(secret.get("data") or {}), self._clock.time()
         )
@@ -48,20 +48,27 @@ def decode_secret_data(data: Mapping[str, str]) -> dict[str, str]:
     try:
         return {name: base64.b64decode(value).decode() for name, value in data.items()}
     except (binascii.Error, UnicodeDecodeError) as error:
-        raise Unauthenticated("invalid bearer token") from error
+        raise _build_refusal("its Secret has a value that is not text") from error
 
 
 def verify_bootstrap_token(token_id: str, secret: str, data: Mapping[str, str], now: float) -> Identity:
     """Pure: the user of a token, from the text in its Secret. Raises ``Unauthenticated``."""
     secret_matches = hmac.compare_digest(data.get("token-secret", "").encode(), secret.encode())
-    if not secret_matches or data.get("token-id") != token_id or data.get("usage-bootstrap-authentication") != "true":
-        raise Unauthenticated("invalid bearer token")
+    if not secret_matches or data.get("token-id") != token_id:
+        raise _build_refusal("it does not match its Secret")
+    if data.get("usage-bootstrap-authentication") != "true":
+        raise _build_refusal("its Secret does not set usage-bootstrap-authentication to true")
     if _has_expired(data.get("expiration", ""), now):
-        raise Unauthenticated("invalid bearer token")
+        raise _build_refusal(f"it expired at {data['expiration']}")
     groups = [group for group in data.get("auth-extra-groups", "").split(",") if group]
     if not all(map(_is_bootstrap_group, groups)):
         raise Unauthenticated(f"invalid bearer token, a group does not begin with {GROUP}:")
     return Identity(f"system:bootstrap:{token_id}", (GROUP, *sorted(set(groups)), AUTHENTICATED))
+
+
+def _build_refusal(reason: str) -> Unauthenticated:
+    """The reason omits the name of the Secret, which contains the first part of the token."""
+    return Unauthenticated("invalid bearer token", f"bootstrap token: {reason}")
 
 
 def _has_expired(text: str, now: float) -> bool:

@@ -112,7 +112,7 @@ class JwtIssuer:
             ]
             self._fetch_error = ""
         except CallError as error:
-            self._fetch_error = f": {error}"
+            self._fetch_error = f": cannot fetch the issuer's keys: {error}"
         self._fetch_times["failure" if self._fetch_error else "success"] = self._clock.time()
 
 

@@ -9,7 +9,7 @@ from __future__ import annotations
 import re
 
 from actors import Clock
-from orchestrator.apiserver.authentication.authenticator import AUTHENTICATED
+from orchestrator.apiserver.authentication.authenticator import AUTHENTICATED, Unauthenticated
 from orchestrator.apiserver.authorization.nodes.relations import REMOVALS
 from orchestrator.apiserver.config import ServerKeys
 from orchestrator.apiserver.keys import object_key
@@ -29,27 +29,30 @@ class NodeRecoveryAuthenticator:
         self._storage = storage
         self._clock = clock
 
-    async def authenticate(self, token: str, path: str) -> Identity | None:
-        """The node that has sent a recovery token with a request for ``path``; None if the token is refused."""
+    async def authenticate(self, token: str, path: str) -> Identity:
+        """The node that has sent a recovery token with a request for ``path``. Raises ``Unauthenticated``."""
         if not SIGNING_REQUEST_PATH.fullmatch(path):
-            return None
+            raise Unauthenticated("a node's recovery token is valid only for CertificateSigningRequests")
         try:
             certificate = verify_recovery_token(token, self._keys.client_authorities)
-        except ValueError:
-            return None
+        except ValueError as error:
+            raise Unauthenticated(f"recovery token: {error}") from error
         (user, groups), (not_before, _) = read_subject(certificate), read_validity(certificate)
-        if groups != (NODES,) or not user.startswith(NODE) or not await self._may_recover(user, not_before):
-            return None
+        if groups != (NODES,) or not user.startswith(NODE):
+            raise Unauthenticated(f"recovery token: {user} is not a node")
+        await self._check_node(user, not_before)
         return Identity(user, (NODES, AUTHENTICATED), since=not_before)
 
-    async def _may_recover(self, user: str, not_before: float) -> bool:
+    async def _check_node(self, user: str, not_before: float) -> None:
         name = user.removeprefix(NODE)
         node, record = (await self._storage.get([object_key("", "nodes", "", name), REMOVALS])).values
         entry = None if record is None else (to_encoded_object(record).decode().get("data") or {}).get(name)
         if entry is None:
-            return False  # This node has never joined from another machine.
+            raise Unauthenticated(f"recovery token: the node {name} has never joined from another machine")
         if self._clock.time() < parse_removal_time(entry):
-            return False  # The clock is wrong. A certificate that is issued now would count as removed.
+            # A certificate that is issued now would count as removed.
+            raise Unauthenticated(f"recovery token: the server's clock is before the last removal of the node {name}")
         annotations = {} if node is None else to_encoded_object(node).decode_metadata().get("annotations") or {}
         latest = annotations.get(CERTIFICATE_START_ANNOTATION, "")
-        return not latest.isdecimal() or not_before >= int(latest)
+        if latest.isdecimal() and not_before < int(latest):
+            raise Unauthenticated(f"recovery token: the node {name} has a newer certificate")

@@ -78,7 +78,10 @@ class RequestAuthenticator:
 
     async def authenticate(self, message: Authenticate) -> Authenticated:
         """The caller's identity, or the impersonated identity if the caller is allowed to impersonate it."""
-        caller = await self._identify_caller(message)
+        try:
+            caller = await self._identify_caller(message)
+        except Unauthenticated as error:
+            return Authenticated(None, reason=error.reason)
         if caller.identity is None or not message.as_user:
             return caller
         identity = msgspec.structs.replace(caller.identity, remote=True)
@@ -105,19 +108,20 @@ class RequestAuthenticator:
             return Authenticated(message.certificate)
         if message.token.startswith(SESSION_TOKEN_PREFIX):
             session = await self._sessions.find_session(message.token, self._clock.time())
-            caller = Authenticated(None) if session is None else await self.authenticate(session.credential)
-            return Authenticated(caller.identity, impersonator=caller.impersonator if caller.identity else None)
+            caller = await self.authenticate(session.credential)
+            if caller.identity is None:
+                raise Unauthenticated(f"the credential of a web session: {_describe_refusal(caller)}")
+            return Authenticated(caller.identity, impersonator=caller.impersonator)
         if self._node_recovery is not None and message.token.startswith(RECOVERY_TOKEN_PREFIX):
             # The result depends on the path, so it must not be cached.
             return Authenticated(await self._node_recovery.authenticate(message.token, message.path))
         if message.token:
-            try:
-                identity, _ = await self._authenticator.authenticate(message.token, self._audiences)
-            except Unauthenticated:
-                return Authenticated(None)
+            identity, _ = await self._authenticator.authenticate(message.token, self._audiences)
             return Authenticated(identity, seconds=TOKEN_SECONDS)
         is_open = not self._open_paths or message.path in self._open_paths
-        return Authenticated(ANONYMOUS if self._anonymous and is_open else None)
+        if not (self._anonymous and is_open):
+            raise Unauthenticated("no bearer token or client certificate names a user, and anonymous access is off")
+        return Authenticated(ANONYMOUS)
 
     async def issue_login_link(self, message: MakeLink) -> LinkMade:
         """Issue a link for the caller's credential. The link of a session leads to that same session."""
@@ -130,7 +134,11 @@ class RequestAuthenticator:
             return LinkMade("", errors.status(403, "Forbidden", "a bootstrap token cannot open a web session").status)
         valid_seconds = math.inf if message.valid_seconds is None else message.valid_seconds
         link = LoginLink(owner.user, credential, now + valid_seconds, now + LINK_SECONDS)
-        if (parent := await self._sessions.find_session(credential.token, now)) is not None:
+        if credential.token.startswith(SESSION_TOKEN_PREFIX):
+            try:
+                parent = await self._sessions.find_session(credential.token, now)
+            except Unauthenticated:
+                return LinkMade("", errors.unauthorized().status)
             if credential.as_user:
                 return LinkMade("", errors.status(403, "Forbidden", "a web session cannot log in another user").status)
             link.opened = SessionOpened(credential.token, caller.identity.user, parent.expires)
@@ -139,11 +147,13 @@ class RequestAuthenticator:
     async def open_session(self, message: OpenSession) -> SessionOpened:
         now = self._clock.time()
         link = self._links.redeem_code(message.code, message.tab, now)
-        if link is None or link.credential_expires <= now:
-            return SessionOpened()
-        identity = (await self.authenticate(link.credential)).identity
-        if identity is None:
-            return SessionOpened()
+        if link is None:
+            return SessionOpened(reason=self._links.explain_refusal(message.code))
+        if link.credential_expires <= now:
+            return SessionOpened(reason=f"the credential of a login link: the certificate of {link.owner} has expired")
+        caller = await self.authenticate(link.credential)
+        if (identity := caller.identity) is None:
+            return SessionOpened(reason=f"the credential of a login link: {_describe_refusal(caller)}")
         if link.opened is None:
             link.opened = await self._sessions.open_session(link, identity.user, now)
         return link.opened
@@ -156,3 +166,7 @@ class RequestAuthenticator:
         if await self._authorizer.prefetch_and_decide(message.identity, attributes) is not None:
             return Authorized(None)
         return Authorized(self._authorizer.forbidden(message.identity, attributes).status)
+
+
+def _describe_refusal(caller: Authenticated) -> str:
+    return caller.reason if caller.status is None else str(caller.status["message"])

@@ -21,6 +21,7 @@ from dataclasses import dataclass
 import msgspec
 
 from orchestrator.apimachinery import errors
+from orchestrator.apiserver.authentication.authenticator import Unauthenticated
 from orchestrator.apiserver.frontend_messages import Authenticate, SessionOpened
 from orchestrator.apiserver.storage import StoreClient
 from orchestrator.store.protocol import Change, Value
@@ -87,6 +88,12 @@ class LoginLinks:
         link.tab = tab
         return link
 
+    def explain_refusal(self, code: str) -> str:
+        """Why ``redeem_code`` has refused a code."""
+        if (link := self._links.get(code)) is None:
+            return "the login link is unknown to this server, or has expired"
+        return f"the login link of {link.owner} " + ("has expired" if link.tab is None else "was already used")
+
 
 class SessionRegistry:
     """Opens, finds and closes sessions. ``get_secret`` returns the current encryption key, whose rotation ends all
@@ -98,7 +105,7 @@ class SessionRegistry:
 
     async def open_session(self, link: LoginLink, user: str, now: float) -> SessionOpened:
         if self._get_secret is None:
-            return SessionOpened()
+            return SessionOpened(reason="the server has no key for web sessions")
         prefix = f"{SESSION_KEYS}{hashlib.sha256(link.owner.encode()).hexdigest()[:32]}/"
         expires = min(now + SESSION_SECONDS, link.credential_expires)
         session = Session(prefix + secrets.token_hex(16), expires, link.credential)
@@ -109,12 +116,16 @@ class SessionRegistry:
             await self._delete_key(value)
         return SessionOpened(_encrypt_session(session, self._get_secret()), user, expires)
 
-    async def find_session(self, token: str, now: float) -> Session | None:
-        """The session of a token; None if the token is invalid, or the session has expired or was closed."""
+    async def find_session(self, token: str, now: float) -> Session:
+        """The open session of a token. Raises ``Unauthenticated``."""
         session = self._read_token(token)
-        if session is None or session.expires <= now:
-            return None
-        return None if (await self._storage.get([session.key])).values[0] is None else session
+        if session is None:
+            raise Unauthenticated("the web session's token is damaged, or is not from the cluster's current key")
+        if session.expires <= now:
+            raise Unauthenticated("the web session has expired")
+        if (await self._storage.get([session.key])).values[0] is None:
+            raise Unauthenticated("the web session was closed by a logout, or by too many newer sessions")
+        return session
 
     async def close_session(self, token: str) -> None:
         session = self._read_token(token)

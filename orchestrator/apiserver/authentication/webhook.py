@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import hashlib
+import re
 from collections import OrderedDict
 
 import msgspec
@@ -16,6 +17,9 @@ from orchestrator.client.protocol import Identity
 MAX_CACHED_RESPONSES = 4096
 """The most webhook responses that are cached; the oldest are dropped."""
 TIMEOUT_SECONDS = 30.0
+TOKEN_PART_CHARACTERS = 6
+"""A word counts as a quotation of the token if both have this many consecutive characters in common."""
+MAX_ERROR_CHARACTERS = 1024
 
 
 class User(msgspec.Struct, frozen=True):
@@ -59,8 +63,20 @@ class TokenWebhook:
                 self._cache.popitem(last=False)
         if not status.authenticated:
             if status.error:
-                raise Unauthenticated(status.error)
+                message = _remove_token(status.error, token)
+                raise Unauthenticated(message, f"webhook: {message}")
             return None
         user = status.user
         groups = tuple(group for group in user.groups or () if group != AUTHENTICATED)
         return Identity(user.username, (*groups, AUTHENTICATED), user.uid, user.extra or {})
+
+
+def _remove_token(error: str, token: str) -> str:
+    """A webhook's error without the words that quote the token or a part of it."""
+    size = min(len(token), TOKEN_PART_CHARACTERS)
+
+    def mask_word(match: re.Match[str]) -> str:
+        word = match[0]
+        return "***" if any(word[start : start + size] in token for start in range(len(word) - size + 1)) else word
+
+    return re.sub(r"\S+", mask_word, error.replace(token, "***")[:MAX_ERROR_CHARACTERS])

@@ -10,7 +10,11 @@ from aiohttp import web
 
 from actors import Clock, Ref
 from orchestrator.apimachinery import errors
-from orchestrator.apiserver.authentication.authenticator import get_certificate_seconds_left, read_certificate_identity
+from orchestrator.apiserver.authentication.authenticator import (
+    describe_certificate,
+    get_certificate_seconds_left,
+    read_certificate_identity,
+)
 from orchestrator.apiserver.authentication.credentials import read_impersonated_extra, read_websocket_token
 from orchestrator.apiserver.authentication.sessions import SESSION_TOKEN_PREFIX
 from orchestrator.apiserver.authorization.authorizer import COLLECTIONS, add_field_selector, attributes_of_target
@@ -21,6 +25,7 @@ from orchestrator.apiserver.http.audit import CURRENT
 from orchestrator.apiserver.http.routing import Exchange
 from orchestrator.apiserver.http.verbs import derive_verb
 from orchestrator.client.protocol import Identity
+from orchestrator.http.limits.web_server import log_refused_login
 
 MAX_TOKENS = 4096
 """The most verified tokens that are cached; a full cache is cleared."""
@@ -37,11 +42,13 @@ class CallerAuthenticator:
         """For each token the identity, and the time until which it is valid."""
 
     async def authenticate(self, exchange: Exchange, seconds: float) -> Identity:
-        """Returns the identity of the caller, or the impersonated one. Raises Unauthorized or Forbidden."""
+        """Returns the identity of the caller, or the impersonated one. Raises ``StatusError``."""
         request = exchange.request
         identity, impersonator, status = self.authenticate_nowait(request), None, None
         if identity is None:
             if self._has_retired_certificate(request):
+                subject = describe_certificate(request.get_extra_info("peercert"))
+                log_refused_login(request, f"{subject} is from a retired certificate authority")
                 raise errors.unauthorized()
             credential = read_credential(request)
             if credential.as_user:
@@ -52,6 +59,10 @@ class CallerAuthenticator:
             identity, impersonator, status = reply.identity, reply.impersonator, reply.status
             if reply.seconds and identity is not None:
                 self._cache_identity(credential.token, identity, reply.seconds)
+            if identity is None and status is None:
+                log_refused_login(request, reply.reason)
+            elif not credential.as_user and (credential.as_groups or credential.as_uid or credential.as_extra):
+                status = errors.bad_request("requested groups, a UID or extras without impersonating a user").status
         audit_state = CURRENT.get()
         if audit_state is not None:
             audit_state.identity = identity or impersonator
@@ -66,7 +77,7 @@ class CallerAuthenticator:
 
     def authenticate_nowait(self, request: web.BaseRequest) -> Identity | None:
         """The identity of a valid certificate or of a cached token; None if ``authenticate`` has to decide."""
-        if "Impersonate-User" in request.headers:
+        if "impersonate-" in " ".join(request.headers).lower():
             return None
         if certificate := request.get_extra_info("peercert"):
             if self._has_retired_certificate(request) or get_certificate_seconds_left(certificate) < 0:
@@ -131,6 +142,7 @@ def _read_certificate_or_token(
     request: web.BaseRequest, certificate: Mapping[str, Any] | None
 ) -> tuple[Identity | None, str]:
     if certificate and get_certificate_seconds_left(certificate) < 0:
+        log_refused_login(request, f"{describe_certificate(certificate)} expired at {certificate['notAfter']}")
         request.protocol.close()  # The client's next connection may present a renewed certificate.
         raise errors.unauthorized()
     identity = read_certificate_identity(certificate) if certificate else None

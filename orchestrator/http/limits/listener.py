@@ -14,7 +14,8 @@ from collections.abc import Awaitable, Callable, Sequence
 from contextlib import suppress
 from typing import Any
 
-from orchestrator.http.limits.connections import ConnectionTable
+from orchestrator.http.limits.connections import AcceptedSocket, ConnectionTable
+from orchestrator.http.limits.refusal_log import RefusalLog
 from orchestrator.http.limits.timeouts import HEAD_SECONDS
 from orchestrator.http.limits.tls import TlsTransport
 
@@ -51,7 +52,9 @@ class Listener:
         make_protocol: ProtocolFactory,
         connections: ConnectionTable,
         tls: ssl.SSLContext | None = None,
+        refusals: RefusalLog | None = None,
     ) -> None:
+        self._refusals = refusals
         self._sockets = sockets
         self._make_protocol = make_protocol
         self._connections = connections
@@ -108,14 +111,14 @@ class Listener:
         self._pause_accepting()
         self._retry_timer = self._loop.call_later(RETRY_SECONDS, self._resume_accepting)
 
-    def _start_handshake(self, connection: socket.socket) -> None:
+    def _start_handshake(self, connection: AcceptedSocket) -> None:
         connection.setblocking(False)
         self._waiting_sockets.add(connection)
         handshake = self._loop.create_task(self._create_transport(connection), name="accept")
         self._handshakes.add(handshake)
         handshake.add_done_callback(self._handshakes.discard)
 
-    async def _create_transport(self, connection: socket.socket) -> None:
+    async def _create_transport(self, connection: AcceptedSocket) -> None:
         self._waiting_sockets.discard(connection)
         with suppress(OSError):  # The client has disconnected, or its time for the handshake is over.
             if self._tls is None:
@@ -123,11 +126,14 @@ class Listener:
             else:
                 await self._accept_tls(connection, TlsTransport(self._tls, self._make_protocol()))
 
-    async def _accept_tls(self, connection: socket.socket, transport: TlsTransport) -> None:
+    async def _accept_tls(self, connection: AcceptedSocket, transport: TlsTransport) -> None:
         await self._loop.connect_accepted_socket(lambda: transport, connection)
         try:
             async with asyncio.timeout(HEAD_SECONDS):
-                await transport.handshake
+                error = await transport.handshake
         except BaseException:
             transport.abort()
             raise
+        if self._refusals is not None and isinstance(error, ssl.SSLCertVerificationError):
+            reason = f"the TLS handshake refused the client certificate: {error.verify_message}"
+            self._refusals.add_refusal(connection.address, self.port, reason)

@@ -19,6 +19,7 @@ from aiohttp.http import HttpProcessingError, RawRequestMessage
 
 from orchestrator.http.limits.connections import AcceptedSocket, ConnectionTable
 from orchestrator.http.limits.listener import Listener
+from orchestrator.http.limits.refusal_log import RefusalLog
 from orchestrator.http.limits.timeouts import HEAD_SECONDS, IDLE_SECONDS, STALL_SECONDS, Deadline
 from orchestrator.http.proxying import RequestHandler
 from orchestrator.http.tunnel import BUFFER_BYTES
@@ -53,6 +54,7 @@ class LimitedWebServer(web.Server):
         super().__init__(handle, request_factory=self._create_request, handler_cancellation=True)
         self.cuts_stalled_readers = cuts_stalled_readers
         self.connection_table = ConnectionTable()
+        self.refusals = RefusalLog()
         self.large_heads: set[LimitedConnection] = set()
         self.blocking_observer: BlockingObserver | None = None
         self._listeners: list[Listener] = []
@@ -62,7 +64,7 @@ class LimitedWebServer(web.Server):
 
     def listen(self, sockets: Sequence[socket.socket], tls: ssl.SSLContext | None = None) -> Listener:
         """Serve on bound sockets, which the server then owns. Raises ``OSError`` if a port is in use."""
-        self._listeners.append(Listener(sockets, self, self.connection_table, tls))
+        self._listeners.append(Listener(sockets, self, self.connection_table, tls, self.refusals))
         return self._listeners[-1]
 
     async def stop_listening(self, listener: Listener | None = None) -> None:
@@ -78,6 +80,7 @@ class LimitedWebServer(web.Server):
         transports = [connection.transport for connection in self.connections if connection.transport is not None]
         self.pre_shutdown()
         await self.shutdown(seconds)
+        self.refusals.end_period()
         draining_descriptors = set()
         for transport in transports:  # TLS would wait for a silent client to confirm the end.
             if transport.get_write_buffer_size() and (accepted := self.connection_table.find_connection(transport)):
@@ -104,6 +107,12 @@ class LimitedWebServer(web.Server):
         assert isinstance(connection, LimitedConnection)
         connection.begin_request(body)
         return web.BaseRequest(message, body, connection, writer, task, self._loop)
+
+
+def log_refused_login(request: web.BaseRequest, reason: str) -> None:
+    """Log why the credentials of a request to a ``LimitedWebServer`` were refused."""
+    port = (request.get_extra_info("sockname") or ("", 0))[1]
+    cast(LimitedConnection, request.protocol)._server.refusals.add_refusal(request.remote or "", port, reason)
 
 
 def _is_server_error(record: logging.LogRecord) -> bool:
