@@ -13,6 +13,7 @@ from typing import Any
 
 from orchestrator.cli.clusters.arguments import add_cluster_name_argument
 from orchestrator.cli.errors import CommandError
+from orchestrator.cli.remote.impersonation import add_impersonation_arguments, apply_impersonation
 
 
 def arguments(parser: argparse.ArgumentParser) -> None:
@@ -25,6 +26,7 @@ def arguments(parser: argparse.ArgumentParser) -> None:
     parser.add_argument("--context", default="", help="a context of the kubeconfig")
     add_cluster_name_argument(parser)
     parser.add_argument("--lease", default="", metavar="NAMESPACE/NAME", help="reconcile only while holding this Lease")
+    add_impersonation_arguments(parser)
 
 
 def run(options: argparse.Namespace) -> int:
@@ -37,6 +39,7 @@ def run(options: argparse.Namespace) -> int:
         access = load_kubeconfig(options.kubeconfig, context=options.context).resolve_credentials()
     except KubeconfigError as error:
         raise CommandError(str(error)) from error
+    access = apply_impersonation(access, options)
     print(
         f"running {', '.join(controller.__name__ for controller in classes)} against {access.server} · Ctrl-C stops it",
         flush=True,

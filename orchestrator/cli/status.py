@@ -11,6 +11,7 @@ from orchestrator.cli.container.detection import is_container_cluster
 from orchestrator.cli.errors import CommandError
 from orchestrator.cli.hints import format_podium_command
 from orchestrator.cli.remote.connection import ApiConnection, ApiError
+from orchestrator.cli.remote.impersonation import add_impersonation_arguments, apply_impersonation, refuse_impersonation
 from orchestrator.cli.status_view import render_status
 from orchestrator.cluster.degradation import Degradation
 from orchestrator.daemon import datadir
@@ -22,6 +23,7 @@ def arguments(parser: argparse.ArgumentParser) -> None:
     add_data_dir_arguments(parser, default=datadir.default_data_dir(), positional=True)
     parser.add_argument("--kubeconfig", metavar="FILE", help="show the Podium cluster of this kubeconfig instead")
     parser.add_argument("-o", "--output", choices=("json",), default="")
+    add_impersonation_arguments(parser)
 
 
 def run(options: argparse.Namespace) -> int:
@@ -39,13 +41,14 @@ def run(options: argparse.Namespace) -> int:
             from orchestrator.cli.joined_status import print_node_status
             from orchestrator.daemon.joining.membership_file import read_membership
 
+            refuse_impersonation(options, "the status of a joined node")
             membership = read_membership(options.data_dir)
             assert membership is not None, "a node that runs has written it"
             return print_node_status(options.data_dir, running, membership, json=options.output == "json")
     from orchestrator.cli.remote import access
 
     file = options.kubeconfig or str(datadir.find_admin_kubeconfig(daemon_dir))
-    connection = ApiConnection(access.load_access(file, None, {}, Path.home()))
+    connection = ApiConnection(apply_impersonation(access.load_access(file, None, {}, Path.home()), options))
     try:
         status = connection.get(STATUS_PATH)
     except ApiError as error:

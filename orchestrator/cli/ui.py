@@ -10,6 +10,7 @@ from pathlib import Path
 
 from orchestrator.cli.clusters.arguments import add_cluster_name_argument
 from orchestrator.cli.errors import CommandError
+from orchestrator.cli.remote.impersonation import add_impersonation_arguments, apply_impersonation
 
 LINKS_PATH = "/podium/v1/links"
 DISPLAY_VARIABLES = ("BROWSER", "DISPLAY", "WAYLAND_DISPLAY")
@@ -21,13 +22,15 @@ def arguments(parser: argparse.ArgumentParser) -> None:
     parser.add_argument("--kubeconfig", metavar="FILE", help="use this file instead of $KUBECONFIG or ~/.kube/config")
     parser.add_argument("--context", metavar="NAME", help="a context of the kubeconfig (default: its current one)")
     add_cluster_name_argument(parser)
+    add_impersonation_arguments(parser)
 
 
 def run(options: argparse.Namespace) -> int:
     from orchestrator.cli.remote import access
     from orchestrator.cli.remote.connection import ApiConnection, ApiError
 
-    connection = ApiConnection(access.load_access(options.kubeconfig, options.context, os.environ, Path.home()))
+    cluster_access = access.load_access(options.kubeconfig, options.context, os.environ, Path.home())
+    connection = ApiConnection(apply_impersonation(cluster_access, options))
     try:
         login = connection.request("POST", LINKS_PATH)[1]
     except ApiError as error:

@@ -10,6 +10,7 @@ from pathlib import Path
 from orchestrator.cli.errors import CommandError
 from orchestrator.cli.remote import access
 from orchestrator.cli.remote.connection import ApiConnection, ApiError
+from orchestrator.cli.remote.impersonation import apply_impersonation, list_impersonation_headers, refuse_impersonation
 from orchestrator.cli.remote.session import add_cluster_arguments
 from orchestrator.daemon import datadir
 from orchestrator.version import __version__
@@ -28,12 +29,13 @@ def run(options: argparse.Namespace) -> int:
     if options.client:
         return 0
     if options.data_dir:
+        refuse_impersonation(options, "podium version --data-dir")
         print(describe_daemon(options.data_dir) or "server: not running")
         return 0
     try:
         print(describe_server(options))
     except CommandError as error:
-        if options.kubeconfig or options.context:
+        if options.kubeconfig or options.context or list_impersonation_headers(options):
             raise
         print(describe_daemon(datadir.default_data_dir()) or f"server: not running ({error})")
     return 0
@@ -50,7 +52,7 @@ def describe_server(options: argparse.Namespace) -> str:
     from orchestrator.client.nodes.joining import CLUSTER_INFO_PATH
 
     cluster_access = access.load_access(options.kubeconfig, options.context, os.environ, Path.home())
-    with closing(ApiConnection(cluster_access, TIMEOUT_SECONDS)) as connection:
+    with closing(ApiConnection(apply_impersonation(cluster_access, options), TIMEOUT_SECONDS)) as connection:
         kubernetes = f"Kubernetes {connection.get('/version').get('gitVersion', 'of an unknown version')}"
         try:
             podium = f"{connection.get(CLUSTER_INFO_PATH)['version']} · "

@@ -12,6 +12,7 @@ from orchestrator.cli.errors import CommandError
 from orchestrator.cli.remote import access, discovery, pods
 from orchestrator.cli.remote.arguments import select_one_object
 from orchestrator.cli.remote.connection import ApiConnection
+from orchestrator.cli.remote.impersonation import apply_impersonation
 from orchestrator.cli.remote.session import CommandSession, choose_namespace
 from orchestrator.client.errors import KubeconfigError
 from orchestrator.client.kubeconfig.files import merge_kubeconfigs
@@ -79,7 +80,8 @@ def _get_option(options: argparse.Namespace, name: str) -> str | None:
 
 def _open_session(options: argparse.Namespace) -> CommandSession:
     path, context = _get_option(options, "kubeconfig"), _get_option(options, "context")
-    connection = ApiConnection(access.load_access(path, context, os.environ, Path.home()), TIMEOUT_SECONDS)
+    cluster_access = apply_impersonation(access.load_access(path, context, os.environ, Path.home()), options)
+    connection = ApiConnection(cluster_access, TIMEOUT_SECONDS)
     api_discovery = discovery.Discovery(connection, discovery.get_cache_directory(), time.time())
     namespace = _get_option(options, "namespace") or choose_namespace(options, connection.access.namespace)
     return CommandSession(connection, api_discovery, namespace, time.time())

@@ -12,6 +12,7 @@ from orchestrator.cli.errors import CommandError
 from orchestrator.cli.profile.flame_graph import render_flame_graph
 from orchestrator.cli.remote.connection import REQUEST_SECONDS, ApiConnection, ApiError, Object
 from orchestrator.cli.remote.durations import parse_duration_argument
+from orchestrator.cli.remote.impersonation import add_impersonation_arguments, apply_impersonation
 from orchestrator.cli.show.table import format_table
 from orchestrator.cli.status import find_running_daemon
 from orchestrator.daemon import datadir
@@ -33,6 +34,7 @@ def arguments(parser: argparse.ArgumentParser) -> None:
         metavar="FILE",
         help="where to write the flame graph (default profile.html)",
     )
+    add_impersonation_arguments(parser)
 
 
 def run(options: argparse.Namespace) -> int:
@@ -41,6 +43,7 @@ def run(options: argparse.Namespace) -> int:
     if options.report.is_dir() or not options.report.parent.is_dir():
         raise CommandError(f"--report: expected a file in an existing folder, found {options.report}", code=2)
     cluster = access.load_access(options.kubeconfig or _find_kubeconfig(options.data_dir), None, {}, Path.home())
+    cluster = apply_impersonation(cluster, options)
     if sys.stderr.isatty():
         print(f"sampling {cluster.server} for {options.duration:g} s", file=sys.stderr)
     profile = _fetch_profile(ApiConnection(cluster, options.duration + REQUEST_SECONDS), options.duration)

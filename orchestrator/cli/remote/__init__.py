@@ -8,5 +8,5 @@ In reading order: ``access`` (selects the kubeconfig), ``connection`` (sends a r
 (served resources), ``session`` (the state of one run), ``arguments`` (parses ``deploy/web svc``), ``manifests``
 (``-f``, ``-k``), ``ownership`` (fields that kubectl has set),
 ``pods`` (finds a pod of a workload), ``watching``, ``durations`` (``5m``), ``point_in_time``
-(``--at``), ``sockets``. Next on the path: ``orchestrator.apiserver``.
+(``--at``), ``impersonation`` (``--as``), ``sockets``. Next on the path: ``orchestrator.apiserver``.
 """

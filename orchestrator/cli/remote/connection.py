@@ -157,7 +157,7 @@ class ApiConnection:
         headers = http.client.HTTPMessage()
         common = [("Accept", accept), ("Content-Type", content), ("User-Agent", "podium")]
         for name, value in (*common, *list_identity_headers(self.refresh_credentials())):
-            headers[name] = value
+            headers[name] = value.encode().decode("latin-1")  # ``http.client`` writes Latin-1; servers read UTF-8.
         return headers
 
     def _send_on_keepalive(

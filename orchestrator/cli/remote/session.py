@@ -13,6 +13,7 @@ from orchestrator.cli.clusters.arguments import add_cluster_name_argument
 from orchestrator.cli.remote import access, discovery
 from orchestrator.cli.remote.connection import JSON, MERGE, ApiConnection, Query
 from orchestrator.cli.remote.durations import POINT_IN_TIME_EXAMPLES
+from orchestrator.cli.remote.impersonation import add_impersonation_arguments, apply_impersonation
 from orchestrator.cli.remote.resource import DiscoveredResource
 from orchestrator.daemon import named_clusters
 
@@ -24,7 +25,7 @@ PAGE_SIZE = 500
 
 
 def add_cluster_arguments(parser: argparse.ArgumentParser, *, every_namespace: bool = False) -> None:
-    """Declare the options that select cluster and namespace."""
+    """Declare the options that select cluster, namespace and user."""
     group = parser.add_argument_group("which cluster")
     group.add_argument("--kubeconfig", metavar="FILE", help="use this file instead of $KUBECONFIG or ~/.kube/config")
     group.add_argument("--context", metavar="NAME", help="a context of the kubeconfig (default: its current one)")
@@ -32,6 +33,7 @@ def add_cluster_arguments(parser: argparse.ArgumentParser, *, every_namespace: b
     group.add_argument("-n", "--namespace", metavar="NAME", help="default: the namespace of the context")
     if every_namespace:
         group.add_argument("-A", "--all-namespaces", action="store_true", help="select objects in all namespaces")
+    add_impersonation_arguments(parser)
 
 
 def add_manifest_arguments(parser: argparse.ArgumentParser, text: str = "file, folder, URL or - (stdin)") -> None:
@@ -77,7 +79,7 @@ class CommandSession:
     @classmethod
     def from_options(cls, options: argparse.Namespace) -> CommandSession:
         cluster_access = access.load_access(options.kubeconfig, options.context, os.environ, Path.home())
-        connection = ApiConnection(cluster_access)
+        connection = ApiConnection(apply_impersonation(cluster_access, options))
         now = time.time()
         namespace = options.namespace or choose_namespace(options, cluster_access.namespace)
         if getattr(options, "all_namespaces", False):

@@ -13,6 +13,7 @@ from pathlib import Path
 
 from orchestrator.cli.container.detection import is_container_cluster
 from orchestrator.cli.errors import CommandError
+from orchestrator.cli.remote.impersonation import refuse_impersonation
 from orchestrator.daemon import datadir, named_clusters
 from orchestrator.daemon.log_file import LOG_FILES, is_open_at
 
@@ -22,6 +23,7 @@ POD_OPTIONS = ("what", "selector", "container", "all_containers", "previous", "p
 
 
 def print_daemon_log(options: argparse.Namespace) -> int:
+    refuse_impersonation(options, "podium logs --daemon")
     if any(getattr(options, name) for name in POD_OPTIONS):
         raise CommandError("podium logs: --daemon takes only --follow, --tail, --since and --since-time", code=2)
     data_dir = (

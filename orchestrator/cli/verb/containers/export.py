@@ -24,6 +24,7 @@ from orchestrator.cli.container.detection import is_container_cluster
 from orchestrator.cli.errors import CommandError, print_error
 from orchestrator.cli.remote import access
 from orchestrator.cli.remote.connection import ApiError
+from orchestrator.cli.remote.impersonation import list_impersonation_headers
 from orchestrator.cli.remote.resource import DiscoveredResource
 from orchestrator.cli.remote.session import CommandSession
 from orchestrator.cli.show import output
@@ -104,6 +105,9 @@ def fill_archive(archive: LogArchive, options: argparse.Namespace) -> LogArchive
         add_objects(archive, session, options)
         session.connection.warnings.clear()  # They concern deprecated resources that the user has not asked for.
     for data_dir in list_daemon_dirs(options):
+        if list_impersonation_headers(options):
+            archive.errors.append("the daemon's log: an impersonated user cannot read it")
+            break
         if is_container_cluster(data_dir):
             with archive.record_errors("the daemon's container", CommandError):
                 lines = DaemonContainer.load(data_dir).stream_log()

@@ -1,0 +1,105 @@
+import argparse
+import re
+import tarfile
+
+import pytest
+
+from orchestrator.cli.main import main
+from orchestrator.cli.remote.impersonation import apply_impersonation
+from orchestrator.client.kubeconfig import ClusterAccess
+from tests.cli.test_against_a_daemon import PodiumCli
+
+pytestmark = [pytest.mark.slow, pytest.mark.real_loop]
+
+
+@pytest.fixture(scope="module")
+def daemon(tmp_path_factory):
+    """A cluster with the pod ``web``, which the group ``readers`` may get."""
+    cli = PodiumCli(tmp_path_factory.mktemp("podium"))
+    data_dir = f"--data-dir={cli.folder / 'data'}"
+    cli.says("up", "--detach", data_dir, "--runtime", "simulated", "--listen", "127.0.0.1:0")
+    try:
+        cli.says(
+            "create", "role", "reader", "--verb=get", "--resource=pods,deployments.apps/scale", "--resource-name=web"
+        )
+        cli.says("create", "rolebinding", "reader", "--role=reader", "--group=readers")
+        cli.says("run", "web", "--image=web:1")
+        cli.says("wait", "pod/web", "--for=condition=Ready")
+        yield cli
+    finally:
+        cli.run("down", data_dir)
+
+
+@pytest.fixture
+def run(daemon, monkeypatch, capfd):
+    for name in ("KUBECONFIG", "XDG_CACHE_HOME"):
+        monkeypatch.setenv(name, daemon.environment[name])
+    monkeypatch.chdir(daemon.folder)
+    return lambda line: (main(line.split()), "".join(capfd.readouterr()))
+
+
+@pytest.mark.parametrize(
+    "line",
+    [
+        "get secrets",
+        "get secrets --watch",
+        "create namespace shop",
+        "logs web",
+        "exec web -- true",
+        "attach web",
+        "port-forward other 0:80",
+        "why service/kubernetes",
+        "history service/kubernetes",
+        "token list",
+        "status --data-dir data",
+        "profile --data-dir data",
+    ],
+)
+def test_a_command_has_only_the_permissions_of_the_impersonated_user(run, line):
+    assert re.search('User "Łucja" cannot|you may not read', run(f"--as Łucja --as-group readers {line}")[1])
+
+
+def test_the_web_page_opens_as_the_impersonated_user(run, monkeypatch):
+    monkeypatch.setenv("BROWSER", "true")
+    monkeypatch.setattr("webbrowser.open", lambda link: True)
+    assert " as ann\n" in run("ui --as ann")[1]
+
+
+def test_an_export_as_another_user_omits_the_daemons_log(run):
+    assert run("logs --export logs.tgz --as ann")[0] == 0
+    with tarfile.open("logs.tgz") as archive:
+        assert not [name for name in archive.getnames() if "/daemon/" in name or "/pods" in name]
+
+
+@pytest.mark.parametrize(
+    "line",
+    [
+        "logs --daemon --data-dir data --as ann",
+        "version --data-dir data --as ann",
+        "version --as-uid 1",
+        "get pods --as-group readers",
+        "auth can-i --list get pods",
+        "auth can-i --list -A",
+        "auth whoami --no-headers",
+    ],
+)
+def test_an_option_that_cannot_apply_is_refused(run, line):
+    assert run(line)[0] == 2
+
+
+@pytest.mark.parametrize("name", ["", " ", "ann\nImpersonate-Group: a"])
+def test_an_empty_or_multiline_name_is_refused(run, name):
+    with pytest.raises(SystemExit, match="2"):
+        main(["get", "pods", "--as", name])
+
+
+def test_an_option_replaces_only_its_own_field_of_the_kubeconfig():
+    access = ClusterAccess("", impersonation=(("Impersonate-User", "ann"), ("Impersonate-Group", "old")))
+    headers = apply_impersonation(access, argparse.Namespace(as_group=["a", "b"], as_uid="7")).impersonation
+    assert [value for _, value in sorted(headers)] == ["a", "b", "7", "ann"]
+
+
+def test_the_list_of_permissions_has_names_and_paths(run):
+    rows = [line.split() for line in run("auth can-i --list --no-headers --as ann --as-group readers")[1].splitlines()]
+    assert rows[-2:] == [["pods", "[]", "[web]", "[get]"], ["deployments.apps/scale", "[]", "[web]", "[get]"]]
+    assert ["[/healthz]", "[]", "[get]"] in rows
