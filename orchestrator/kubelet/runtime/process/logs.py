@@ -3,8 +3,10 @@
 from __future__ import annotations
 
 import asyncio
+import os
 from collections import deque
 from collections.abc import AsyncIterator, Callable
+from contextlib import ExitStack, suppress
 from pathlib import Path
 
 from orchestrator.apimachinery.timestamps import parse_time
@@ -89,25 +91,27 @@ def _read_chunk(path: Path, offset: int) -> tuple[bytes, int]:
         return b"", 0
 
 
-def _read_rotated_log(path: Path) -> bytes:
-    try:
-        return path.with_name(path.name + ".1").read_bytes()
-    except FileNotFoundError:
-        return b""
-
-
 async def read_log(path: Path, options: LogOptions, running: Callable[[], bool]) -> AsyncIterator[bytes]:
     """Yield chunks of whole lines. With ``follow`` it ends when ``running`` is false and everything has been read."""
     lines = _LineFormatter(options)
     tail = _TailBuffer(options.tail_lines)
-    tail.extend(lines.feed(await asyncio.to_thread(_read_rotated_log, path)))
-    offset = 0
-    while True:
-        data, offset = await asyncio.to_thread(_read_chunk, path, offset)
-        tail.extend(lines.feed(data))
-        if not data:
-            break
+    with ExitStack() as stack:
+        files = {}
+        for stored_path in (path.with_name(path.name + ".1"), path):
+            with suppress(FileNotFoundError):  # Open files stay readable if the log is rotated while the client pauses.
+                files[stored_path] = stack.enter_context(stored_path.open("rb"))
+        for file in files.values():
+            size = os.fstat(file.fileno()).st_size
+            while not lines.is_limit_reached and file.tell() < size:
+                if not (data := await asyncio.to_thread(file.read, CHUNK_BYTES)):
+                    break
+                if options.tail_lines is not None:
+                    tail.extend(lines.feed(data))
+                elif text := lines.apply_byte_limit(b"".join(lines.feed(data))):
+                    yield text
+        offset = files[path].tell() if path in files else 0
     text = lines.apply_byte_limit(b"".join(tail.lines))
+    tail.lines.clear()
     if text:
         yield text
     while options.follow and not lines.is_limit_reached:
