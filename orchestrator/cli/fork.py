@@ -19,6 +19,7 @@ from orchestrator.cli.errors import CommandError
 from orchestrator.cli.remote import session as sessions
 from orchestrator.cli.remote.connection import ApiError
 from orchestrator.cli.remote.durations import parse_duration_argument
+from orchestrator.cli.remote.impersonation import refuse_impersonation
 from orchestrator.cli.remote.session import CommandSession
 from orchestrator.daemon.progress import format_duration
 
@@ -56,6 +57,7 @@ def run(options: argparse.Namespace) -> int:
     if options.snapshot:
         if options.at:
             raise CommandError("podium fork: a snapshot holds one point in time: give --at or --snapshot", code=2)
+        refuse_impersonation(options, "podium fork --snapshot")
         dump, begin = read_snapshot(options.snapshot)
     else:
         with CommandSession.from_options(options) as session:

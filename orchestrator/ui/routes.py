@@ -14,6 +14,7 @@ from orchestrator.apiserver.frontend_messages import CloseSession, MakeLink, Ope
 from orchestrator.apiserver.http.identity import read_credential
 from orchestrator.apiserver.http.limits.bodies import read_body
 from orchestrator.apiserver.http.routing import ANY_METHOD, READ_METHODS, Access, Exchange, Route
+from orchestrator.http.limits.web_server import log_refused_login
 from orchestrator.ui.history import HISTORY, TIMELINE, serve_history, serve_timeline
 from orchestrator.ui.pages import CACHE_FOREVER, ROOT, SECURITY_HEADERS, load_static_file
 from orchestrator.ui.responses import json_response
@@ -78,6 +79,7 @@ async def _open_session(cluster_name: str, exchange: Exchange) -> web.Response:
         raise errors.bad_request('expected {"code": ...}') from error
     session = await exchange.server.api.ask(OpenSession(str(code), str(tab)), REQUEST_SECONDS)
     if not session.token:
+        log_refused_login(exchange.request, session.reason)
         raise errors.unauthorized()
     return json_response(
         {"token": session.token, "user": session.user, "expires": session.expires, "cluster": cluster_name}

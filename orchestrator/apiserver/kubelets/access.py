@@ -9,10 +9,15 @@ from __future__ import annotations
 from aiohttp import web
 
 from orchestrator.apimachinery.encoded import Object
-from orchestrator.apiserver.authentication.authenticator import get_certificate_seconds_left, read_certificate_identity
+from orchestrator.apiserver.authentication.authenticator import (
+    describe_certificate,
+    get_certificate_seconds_left,
+    read_certificate_identity,
+)
 from orchestrator.client.client import Client
 from orchestrator.client.kinds import Kind
 from orchestrator.http.limits.connections import ConnectionTable
+from orchestrator.http.limits.web_server import log_refused_login
 
 TOKENREVIEWS = Kind("authentication.k8s.io", "v1", "tokenreviews", "TokenReview", namespaced=False)
 ACCESSREVIEWS = Kind("authorization.k8s.io", "v1", "subjectaccessreviews", "SubjectAccessReview", namespaced=False)
@@ -51,6 +56,7 @@ async def _authenticate_user(client: Client, request: web.BaseRequest) -> Object
     """The verified user of a request; None if it has no valid credentials."""
     certificate = request.transport.get_extra_info("peercert") if request.transport else None
     if certificate and get_certificate_seconds_left(certificate) < 0:
+        log_refused_login(request, f"{describe_certificate(certificate)} expired at {certificate['notAfter']}")
         request.protocol.close()  # The client's next connection may present a renewed certificate.
         return None
     identity = read_certificate_identity(certificate) if certificate else None
@@ -58,9 +64,12 @@ async def _authenticate_user(client: Client, request: web.BaseRequest) -> Object
         return {"username": identity.user, "groups": list(identity.groups)}
     scheme, _, token = request.headers.get("Authorization", "").partition(" ")
     if scheme.lower() != "bearer" or not token.strip():
+        log_refused_login(request, "no bearer token or client certificate names a user")
         return None
     status = (await client.create(TOKENREVIEWS, {"spec": {"token": token.strip()}}))["status"]
     user: Object | None = status["user"] if status.get("authenticated") else None
+    if user is None:
+        log_refused_login(request, status.get("error") or "the API server does not know the bearer token")
     return user
 
 

@@ -8,7 +8,7 @@ from types import SimpleNamespace
 import aiohttp
 import pytest
 
-from orchestrator.apiserver.authentication.sessions import SESSION_SECONDS
+from orchestrator.apiserver.authentication.sessions import LINK_SECONDS, SESSION_SECONDS
 from orchestrator.apiserver.config import ServerConfig
 from orchestrator.apiserver.flags import build_server_settings
 from orchestrator.http.limits import refusal_log
@@ -23,6 +23,7 @@ from orchestrator.pki.certificates import (
 from tests.apiserver.authentication.test_issuer import config_with_issuer, publish_keys, sign_token
 from tests.apiserver.external_service import run_external_service
 from tests.apiserver.http.secured_server import CONFIG_MAPS, start_secured_server
+from tests.apiserver.kubelets.test_port import start_kubelet_port
 from tests.http.limits.clients import settle
 
 pytestmark = pytest.mark.real_loop
@@ -75,6 +76,25 @@ async def test_web_sessions_have_reasons(read_reason):
         assert "account token has expired" in await read_reason(server, session)
         await server.time.advance(SESSION_SECONDS)
         assert "session has expired" in await read_reason(server, session)
+
+
+async def test_login_links_have_reasons(entries):
+    async with start_secured_server() as server:
+        token = await server.create_user("ann")
+        used, old = [(await server.call(token, "/podium/v1/links", "POST"))[1] for _ in range(2)]
+        assert [(await server.redeem_link(used))[0] for _ in range(2)] == [200, 401]
+        assert "ann was already used" in entries.pop()["reason"]
+        await server.time.advance(LINK_SECONDS)
+        await server.redeem_link(old)
+        assert "ann has expired" in entries.pop()["reason"]
+
+
+async def test_the_port_of_a_kubelet_logs_reasons(entries, tmp_path):
+    async with start_kubelet_port(tmp_path) as port:
+        await port.get("/pods")
+        assert "no bearer token" in entries.pop()["reason"]
+        await port.get("/pods", (await port.token("ann"))[:-40] + "A" * 40)
+        assert "Signature verification failed" in entries.pop()["reason"]
 
 
 async def test_a_webhook_neither_hides_the_issuers_reason_nor_logs_the_token(read_reason, tmp_path):

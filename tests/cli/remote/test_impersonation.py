@@ -76,6 +76,7 @@ def test_an_export_as_another_user_omits_the_daemons_log(run):
     [
         "logs --daemon --data-dir data --as ann",
         "version --data-dir data --as ann",
+        "fork --snapshot saved.db --as ann -- true",
         "version --as-uid 1",
         "get pods --as-group readers",
         "auth can-i --list get pods",
