@@ -54,6 +54,23 @@ NAME_CHECKED_ON_CREATE_ONLY = frozenset(
     )
 )
 """The built-in kinds whose updates do not apply the name rule to ``generateName``."""
+STATUS_KEEPS_USER_METADATA = frozenset(
+    (
+        "APIService",
+        "CSINode",
+        "DeviceTaintRule",
+        "FlowSchema",
+        "PodCertificateRequest",
+        "PriorityLevelConfiguration",
+        "ResourceClaim",
+        "ServiceCIDR",
+        "StorageVersion",
+        "StorageVersionMigration",
+        "ValidatingAdmissionPolicy",
+        "VolumeAttachment",
+    )
+)
+"""The built-in kinds whose labels, annotations, finalizers and owners cannot be changed through the status."""
 
 
 def no_op(obj: Object) -> None:
@@ -210,6 +227,8 @@ class Rules:
         """Restores everything but the status and the metadata."""
         _restore_field(new["metadata"], old["metadata"], "deletionTimestamp")
         self._keep_metadata(new["metadata"], old["metadata"])
+        if self.kind in STATUS_KEEPS_USER_METADATA:
+            restore_user_metadata(new, old)
         for key in [key for key in new if key not in old and key not in ("metadata", "status")]:
             del new[key]
         for key, value in old.items():
@@ -285,6 +304,12 @@ class Rules:
             _restore_field(meta, old, "deletionGracePeriodSeconds")
         if self.unconditional_update and not meta.get("resourceVersion") and "resourceVersion" in old:
             meta["resourceVersion"] = old["resourceVersion"]
+
+
+def restore_user_metadata(new: Object, old: Object) -> None:
+    """Discard the changes of metadata that the permission for a subresource does not cover."""
+    for key in ("labels", "annotations", "finalizers", "ownerReferences"):
+        _restore_field(new["metadata"], old["metadata"], key)
 
 
 def _restore_field(new: Object, old: Object, key: str) -> None:

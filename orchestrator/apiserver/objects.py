@@ -66,6 +66,7 @@ def decode_typed_body(kinds: ResourceCatalog, call: Call, kind: tuple[str, str, 
         raise errors.bad_request(f"{title}: {result.errors[0]}")
     report_unknown_fields(call, list_strict_decoding_errors(call, result.unknown), title)
     obj: Object = result.obj
+    check_body_namespace(call, obj.get("metadata") or {})
     return obj | {"apiVersion": api_version, "kind": name}  # A client may leave them out, but webhooks need them.
 
 
@@ -133,16 +134,20 @@ def report_unknown_fields(call: Call, unknown: list[str], title: str) -> None:
     call.warnings.extend(unknown)
 
 
+def check_body_namespace(call: Call, metadata: Object) -> None:
+    """Raises BadRequest if the body names another namespace than the path, which would mislead admission."""
+    if call.resource.namespaced and (metadata.get("namespace") or call.namespace) != call.namespace:
+        raise errors.bad_request(
+            "the namespace of the provided object does not match the namespace sent on the request"
+        )
+
+
 def set_name_from_path(call: Call, metadata: Object) -> None:
     """Set namespace and name from the path. Raises BadRequest if the body names others; a namespace that the kind does
     not have is dropped."""
     if call.resource.namespaced:
-        resolved = metadata.get("namespace") or call.namespace
-        if resolved != call.namespace:
-            raise errors.bad_request(
-                "the namespace of the provided object does not match the namespace sent on the request"
-            )
-        metadata["namespace"] = resolved
+        check_body_namespace(call, metadata)
+        metadata["namespace"] = call.namespace
     else:
         metadata.pop("namespace", None)
     if call.name:

@@ -333,7 +333,7 @@ class ApiServer(Actor):
             assert self._outbound is not None
             self._audit = RequestAuditor(config.audit, context, self._kinds, authorizer, self._new_uid, self._outbound)
             self._auditors += (self._audit.add_admission_annotations,)
-        guards = KindChecks(authorizer, allocator, mirror)
+        guards = KindChecks(authorizer, allocator, mirror, self._kinds)
         stages = WritePipeline(
             self._kinds,
             last_values,

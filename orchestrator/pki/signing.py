@@ -76,11 +76,14 @@ def subject_organizations(request: x509.CertificateSigningRequest) -> list[str]:
 
 
 def common_name(request: x509.CertificateSigningRequest) -> str:
-    """The user that the certificate is for; "" if the request names none."""
+    """The user that the certificate is for; "" if the request names none or several.
+
+    With several names, the name that is checked could differ from the name that authenticates.
+    """
     from cryptography.x509.oid import NameOID
 
     names = request.subject.get_attributes_for_oid(NameOID.COMMON_NAME)
-    return str(names[0].value) if names else ""
+    return str(names[0].value) if len(names) == 1 else ""
 
 
 def sign_request_spec(ca: CertKeyPair, spec: Object, now: float) -> bytes | None:

@@ -111,8 +111,8 @@ def _validate_csr(obj: Object) -> list[FieldError]:
     return errors
 
 
-def _validate_csr_conditions(new: Object, old: Object) -> list[FieldError]:
-    """Validates that an Approved, Denied or Failed condition stays, and that Approved and Denied are not both set."""
+def _validate_csr_status(new: Object, old: Object) -> list[FieldError]:
+    """Validates that a certificate and a final condition stay, and that Approved and Denied are not both set."""
     path = Path("status", "conditions")
     kinds, before = (
         [condition.get("type") for condition in (csr.get("status") or {}).get("conditions") or ()] for csr in (new, old)
@@ -124,6 +124,9 @@ def _validate_csr_conditions(new: Object, old: Object) -> list[FieldError]:
     ]
     if "Approved" in kinds and "Denied" in kinds:
         errors.append(invalid(path, "Denied", "Approved and Denied conditions are mutually exclusive"))
+    certificate, old_certificate = ((csr.get("status") or {}).get("certificate") for csr in (new, old))
+    if old_certificate and certificate != old_certificate:
+        errors.append(forbidden(Path("status", "certificate"), "updates may not modify existing certificate content"))
     return errors
 
 
@@ -220,7 +223,7 @@ RULES = (
         has_status=True,
         check=_validate_csr,
         check_update=lambda new, old: validate_immutable(_SPEC, new.get("spec"), old.get("spec")),
-        check_status=_validate_csr_conditions,
+        check_status=_validate_csr_status,
         selectable_fields=lambda obj: {"spec.signerName": (obj.get("spec") or {}).get("signerName") or ""},
         columns=parse_columns("Name", "Age", "SignerName", "Requestor", "RequestedDuration", "Condition"),
         row=_build_csr_row,

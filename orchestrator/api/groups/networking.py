@@ -80,15 +80,6 @@ def _build_network_policy_row(obj: Object, now: float) -> list[Any]:
     ]
 
 
-def _restore_user_metadata(new: Object, old: Object) -> None:
-    """A write of a ServiceCIDR's status changes none of the metadata that users own."""
-    for key in ("labels", "annotations", "finalizers", "ownerReferences"):
-        if key in old["metadata"]:
-            new["metadata"][key] = old["metadata"][key]
-        else:
-            new["metadata"].pop(key, None)
-
-
 def _build_service_cidr_row(obj: Object, now: float) -> list[Any]:
     return [name_of(obj), ",".join((obj.get("spec") or {}).get("cidrs") or ()), format_object_age(obj, now)]
 
@@ -164,7 +155,6 @@ RULES = (
         kind="ServiceCIDR",
         namespaced=False,
         has_status=True,
-        on_status_update=_restore_user_metadata,
         check_new=validate_service_cidr,
         check_update=validate_service_cidr_update,
         columns=parse_columns("Name", "CIDRs", "Age"),

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 from ipaddress import ip_address
 
+from orchestrator.api.pod.annotations import validate_annotation_changes
 from orchestrator.apimachinery.addresses import validate_ip
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.field import (
@@ -32,7 +33,7 @@ _ONE_IP_PER_FAMILY = "may specify no more than one IP for each IP family"
 
 def validate_pod_status(new: Object, old: Object) -> list[FieldError]:
     status, before = new.get("status") or {}, old.get("status") or {}
-    errors: list[FieldError] = []
+    errors = validate_annotation_changes(new, old)
     for position, condition in enumerate(status.get("conditions") or ()):
         kind = condition.get("type") or ""
         if kind not in _OWN_CONDITIONS:

@@ -11,8 +11,8 @@ from typing import NamedTuple
 
 import msgspec
 
-from orchestrator.apimachinery.names import check_dns_subdomain, check_label_key
-from orchestrator.apiserver.authentication.authenticator import ACCOUNT_USER, NODES, impersonated_groups
+from orchestrator.apimachinery.names import check_dns_label, check_dns_subdomain, check_label_key
+from orchestrator.apiserver.authentication.authenticator import ACCOUNT_USER, ACCOUNTS, ANONYMOUS, AUTHENTICATED, NODES
 from orchestrator.apiserver.authorization.authorizer import NODE_USER
 from orchestrator.apiserver.authorization.rbac import SUPERUSERS, RequestAttributes
 from orchestrator.apiserver.frontend_messages import Authenticate
@@ -20,6 +20,7 @@ from orchestrator.client.protocol import Identity
 
 GROUP = "authentication.k8s.io"
 NODE_NAME_KEY = "authentication.kubernetes.io/node-name"
+UNAUTHENTICATED = "system:unauthenticated"
 
 
 class Impersonation(NamedTuple):
@@ -43,12 +44,12 @@ def iter_constrained_impersonations(caller: Identity, message: Authenticate) -> 
         action_permission = msgspec.structs.replace(action, verb=f"impersonate-on:{mode}:{action.verb}")
         return Impersonation([action_permission, *permissions], identity)
 
-    node, is_account = _parse_node_name(user), _is_service_account(user)
+    node, is_account = _parse_node_name(user), is_service_account(user)
     if (node or is_account) and (message.as_groups or message.as_uid or message.as_extra):
         return
     if node:
-        node_identity = Identity(user, impersonated_groups(user, (NODES,)))
-        is_associated = _is_service_account(caller.user) and list(caller.extra.get(NODE_NAME_KEY, ())) == [node]
+        node_identity = Identity(user, (NODES, AUTHENTICATED))
+        is_associated = is_service_account(caller.user) and list(caller.extra.get(NODE_NAME_KEY, ())) == [node]
         for mode, name in (*([("associated-node", "*")] if is_associated else []), ("arbitrary-node", node)):
             permission = RequestAttributes(f"impersonate:{mode}", GROUP, "v1", "nodes", name=name)
             yield constrain(mode, [permission], node_identity)
@@ -59,12 +60,19 @@ def iter_constrained_impersonations(caller: Identity, message: Authenticate) -> 
 
 
 def _build_identity(message: Authenticate) -> Identity:
-    groups = impersonated_groups(message.as_user, message.as_groups)
-    return Identity(message.as_user, groups, message.as_uid, message.as_extra)
+    """The impersonated user, with the groups that authentication would add."""
+    user, groups = message.as_user, tuple(message.as_groups)
+    if not groups and is_service_account(user):
+        groups = (ACCOUNTS, f"{ACCOUNTS}:{user.split(':')[2]}")
+    implied_group = UNAUTHENTICATED if user == ANONYMOUS.user or UNAUTHENTICATED in groups else AUTHENTICATED
+    if implied_group not in groups:
+        groups += (implied_group,)
+    return Identity(user, groups, message.as_uid, message.as_extra)
 
 
-def _is_service_account(user: str) -> bool:
-    return user.startswith(ACCOUNT_USER) and user.count(":") == 3
+def is_service_account(user: str) -> bool:
+    namespace, _, name = user.removeprefix(ACCOUNT_USER).partition(":")
+    return user.startswith(ACCOUNT_USER) and not check_dns_label(namespace) and not check_dns_subdomain(name)
 
 
 def _parse_node_name(user: str) -> str:
@@ -82,7 +90,7 @@ def _has_permitted_user_info(message: Authenticate) -> bool:
 def _list_identity_permissions(message: Authenticate, verb: str, user_api_group: str) -> list[RequestAttributes]:
     """The permissions for the user, each group, each extra value and the uid."""
     user = message.as_user
-    if _is_service_account(user):
+    if is_service_account(user):
         _, _, namespace, name = user.split(":")
         permissions = [RequestAttributes(verb, user_api_group, "v1", "serviceaccounts", "", namespace, name)]
     else:

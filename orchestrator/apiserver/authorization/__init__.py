@@ -7,6 +7,7 @@ replace that order with a chain of authorizers.
 |---|---|
 | ``authorizer`` | the entry point |
 | ``rbac`` | an index of roles and bindings by subject |
+| ``write_checks`` | authorizes what only the content of a write shows |
 | ``nodes/`` | the node authorizer and the admission plugin NodeRestriction |
 | ``configuration``, ``modes`` | read the configuration file, or the older list of modes |
 | ``chain`` | calls the configured authorizers in order, until one decides |

@@ -14,7 +14,7 @@ from orchestrator.apimachinery.quoting import quote
 from orchestrator.apimachinery.selectors import SelectorError
 from orchestrator.apiserver.authorization.nodes.feed import NodeRelationsWatcher
 from orchestrator.apiserver.authorization.nodes.rules import authorize_node_request, is_allowed_for_all_nodes
-from orchestrator.apiserver.authorization.rbac import SUPERUSERS, RbacAuthorizer, RequestAttributes, strip_object_name
+from orchestrator.apiserver.authorization.rbac import SUPERUSERS, RbacAuthorizer, RequestAttributes
 from orchestrator.apiserver.call import Call
 from orchestrator.client.nodes.joining import NODE_REMOVED_MESSAGE
 from orchestrator.client.protocol import Identity, Request, Target, Verb
@@ -140,7 +140,12 @@ class Authorizer:
             return False
         if NODES in identity.groups and (identity.remote or target.resource in OWNED_BY_NODES):
             return False
-        return self.allows(identity, strip_object_name(attributes_of_target(request.verb, target))) is not None
+        if self.chain is not None and identity.remote:
+            return False
+        attributes = attributes_of_target(request.verb, target)
+        if NODES in identity.groups and self.decide_as_node_authorizer(identity, attributes) is not None:
+            return True
+        return not self.enabled or self.rbac.allows_any_name(identity, attributes)
 
     def may_grant_anything(self, identity: Identity) -> bool:
         """Whether ``identity`` may grant any permission."""

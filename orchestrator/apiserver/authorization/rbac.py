@@ -82,7 +82,7 @@ class PolicyRule:
 
 def path_matches(pattern: str, path: str) -> bool:
     """Whether a non-resource URL matches: ``/healthz`` exactly, ``/healthz/*`` all paths below it, ``*`` every path."""
-    return pattern in ("*", path) or (pattern.endswith("*") and path.startswith(pattern[:-1]))
+    return pattern in ("*", path) or (pattern.endswith("*") and path.startswith(pattern.rstrip("*")))
 
 
 @dataclass(frozen=True, slots=True)
@@ -132,7 +132,7 @@ class RbacAuthorizer:
         self._roles: dict[tuple[str, str], _Role] = {}
         self._bindings: dict[tuple[str, str], Binding] = {}
         self._by_subject: dict[str, dict[tuple[str, str], Binding]] = {}
-        self._decisions: dict[tuple[str, tuple[str, ...], str, str, str, str], str | None] = {}
+        self._decisions: dict[tuple[str, tuple[str, ...], str, str, str, str, str, str], str | None] = {}
 
     # Updating the index
 
@@ -168,30 +168,39 @@ class RbacAuthorizer:
 
     def allows(self, identity: Identity, attributes: RequestAttributes) -> str | None:
         """The reason why the request is allowed, or None if it is not."""
+        reason = self._decide_for_any_name(identity, attributes)
+        return self._find_allow_reason(identity, attributes, by_name=True) if reason is None else reason
+
+    def allows_any_name(self, identity: Identity, attributes: RequestAttributes) -> bool:
+        """Whether a rule without ``resourceNames`` allows the request.
+
+        Asking ``allows`` about the empty name does not tell, because a rule can list that name.
+        """
+        return self._decide_for_any_name(identity, attributes) is not None
+
+    def _decide_for_any_name(self, identity: Identity, attributes: RequestAttributes) -> str | None:
         if SUPERUSERS in identity.groups:
             return ""
         key = (
             identity.user,
             identity.groups,
             attributes.verb,
-            f"{attributes.group}/{attributes.full_resource}",
+            attributes.group,
+            attributes.resource,
+            attributes.subresource,
             attributes.namespace,
             attributes.path,
         )
-        if key in self._decisions:
-            reason = self._decisions[key]
-            if reason is not None or not attributes.name:
-                return reason
-            return self._find_allow_reason(identity, attributes)
-        reason = self._find_allow_reason(identity, strip_object_name(attributes))
-        if len(self._decisions) >= MAX_DECISIONS:
-            self._decisions.clear()
-        self._decisions[key] = reason
-        return self._find_allow_reason(identity, attributes) if reason is None and attributes.name else reason
+        if key not in self._decisions:
+            if len(self._decisions) >= MAX_DECISIONS:
+                self._decisions.clear()
+            self._decisions[key] = self._find_allow_reason(identity, attributes, by_name=False)
+        return self._decisions[key]
 
-    def _find_allow_reason(self, identity: Identity, attributes: RequestAttributes) -> str | None:
+    def _find_allow_reason(self, identity: Identity, attributes: RequestAttributes, *, by_name: bool) -> str | None:
+        """Search either the rules with ``resourceNames`` or the other rules."""
         for binding, subject, rule in self._iter_grants(identity, attributes.namespace):
-            if rule.allows(attributes):
+            if bool(rule.names) is by_name and rule.allows(attributes):
                 return binding.format_allow_reason(subject)
         return None
 
@@ -218,19 +227,6 @@ def subjects_of(identity: Identity) -> Iterable[str]:
     yield f"User:{identity.user}"
     for group in identity.groups:
         yield f"Group:{group}"
-
-
-def strip_object_name(attributes: RequestAttributes) -> RequestAttributes:
-    return RequestAttributes(
-        attributes.verb,
-        attributes.group,
-        attributes.version,
-        attributes.resource,
-        attributes.subresource,
-        attributes.namespace,
-        "",
-        attributes.path,
-    )
 
 
 def build_binding(kind: str, key: tuple[str, str], obj: Object) -> Binding:
@@ -261,7 +257,7 @@ def split_into_permissions(rule: PolicyRule) -> Iterator[PolicyRule]:
         for group in sorted(rule.groups):
             for resource in sorted(rule.resources):
                 for name in sorted(rule.names) or [""]:
-                    names = frozenset((name,)) if name else none
+                    names = frozenset((name,)) if rule.names else none
                     yield PolicyRule(frozenset((verb,)), frozenset((group,)), frozenset((resource,)), names, ())
 
 

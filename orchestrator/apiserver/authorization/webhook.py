@@ -34,6 +34,8 @@ class AuthorizerDecision(NamedTuple):
 
 
 NO_OPINION = AuthorizerDecision(None)
+NOT_FETCHED = AuthorizerDecision(False, "the decision of the authorization webhook is not available; try again")
+"""Replaces a decision that was evicted or lost in a reload. It may have been a denial, so no later authorizer runs."""
 
 
 class AccessReviewStatus(msgspec.Struct, frozen=True):
@@ -53,7 +55,7 @@ class WebhookAuthorizer:
 
     def get_cached_decision(self, identity: Identity, attributes: RequestAttributes) -> AuthorizerDecision:
         """The last decision that ``fetch_decision`` has fetched for the same request."""
-        return self._cache.get(_build_cache_key(build_review_spec(identity, attributes)), (0.0, NO_OPINION))[1]
+        return self._cache.get(_build_cache_key(build_review_spec(identity, attributes)), (0.0, NOT_FETCHED))[1]
 
     async def fetch_decision(self, identity: Identity, attributes: RequestAttributes) -> AuthorizerDecision:
         """The decision for a request, from the service unless a cached one is still valid."""

@@ -24,6 +24,7 @@ ACCESSREVIEWS = Kind("authorization.k8s.io", "v1", "subjectaccessreviews", "Subj
 VERBS = {"GET": "get", "POST": "create", "PUT": "update", "PATCH": "patch", "DELETE": "delete"}
 SUBRESOURCES = {
     "pods": ("pods", "proxy"),
+    "runningpods": ("pods", "proxy"),
     "healthz": ("healthz", "proxy"),
     "stats": ("stats",),
     "metrics": ("metrics",),
@@ -61,7 +62,7 @@ async def _authenticate_user(client: Client, request: web.BaseRequest) -> Object
         return None
     identity = read_certificate_identity(certificate) if certificate else None
     if identity is not None:
-        return {"username": identity.user, "groups": list(identity.groups)}
+        return {"username": identity.user, "uid": identity.uid, "groups": list(identity.groups)}
     scheme, _, token = request.headers.get("Authorization", "").partition(" ")
     if scheme.lower() != "bearer" or not token.strip():
         log_refused_login(request, "no bearer token or client certificate names a user")

@@ -19,8 +19,8 @@ from orchestrator.api.groups.devices.allocation import device_id
 from orchestrator.api.schema import Resource
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.field import FieldError, Path, forbidden
-from orchestrator.apimachinery.names import check_dns_label, check_dns_subdomain
-from orchestrator.apiserver.authentication.authenticator import ACCOUNT_USER
+from orchestrator.apimachinery.names import check_dns_subdomain
+from orchestrator.apiserver.authentication.impersonation import is_service_account
 from orchestrator.apiserver.authorization.authorizer import Authorizer
 from orchestrator.apiserver.authorization.rbac import RequestAttributes
 from orchestrator.apiserver.registry.devices import GROUP
@@ -122,13 +122,8 @@ def _is_on_node(identity: Identity, allocation: Object) -> bool:
     """Whether ``identity`` is a ServiceAccount whose token names a node, and the allocation selects that node by name
     and by nothing else."""
     nodes = identity.extra.get(NODE_NAME) or []
-    if len(nodes) != 1 or check_dns_subdomain(nodes[0]) or not _is_service_account(identity.user):
+    if len(nodes) != 1 or check_dns_subdomain(nodes[0]) or not is_service_account(identity.user):
         return False
     terms = (allocation.get("nodeSelector") or {}).get("nodeSelectorTerms") or []
     by_name = [{"key": "metadata.name", "operator": "In", "values": nodes}]
     return len(terms) == 1 and not terms[0].get("matchExpressions") and terms[0].get("matchFields") == by_name
-
-
-def _is_service_account(user: str) -> bool:
-    namespace, _, name = user.removeprefix(ACCOUNT_USER).partition(":")
-    return user.startswith(ACCOUNT_USER) and not check_dns_label(namespace) and not check_dns_subdomain(name)

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from orchestrator.api.pod.validation import validate_changed_pod
+from orchestrator.api.strategy import restore_user_metadata
 from orchestrator.apimachinery import errors
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.field import FieldError, Path, forbidden
@@ -12,7 +13,8 @@ PATH = Path("spec").child(FIELD)
 
 
 def keep_only_ephemeral_changes(obj: Object, old: Object) -> None:
-    """Reset the spec of ``obj`` to that of ``old``, except for the ephemeral containers."""
+    """Reset metadata and spec of ``obj`` to those of ``old``, except for the ephemeral containers."""
+    restore_user_metadata(obj, old)
     sent = (obj.get("spec") or {}).get(FIELD)
     spec = {key: value for key, value in old["spec"].items() if key != FIELD}
     obj["spec"] = spec | ({FIELD: sent} if sent else {})

@@ -15,29 +15,31 @@ from orchestrator.apiserver.authorization.rbac import (
     RequestAttributes,
     find_uncovered_permissions,
 )
+from orchestrator.apiserver.authorization.write_checks import is_caller_allowed
 from orchestrator.apiserver.offloading import call_on_loop
 from orchestrator.apiserver.writes.write import Write
 
 MAX_PERMISSIONS = 50_000
 """The most combinations of verb, group, resource and name that are checked for one role. Their number is a product."""
 PERMISSION_MICROSECONDS = 5
+ALL_PERMISSIONS = PolicyRule.from_object({key: ["*"] for key in ("verbs", "apiGroups", "resources", "nonResourceURLs")})
+GC_METADATA = ("ownerReferences", "finalizers", "managedFields", "resourceVersion")
 
 
 def check_role_escalation(authorizer: Authorizer, write: Write) -> None:
     """A role may hold only permissions that its author has, unless the author may ``escalate``. Raises Forbidden."""
     obj, old = write.new, write.old
     assert obj is not None
-    if call_on_loop(authorizer.may_grant_anything, write.call.identity) or (
-        old is not None and _have_equal_fields(obj, old, "rules", "aggregationRule")
-    ):
+    if _is_exempt(authorizer, write):
         return
-    if _has_rbac_verb(authorizer, write, "escalate", write.resource.plural, obj["metadata"].get("name", "")):
+    # A POST has no name in its path, so a rule with ``resourceNames`` does not permit it.
+    if _has_rbac_verb(authorizer, write, "escalate", write.resource.plural, write.call.name):
         return
-    wanted = [PolicyRule.from_object(rule) for rule in obj.get("rules") or ()]
-    if obj.get("aggregationRule"):
-        everything = frozenset(("*",))
-        wanted.append(PolicyRule(everything, everything, everything, frozenset(), ()))
-    _require_permissions(authorizer, write, wanted)
+    _require_permissions(authorizer, write, [PolicyRule.from_object(rule) for rule in obj.get("rules") or ()])
+    if obj.get("aggregationRule") or (old or {}).get("aggregationRule"):
+        owned = call_on_loop(authorizer.rbac.rules_of, write.call.identity, "")
+        if find_uncovered_permissions(owned, [ALL_PERMISSIONS]):
+            raise write.forbidden("must have cluster-admin privileges to use the aggregationRule")
 
 
 def check_binding_escalation(authorizer: Authorizer, write: Write) -> None:
@@ -45,13 +47,10 @@ def check_binding_escalation(authorizer: Authorizer, write: Write) -> None:
 
     Raises Forbidden, or NotFound for a role that does not exist.
     """
-    obj, old = write.new, write.old
-    assert obj is not None
-    if call_on_loop(authorizer.may_grant_anything, write.call.identity) or (
-        old is not None and _have_equal_fields(obj, old, "roleRef", "subjects")
-    ):
+    assert write.new is not None
+    if _is_exempt(authorizer, write):
         return
-    role = obj.get("roleRef") or {}
+    role = write.new.get("roleRef") or {}
     plural = "clusterroles" if role.get("kind") == "ClusterRole" else "roles"
     if _has_rbac_verb(authorizer, write, "bind", plural, role.get("name", "")):
         return
@@ -62,13 +61,24 @@ def check_binding_escalation(authorizer: Authorizer, write: Write) -> None:
     _require_permissions(authorizer, write, rules)
 
 
-def _have_equal_fields(obj: Object, old: Object, *keys: str) -> bool:
-    return all(obj.get(key) == old.get(key) for key in keys)
+def _is_exempt(authorizer: Authorizer, write: Write) -> bool:
+    """Unchanged rules are not enough: a label can aggregate a ClusterRole into a role that the caller has."""
+    return call_on_loop(authorizer.may_grant_anything, write.call.identity) or changes_only_gc_fields(write)
+
+
+def changes_only_gc_fields(write: Write) -> bool:
+    """Whether a write changes only what the garbage collector writes."""
+    assert write.new is not None
+    return write.old is not None and _strip_gc_fields(write.new) == _strip_gc_fields(write.old)
+
+
+def _strip_gc_fields(obj: Object) -> Object:
+    return obj | {"metadata": {key: value for key, value in obj["metadata"].items() if key not in GC_METADATA}}
 
 
 def _has_rbac_verb(authorizer: Authorizer, write: Write, verb: str, plural: str, name: str) -> bool:
-    attributes = RequestAttributes(verb, RBAC_GROUP, "v1", plural, "", write.call.namespace, name)
-    return call_on_loop(authorizer.rbac.allows, write.call.identity, attributes) is not None
+    attributes = RequestAttributes(verb, RBAC_GROUP, "*", plural, "", write.call.namespace, name)
+    return is_caller_allowed(authorizer, write, attributes)
 
 
 def _require_permissions(authorizer: Authorizer, write: Write, wanted: Sequence[PolicyRule]) -> None:

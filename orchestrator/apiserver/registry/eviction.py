@@ -44,8 +44,7 @@ DISRUPTION_TARGET: Object = {
 def decode_eviction(call: Call, old: Object | None, kinds: ResourceCatalog) -> Object:
     """The Eviction that the body describes."""
     body = decode_typed_body(kinds, call, ("policy", "v1", "Eviction"))
-    body_name = (body.get("metadata") or {}).get("name") or call.name
-    if body_name != call.name:
+    if (body.get("metadata") or {}).get("name") != call.name:
         raise errors.bad_request("name in URL does not match name in Eviction object")
     return body
 

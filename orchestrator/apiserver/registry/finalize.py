@@ -5,7 +5,7 @@ from __future__ import annotations
 from orchestrator.api.custom.catalog import ResourceCatalog
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apiserver.call import Call
-from orchestrator.apiserver.objects import decode_object
+from orchestrator.apiserver.objects import decode_object, set_name_from_path
 from orchestrator.apiserver.writes.update import check_preconditions
 
 
@@ -14,6 +14,7 @@ def finalize_namespace(call: Call, old: Object | None, kinds: ResourceCatalog) -
     if old is None:
         raise call.not_found()
     requested = decode_object(kinds, call, call.decode_body())
+    set_name_from_path(call, requested["metadata"])
     check_preconditions(call, requested, old)
     spec = dict(old.get("spec") or {})
     finalizers = (requested.get("spec") or {}).get("finalizers") or []

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable
 
+from orchestrator.api.custom.catalog import ResourceCatalog
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.meta import rfc3339
 from orchestrator.apiserver.authorization.authorizer import Authorizer
@@ -15,13 +16,15 @@ from orchestrator.apiserver.registry.devices import admit_device_write
 from orchestrator.apiserver.registry.ephemeral import forbid_ephemeral_on_create
 from orchestrator.apiserver.registry.escalation import check_binding_escalation, check_role_escalation
 from orchestrator.apiserver.registry.pod_certificates import check_pod_certificate
+from orchestrator.apiserver.registry.policy_parameters import GROUP as ADMISSION
+from orchestrator.apiserver.registry.policy_parameters import check_parameter_access
 from orchestrator.apiserver.registry.services import reserve_addresses_and_ports
 from orchestrator.apiserver.registry.signing_requests import GROUP as CERTIFICATES
 from orchestrator.apiserver.registry.signing_requests import check_signing_request, check_trust_bundle
 from orchestrator.apiserver.writes.write import Write
 
 RBAC = "rbac.authorization.k8s.io"
-AUTHORIZING_GROUPS = frozenset((RBAC, CERTIFICATES, DEVICES))
+AUTHORIZING_GROUPS = frozenset((RBAC, CERTIFICATES, DEVICES, ADMISSION))
 """The API groups whose checks depend on the permissions of the caller."""
 CERTIFICATE_CHECKS: dict[str, Callable[[Authorizer, Write], None]] = {
     "CertificateSigningRequest": check_signing_request,
@@ -37,7 +40,10 @@ ESCALATION_CHECKS: dict[tuple[str, str], Callable[[Authorizer, Write], None]] = 
 
 
 class KindChecks:
-    def __init__(self, authorizer: Authorizer, allocator: ServiceAllocator, mirror: ObjectMirror) -> None:
+    def __init__(
+        self, authorizer: Authorizer, allocator: ServiceAllocator, mirror: ObjectMirror, kinds: ResourceCatalog
+    ) -> None:
+        self._kinds = kinds
         self._mirror = mirror
         self._authorizer = authorizer
         self._allocator = allocator
@@ -58,6 +64,8 @@ class KindChecks:
         grants = ESCALATION_CHECKS.get((resource.group, resource.kind))
         if grants is not None:
             grants(self._authorizer, write)
+        elif resource.group == ADMISSION:
+            check_parameter_access(self._authorizer, self._kinds, self._mirror, write)
         elif write.old is None and not resource.group:
             _prepare_new_core_object(write, resource.kind)
 

@@ -52,7 +52,7 @@ def check_pod_certificate(authorizer: Authorizer, write: Write) -> None:
 
 def _validate_signer_permission(authorizer: Authorizer, write: Write, obj: Object, old: Object) -> list[FieldError]:
     identity, signer = write.call.identity, (old.get("spec") or {}).get("signerName") or ""
-    if _get_nonempty_status(obj) == _get_nonempty_status(old) or may_use_signer(authorizer, identity, "sign", signer):
+    if _get_nonempty_status(obj) == _get_nonempty_status(old) or may_use_signer(authorizer, write, "sign", signer):
         return []
     text = f'User {quote(identity.user)} is not permitted to "sign" for signer {quote(signer)}'
     return [forbidden(_SPEC.child("signerName"), text)]

@@ -7,6 +7,7 @@ from collections.abc import Iterator
 from orchestrator.api.pod.qos import qos_class
 from orchestrator.api.pod.validation import validate_changed_pod
 from orchestrator.api.pod_totals import sum_pod_resources
+from orchestrator.api.strategy import restore_user_metadata
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.field import FieldError, Path, forbidden, invalid
 from orchestrator.apimachinery.meta import MIRROR
@@ -24,6 +25,7 @@ SPEC = Path("spec")
 
 def keep_only_resize_changes(obj: Object, old: Object) -> None:
     """Ignore every change but that of resources. Added, renamed and reordered containers are left to validation."""
+    restore_user_metadata(obj, old)
     sent, spec = obj.get("spec") or {}, dict(old["spec"])
     for kind in KINDS:
         after, before = sent.get(kind) or [], spec.get(kind) or []

@@ -2,11 +2,14 @@
 
 from __future__ import annotations
 
+import msgspec
+
 from orchestrator.api.custom.catalog import ResourceCatalog
 from orchestrator.apimachinery import errors
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.field_selectors import FieldTerm
 from orchestrator.apimachinery.meta import rfc3339
+from orchestrator.apimachinery.quoting import quote
 from orchestrator.apiserver.authentication.authenticator import TokenAuthenticator, Unauthenticated
 from orchestrator.apiserver.authorization.authorizer import Authorizer, add_field_selector
 from orchestrator.apiserver.authorization.rbac import RequestAttributes
@@ -120,8 +123,10 @@ def _read_subject_identity(call: Call, spec: Object) -> Identity:
         raise _build_invalid_error(
             call, 'spec.user: Invalid value: "": at least one of user or group must be specified'
         )
-    if call.namespace and (spec.get("resourceAttributes") or {}).get("namespace") != call.namespace:
-        raise errors.bad_request(f"spec.resourceAttributes.namespace must match namespace: {call.namespace}")
+    namespace = (spec.get("resourceAttributes") or {}).get("namespace", "")
+    if call.namespace and namespace != call.namespace:
+        message = f"Invalid value: {quote(namespace)}: must match metadata.namespace"
+        raise _build_invalid_error(call, f"spec.resourceAttributes.namespace: {message}")
     return Identity(spec.get("user", ""), groups, spec.get("uid", ""), spec.get("extra") or {}, remote=True)
 
 
@@ -133,13 +138,14 @@ def _read_review_attributes(spec: Object) -> RequestAttributes:
     attributes = RequestAttributes(
         requested.get("verb", ""),
         requested.get("group", ""),
-        requested.get("version", ""),
+        requested.get("version") or "*",
         requested.get("resource", ""),
         requested.get("subresource", ""),
         requested.get("namespace", ""),
         requested.get("name", ""),
     )
-    return add_field_selector(attributes, _read_field_selector(requested.get("fieldSelector") or {}))
+    selected = add_field_selector(attributes, _read_field_selector(requested.get("fieldSelector") or {}))
+    return msgspec.structs.replace(selected, name=attributes.name)  # Only a real request is named by its selector.
 
 
 def _read_field_selector(selector: Object) -> str:

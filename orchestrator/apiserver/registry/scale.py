@@ -16,7 +16,7 @@ from orchestrator.apimachinery.field import Path, invalid
 from orchestrator.apimachinery.selectors import format_selector
 from orchestrator.apiserver.call import Call, body_response
 from orchestrator.apiserver.managed_fields import track_update_ownership
-from orchestrator.apiserver.objects import check_kind
+from orchestrator.apiserver.objects import check_kind, set_name_from_path
 from orchestrator.apiserver.storage import StoreClient, to_encoded_object
 from orchestrator.apiserver.writes.patch import apply_patch_document, build_invalid_patch_error
 from orchestrator.apiserver.writes.write import Write
@@ -99,6 +99,7 @@ def decode_scale(call: Call, old: Object | None, kinds: ResourceCatalog) -> Obje
     if result.errors:
         raise errors.bad_request(f'Scale in version "v1" cannot be handled as a Scale: {result.errors[0]}')
     scale: Object = result.obj
+    set_name_from_path(call, scale.setdefault("metadata", {}))
     replicas = (scale.get("spec") or {}).get("replicas", 0)
     if replicas < 0:
         resource, paths = call.resource, _get_scale_paths(call)

@@ -7,14 +7,15 @@ import binascii
 
 from orchestrator.apimachinery import errors
 from orchestrator.apimachinery.encoded import Object
-from orchestrator.apimachinery.field import Path, invalid
+from orchestrator.apimachinery.field import Path, forbidden, invalid
 from orchestrator.apimachinery.meta import rfc3339
 from orchestrator.apimachinery.quoting import quote
 from orchestrator.apiserver.authorization.authorizer import Authorizer
 from orchestrator.apiserver.authorization.rbac import SUPERUSERS, RequestAttributes
+from orchestrator.apiserver.authorization.write_checks import is_caller_allowed
+from orchestrator.apiserver.registry.escalation import changes_only_gc_fields
 from orchestrator.apiserver.writes.write import Write
-from orchestrator.client.protocol import Identity
-from orchestrator.pki.signing import CLIENT, parse_signing_request, subject_organizations
+from orchestrator.pki.signing import CLIENT, LEGACY, parse_signing_request, subject_organizations
 
 GROUP = "certificates.k8s.io"
 DECISIONS = ("Approved", "Denied")
@@ -33,6 +34,7 @@ def check_signing_request(authorizer: Authorizer, write: Write) -> None:
         _require_signer_permission(authorizer, write, "approve", old)
         obj["status"] = {**old_status, "conditions": status.get("conditions") or []}
     elif write.call.subresource == "status":
+        _forbid_new_decisions(write, status, old_status)
         decided = [condition for condition in old_status.get("conditions") or () if condition.get("type") in DECISIONS]
         others = [condition for condition in status.get("conditions") or () if condition.get("type") not in DECISIONS]
         obj["status"] = {**status, "conditions": [*decided, *others]} if decided or others else status
@@ -41,6 +43,15 @@ def check_signing_request(authorizer: Authorizer, write: Write) -> None:
     else:
         return
     _set_condition_times(obj["status"], old_status, rfc3339(write.call.now))
+
+
+def _forbid_new_decisions(write: Write, status: Object, old_status: Object) -> None:
+    """Only the subresource ``approval`` approves or denies a request. Raises Invalid."""
+    old_types = {condition.get("type") for condition in old_status.get("conditions") or ()}
+    for condition in status.get("conditions") or ():
+        if (kind := condition.get("type")) in DECISIONS and kind not in old_types:
+            error = forbidden(Path("status", "conditions"), f"updates may not add a condition of type {quote(kind)}")
+            raise errors.invalid(GROUP, write.resource.kind, write.name, [error])
 
 
 def _prepare_new_request(write: Write, obj: Object) -> None:
@@ -60,6 +71,11 @@ def _prepare_new_request(write: Write, obj: Object) -> None:
     except (ValueError, binascii.Error) as error:
         field_error = invalid(Path("spec").child("request"), text, str(error))
         raise errors.invalid(GROUP, write.resource.kind, write.name, [field_error]) from error
+    if spec.get("signerName") == LEGACY:  # That signer accepts any subject, including the group of superusers.
+        field_error = invalid(
+            Path("spec", "signerName"), LEGACY, "the legacy signerName is not allowed via this API version"
+        )
+        raise errors.invalid(GROUP, write.resource.kind, write.name, [field_error])
     if spec.get("signerName") == CLIENT and SUPERUSERS in groups:
         raise write.forbidden(f"use of {CLIENT} signer with {SUPERUSERS} group is not allowed")
 
@@ -67,38 +83,27 @@ def _prepare_new_request(write: Write, obj: Object) -> None:
 def _require_signer_permission(authorizer: Authorizer, write: Write, verb: str, old: Object) -> None:
     """Check that the caller may use ``verb`` for the request's signer. Raises Forbidden."""
     signer = (old.get("spec") or {}).get("signerName") or ""
-    if not may_use_signer(authorizer, write.call.identity, verb, signer):
+    if not may_use_signer(authorizer, write, verb, signer):
         raise write.forbidden(f"user not permitted to {verb} requests with signerName {quote(signer)}")
 
 
-def may_use_signer(authorizer: Authorizer, identity: Identity, verb: str, signer: str) -> bool:
-    """Whether ``identity`` may approve, sign or attest for a signer, or for all signers of its domain."""
+def may_use_signer(authorizer: Authorizer, write: Write, verb: str, signer: str) -> bool:
+    """Whether the caller may approve, sign or attest for a signer, or for all signers of its domain."""
     names = (signer, f"{signer.partition('/')[0]}/*")
     return any(
-        authorizer.allows(identity, RequestAttributes(verb, GROUP, "*", "signers", name=name)) is not None
+        is_caller_allowed(authorizer, write, RequestAttributes(verb, GROUP, "*", "signers", name=name))
         for name in names
     )
 
 
 def check_trust_bundle(authorizer: Authorizer, write: Write) -> None:
     """Check that a user who publishes a ClusterTrustBundle for a signer may ``attest`` for it. Raises Forbidden."""
-    obj, old = write.new, write.old
-    assert obj is not None
-    signer = (obj.get("spec") or {}).get("signerName") or ""
-    if not signer or (old is not None and _changes_only_gc_fields(obj, old)):
+    assert write.new is not None
+    signer = (write.new.get("spec") or {}).get("signerName") or ""
+    if not signer or changes_only_gc_fields(write):
         return
-    if not may_use_signer(authorizer, write.call.identity, "attest", signer):
+    if not may_use_signer(authorizer, write, "attest", signer):
         raise write.forbidden(f"user not permitted to attest for signerName {quote(signer)}")
-
-
-def _changes_only_gc_fields(obj: Object, old: Object) -> bool:
-    """Whether a write changes only what the garbage collector writes."""
-
-    def strip_gc_fields(bundle: Object) -> Object:
-        hidden = ("ownerReferences", "finalizers", "managedFields", "resourceVersion")
-        return bundle | {"metadata": {key: value for key, value in bundle["metadata"].items() if key not in hidden}}
-
-    return strip_gc_fields(obj) == strip_gc_fields(old)
 
 
 def _set_condition_times(status: Object, old: Object, now: str) -> None:

@@ -31,7 +31,11 @@ KINDS = {"Pod": ("", "pods"), "Secret": ("", "secrets"), "Node": ("", "nodes")}
 
 def decode_token_request(call: Call, old: Object | None, kinds: ResourceCatalog) -> Object:
     """The TokenRequest that the body describes."""
-    return decode_typed_body(kinds, call, ("authentication.k8s.io", "v1", "TokenRequest"))
+    body = decode_typed_body(kinds, call, ("authentication.k8s.io", "v1", "TokenRequest"))
+    if (name := (body.get("metadata") or {}).get("name")) and name != call.name:
+        error = invalid(Path("metadata", "name"), name, "must match the service account name if specified")
+        raise errors.invalid("authentication.k8s.io", "TokenRequest", call.name, [error])
+    return body
 
 
 TOKEN_REQUEST = WriteAction(Operation.CREATE, decode_token_request, prepares=False, encodes=False)
@@ -123,8 +127,8 @@ async def _bind_claims_to_object(
 ) -> TokenClaims:
     """Bind the token's claims to the referenced object. Raises NotFound, BadRequest, or Conflict if its uid differs."""
     kind, name, uid = reference.get("kind", ""), reference.get("name", ""), reference.get("uid", "")
-    if kind not in KINDS:
-        version = reference.get("apiVersion", "")
+    version = reference.get("apiVersion", "")
+    if kind not in KINDS or version.rpartition("/")[0]:
         version = version if "/" in version else f"/{version}"
         raise errors.bad_request(f"cannot bind token to object of type {version}, Kind={kind}")
     group, plural = KINDS[kind]

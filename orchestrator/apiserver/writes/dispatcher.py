@@ -139,7 +139,8 @@ class RequestDispatcher:
     def _build_write(self, call: Call) -> Write:
         action = find_action(call.resource, call.subresource, call.verb)
         assert action is not None
-        plan = self._stages.get_plan(action, call.resource, call.subresource, call.verb)
+        restricted = is_node_restricted(call.identity)
+        plan = self._stages.get_plan(action, call.resource, call.subresource, call.verb, restricted=restricted)
         return Write(call, action, plan, compute_write_key(call, action))
 
     def _serve_message(

@@ -23,6 +23,7 @@ from orchestrator.apimachinery.work_budget import BudgetSpent, WorkBudget
 from orchestrator.apiserver.admission.plugins import Plugin
 from orchestrator.apiserver.admission.quota import QuotaAdmission
 from orchestrator.apiserver.authorization.authorizer import is_node_restricted
+from orchestrator.apiserver.authorization.write_checks import DecisionPending
 from orchestrator.apiserver.call import Call
 from orchestrator.apiserver.conversion.converter import WebhookConverter
 from orchestrator.apiserver.conversion.views import prepare_views
@@ -210,7 +211,11 @@ class WritePipeline:
         while write.stage < len(steps):
             must_wait, run = steps[write.stage]
             if must_wait is None:
-                run(write)
+                try:
+                    run(write)
+                except DecisionPending as pending:
+                    write.fetch_decision = pending.fetch
+                    return False
             elif must_wait(write):
                 return False
             write.stage += 1
@@ -221,15 +226,18 @@ class WritePipeline:
         return await self._offloader.run_in_thread(self.run_inline_stages, write)
 
     async def run_external_stage(self, write: Write) -> None:
-        """Run the stage that waits outside, at which ``run_inline_stages`` stopped. Raises ``StatusError``."""
-        _, run = write.plan.steps[write.stage]
-        pending = run(write)
+        """Wait for the decision or run the stage at which ``run_inline_stages`` stopped. Raises ``StatusError``."""
+        fetch_decision, write.fetch_decision = write.fetch_decision, None
+        pending = write.plan.steps[write.stage][1](write) if fetch_decision is None else fetch_decision()
         assert pending is not None, "a stage with a wait condition is a coroutine function"
         await pending
+        if not write.stage:  # The write has restarted, so all plugins run again.
+            return
         for plugin in self._plugins:
             if plugin.rechecks and plugin.handles(write.action.operation, write.resource, write.call.subresource):
                 plugin.run(write)
-        write.stage += 1
+        if fetch_decision is None:
+            write.stage += 1
 
     async def admit_without_storing(self, call: Call, action: WriteAction) -> Object:
         """The object of a request that stores nothing, after all its stages. Raises ``StatusError``."""
@@ -419,11 +427,18 @@ def _is_converted_by_webhook(write: Write) -> bool:
 
 
 def _run_admission_plugins(plugins: Sequence[Plugin], write: Write) -> None:
+    warning_count = len(write.call.warnings)
     for plugin in plugins:
-        if plugin.thread_safe:
-            plugin.run(write)
-        else:
-            call_on_loop(plugin.run, write)
+        try:
+            if plugin.thread_safe:
+                plugin.run(write)
+            else:
+                call_on_loop(plugin.run, write)
+        except DecisionPending:  # The plugins will run again, and must neither warn nor mutate twice.
+            del write.call.warnings[warning_count:]
+            if plugin.mutates:
+                write.restart()
+            raise
 
 
 async def _run_external_plugins(plugins: Sequence[Plugin], write: Write) -> None:

@@ -17,6 +17,7 @@ from orchestrator.api.schema import Resource
 from orchestrator.apimachinery import errors
 from orchestrator.apimachinery.encoded import EncodedObject, Object
 from orchestrator.apiserver.admission.matching.reinvocation import ReinvocationState
+from orchestrator.apiserver.authorization.rbac import RequestAttributes
 from orchestrator.apiserver.call import Call, error_response
 from orchestrator.apiserver.versions import VersionConversion
 from orchestrator.apiserver.writes.cache_keys import CacheKey, TemplateSpec
@@ -36,6 +37,9 @@ class Operation(StrEnum):
     DELETE = "DELETE"
     CONNECT = "CONNECT"
 
+
+Decisions = dict[tuple[str, tuple[str, ...], RequestAttributes], str | None]
+"""Results of ``Authorizer.allows``, by user, groups and permission."""
 
 VerbFunction = Callable[[Call, Object | None, ResourceCatalog], Object]
 """From the request and the current object (None: there is none) to the object that the caller asks for. Pure: neither
@@ -151,6 +155,10 @@ class Write(msgspec.Struct, gc=False, eq=False):
     """What admission adds to the audit record of the request."""
     reasons: list[tuple[Reason, str]] | None = None
     """The arguments of the calls of ``record_reason``."""
+    decisions: Decisions | None = None
+    """The decisions that were fetched for ``authorization.write_checks``. They stay at a restart."""
+    fetch_decision: Callable[[], Awaitable[None]] | None = None
+    """Fetches the decision for which the next stage waits."""
     name_generated: bool = False
     """Whether the server generated the name."""
     discarded_names: int = 0
@@ -256,7 +264,7 @@ class Write(msgspec.Struct, gc=False, eq=False):
         self.stage, self.name_generated, self.fresh, self.reinvokes = 0, False, False, False
         self.invoked_webhooks = self.invoked_policies = self.annotations = self.reasons = None
         self.current = self.predecessor = self.old = self.new = self.result = self.change = None
-        self.cache_key = self.converted_result = self.converted_objects = None
+        self.cache_key = self.converted_result = self.converted_objects = self.fetch_decision = None
         self.call.warnings.clear()
 
     def release_reservations(self) -> None:

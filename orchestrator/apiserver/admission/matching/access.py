@@ -6,7 +6,7 @@ from orchestrator.api.admission.expressions import AccessDecider
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apiserver.authorization.authorizer import Authorizer
 from orchestrator.apiserver.authorization.rbac import RequestAttributes
-from orchestrator.apiserver.offloading import call_on_loop
+from orchestrator.apiserver.authorization.write_checks import decide_during_write
 from orchestrator.apiserver.writes.write import Write
 from orchestrator.client.protocol import Identity
 
@@ -15,18 +15,18 @@ FIELDS = ("verb", "group", "version", "resource", "subresource", "namespace", "n
 
 def make_access_checker(authorizer: Authorizer, write: Write) -> AccessDecider:
     """Returns a function that authorizes an access check for the user of the write, or for the service account that the
-    check names."""
+    check names. The function raises ``DecisionPending``."""
 
     def decide(access_check: Object) -> str | None:
         account = access_check.get("serviceAccount")
         identity = _build_account_identity(account) if account else write.call.identity
         attributes = RequestAttributes(**{name: access_check.get(name, "") for name in FIELDS})
-        return call_on_loop(authorizer.allows, identity, attributes)
+        return decide_during_write(authorizer, write, identity, attributes)
 
     return decide
 
 
 def _build_account_identity(account: str) -> Identity:
     namespace = account.partition(":")[0]
-    groups = ("system:serviceaccounts", f"system:serviceaccounts:{namespace}", "system:authenticated")
-    return Identity(f"system:serviceaccount:{account}", groups)
+    groups = ("system:serviceaccounts", f"system:serviceaccounts:{namespace}")
+    return Identity(f"system:serviceaccount:{account}", groups, remote=True)

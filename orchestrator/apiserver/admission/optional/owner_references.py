@@ -30,7 +30,7 @@ class OwnerReferenceEnforcement:
         self._authorizer = authorizer
 
     def handles(self, operation: Operation, resource: Resource, subresource: str) -> bool:
-        return operation in (Operation.CREATE, Operation.UPDATE) and subresource in ("", "status")
+        return operation in (Operation.CREATE, Operation.UPDATE) and subresource in ("", "status", "approval")
 
     async def check(self, write: Write) -> None:
         if not changes_owners(write):

@@ -74,7 +74,9 @@ class PodSecurity:
             self._check_labels(write)
             return
         settings, namespace = self._settings, write.call.namespace
-        if namespace in settings.exempt_namespaces or write.call.identity.user in settings.exempt_users:
+        if is_user_exempt := write.call.identity.user in settings.exempt_users:
+            write.cache_key = None  # ``writes.template_cache`` must not give this result to other users
+        if is_user_exempt or namespace in settings.exempt_namespaces:
             self._annotate(write, "exempt", "namespace" if namespace in settings.exempt_namespaces else "user")
             return
         namespace_object = self._mirror.get(object_key("", "namespaces", "", namespace))

@@ -20,6 +20,7 @@ from orchestrator.apiserver.admission.matching.selectors import matches_selector
 from orchestrator.apiserver.admission.matching.views import convert_to_version, view_as_resource
 from orchestrator.apiserver.admission.webhooks.configurations import WebhookInvocation, WebhookRegistry
 from orchestrator.apiserver.authorization.authorizer import Authorizer
+from orchestrator.apiserver.authorization.write_checks import DecisionPending
 from orchestrator.apiserver.conversion.converter import WebhookConverter
 from orchestrator.apiserver.conversion.views import get_prepared_view, needs_webhook_conversion, prepare_views
 from orchestrator.apiserver.mirror import ObjectMirror
@@ -49,7 +50,8 @@ class WebhookSelector:
     def has_matching_webhook(self, plural: str, write: Write) -> bool:
         """Whether any webhook of these configurations is to be called, or refuses the write by its conditions.
 
-        The conditions of a heavy write are left to ``is_selected``, which can evaluate them in a thread.
+        The conditions of a heavy write are left to ``is_selected``, which can evaluate them in a thread. So are
+        conditions that wait for an authorizer.
         """
         try:
             return any(
@@ -57,7 +59,7 @@ class WebhookSelector:
                 and (write.is_heavy or self._meets_conditions(write, invocation))
                 for invocation in self.find_covering_webhooks(plural, write)
             )
-        except errors.StatusError:
+        except (errors.StatusError, DecisionPending):
             return True
 
     def find_covering_webhooks(self, plural: str, write: Write) -> tuple[WebhookInvocation, ...]:
@@ -71,9 +73,13 @@ class WebhookSelector:
 
         Raises Forbidden if a match condition fails and the webhook's policy is to refuse then.
         """
-        return self._matches_label_selectors(write, invocation) and (
-            await self._offloader.run(self._meets_conditions, write, invocation)
-        )
+        if not self._matches_label_selectors(write, invocation):
+            return False
+        while True:
+            try:
+                return await self._offloader.run(self._meets_conditions, write, invocation)
+            except DecisionPending as pending:
+                await pending.fetch()
 
     def _meets_conditions(self, write: Write, invocation: WebhookInvocation) -> bool:
         if not invocation.webhook.conditions:

@@ -13,6 +13,7 @@ from orchestrator.apiserver.authorization.nodes.relations import FOLLOWED, PODS,
 from orchestrator.apiserver.authorization.nodes.rules import authorize_node_request
 from orchestrator.apiserver.authorization.rbac import RequestAttributes
 from orchestrator.apiserver.keys import object_key
+from orchestrator.apiserver.mirror import prefix_of
 from orchestrator.apiserver.storage import StoreClient
 from orchestrator.store.protocol import Changes, Watch, WatchFrame
 
@@ -34,6 +35,8 @@ class NodeRelationsWatcher:
         self._subscriber = subscriber
         self._started = asyncio.Lock()
         self._ready = False
+        self._watched_revisions: dict[str, int] = {}
+        """For each resource's prefix, the revision of the last event of its watch."""
 
     async def refresh_for_requests(self, node: str, requests: Sequence[RequestAttributes]) -> None:
         """Bring the index up to date for these requests of ``node``.
@@ -59,11 +62,13 @@ class NodeRelationsWatcher:
         ]
         named_objects = await self._storage.get([key for key in keys if key.startswith(FOLLOWED)])
         for value in (*pods.values, *named_objects.values):
-            if value is not None:
+            # The watch may have reported a deletion since the read. Nothing would remove the object a second time.
+            if value is not None and value.mod_revision > self._watched_revisions.get(prefix_of(value.key), 0):
                 self.relations.put(value)
 
     def apply_watch_frame(self, frame: Changes) -> None:
         for event in frame.events:
+            self._watched_revisions[prefix_of(event.value.key)] = event.value.mod_revision
             if event.deleted:
                 self.relations.drop(event.value.key, event.value.mod_revision)
             else:

@@ -70,10 +70,11 @@ def _iter_volume_references(pod: str, volume: Object) -> Iterator[ObjectReferenc
 
 def _iter_claim_references(spec: Object, status: Object) -> Iterator[ObjectReference]:
     """The ResourceClaims of the pod: named in its spec, or created for it and named in its status."""
+    generated = {
+        entry.get("name"): entry.get("resourceClaimName") for entry in status.get("resourceClaimStatuses") or ()
+    }
     for claim in spec.get("resourceClaims") or ():
-        yield "resourceclaims", claim.get("resourceClaimName") or ""
-    for claim_status in status.get("resourceClaimStatuses") or ():
-        yield "resourceclaims", claim_status.get("resourceClaimName") or ""
+        yield "resourceclaims", claim.get("resourceClaimName") or generated.get(claim.get("name")) or ""
     yield "resourceclaims", (status.get("extendedResourceClaimStatus") or {}).get("resourceClaimName") or ""
 
 

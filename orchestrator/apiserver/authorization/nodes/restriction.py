@@ -130,8 +130,8 @@ class NodeRestriction:
 
     async def _check_node_write(self, node: str, write: Write) -> None:
         new, old = write.new, write.old
-        if write.name != node:
-            raise write.forbidden(f"node {quote(node)} is not allowed to modify node {quote(write.name)}")
+        if (name := _get_requested_name(write)) != node:
+            raise write.forbidden(f"node {quote(node)} is not allowed to modify node {quote(name)}")
         if new is None or write.action.operation is Operation.DELETE:
             return
         if _get_machine_address(new) != _get_machine_address(old or {}):
@@ -158,15 +158,15 @@ class NodeRestriction:
     async def _check_lease_write(self, node: str, write: Write) -> None:
         if write.call.namespace != LEASES:
             raise write.forbidden(f"can only access leases in the {quote(LEASES)} system namespace")
-        if write.name != node:
+        if _get_requested_name(write) != node:
             raise write.forbidden("can only access node lease with the same name as the requesting node")
 
     async def _check_csi_node_write(self, node: str, write: Write) -> None:
-        if write.name != node:
+        if _get_requested_name(write) != node:
             raise write.forbidden("can only access CSINode with the same name as the requesting node")
 
     async def _check_resource_slice_write(self, node: str, write: Write) -> None:
-        operation = write.action.operation
+        operation = Operation.CREATE if write.old is None else write.action.operation  # An apply can create.
         resource_slice = {Operation.CREATE: write.new, Operation.DELETE: write.old}.get(operation)
         if resource_slice is not None and (resource_slice.get("spec") or {}).get("nodeName") != node:
             verb = operation.lower()
@@ -306,6 +306,11 @@ class NodeRestriction:
     async def _get_object(self, plural: str, namespace: str, name: str, group: str = "") -> Object | None:
         value = (await self._storage.get([object_key(group, plural, namespace, name)])).values[0]
         return None if value is None else to_encoded_object(value).decode()
+
+
+def _get_requested_name(write: Write) -> str:
+    """The name in the path or the body. Unlike ``Write.name``, it is never the prefix of a generated name."""
+    return write.call.name or (write.new or {}).get("metadata", {}).get("name") or ""
 
 
 def _check_pod_status(node: str, write: Write) -> None:
