@@ -109,6 +109,7 @@ async def test_a_token_opens_what_its_role_names(tmp_path: Path) -> None:
             assert await harness.get(path, scraper) == (403, message)
         reader = await harness.token("reader", "pods")
         assert '"name":"web"' in (await harness.get("/pods", reader))[1]
+        assert (await harness.get("/runningpods", reader))[0] == 200
 
 
 async def test_a_client_certificate_opens_logs_and_programs(tmp_path: Path) -> None:

@@ -116,3 +116,12 @@ async def test_pods_that_are_made_of_one_template_all_get_the_warning() -> None:
         await set_security_labels(api, warn="baseline")
         many = [request(Verb.CREATE, "pods", body=pod(containers=PRIVILEGED)) for _ in range(3)]
         assert [len(response.warnings) for response in await api.batch(*many)] == [1, 1, 1]
+
+
+async def test_the_pod_of_an_exempt_user_is_no_template_for_other_users() -> None:
+    settings = PodSecuritySettings(
+        SecurityPolicy(enforce=Standard(Level.BASELINE)), frozenset(("admin",)), frozenset(), frozenset()
+    )
+    async with start_api_server(ServerConfig(pod_security=settings, authorize=False)) as api:
+        assert (await api.create("pods", pod(containers=PRIVILEGED))).code == 201
+        assert (await api.as_("jane").create("pods", pod(containers=PRIVILEGED))).code == 403
