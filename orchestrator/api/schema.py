@@ -334,6 +334,10 @@ class Schema:
     def resource(self, group: str, version: str, plural: str) -> Resource | None:
         return self._by_plural.get((group, version, plural))
 
+    def list_plurals(self, group: str) -> set[str]:
+        """The built-in resources of a group. A custom resource of the same name would share their stored objects."""
+        return {resource.plural for resource in self.resources if resource.group == group}
+
     def kind(self, group: str, version: str, kind: str) -> Resource | None:
         return self._by_kind.get((group, version, kind))
 

@@ -142,7 +142,8 @@ class ResourceCatalog:
 
     def _add_definition(self, name: str, definition: Object) -> None:
         self._remove_definition(name)
-        resources = build_served_resources(definition)
+        built_in = self._schema.list_plurals(definition["spec"]["group"])
+        resources = [resource for resource in build_served_resources(definition) if resource.plural not in built_in]
         self._definitions[name] = (definition, resources)
         for resource in resources:
             self._by_plural[resource.group, resource.version, resource.plural] = resource

@@ -12,6 +12,7 @@ from typing import Any, ClassVar
 import msgspec
 
 from orchestrator.api.custom.definition_validation import is_protected_group, read_approval
+from orchestrator.api.schema import load_schema
 from orchestrator.apimachinery import conditions
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.client.definitions import get_definition_summary
@@ -42,7 +43,7 @@ class AcceptedNames(msgspec.Struct, frozen=True):
 
 
 def accept_names(definition: View, others: Iterable[View]) -> AcceptedNames:
-    """Pure: the requested names that no other definition of the group has."""
+    """Pure: the requested names that no other definition or built-in resource of the group has."""
     summary = get_definition_summary(definition)
     names_in_use = [
         other.accepted
@@ -53,6 +54,7 @@ def accept_names(definition: View, others: Iterable[View]) -> AcceptedNames:
     resource_names = {
         name for names in names_in_use for name in (names.plural, names.singular, *(names.shortNames or ())) if name
     }
+    resource_names |= load_schema().list_plurals(summary.group)
     kinds = {name for names in names_in_use for name in (names.kind, names.listKind) if name}
     requested: Object = msgspec.to_builtins(summary.names)
     accepted = {"plural": requested["plural"], "kind": requested["kind"]}
@@ -185,6 +187,8 @@ class CrdController(Controller, kind=CUSTOMRESOURCEDEFINITIONS):
 
     async def _delete_all_of_kind(self, kind: Kind) -> bool:
         """Delete all objects of the kind. Returns whether some may remain, as when their conversion fails."""
+        if kind.resource in load_schema().list_plurals(kind.group):
+            return False
         [listed] = await self.client.batch([list_(kind, "", Options())])
         if listed.code >= 400:
             return listed.code != 404
