@@ -370,6 +370,34 @@ def test_objects_with_unusual_names_open_from_the_timeline(page, cluster):
             expect(page.get_by_role("main")).to_contain_text(text)
 
 
+def test_no_screen_shows_the_value_of_a_secret_before_the_user_asks(page, cluster):
+    value, secret = "bWFya2Vy", {"apiVersion": "v1", "kind": "Secret"}
+    revisions = []
+    for data in ({}, {"password": value}):
+        annotations = {"kubectl.kubernetes.io/last-applied-configuration": str(data)}
+        [written] = cluster.apply(secret | {"metadata": {"name": "vault", "annotations": annotations}, "data": data})
+        revisions.append(written.metadata.resourceVersion)
+    main = page.get_by_role("main")
+    show_screen(page, "object/-/v1/secrets/default/vault")
+    tabs = page.get_by_role("navigation", name="Views of this object")
+    for tab, text in (
+        ("Overview", "password"),
+        ("Why", "password"),
+        ("YAML", "this Secret"),
+        ("History", "Secret had"),
+    ):
+        tabs.get_by_role("link", name=tab, exact=True).click()
+        expect(main).to_contain_text(text)
+        assert not re.search(f"{value}|>marker<", page.content()), tab
+    show_screen(page, "timeline?ns=default&from={}&to={}".format(*revisions))
+    page.get_by_role("button", name="secret/vault changed").click()
+    button = page.get_by_role("button", name="Show the values")
+    expect(button).to_be_visible()
+    assert value not in page.content()
+    button.click()
+    expect(main).to_contain_text(value)
+
+
 def test_the_overviews_are_accessible_and_fit_a_phone(page):
     page.set_viewport_size({"width": 390, "height": 900})
     for address in (INGRESS, CUSTOM, "-/v1/configmaps/shop/settings"):

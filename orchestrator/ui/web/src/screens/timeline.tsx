@@ -118,6 +118,7 @@ function Between({ namespace, from, to }: { namespace: string; from: number; to:
   const [page, setPage] = useState<Page | null>(null);
   const [error, setError] = useState("");
   const [open, setOpen] = useState("");
+  const [revealed, setRevealed] = useState("");
   useEffect(() => {
     read({ namespace, after: from, before: to + 1, limit: COMPARED }).then(setPage, (problem: unknown) => setError(messageOf(problem)));
   }, []);
@@ -139,7 +140,16 @@ function Between({ namespace, from, to }: { namespace: string; from: number; to:
             <button type="button" class="fold" aria-expanded={open === path} onClick={() => setOpen(open === path ? "" : path)}>
               {open === path ? "▾" : "▸"} {titleOf(changes[0]!)} {ends.filter(Boolean).join(" and ") || "changed"}
             </button>
-            {open === path && <Comparison path={path} from={from} to={to} />}
+            {open === path &&
+              (changes[0]!.kind === "Secret" && revealed !== path ? (
+                <p>
+                  <button type="button" onClick={() => setRevealed(path)}>
+                    Show the values that this Secret had
+                  </button>
+                </p>
+              ) : (
+                <Comparison path={path} from={from} to={to} />
+              ))}
           </div>
         );
       })}
