@@ -40,6 +40,8 @@ def shop(served_cluster):
     [
         ("admin", "fork -- true", 1, "you may not list all nodes, pods"),
         ("admin", "undelete secret/web --dry-run", 0, "created again"),
+        ("admin", "auth can-i get namespace/shop", 0, "yes"),
+        ("admin", "auth can-i get namespace/default", 1, "no"),
         ("admin", "top nodes", 1, "forbidden"),
         ("admin", "get pods --at 1", 1, "the present namespace did not exist then"),
         ("view", "why service/web", 0, "is as it should be"),

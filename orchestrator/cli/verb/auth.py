@@ -109,6 +109,6 @@ def build_access_review_spec(session: CommandSession, verb: str, target: str, su
     if type_name != "*":
         resource = session.find_resource(type_name)
         attributes |= {"group": resource.group, "resource": resource.resource}
-        if not resource.namespaced:
-            attributes["namespace"] = ""
+        if not resource.namespaced:  # The RoleBindings of a namespace also apply to the Namespace itself.
+            attributes["namespace"] = name if (resource.group, resource.resource) == ("", "namespaces") else ""
     return {"resourceAttributes": {key: value for key, value in attributes.items() if value}}

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import argparse
 import json
+import shlex
 from collections.abc import Iterator
 from typing import Any
 
@@ -59,7 +60,7 @@ def run(options: argparse.Namespace) -> int:
             "\n".join(format_history(versions, session.now, status=options.status, show_secrets=options.show_secrets))
         )
         if not document["exists"]:
-            print(f"{title} was deleted since; `podium undelete {name and title}` creates it again")
+            print(f"{title} was deleted since; `podium undelete {shlex.quote(title)}` creates it again")
     return 0
 
 
