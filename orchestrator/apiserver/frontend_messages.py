@@ -111,7 +111,7 @@ class Timeline(msgspec.Struct, frozen=True, array_like=True):
 class ReadTimeline(Ask[Timeline], wire_name="orchestrator.apiserver.door_messages.ReadTimeline"):
     """Read the newest ``limit`` changes between the revisions ``after`` and ``before`` (0: now), both excluded.
 
-    The reply covers only objects that ``identity`` may read. An empty ``namespace`` selects all objects. If
+    The reply covers only objects that ``identity`` may list. An empty ``namespace`` selects all objects. If
     ``components`` is false, the writes of controllers, the scheduler and kubelets are left out.
     """
 
@@ -176,12 +176,20 @@ class CloseSession(Ask[None], wire_name="orchestrator.apiserver.frontend_message
     token: str
 
 
+class AccessDecision(msgspec.Struct, frozen=True, array_like=True):
+    """What the authorizers decided about a request, for the audit log."""
+
+    allowed: bool
+    reason: str = ""
+
+
 class Authorized(msgspec.Struct, frozen=True, array_like=True):
     """The reply to ``Authorize``. ``status`` is the error response, or None if the caller is authorized. ``flow`` is as
     in ``Response``."""
 
     status: dict[str, Any] | None
     flow: tuple[str, str] | None = None
+    decision: AccessDecision | None = None
 
 
 class Authorize(Ask[Authorized], wire_name="orchestrator.apiserver.door_messages.Authorize"):
@@ -190,6 +198,13 @@ class Authorize(Ask[Authorized], wire_name="orchestrator.apiserver.door_messages
     identity: Identity
     verb: str
     path: str
+
+
+class AuthorizeResource(Ask[Authorized], wire_name="orchestrator.apiserver.frontend_messages.AuthorizeResource"):
+    """Check whether the caller may send a request for a resource, which need not be served."""
+
+    identity: Identity
+    attributes: RequestAttributes
 
 
 class AuthorizeWrite(Ask[Authorized], wire_name="orchestrator.apiserver.frontend_messages.AuthorizeWrite"):
@@ -223,6 +238,7 @@ class ReportAuditStage(Tell, wire_name="orchestrator.apiserver.door_messages.Rep
     stage: str
     code: int = 0
     status: dict[str, Any] | None = None
+    decision: AccessDecision | None = None
 
 
 class ServerInfo(msgspec.Struct, frozen=True, array_like=True):
@@ -323,7 +339,9 @@ class FindServer(Ask[FoundServer], wire_name="orchestrator.apiserver.door_messag
     target: Target
 
 
-AccessRequest = Authenticate | Authorize | AuthorizeWrite | ReleaseSeat | MakeLink | OpenSession | CloseSession
+AccessRequest = (
+    Authenticate | Authorize | AuthorizeResource | AuthorizeWrite | ReleaseSeat | MakeLink | OpenSession | CloseSession
+)
 HistoryRequest = ReadHistory | ReadTimeline | FindRevision
 RoutingRequest = LocatePod | FindBackend | FindServer
 ServerRequest = (

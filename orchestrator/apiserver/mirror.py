@@ -108,6 +108,8 @@ class ObjectMirror:
         metadata, status, rest = parts
         before = kind.get(key)
         obj = decode_parts(metadata, status, rest, revision)
+        if key.count("/") > 2 and "namespace" not in obj["metadata"]:
+            return  # A member that is not upgraded yet has written one of the ``bootstrap.misplaced_objects``.
         if self._transforms and (transform := self._transforms.get(prefix)) is not None:
             obj = transform(obj)
         kind[key] = (revision, obj)

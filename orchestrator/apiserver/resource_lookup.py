@@ -7,7 +7,7 @@ from orchestrator.api.custom.definition import CustomResource
 from orchestrator.api.features.selection import Features
 from orchestrator.api.schema import Resource
 from orchestrator.apimachinery import errors
-from orchestrator.client.protocol import Identity, Request, Verb
+from orchestrator.client.protocol import Identity, Request, Target, Verb
 
 COMPONENT_PREFIXES = ("system:serviceaccount:kube-system:", "system:node:", "system:kube-")
 """The prefixes of the user names of the cluster's own components."""
@@ -20,20 +20,34 @@ def resolve_resource(kinds: ResourceCatalog, request: Request) -> Resource:
     """
     target = request.target
     resource = kinds.resource(target.group, target.version, target.resource)
-    if resource is None:
+    if resource is None or not (verbs := list_target_verbs(resource, target)):
         raise errors.no_such_route()
-    if target.subresource:
-        subresource = resource.subresources.get(target.subresource)
-        if subresource is None:
-            raise errors.no_such_route()
-        verbs: tuple[str, ...] = subresource.verbs
-    else:
-        verbs = resource.verbs
-    if request.verb not in verbs or _is_create_while_terminating(resource, request):
+    if request.verb not in verbs:
         if target.subresource:
             raise errors.method_not_served()
         raise errors.method_not_allowed(resource.group, resource.plural, request.verb)
+    if request.verb is Verb.CREATE:
+        require_creatable(resource)
     return resource
+
+
+def list_target_verbs(resource: Resource, target: Target) -> tuple[str, ...]:
+    """The verbs of the target's resource or subresource. There are none if the target does not fit the kind's scope.
+
+    The namespace of a target selects the RoleBindings that apply, so a kind without a namespace must not accept one.
+    """
+    if (target.name and not target.namespace) if resource.namespaced else target.namespace:
+        return ()
+    if not target.subresource:
+        return resource.verbs
+    subresource = resource.subresources.get(target.subresource)
+    return () if subresource is None else subresource.verbs
+
+
+def require_creatable(resource: Resource) -> None:
+    """Raise MethodNotAllowed if the kind's definition is being deleted."""
+    if isinstance(resource, CustomResource) and resource.terminating:
+        raise errors.method_not_allowed(resource.group, resource.plural, Verb.CREATE)
 
 
 def require_served(features: Features, identity: Identity, request: Request) -> None:
@@ -45,8 +59,3 @@ def require_served(features: Features, identity: Identity, request: Request) -> 
     is_internal = request.verb in (Verb.LIST, Verb.WATCH) or identity.user.startswith(COMPONENT_PREFIXES)
     if not is_internal and features.hides(target.group, target.version, target.resource):
         raise errors.no_such_route()
-
-
-def _is_create_while_terminating(resource: Resource, request: Request) -> bool:
-    """Whether new objects are refused because the kind's definition is being deleted."""
-    return isinstance(resource, CustomResource) and resource.terminating and request.verb == Verb.CREATE

@@ -33,10 +33,11 @@ from orchestrator.apiserver.authentication.tokens import TokenSigner
 from orchestrator.apiserver.authorization.authorizer import Authorizer
 from orchestrator.apiserver.authorization.nodes.feed import TAG as NODES_TAG
 from orchestrator.apiserver.authorization.nodes.feed import NodeRelationsWatcher
-from orchestrator.apiserver.authorization.rbac import RbacAuthorizer
+from orchestrator.apiserver.authorization.rbac import RbacAuthorizer, RequestAttributes
 from orchestrator.apiserver.bootstrap.default_objects import DefaultObjectReconciler
 from orchestrator.apiserver.bootstrap.endpoint_reconciler import RECONCILE_SECONDS, EndpointReconciler
 from orchestrator.apiserver.bootstrap.endpoints import ServerAddress
+from orchestrator.apiserver.bootstrap.misplaced_objects import remove_misplaced_objects
 from orchestrator.apiserver.bootstrap.objects import build_bootstrap_objects
 from orchestrator.apiserver.call import Call
 from orchestrator.apiserver.config import ADMISSION_ORDER, ServerConfig, ServerIdentity
@@ -49,6 +50,7 @@ from orchestrator.apiserver.frontend_messages import (
     DEFINE_SECONDS,
     Authenticate,
     Authorize,
+    AuthorizeResource,
     AuthorizeWrite,
     CloseSession,
     DefinitionsReply,
@@ -128,7 +130,8 @@ class ApiServer(Actor):
     ``measure`` says what pods and nodes use (None: nothing measures them). ``recorder`` has the history beyond the
     store's own (None: nothing records it). ``plugins`` run after the built-in admission plugins, and ``auditors`` are
     called with each write and its response. ``local_store`` reads the store without a message, and
-    ``local_reads`` lets an HTTP server of this process do the same with this server.
+    ``local_reads`` lets an HTTP server of this process do the same with this server. ``data_dir`` receives the objects
+    that the start removes from the store (None: a temporary directory).
     """
 
     def __init__(
@@ -145,7 +148,9 @@ class ApiServer(Actor):
         auditors: Sequence[Auditor] = (),
         local_store: LocalAccess[KeyReader] | None = None,
         local_reads: LocalAccess[LocalReader] | None = None,
+        data_dir: Path | None = None,
     ) -> None:
+        self._data_dir = data_dir
         self._local_reads = local_reads
         self._storage = StoreClient(store, local_store)
         self._store = store
@@ -192,8 +197,8 @@ class ApiServer(Actor):
         stages = self._build_write_path(authorizer, allocator)
         self._requests.handlers = self._build_handlers(stages, authenticator, authorizer)
         if self._flows is not None:
-            self._entry = FlowControlGate(self._flows, self._requests, self._request_authenticator)
-        self._write_authorizer = WriteAuthorizer(self._kinds, authorizer, self._flows)
+            self._entry = FlowControlGate(self._flows, self._requests, authorizer)
+        self._write_authorizer = WriteAuthorizer(authorizer, self._flows)
         self._locator = PodLocator(
             storage, authorizer, stages.admit_without_storing, self._nodes, config.features.gates
         )
@@ -207,6 +212,7 @@ class ApiServer(Actor):
             submit=self._requests.serve_request,
         )
         self._backends = ProxyBackendResolver(storage, authorizer, stages.admit_without_storing, self._nodes, random)
+        await remove_misplaced_objects(self.context, storage, self._data_dir)
         default_objects = DefaultObjectReconciler(self.context, storage, self._kinds, self._new_uid)
         await default_objects.ensure_objects(build_bootstrap_objects(config, self._client_ca))
         self._mirror.add_listener("", "services", default_objects.make_service_listener(config))
@@ -331,7 +337,7 @@ class ApiServer(Actor):
             from orchestrator.apiserver.audit.audit import RequestAuditor
 
             assert self._outbound is not None
-            self._audit = RequestAuditor(config.audit, context, self._kinds, authorizer, self._new_uid, self._outbound)
+            self._audit = RequestAuditor(config.audit, context, self._kinds, self._new_uid, self._outbound)
             self._auditors += (self._audit.add_admission_annotations,)
         guards = KindChecks(authorizer, allocator, mirror, self._kinds)
         stages = WritePipeline(
@@ -454,8 +460,12 @@ class ApiServer(Actor):
                 self._store.tell_nowait(message)
             case Authenticate():
                 return self.context.later(self._request_authenticator.authenticate(message))
-            case Authorize():
-                return self.context.later((self._entry or self._request_authenticator).authorize_path(message))
+            case Authorize() if self._entry is not None:
+                return self.context.later(self._entry.authorize_path(message))
+            case Authorize(identity, verb, path):
+                return self.context.later(self._authorizer.build_reply(identity, RequestAttributes(verb, path=path)))
+            case AuthorizeResource():
+                return self.context.later(self._authorizer.build_reply(message.identity, message.attributes))
             case AuthorizeWrite():
                 return self.context.later(self._write_authorizer.authorize_write(message))
             case ReleaseSeat():

@@ -26,7 +26,7 @@ CLUSTER_FILES = (
     *(*LOG_FILES, "kubeconfig-copies", "runtime", "shutdown", datadir.ADMIN_KUBECONFIG, PORT_FILE),
     *("service-range", "history", datadir.FOUNDERS_FILE, datadir.JOIN_FILE, last_start.FILE),
     *(datadir.RESTORE_STAGING, datadir.RESTORE_MARKER, datadir.RESTORED_SETTINGS, datadir.LAST_BACKUP_FILE),
-    NODE_NAMES_FILE,
+    *(NODE_NAMES_FILE, "misplaced-objects"),
     *(datadir.MEMBER_FILE, datadir.PROCESS_FILE, datadir.REMOVED_STORE),
     "network",  # Deleted last: after a failed reset, this entry tells the next one that Docker can delete the rest.
 )

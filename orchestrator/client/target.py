@@ -29,5 +29,5 @@ class Target(msgspec.Struct, frozen=True, array_like=True, gc=False):
         segments = ["apis", self.group, self.version] if self.group else ["api", self.version]
         if self.namespace:
             segments += ["namespaces", self.namespace]
-        segments += [self.resource, self.name, *self.subresource.split("/")]
+        segments += [self.resource, self.name, self.subresource]
         return "".join(f"/{quote(segment, UNESCAPED)}" for segment in segments if segment)

@@ -280,6 +280,7 @@ class ClusterRuntime:
                     plugins=self.plugins,
                     local_store=self.components.local_store,
                     local_reads=self.components.local_reads,
+                    data_dir=self.config.data_dir,
                 ),
                 name="apiserver",
                 mailbox=SERVER_MAILBOX,

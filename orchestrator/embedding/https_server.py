@@ -18,10 +18,9 @@ from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.errors import StatusError
 from orchestrator.apiserver.http.limits.bodies import read_body
 from orchestrator.apiserver.http.paths import parse_resource_path
-from orchestrator.apiserver.http.query import parse_boolean
 from orchestrator.apiserver.http.routing import Access, Exchange, Handler, Middleware, Route
 from orchestrator.apiserver.http.server import HttpServer
-from orchestrator.apiserver.http.verbs import METHODS
+from orchestrator.apiserver.http.verbs import METHODS, derive_verb
 from orchestrator.apiserver.http.watch_stream import SENT_AS_EVENT, send_watch_error
 from orchestrator.apiserver.http.watching import WatchSink
 from orchestrator.apiserver.reads.local import LocalReader
@@ -287,9 +286,7 @@ def describe_call(request: web.BaseRequest, identity: Identity, clock: Clock | N
     agent = request.headers.get("User-Agent", "")
     if path is None:
         return ClientCall(identity.user, (Request(verbs[1], Target("", "", "")),), agent, request.path, clock)
-    verb = verbs[bool(path.target.name)]
-    if request.method == "GET" and (path.watch or parse_boolean(request.query.get("watch", "false"))):
-        verb = Verb.WATCH
+    verb = Verb(derive_verb(request, path) or Verb.GET)
     return ClientCall(identity.user, (Request(verb, path.target),), agent, "", clock)
 
 

@@ -69,7 +69,7 @@ def parse_object_path(request: web.BaseRequest) -> Target:
     The value is a ``Target.path``. A path without percent-encoding works too, because no name contains ``%``.
     """
     parsed = parse_resource_path(unquote(request.query.get("path", "")))
-    if parsed is None or not parsed.target.name or parsed.target.subresource:
+    if parsed is None or parsed.is_malformed or not parsed.target.name or parsed.target.subresource:
         raise errors.bad_request("path: expected the path of an object, such as /api/v1/namespaces/default/pods/web")
     return parsed.target
 

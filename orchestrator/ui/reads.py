@@ -11,7 +11,7 @@ from orchestrator.api.custom.catalog import ResourceCatalog
 from orchestrator.api.reason import EXPLAINING_MANAGER
 from orchestrator.apimachinery.encoded import decode_part
 from orchestrator.apiserver.frontend_messages import ReadHistory, ReadTimeline, ServerRequest
-from orchestrator.apiserver.http.audit import audit_additional_read, audit_as_read, get_request_origin
+from orchestrator.apiserver.http.audit import audit_additional_read, get_request_origin
 from orchestrator.apiserver.resource_lookup import resolve_resource
 from orchestrator.client.kinds import Kind
 from orchestrator.client.protocol import ApiRequest, Identity, Options, Request, Response, Target, Verb
@@ -90,9 +90,8 @@ async def send_read(api: Ref[ServerRequest], identity: Identity, request: Reques
 
 
 def parse_subject(request: web.BaseRequest, kinds: ResourceCatalog) -> Subject:
-    """The object whose path is in the query, under which the request is audited. Raises BadRequest or NotFound."""
+    """The object whose path is in the query. Raises BadRequest or NotFound."""
     target = parse_object_path(request)
-    audit_as_read(target)
     return _to_subject(target, resolve_resource(kinds, Request(Verb.GET, target)).kind)
 
 

@@ -99,7 +99,7 @@ def test_the_owners_of_a_claim_template_get_zero_values() -> None:
     ],
 )
 def test_the_claim_for_extended_resources_maps_requests_of_the_pod(mappings: list[Object], wrong: list[str]) -> None:
-    old = {"spec": {"containers": [{**CONTAINER, "resources": {"requests": {"example.com/gpu": "1"}}}]}}
+    old = {"metadata": {}, "spec": {"containers": [{**CONTAINER, "resources": {"requests": {"example.com/gpu": "1"}}}]}}
     new = {**old, "status": {"extendedResourceClaimStatus": {"resourceClaimName": "a", "requestMappings": mappings}}}
     error_fields = [error.field for error in validate_pod_status(new, old)]
     assert error_fields == [f"status.extendedResourceClaimStatus.requestMappings{field}" for field in wrong]

@@ -73,6 +73,8 @@ CLUSTER_SCOPED = frozenset(
     (
         "namespaces",
         "apiservices",
+        "subjectaccessreviews",
+        "tokenreviews",
         "servicecidrs",
         "nodes",
         "priorityclasses",

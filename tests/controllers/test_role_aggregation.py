@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from orchestrator.apimachinery.encoded import Object
-from orchestrator.apiserver.bootstrap.roles import build_user_facing_roles
+from orchestrator.apiserver.bootstrap.roles import build_roles_and_bindings
 from orchestrator.controllers.accounts.role_aggregation import (
     CLUSTERROLES,
     RoleAggregationController,
@@ -55,8 +55,9 @@ async def test_a_role_that_loses_its_label_loses_its_rules_in_the_aggregate() ->
 async def test_the_roles_view_and_edit_may_read_usage():
     async with ControllerHarness.start() as harness:
         await harness.start_controller(RoleAggregationController)
-        for default_role in build_user_facing_roles():
-            await harness.client.create(CLUSTERROLES, default_role)
+        for default_role in build_roles_and_bindings():
+            if default_role["kind"] == "ClusterRole":
+                await harness.client.create(CLUSTERROLES, default_role)
         await harness.settle()
         for name in ("view", "edit"):
             rules = (await harness.client.get(CLUSTERROLES, name))["rules"]

@@ -5,9 +5,12 @@ from __future__ import annotations
 import pytest
 
 from orchestrator import Behaviour, Rule
+from orchestrator.api.reason import EXPLAINING_MANAGER
 from orchestrator.client import kinds
+from orchestrator.client.protocol import Options
 from orchestrator.diagnostics.search import Subject
 from orchestrator.ui.reasons import build_why_response
+from tests.apiserver import harness
 from tests.diagnostics.situations import pod, workload
 from tests.grants import BOB, build_binding, build_cluster_role
 
@@ -47,3 +50,16 @@ async def test_the_missing_permission_is_named(cluster, kind, manifest, text):
     with cluster._let_time_pass():
         response = await build_why_response(cluster.api, BOB, Subject(kind, "default", "web"))
     assert text in response["sentence"]
+
+
+async def test_a_dry_run_names_a_limit_range_only_to_a_user_who_may_list_limit_ranges():
+    async with harness.start_api_server() as api:
+        limits = [{"type": "Pod", "max": {"cpu": "1"}}]
+        await api.create("limitranges", {"metadata": {"name": "bounds"}, "spec": {"limits": limits}})
+        options = Options(dry_run=True, field_manager=EXPLAINING_MANAGER)
+        for verb, is_named in (("create", False), ("list", True)):
+            await api.create("clusterroles", build_cluster_role(verb, [verb]))
+            await api.create("rolebindings", build_binding(verb, "default"))
+            status = harness.body_of(await api.as_("bob").create("pods", harness.pod("web"), options=options))
+            assert "maximum cpu" in status["message"]
+            assert ("limitrange/bounds" in str(status)) is is_named

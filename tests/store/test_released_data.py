@@ -12,7 +12,6 @@ import pytest
 
 from orchestrator import Cluster
 from orchestrator.apiserver.authorization.rbac import PolicyRule, find_uncovered_permissions
-from orchestrator.apiserver.bootstrap.controller_roles import build_controller_roles
 from orchestrator.apiserver.bootstrap.roles import build_roles_and_bindings
 
 ARCHIVE = Path(__file__).with_name("released") / "format-3.tar.xz"
@@ -65,9 +64,10 @@ async def test_the_roles_of_a_released_data_directory_get_the_permissions_of_thi
     with tarfile.open(ARCHIVE) as archive:
         archive.extractall(tmp_path, filter="data")
     async with Cluster(data_dir=tmp_path, nodes=2) as cluster:
-        for default in (*build_roles_and_bindings(), *build_controller_roles()):
+        await cluster.wait("clusterrole/admin", lambda role: "events.k8s.io" in str(role["rules"]))
+        for default in build_roles_and_bindings():
             name = f"{default['kind']}/{default['metadata']['name']}"
-            stored = dict(await cluster.get(name))
+            stored = dict(await cluster.get(name, namespace=default["metadata"].get("namespace", "")))
             assert not find_uncovered_permissions(
                 map(PolicyRule.from_object, stored.get("rules", ())),
                 map(PolicyRule.from_object, default.get("rules", ())),

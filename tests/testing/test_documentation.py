@@ -20,7 +20,7 @@ FILES = [
     *ROOT.glob("examples/operators/*.py"),
     ROOT / "orchestrator/controllers/accounts/serviceaccount.py",
     ROOT / "orchestrator/controllers/registry.py",
-    ROOT / "orchestrator/apiserver/bootstrap/controller_roles.py",
+    ROOT / "orchestrator/apiserver/authorization/components.py",
     ROOT / "tests/controllers/test_namespaces.py",
 ]
 

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from collections.abc import Callable, Mapping
 from contextlib import AbstractContextManager, nullcontext
-from urllib.parse import quote
 
 import orjson
 
@@ -52,7 +51,7 @@ async def send_aggregated_request(
     if location.status is not None:
         raise errors.from_status(location.status)
     assert location.server is not None
-    path = build_url_path(target)
+    path = target.path
     # A virtual clock must not advance while a server, which runs in real time, answers.
     outside: Callable[[], AbstractContextManager[None]] = getattr(clock, "outside", nullcontext)
     try:
@@ -81,12 +80,3 @@ async def send_aggregated_request(
     if not isinstance(document, dict):
         raise errors.service_unavailable(f"{path}: the response is not an object")
     return document
-
-
-def build_url_path(target: Target) -> str:
-    """The URL path of ``target``. The name ``*`` stands for all objects and is not escaped."""
-    parts = ["apis", target.group, target.version]
-    if target.namespace:
-        parts += ["namespaces", target.namespace]
-    parts += [part for part in (target.resource, target.name, target.subresource) if part]
-    return "/" + "/".join(quote(part, safe="*") for part in parts)

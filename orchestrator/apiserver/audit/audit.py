@@ -14,7 +14,7 @@ from orchestrator.apiserver.audit.policy import AuditLevel
 from orchestrator.apiserver.audit.settings import AuditSettings
 from orchestrator.apiserver.audit.stages import COMPLETE, RECEIVED, STARTED
 from orchestrator.apiserver.audit.webhook import AuditWebhook
-from orchestrator.apiserver.authorization.authorizer import Authorizer, attributes_of, attributes_of_target
+from orchestrator.apiserver.authorization.authorizer import attributes_of, attributes_of_target
 from orchestrator.apiserver.authorization.rbac import RequestAttributes
 from orchestrator.apiserver.frontend_messages import ReportAuditStage
 from orchestrator.apiserver.outbound import OutboundClient
@@ -23,8 +23,6 @@ from orchestrator.client.protocol import Batch, Identity, Request, RequestOrigin
 
 COMPONENT = "podium"
 """The user agent of components in the cluster's own processes."""
-DECISION = "authorization.k8s.io/decision"
-REASON = "authorization.k8s.io/reason"
 
 
 class RequestAuditor:
@@ -36,14 +34,12 @@ class RequestAuditor:
         settings: AuditSettings,
         context: Context,
         kinds: ResourceCatalog,
-        authorizer: Authorizer,
         new_id: Callable[[], str],
         outbound: OutboundClient,
     ) -> None:
         self._policy = settings.policy
         self._clock = context.clock
         self._kinds = kinds
-        self._authorizer = authorizer
         self._new_id = new_id
         self._log = AuditLog(settings.log, context.clock.time) if settings.log else None
         self._webhook = AuditWebhook(settings.webhook, outbound, context) if settings.webhook else None
@@ -81,7 +77,6 @@ class RequestAuditor:
     def finish_records(self, records: Sequence[AuditRecord | None], responses: Sequence[Response]) -> None:
         for record, response in zip(records, responses, strict=True):
             if record is not None:
-                self._annotate_authorization(record, record.identity)
                 stage = STARTED if record.attributes.verb == Verb.WATCH else COMPLETE
                 self._emit_event(record, stage, self._build_outcome(record, response))
 
@@ -91,14 +86,6 @@ class RequestAuditor:
         if resource is None:
             return AuditOutcome(response.code, response=response)
         return AuditOutcome(response.code, None, response, resource.kind, resource.api_version)
-
-    def _annotate_authorization(self, record: AuditRecord, identity: Identity | None) -> None:
-        """Note why the request was allowed or forbidden."""
-        if identity is None:
-            return
-        reason = self._authorizer.allows(identity, record.attributes)
-        reason_text = self._authorizer.get_denial_reason(identity, record.attributes) if reason is None else reason
-        record.annotations |= {DECISION: "forbid" if reason is None else "allow", REASON: reason_text}
 
     @staticmethod
     def add_admission_annotations(write: Write, response: Response | None = None) -> None:
@@ -124,7 +111,8 @@ class RequestAuditor:
         if message.stage == RECEIVED:
             self._emit_event(record, RECEIVED)
             return
-        self._annotate_authorization(record, identity)
+        if message.decision is not None:
+            record.annotate_access(message.decision)
         self._emit_event(record, message.stage, AuditOutcome(message.code, message.status))
 
     def _emit_event(self, record: AuditRecord, stage: str, outcome: AuditOutcome | None = None) -> None:
@@ -136,15 +124,11 @@ class RequestAuditor:
 
 def _build_request_uri(request: Request) -> str:
     """The HTTP URI that is equivalent to the request."""
-    target, options = request.target, request.options
-    parts = ["apis", target.group, target.version] if target.group else ["api", target.version]
-    if target.namespace:
-        parts += ["namespaces", target.namespace]
-    parts += [part for part in (target.resource, target.name, target.subresource) if part]
+    options = request.options
     query = {
         "labelSelector": options.label_selector,
         "fieldSelector": options.field_selector,
         "watch": "true" if request.verb == Verb.WATCH else "",
     }
     text = urlencode({key: value for key, value in query.items() if value})
-    return f"/{'/'.join(parts)}{'?' if text else ''}{text}"
+    return f"{request.target.path}{'?' if text else ''}{text}"

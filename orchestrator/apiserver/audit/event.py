@@ -13,6 +13,7 @@ from orchestrator.apimachinery.encoded import EncodedObject, Object, decode_part
 from orchestrator.apiserver.audit.log import EventEncoder
 from orchestrator.apiserver.audit.policy import AuditDecision, AuditLevel
 from orchestrator.apiserver.authorization.rbac import RequestAttributes
+from orchestrator.apiserver.frontend_messages import AccessDecision
 from orchestrator.client.protocol import Identity, RequestOrigin, Response
 
 MAX_AGENT = 1024
@@ -30,6 +31,12 @@ class AuditRecord(msgspec.Struct, eq=False):
     body: bytes = b""
     """The object or patch of the request, in MessagePack."""
     annotations: dict[str, str] = {}
+
+    def annotate_access(self, access: AccessDecision) -> None:
+        self.annotations |= {
+            "authorization.k8s.io/decision": "allow" if access.allowed else "forbid",
+            "authorization.k8s.io/reason": access.reason,
+        }
 
 
 class AuditOutcome(msgspec.Struct, frozen=True):

@@ -5,7 +5,7 @@ from __future__ import annotations
 import math
 import ssl
 import time
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Mapping, Sequence
 from functools import lru_cache
 from typing import Any, Protocol
 
@@ -186,14 +186,3 @@ def _read_unverified_claims(token: str) -> dict[str, Any]:
         return jwt.decode(token, options={"verify_signature": False})
     except jwt.PyJWTError:
         return {}
-
-
-def impersonated_groups(user: str, groups: Iterable[str]) -> tuple[str, ...]:
-    """The groups of an impersonated user. A service account gets its default groups if none are given."""
-    user_groups = tuple(groups)
-    if user.startswith(ACCOUNT_USER) and not user_groups:
-        namespace = user.removeprefix(ACCOUNT_USER).partition(":")[0]
-        user_groups = (ACCOUNTS, f"{ACCOUNTS}:{namespace}")
-    if user == ANONYMOUS.user:
-        return user_groups or ANONYMOUS.groups
-    return user_groups if AUTHENTICATED in user_groups else (*user_groups, AUTHENTICATED)

@@ -1,4 +1,4 @@
-"""Authentication, impersonation and authorization of non-resource paths, for the requests of ``HttpServer``."""
+"""Authentication, impersonation and web logins, for the requests of ``HttpServer``."""
 
 from __future__ import annotations
 
@@ -32,8 +32,6 @@ from orchestrator.apiserver.authorization.rbac import RequestAttributes
 from orchestrator.apiserver.frontend_messages import (
     Authenticate,
     Authenticated,
-    Authorize,
-    Authorized,
     CloseSession,
     LinkMade,
     MakeLink,
@@ -48,7 +46,7 @@ TOKEN_SECONDS = 10.0
 
 
 class RequestAuthenticator:
-    """Authenticates HTTP requests, checks impersonation and authorizes non-resource paths.
+    """Authenticates HTTP requests and checks impersonation.
 
     If ``anonymous`` is true, requests without credentials are served as ``system:anonymous``. ``open_paths``, if given,
     limits anonymous access to those paths.
@@ -160,12 +158,6 @@ class RequestAuthenticator:
 
     async def close_session(self, message: CloseSession) -> None:
         await self._sessions.close_session(message.token)
-
-    async def authorize_path(self, message: Authorize) -> Authorized:
-        attributes = RequestAttributes(message.verb, path=message.path)
-        if await self._authorizer.prefetch_and_decide(message.identity, attributes) is not None:
-            return Authorized(None)
-        return Authorized(self._authorizer.forbidden(message.identity, attributes).status)
 
 
 def _describe_refusal(caller: Authenticated) -> str:

@@ -7,6 +7,7 @@ replace that order with a chain of authorizers.
 |---|---|
 | ``authorizer`` | the entry point |
 | ``rbac`` | an index of roles and bindings by subject |
+| ``components`` | the further permissions of Podium's own controllers |
 | ``write_checks`` | authorizes what only the content of a write shows |
 | ``nodes/`` | the node authorizer and the admission plugin NodeRestriction |
 | ``configuration``, ``modes`` | read the configuration file, or the older list of modes |

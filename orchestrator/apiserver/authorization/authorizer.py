@@ -12,10 +12,12 @@ from orchestrator.apimachinery import errors
 from orchestrator.apimachinery.field_selectors import parse_field_selector
 from orchestrator.apimachinery.quoting import quote
 from orchestrator.apimachinery.selectors import SelectorError
+from orchestrator.apiserver.authorization.components import is_allowed_for_controller
 from orchestrator.apiserver.authorization.nodes.feed import NodeRelationsWatcher
 from orchestrator.apiserver.authorization.nodes.rules import authorize_node_request, is_allowed_for_all_nodes
 from orchestrator.apiserver.authorization.rbac import SUPERUSERS, RbacAuthorizer, RequestAttributes
 from orchestrator.apiserver.call import Call
+from orchestrator.apiserver.frontend_messages import AccessDecision, Authorized
 from orchestrator.client.nodes.joining import NODE_REMOVED_MESSAGE
 from orchestrator.client.protocol import Identity, Request, Target, Verb
 
@@ -56,7 +58,8 @@ class Authorizer:
             return opinion.reason if opinion.allowed else None
         if NODES in identity.groups and self.decide_as_node_authorizer(identity, attributes) is not None:
             return ""
-        return self.rbac.allows(identity, attributes)
+        reason = self.rbac.allows(identity, attributes)
+        return "" if reason is None and is_allowed_for_controller(self.rbac, identity, attributes) else reason
 
     def _is_removed_node(self, identity: Identity) -> bool:
         """Whether ``identity`` is a node that somebody has deleted. Neither RBAC nor a webhook allows it anything
@@ -104,11 +107,31 @@ class Authorizer:
         if await self.prefetch_and_decide(identity, attributes) is None:
             raise self.forbidden(identity, attributes)
 
+    async def build_reply(self, identity: Identity, attributes: RequestAttributes) -> Authorized:
+        """Authorizes a request on behalf of the HTTP server."""
+        try:
+            reason = await self.prefetch_and_decide(identity, attributes)
+        except errors.StatusError as error:
+            return Authorized(error.status)
+        status = self.forbidden(identity, attributes).status if reason is None else None
+        return Authorized(status, decision=self._describe_decision(identity, attributes, reason))
+
     def authorize_call(self, call: Call) -> None:
-        """Authorizes the request of a call without fetching any data. Raises Forbidden if it is denied."""
+        """Authorizes the request of a call without fetching any data, and notes the decision in the call's audit
+        record. Raises Forbidden if the request is denied."""
         attributes = attributes_of(call.request)
-        if self.allows(call.identity, attributes) is None:
+        reason = self.allows(call.identity, attributes)
+        if call.record is not None:
+            call.record.annotate_access(self._describe_decision(call.identity, attributes, reason))
+        if reason is None:
             raise self.forbidden(call.identity, attributes)
+
+    def _describe_decision(
+        self, identity: Identity, attributes: RequestAttributes, reason: str | None
+    ) -> AccessDecision:
+        if reason is None:
+            return AccessDecision(False, self.get_denial_reason(identity, attributes))
+        return AccessDecision(True, reason)
 
     def forbidden(self, identity: Identity, attributes: RequestAttributes) -> errors.StatusError:
         """The Forbidden error for a request that ``allows`` refused."""
@@ -145,7 +168,9 @@ class Authorizer:
         attributes = attributes_of_target(request.verb, target)
         if NODES in identity.groups and self.decide_as_node_authorizer(identity, attributes) is not None:
             return True
-        return not self.enabled or self.rbac.allows_any_name(identity, attributes)
+        if not self.enabled or self.rbac.allows_any_name(identity, attributes):
+            return True
+        return is_allowed_for_controller(self.rbac, identity, attributes)
 
     def may_grant_anything(self, identity: Identity) -> bool:
         """Whether ``identity`` may grant any permission."""
@@ -173,7 +198,7 @@ def attributes_of(request: Request) -> RequestAttributes:
 
 
 def attributes_of_target(verb: str, target: Target) -> RequestAttributes:
-    namespace = target.name if target.resource == "namespaces" and not target.group else target.namespace
+    namespace = target.namespace or (target.name if target.resource == "namespaces" and not target.group else "")
     return RequestAttributes(
         verb, target.group, target.version, target.resource, target.subresource, namespace, target.name
     )

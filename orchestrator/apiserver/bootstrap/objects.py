@@ -6,10 +6,9 @@ from orchestrator.api.groups.apiregistration import build_built_in_api_services
 from orchestrator.apimachinery.addresses import parse_networks
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apiserver.aggregation.front_proxy import build_auth_config_data
-from orchestrator.apiserver.bootstrap.controller_roles import build_controller_roles
 from orchestrator.apiserver.bootstrap.endpoints import NAME, NAMESPACE, ServerAddress, build_api_endpoints
 from orchestrator.apiserver.bootstrap.flow_control import build_flow_control_objects
-from orchestrator.apiserver.bootstrap.roles import RBAC, build_rbac_metadata, build_roles_and_bindings
+from orchestrator.apiserver.bootstrap.roles import build_roles_and_bindings
 from orchestrator.apiserver.config import ServerConfig
 
 NAMESPACES = ("default", "kube-system", "kube-public", "kube-node-lease")
@@ -21,11 +20,9 @@ def build_bootstrap_objects(config: ServerConfig, client_ca: str = "") -> list[O
     return [
         *(build_namespace(name) for name in NAMESPACES),
         *build_roles_and_bindings(),
-        *build_controller_roles(),
         *build_priority_classes(),
         *build_api_service(config),
         build_auth_config_map(build_auth_config_data(client_ca, config.front_proxy)),
-        *build_auth_reader_role(),
         build_service_cidr(config),
         *build_built_in_api_services(config.features.served_schema).values(),
         *build_flow_control_objects(),
@@ -99,27 +96,6 @@ def build_auth_config_map(data: dict[str, str]) -> Object:
     """The ConfigMap that tells aggregated API servers which CAs sign the certificates of clients and of this server."""
     meta = {"name": AUTH_CONFIG, "namespace": "kube-system"}
     return {"apiVersion": "v1", "kind": "ConfigMap", "metadata": meta, "data": data}
-
-
-def build_auth_reader_role() -> list[Object]:
-    name = f"{AUTH_CONFIG}-reader"
-    rule: Object = {"apiGroups": [""], "resourceNames": [AUTH_CONFIG], "resources": ["configmaps"]}
-    meta = build_rbac_metadata(name) | {"namespace": "kube-system"}
-    role = {
-        "apiVersion": f"{RBAC}/v1",
-        "kind": "Role",
-        "metadata": meta,
-        "rules": [rule | {"verbs": ["get", "list", "watch"]}],
-    }
-    users = ("system:kube-controller-manager", "system:kube-scheduler")
-    binding = {
-        "apiVersion": f"{RBAC}/v1",
-        "kind": "RoleBinding",
-        "metadata": build_rbac_metadata(f"system::{name}") | {"namespace": "kube-system"},
-        "roleRef": {"apiGroup": RBAC, "kind": "Role", "name": name},
-        "subjects": [{"apiGroup": RBAC, "kind": "User", "name": user} for user in users],
-    }
-    return [role, binding]
 
 
 def add_second_ip_family(stored: Object, wanted: Object) -> Object | None:

@@ -40,7 +40,7 @@ def reconcile_default_role(stored: Object, wanted: Object) -> Object | None:
 def _add_missing_subjects(stored: Object, wanted: Object) -> Object:
     namespace, subjects = stored["metadata"].get("namespace") or "", stored.get("subjects") or []
     bound = {subject_key(subject, namespace) for subject in subjects}
-    missing = [subject for subject in wanted["subjects"] if subject_key(subject, namespace) not in bound]
+    missing = [subject for subject in wanted.get("subjects", ()) if subject_key(subject, namespace) not in bound]
     return stored | {"subjects": subjects + missing} if missing else stored
 
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from orchestrator.apimachinery import errors
 from orchestrator.apimachinery.encoded import Object, encode_part
-from orchestrator.apiserver.authentication.request_authenticator import RequestAuthenticator
+from orchestrator.apiserver.authorization.authorizer import Authorizer
 from orchestrator.apiserver.authorization.rbac import SUPERUSERS, RequestAttributes
 from orchestrator.apiserver.call import error_response
 from orchestrator.apiserver.flowcontrol.control import GROUP, SCHEMAS, FlowControl
@@ -26,10 +26,10 @@ API_SERVER_IDENTITY = Identity("system:apiserver", (SUPERUSERS,))
 
 
 class FlowControlGate:
-    def __init__(self, flows: FlowControl, requests: RequestDispatcher, authenticator: RequestAuthenticator) -> None:
+    def __init__(self, flows: FlowControl, requests: RequestDispatcher, authorizer: Authorizer) -> None:
         self._flows = flows
         self._requests = requests
-        self._authenticator = authenticator
+        self._authorizer = authorizer
         flows.write_status = self._write_schema_status
 
     def must_defer(self, message: ApiRequest) -> bool:
@@ -45,17 +45,18 @@ class FlowControlGate:
 
     async def authorize_path(self, message: Authorize) -> Authorized:
         """Authorize a request for a path, once its priority level has a seat."""
+        attributes = RequestAttributes(message.verb, path=message.path)
         try:
             await self._flows.start()
-            ticket = self._flows.classify_request(message.identity, RequestAttributes(message.verb, path=message.path))
+            ticket = self._flows.classify_request(message.identity, attributes)
             await ticket.take()
         except errors.StatusError as error:
             return Authorized(error.status)
         try:
-            reply = await self._authenticator.authorize_path(message)
+            reply = await self._authorizer.build_reply(message.identity, attributes)
         finally:
             ticket.release()
-        return Authorized(reply.status, ticket.uids)
+        return Authorized(reply.status, ticket.uids, reply.decision)
 
     def _write_schema_status(self, name: str, status: Object) -> None:
         """Write the status of a FlowSchema."""

@@ -6,12 +6,10 @@ import asyncio
 from collections.abc import Coroutine
 from typing import Any
 
-from orchestrator.api.custom.catalog import ResourceCatalog
 from orchestrator.apimachinery import errors
 from orchestrator.apiserver.authorization.authorizer import Authorizer, attributes_of
 from orchestrator.apiserver.flowcontrol.control import FlowControl, FlowTicket
 from orchestrator.apiserver.frontend_messages import Authorized, AuthorizeWrite
-from orchestrator.apiserver.resource_lookup import resolve_resource
 
 RESERVATION_SECONDS = 120.0
 """The time after which a seat is released without a message, because the HTTP server may have crashed."""
@@ -20,8 +18,7 @@ RESERVATION_SECONDS = 120.0
 class WriteAuthorizer:
     """Handles ``AuthorizeWrite`` and ``ReleaseSeat``. If ``flows`` is None, flow control is disabled."""
 
-    def __init__(self, kinds: ResourceCatalog, authorizer: Authorizer, flows: FlowControl | None) -> None:
-        self._kinds = kinds
+    def __init__(self, authorizer: Authorizer, flows: FlowControl | None) -> None:
         self._authorizer = authorizer
         self._flows = flows
         self._expiry_timers: dict[int, asyncio.TimerHandle] = {}
@@ -47,13 +44,12 @@ class WriteAuthorizer:
             if self._flows is not None:
                 await self._flows.start()
                 ticket = self._flows.classify_request(message.identity, attributes)
-            resolve_resource(self._kinds, message.request)
-            await self._authorizer.require_allowed(message.identity, attributes)
-            if ticket is not None and message.seat:
+            reply = await self._authorizer.build_reply(message.identity, attributes)
+            if reply.status is None and ticket is not None and message.seat:
                 await self._hold_seat(message.seat, ticket)
         except errors.StatusError as error:
-            return Authorized(error.status, None if ticket is None else ticket.uids)
-        return Authorized(None)
+            reply = Authorized(error.status)
+        return Authorized(reply.status, None if ticket is None else ticket.uids, reply.decision)
 
     async def _hold_seat(self, seat: int, ticket: FlowTicket) -> None:
         await ticket.take()

@@ -7,8 +7,9 @@ from aiohttp import web
 from orchestrator.apimachinery import errors
 from orchestrator.apiserver.frontend_messages import FindServer
 from orchestrator.apiserver.http.deadline import REQUEST_SECONDS
-from orchestrator.apiserver.http.query import parse_boolean
+from orchestrator.apiserver.http.resolution import authorize_request
 from orchestrator.apiserver.http.routing import Exchange
+from orchestrator.client.protocol import Target
 
 
 async def forward_if_aggregated(exchange: Exchange) -> web.StreamResponse | None:
@@ -17,17 +18,15 @@ async def forward_if_aggregated(exchange: Exchange) -> web.StreamResponse | None
     await server.definitions.refresh_catalog()
     if not server.definitions.apis:
         return None
-    from orchestrator.apiserver.aggregation.forwarding import (
-        forward_to_aggregated_server,
-        parse_aggregated_target,
-        verb_of,
-    )
+    from orchestrator.apiserver.aggregation.forwarding import forward_to_aggregated_server, parse_document_path
 
-    target = parse_aggregated_target(request.path)
-    if target is None or (target.group, target.version) not in server.definitions.apis:
+    path = exchange.resource_path
+    api = parse_document_path(request.path) if path is None else (path.target.group, path.target.version)
+    if api is None or api not in server.definitions.apis:
         return None
-    verb = verb_of(request.method, target, watch=parse_boolean(request.query.get("watch", "false")))
-    backend = await server.api.ask(FindServer(exchange.user, verb, target), REQUEST_SECONDS)
+    if path is not None:  # The route of a document has authorized its path.
+        await authorize_request(exchange, path)
+    backend = await server.api.ask(FindServer(exchange.user, "", Target(*api, "")), REQUEST_SECONDS)
     if backend.status is not None:
         raise errors.from_status(backend.status)
     with server.definitions.streams.track():

@@ -6,6 +6,7 @@ import gzip
 import ipaddress
 from collections.abc import Awaitable, Mapping
 from contextvars import ContextVar
+from functools import partial
 
 import msgspec
 import orjson
@@ -15,9 +16,10 @@ from actors import Ref
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apiserver.audit.stages import COMPLETE, RECEIVED, STARTED
 from orchestrator.apiserver.authorization.authorizer import attributes_of
-from orchestrator.apiserver.frontend_messages import ReportAuditStage, ServerRequest
+from orchestrator.apiserver.frontend_messages import AccessDecision, ReportAuditStage, ServerRequest
 from orchestrator.apiserver.http.encoding.negotiation import JSON
 from orchestrator.apiserver.http.paths import parse_resource_path
+from orchestrator.apiserver.http.verbs import derive_verb
 from orchestrator.client.protocol import ApiRequest, Identity, Request, RequestOrigin, Target, Verb
 from orchestrator.http.headers import get_upgrade_protocol
 
@@ -25,6 +27,7 @@ CURRENT: ContextVar[RequestAuditState | None] = ContextVar("visit", default=None
 """The audit state of the request that the running task handles."""
 OK = 200
 UNAUTHORIZED = 401
+FORBIDDEN = 403
 CLIENT_GONE = 499
 """The status code after the client has disconnected; it is never sent."""
 
@@ -42,8 +45,9 @@ class RequestAuditState:
         self.target: Target | None = None if parsed_path is None else parsed_path.target
         self.verb: str = "get" if request.method == "HEAD" else request.method.lower()
         if parsed_path is not None:
-            watches = parsed_path.watch or request.query.get("watch") in ("1", "true")
-            self.verb = derive_audit_verb(self.verb, named=bool(parsed_path.target.name), watches=watches)
+            self.verb = derive_verb(request, parsed_path) or self.verb
+        self.decision: AccessDecision | None = None
+        """The authorizers' decision, if the HTTP server asked for a decision."""
         self.code = 0
         """The status code that was sent to the client; 0 before the response begins."""
         self.received = False
@@ -53,7 +57,10 @@ class RequestAuditState:
 
     def report_stage(self, api: Ref[ServerRequest], stage: str, code: int = 0, status: Object | None = None) -> None:
         path = "" if self.target is not None else self.path
-        api.tell_nowait(ReportAuditStage(self.origin, self.identity, self.verb, self.target, path, stage, code, status))
+        decision = self.decision or (None if self.identity is None else _infer_decision(code))
+        api.tell_nowait(
+            ReportAuditStage(self.origin, self.identity, self.verb, self.target, path, stage, code, status, decision)
+        )
 
     def report_received(self, api: Ref[ServerRequest]) -> None:
         """Record that the request arrived. The API server's actor does not handle it, so it cannot record it itself."""
@@ -107,6 +114,18 @@ def audit_request_received(api: Ref[ServerRequest]) -> None:
         audit_state.report_received(api)
 
 
+def audit_decision(decision: AccessDecision | None) -> None:
+    """Record what the authorizers decided about the current request."""
+    if (audit_state := CURRENT.get()) is not None:
+        audit_state.decision = decision
+
+
+def _infer_decision(code: int) -> AccessDecision | None:
+    """The decision about a request that is authorized by what it reads, as on Podium's own routes, or that may not
+    impersonate. None if the request failed for another reason."""
+    return AccessDecision(code != FORBIDDEN) if code < 400 or code == FORBIDDEN else None
+
+
 def audit_as_read(target: Target) -> None:
     """Record the current request, whose path is not the path of a resource, as a read of ``target``."""
     if (audit_state := CURRENT.get()) is not None:
@@ -118,10 +137,9 @@ def audit_additional_read(api: Ref[ServerRequest], target: Target, status: Objec
     ``status`` is the error of the read."""
     if (audit_state := CURRENT.get()) is not None:
         verb, code = Verb.GET if target.name else Verb.LIST, OK if status is None else status["code"]
-        api.tell_nowait(ReportAuditStage(audit_state.origin, audit_state.identity, verb, target, "", RECEIVED))
-        api.tell_nowait(
-            ReportAuditStage(audit_state.origin, audit_state.identity, verb, target, "", COMPLETE, code, status)
-        )
+        build_report = partial(ReportAuditStage, audit_state.origin, audit_state.identity, verb, target, "")
+        api.tell_nowait(build_report(RECEIVED))
+        api.tell_nowait(build_report(COMPLETE, code, status, _infer_decision(code)))
 
 
 def get_request_origin() -> RequestOrigin | None:
@@ -133,15 +151,6 @@ def audit_response_started(api: Ref[ServerRequest], headers: Mapping[str, str]) 
     """Record the start of a streaming response that the API server's actor does not send itself."""
     if (audit_state := CURRENT.get()) is not None:
         audit_state.report_started(api, 101 if get_upgrade_protocol(headers) else OK)
-
-
-def derive_audit_verb(method: str, *, named: bool, watches: bool) -> str:
-    """The verb of a request for a resource, whether or not the resource has it."""
-    if method == "get":
-        return "watch" if watches else "get" if named else "list"
-    if method == "delete":
-        return "delete" if named else "deletecollection"
-    return {"post": "create", "put": "update"}.get(method, method)
 
 
 def source_addresses(request: web.BaseRequest) -> tuple[str, ...]:

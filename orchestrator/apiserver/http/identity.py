@@ -17,13 +17,12 @@ from orchestrator.apiserver.authentication.authenticator import (
 )
 from orchestrator.apiserver.authentication.credentials import read_impersonated_extra, read_websocket_token
 from orchestrator.apiserver.authentication.sessions import SESSION_TOKEN_PREFIX
-from orchestrator.apiserver.authorization.authorizer import COLLECTIONS, add_field_selector, attributes_of_target
 from orchestrator.apiserver.authorization.rbac import RequestAttributes
 from orchestrator.apiserver.config import ServerKeys
 from orchestrator.apiserver.frontend_messages import Authenticate, ServerRequest
 from orchestrator.apiserver.http.audit import CURRENT
 from orchestrator.apiserver.http.routing import Exchange
-from orchestrator.apiserver.http.verbs import derive_verb
+from orchestrator.apiserver.http.verbs import derive_attributes
 from orchestrator.client.protocol import Identity
 from orchestrator.http.limits.web_server import log_refused_login
 
@@ -130,12 +129,7 @@ def _describe_constrained_action(exchange: Exchange) -> RequestAttributes | None
         return None
     if path is None:
         return RequestAttributes("get" if request.method == "HEAD" else request.method.lower(), path=request.path)
-    attributes = attributes_of_target(derive_verb(request, path), path.target)
-    return (
-        add_field_selector(attributes, request.query.get("fieldSelector", ""))
-        if attributes.verb in COLLECTIONS
-        else attributes
-    )
+    return derive_attributes(request, path)
 
 
 def _read_certificate_or_token(

@@ -8,7 +8,13 @@ from actors import ActorError, AskTimeout
 from orchestrator.apimachinery import errors
 from orchestrator.apiserver.authorization.rbac import SUPERUSERS
 from orchestrator.apiserver.frontend_messages import Authorize
-from orchestrator.apiserver.http.audit import CLIENT_GONE, RequestAuditState, audit_request_received, await_and_audit
+from orchestrator.apiserver.http.audit import (
+    CLIENT_GONE,
+    RequestAuditState,
+    audit_decision,
+    audit_request_received,
+    await_and_audit,
+)
 from orchestrator.apiserver.http.deadline import REQUEST_SECONDS, parse_timeout
 from orchestrator.apiserver.http.encoding.negotiation import JSON, MediaType
 from orchestrator.apiserver.http.encoding.responses import FLOW_HEADERS, ResponseFormat, build_status_response
@@ -92,10 +98,11 @@ async def authorize_path(call_next: Handler, exchange: Exchange) -> web.StreamRe
     verb = "get" if request.method == "HEAD" else request.method.lower()
     seconds = parse_timeout(request.query.get("timeout", ""))
     audit_request_received(api)
-    decision = await api.ask(Authorize(exchange.user, verb, request.path), seconds)
-    if decision.status is not None:
-        raise errors.from_status(decision.status)
+    reply = await api.ask(Authorize(exchange.user, verb, request.path), seconds)
+    audit_decision(reply.decision)
+    if reply.status is not None:
+        raise errors.from_status(reply.status)
     response = await call_next(exchange)
-    if decision.flow is not None and not response.prepared:
-        response.headers.update(zip(FLOW_HEADERS, decision.flow, strict=True))
+    if reply.flow is not None and not response.prepared:
+        response.headers.update(zip(FLOW_HEADERS, reply.flow, strict=True))
     return response

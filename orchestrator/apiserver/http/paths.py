@@ -19,16 +19,18 @@ class ResourcePath(msgspec.Struct, frozen=True):
     target: Target
     rest: str = ""
     watch: bool = False
+    has_namespace: bool = False
+    """Whether the path is below ``namespaces/NAME/``, even with an empty name."""
+    is_malformed: bool = False
+    """Whether the path has segments that no resource of this server has. ``target`` then only serves to authorize."""
 
 
 def parse_resource_path(path: str) -> ResourcePath | None:
-    """Parse a path; None if it is not the path of a resource."""
-    parts = list(filter(None, path.split("/")))
-    if not parts:
-        return None
+    """Parse a percent-decoded path as Kubernetes' ``RequestInfo`` does; None if it is not the path of a resource."""
+    parts = path.strip("/").split("/")
     if parts[0] == "api" and len(parts) > 2:
         group, version, rest = "", parts[1], parts[2:]
-    elif parts[0] == "apis" and len(parts) > 3:
+    elif parts[0] == "apis" and len(parts) > 3 and parts[1]:
         group, version, rest = parts[1], parts[2], parts[3:]
     else:
         return None
@@ -37,15 +39,16 @@ def parse_resource_path(path: str) -> ResourcePath | None:
 
 
 def _parse_resource_segments(group: str, version: str, parts: list[str], path: str, watch: bool) -> ResourcePath | None:
-    namespace = ""
     if not parts:
         return None
-    if parts[0] == "namespaces" and len(parts) > 2 and not (len(parts) == 3 and parts[2] in NAMESPACE_SUBRESOURCES):
+    namespace, rest = "", ""
+    has_namespace = parts[0] == "namespaces" and len(parts) > 2 and parts[2] not in NAMESPACE_SUBRESOURCES
+    if has_namespace:
         namespace, parts = parts[1], parts[2:]
     resource, name, subresource = [*parts, "", ""][:3]
-    rest = ""
     if subresource == "proxy":
-        rest = "".join(f"/{part}" for part in parts[3:]) + ("/" if path.endswith("/") else "")
-    elif len(parts) > 3:
-        return ResourcePath(Target(group, version, "", namespace))
-    return ResourcePath(Target(group, version, resource, namespace, name, subresource), rest, watch)
+        rest = "".join(f"/{part}" for part in parts[3:] if part) + ("/" if path.endswith("/") else "")
+        del parts[3:]
+    is_malformed = len(parts) > 3 or "" in parts or path.startswith("//")
+    target = Target(group, version, resource, namespace, name, subresource)
+    return ResourcePath(target, rest, watch, has_namespace, is_malformed)

@@ -83,11 +83,13 @@ class RepeatedGet:
         """The whole HTTP response; None if the general path has to serve the request."""
         services, started_at = self._services, self._clock.monotonic()
         reader, resource_path = services.get_reader(), services.router.resolve_general_resource(path)
-        if reader is None or resource_path is None or resource_path.watch:
+        if reader is None or resource_path is None or resource_path.watch or resource_path.is_malformed:
             return None
         target = resource_path.target
         resource = services.server.definitions.find_resource_nowait(target)
         if resource is None or not target.name or target.group in REPLACEABLE or get_deprecation_warning(resource):
+            return None
+        if resource_path.has_namespace != resource.namespaced:
             return None
         identity = self._authenticate()
         if identity is None:

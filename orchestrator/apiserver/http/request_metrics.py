@@ -12,8 +12,8 @@ from aiohttp import web
 from orchestrator.api.custom.catalog import ResourceCatalog
 from orchestrator.apiserver.http.deprecations import find_removal_minor, get_deprecation_warning
 from orchestrator.apiserver.http.paths import ResourcePath
-from orchestrator.apiserver.http.query import parse_boolean
 from orchestrator.apiserver.http.routing import Exchange, Handler
+from orchestrator.apiserver.http.verbs import derive_verb
 from orchestrator.client.metrics.components import Histogram, Metric, Sample
 from orchestrator.client.protocol import Target
 
@@ -154,7 +154,7 @@ def _find_verb(method: str, request: web.BaseRequest, path: ResourcePath) -> str
     if path.target.subresource in CONNECT_SUBRESOURCES:
         return "CONNECT"
     if method == "GET":
-        if path.watch or parse_boolean(request.query.get("watch", "false")):
+        if derive_verb(request, path) == "watch":
             return "WATCH"
         return "GET" if path.target.name else "LIST"
     if method == "PATCH" and request.headers.get("Content-Type", "").startswith("application/apply-patch"):

@@ -21,7 +21,7 @@ from orchestrator.api.custom.definition import CUSTOM_PATCH_TYPES, CustomResourc
 from orchestrator.api.groups.apiregistration import REPLACEABLE
 from orchestrator.api.schema import Resource
 from orchestrator.apimachinery import errors
-from orchestrator.apimachinery.encoded import Object
+from orchestrator.apimachinery.encoded import Object, encode_part
 from orchestrator.apimachinery.quoting import quote
 from orchestrator.apiserver.config import ServerConfig
 from orchestrator.apiserver.frontend_messages import ServerRequest
@@ -71,9 +71,10 @@ from orchestrator.apiserver.http.nonresource import (
     wants_indented_json,
 )
 from orchestrator.apiserver.http.paths import ResourcePath
-from orchestrator.apiserver.http.query import default_manager, parse_query_options
+from orchestrator.apiserver.http.query import default_manager, parse_boolean, parse_query_options
 from orchestrator.apiserver.http.repeated_get import GetServices
 from orchestrator.apiserver.http.request_metrics import RequestMetrics
+from orchestrator.apiserver.http.resolution import authorize_request, resolve_verb
 from orchestrator.apiserver.http.routing import (
     ANY_METHOD,
     CORE_RESOURCES,
@@ -87,13 +88,14 @@ from orchestrator.apiserver.http.routing import (
     ServerState,
 )
 from orchestrator.apiserver.http.session_requests import SessionRequests
-from orchestrator.apiserver.http.verbs import OPTIONS_OF, body_kind, verb_of
+from orchestrator.apiserver.http.verbs import OPTIONS_OF, body_kind
 from orchestrator.apiserver.http.watch_stream import stream_watch
 from orchestrator.apiserver.http.watching import WatchEventEncoder, WatchSink
 from orchestrator.apiserver.offloading import Offloader
 from orchestrator.apiserver.reads.item_slices import ItemCollector
 from orchestrator.apiserver.reads.local import LocalReader
 from orchestrator.apiserver.streaming.routes import STREAMING_ROUTES
+from orchestrator.apiserver.writes.delete_options import UNSAFE_OPTION
 from orchestrator.client.metrics.components import ComponentMetrics
 from orchestrator.client.nodes.joining import CLUSTER_INFO_PATH
 from orchestrator.client.protocol import ApiRequest, ItemSlice, Options, PatchType, Request, Response, Verb
@@ -298,29 +300,39 @@ class HttpServer(Actor):
         self, exchange: Exchange, path: ResourcePath, moment: str | None = None
     ) -> web.StreamResponse:
         """Serve a request for a resource. With ``moment``, the resource is read at that earlier time."""
-        request, who, target = exchange.request, exchange.user, path.target
-        resource = await self._definitions.find_resource(target)
+        resource = await self._definitions.find_resource(path.target)
         if resource is None:
-            if moment is not None:
-                raise errors.no_such_route()
-            aggregated = await forward_if_aggregated(exchange)
-            if aggregated is not None:
-                return aggregated
-            if not any(served.group == target.group for served in self._definitions.catalog.served):
-                return make_not_found_response()
-            raise errors.no_such_route()
-        if moment is not None:
-            require_historical_read(verb_of(request, path, resource), target.group, target.subresource)
-        verb = verb_of(request, path, resource)
-        view = self._negotiate_format(request)
-        if view.media.type == PROTOBUF and not has_protobuf(resource, view.media):
-            raise errors.not_acceptable((JSON, YAML))
+            aggregated = await forward_if_aggregated(exchange) if moment is None else None
+            return await self._refuse_unknown_resource(exchange, path) if aggregated is None else aggregated
         try:
+            verb = Verb(resolve_verb(exchange, path, resource))
+            if moment is not None:
+                require_historical_read(verb, path.target.group, path.target.subresource)
+            view = self._negotiate_format(exchange.request)
+            if view.media.type == PROTOBUF and not has_protobuf(resource, view.media):
+                raise errors.not_acceptable((JSON, YAML))
             api_request = await self._decode_request(exchange, verb, path, resource)
-            if moment is not None:  # The history is not searched for a caller who may not read the resource.
-                await self._bodies.authorize(who, api_request)
         except WriteRefused as refusal:
             return await self._encode_response(refusal.response, view, resource)
+        except errors.StatusError:
+            await authorize_request(exchange, path)
+            raise
+        # The API server authorizes each request, but only after the history has been searched, without knowing of
+        # the prefix ``/watch/``, and without auditing the end of a watch.
+        if moment is not None or path.watch or (verb is Verb.WATCH and self._config.audit is not None):
+            await authorize_request(exchange, path)
+        return await self._perform_request(exchange, api_request, resource, view, moment)
+
+    async def _refuse_unknown_resource(self, exchange: Exchange, path: ResourcePath) -> web.Response:
+        await authorize_request(exchange, path)
+        if any(served.group == path.target.group for served in self._definitions.catalog.served):
+            raise errors.no_such_route()
+        return make_not_found_response()
+
+    async def _perform_request(
+        self, exchange: Exchange, api_request: Request, resource: Resource, view: ResponseFormat, moment: str | None
+    ) -> web.StreamResponse:
+        request, who, verb = exchange.request, exchange.user, api_request.verb
         if verb in (Verb.LIST, Verb.WATCH):
             exchange.turn = await self._slow_readers.take_turn(who.user, BUILD_TURN_SECONDS)
         past = None if moment is None else await find_revision(exchange, moment)
@@ -402,6 +414,8 @@ class HttpServer(Actor):
                     body_to_msgpack, raw, content_type, body_kind(request.method, path, resource)
                 )
         encoded, problems, order = body
+        if request.method == "DELETE" and not encoded and parse_boolean(request.query.get(UNSAFE_OPTION, "false")):
+            encoded = encode_part({UNSAFE_OPTION: True})
         return Request(verb, path.target, encoded, kind, options, problems=problems, order=order)
 
 

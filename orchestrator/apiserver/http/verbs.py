@@ -5,23 +5,16 @@ from __future__ import annotations
 from aiohttp import web
 
 from orchestrator.api.schema import Resource
-from orchestrator.apimachinery import errors
+from orchestrator.apiserver.authorization.authorizer import COLLECTIONS, add_field_selector, attributes_of_target
+from orchestrator.apiserver.authorization.rbac import RequestAttributes
 from orchestrator.apiserver.http.paths import ResourcePath
 from orchestrator.apiserver.http.query import parse_boolean
 from orchestrator.client.protocol import Verb
 
 OPTIONS_OF = {"POST": "CreateOptions", "PUT": "UpdateOptions", "PATCH": "PatchOptions", "DELETE": "DeleteOptions"}
 """The options that a query of each HTTP method has; "ListOptions" for others."""
-PROXIED = {
-    "DELETE": "delete",
-    "GET": "get",
-    "HEAD": "get",
-    "OPTIONS": "",
-    "PATCH": "patch",
-    "POST": "create",
-    "PUT": "update",
-}
-"""The HTTP methods that ``proxy`` subresources accept, with the verb to authorize. Only ``*`` permits OPTIONS."""
+PROXIED_METHODS = ("DELETE", "GET", "HEAD", "OPTIONS", "PATCH", "POST", "PUT")
+"""The HTTP methods that ``proxy`` subresources accept. OPTIONS has no verb, so only ``*`` permits it."""
 METHODS = {
     "GET": (Verb.LIST, Verb.GET),
     "POST": (Verb.CREATE, Verb.CREATE),
@@ -32,35 +25,23 @@ METHODS = {
 """The verbs of an HTTP method, for a path without and with an object name."""
 
 
-def verb_of(request: web.BaseRequest, path: ResourcePath, resource: Resource) -> Verb:
-    """The verb of a request. Raises MethodNotAllowed for an unsupported HTTP method."""
-    verbs = METHODS.get(request.method)
-    target = path.target
-    if verbs is None or (request.method in ("PUT", "PATCH") and not target.name):
-        raise errors.method_not_served()
-    if request.method == "POST" and target.name and not target.subresource:
-        raise errors.method_not_served()
-    if _is_watch(request, path):
-        return Verb.WATCH
-    verb = verbs[bool(target.name)]
-    if verb is Verb.DELETECOLLECTION and verb not in resource.verbs:
-        raise errors.method_not_served()
-    return verb
-
-
 def derive_verb(request: web.BaseRequest, path: ResourcePath) -> str:
-    """The verb to authorize before the resource is known; "" for an HTTP method without a verb."""
-    if _is_watch(request, path):
+    """The verb to authorize, whether or not the resource has it; "" for an HTTP method without a verb."""
+    if path.watch:
         return Verb.WATCH.value
     verbs = METHODS.get("GET" if request.method == "HEAD" else request.method)
-    return "" if verbs is None else verbs[bool(path.target.name)].value
+    if verbs is None:
+        return ""
+    verb = verbs[bool(path.target.name)]
+    return Verb.WATCH.value if verb is Verb.LIST and parse_boolean(request.query.get("watch", "false")) else verb.value
 
 
-def _is_watch(request: web.BaseRequest, path: ResourcePath) -> bool:
-    if request.method != "GET" or path.target.subresource:
-        return False
-    watch_parameter = request.query.get("watch")
-    return path.watch or (watch_parameter is not None and parse_boolean(watch_parameter))
+def derive_attributes(request: web.BaseRequest, path: ResourcePath) -> RequestAttributes:
+    """What the authorizers decide about."""
+    attributes = attributes_of_target(derive_verb(request, path), path.target)
+    if attributes.verb not in COLLECTIONS or path.watch:  # Below ``/watch/``, a selector earns no permission.
+        return attributes
+    return add_field_selector(attributes, request.query.get("fieldSelector", ""))
 
 
 def body_kind(method: str, path: ResourcePath, resource: Resource) -> str:

@@ -55,8 +55,8 @@ async def read_history(
     attributes = attributes_of_target(Verb.GET, target)
     visibility = HistoryVisibility(storage, recorder, authorizer, request.identity)
     try:
-        resource = resolve_resource(kinds, Request(Verb.GET, target))
         await authorizer.require_allowed(request.identity, attributes)
+        resource = resolve_resource(kinds, Request(Verb.GET, target))
         first_revision = await visibility.find_first_revision(attributes)
     except errors.StatusError as refused:
         return History(status=refused.status)

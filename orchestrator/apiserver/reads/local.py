@@ -83,6 +83,7 @@ class LocalReader:
         if self.audit is None:
             return self._respond(call, value, flow)
         records = self.audit.begin_records([Batch(message.identity, [message.request])], message.origin)
+        call.record = records[0]
         response = self._respond(call, value, flow)
         self.audit.finish_records(records, [response])
         return response

@@ -4,7 +4,8 @@ from __future__ import annotations
 
 from actors import Ref
 from orchestrator.api.custom.catalog import ResourceCatalog
-from orchestrator.apiserver.authorization.authorizer import Authorizer, attributes_of_target
+from orchestrator.apiserver.authorization.authorizer import Authorizer
+from orchestrator.apiserver.authorization.rbac import RequestAttributes
 from orchestrator.apiserver.frontend_messages import PastChange, ReadTimeline, Timeline
 from orchestrator.apiserver.keys import resource_prefix, split_key
 from orchestrator.apiserver.reads.history import get_writer_and_cause, query_history
@@ -40,7 +41,7 @@ async def read_timeline(
     kinds: ResourceCatalog,
     request: ReadTimeline,
 ) -> Timeline:
-    """Read the timeline. It includes only changes of objects that the caller may read now."""
+    """Read the timeline. It includes only changes of objects that the caller may list now."""
     resources = {
         resource_prefix(resource_info.group, resource_info.plural): resource_info
         for resource_info in reversed(kinds.resources)
@@ -66,7 +67,7 @@ async def read_timeline(
             if resource is None or not fits_scope(resource, change.value.key):
                 continue
             target = Target(group, resource.version, plural, namespace, name)
-            attributes = attributes_of_target(Verb.GET, target)
+            attributes = RequestAttributes(Verb.LIST, group, resource.version, plural, "", namespace, name)
             is_allowed = await authorizer.prefetch_and_decide(request.identity, attributes) is not None
             if is_allowed and change.revision >= await visibility.find_first_revision(attributes):
                 by, _ = get_writer_and_cause(change)

@@ -7,7 +7,8 @@ from collections.abc import Callable
 from orchestrator.api.custom.catalog import ResourceCatalog
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.meta import rfc3339
-from orchestrator.apiserver.authorization.authorizer import Authorizer
+from orchestrator.apiserver.authorization.authorizer import Authorizer, attributes_of_target
+from orchestrator.apiserver.authorization.write_checks import is_caller_allowed
 from orchestrator.apiserver.mirror import ObjectMirror
 from orchestrator.apiserver.registry.allocator import ServiceAllocator
 from orchestrator.apiserver.registry.claim_status import ClaimStatusAuthorizer
@@ -21,7 +22,9 @@ from orchestrator.apiserver.registry.policy_parameters import check_parameter_ac
 from orchestrator.apiserver.registry.services import reserve_addresses_and_ports
 from orchestrator.apiserver.registry.signing_requests import GROUP as CERTIFICATES
 from orchestrator.apiserver.registry.signing_requests import check_signing_request, check_trust_bundle
+from orchestrator.apiserver.resource_lookup import require_creatable
 from orchestrator.apiserver.writes.write import Write
+from orchestrator.client.protocol import Verb
 
 RBAC = "rbac.authorization.k8s.io"
 AUTHORIZING_GROUPS = frozenset((RBAC, CERTIFICATES, DEVICES, ADMISSION))
@@ -68,6 +71,14 @@ class KindChecks:
             check_parameter_access(self._authorizer, self._kinds, self._mirror, write)
         elif write.old is None and not resource.group:
             _prepare_new_core_object(write, resource.kind)
+
+    def authorize_creation(self, write: Write) -> None:
+        """A PUT or a server-side apply that creates its object needs the permission to create, too."""
+        if write.old is None:
+            attributes = attributes_of_target(Verb.CREATE, write.call.request.target)
+            if not is_caller_allowed(self._authorizer, write, attributes):
+                raise self._authorizer.forbidden(write.call.identity, attributes)
+            require_creatable(write.resource)
 
     def reserve_allocations(self, write: Write) -> Callable[[], None] | None:
         """Reserve a Service's addresses and ports. Returns a function that releases them; None if there are none."""

@@ -13,8 +13,9 @@ from orchestrator.apimachinery import errors
 from orchestrator.apiserver.frontend_messages import FindBackend, LocatePod, PodLocation
 from orchestrator.apiserver.http.audit import audit_request_received, audit_response_started
 from orchestrator.apiserver.http.deadline import REQUEST_SECONDS
+from orchestrator.apiserver.http.paths import ResourcePath
+from orchestrator.apiserver.http.resolution import authorize_request, resolve_verb
 from orchestrator.apiserver.http.routing import ANY_METHOD, Access, Exchange, Route
-from orchestrator.apiserver.http.verbs import PROXIED
 from orchestrator.apiserver.streaming.exec_attach import parse_connect_options
 from orchestrator.http.headers import get_upgrade_protocol
 
@@ -57,13 +58,20 @@ async def serve_proxy(exchange: Exchange) -> web.StreamResponse:
         return await _forward_to_backend(exchange)
 
 
+async def _resolve_and_authorize(exchange: Exchange) -> tuple[ResourcePath, str]:
+    """The path and the verb of a permitted request. Raises ``StatusError``."""
+    path = exchange.resource_path
+    assert path is not None
+    audit_request_received(exchange.server.api)
+    await authorize_request(exchange, path)
+    return path, resolve_verb(exchange, path, await exchange.server.definitions.find_resource(path.target))
+
+
 async def _locate_container(exchange: Exchange) -> PodLocation:
     """Authorize the stream, find the pod's kubelet and container, and record the start in the audit log."""
-    assert exchange.resource_path is not None
-    request, api, target = exchange.request, exchange.server.api, exchange.resource_path.target
-    verb = "create" if request.method == "POST" else "get"
+    path, verb = await _resolve_and_authorize(exchange)
+    request, api, target = exchange.request, exchange.server.api, path.target
     container = request.query.get("container", "")
-    audit_request_received(api)
     options = parse_connect_options(request.query, target.subresource)
     message = LocatePod(exchange.user, verb, target.namespace, target.name, target.subresource, container, options)
     location: PodLocation = await api.ask(message, REQUEST_SECONDS)
@@ -77,13 +85,9 @@ async def _forward_to_backend(exchange: Exchange) -> web.StreamResponse:
     from orchestrator.apiserver.kubelets.paths import serve_kubelet
     from orchestrator.apiserver.streaming.forward import forward_to_backend
 
-    assert exchange.resource_path is not None
-    request, server, target = exchange.request, exchange.server, exchange.resource_path.target
-    path = exchange.resource_path
-    audit_request_received(server.api)
-    message = FindBackend(
-        exchange.user, PROXIED[request.method], target.resource, target.namespace, target.name, path.rest
-    )
+    path, verb = await _resolve_and_authorize(exchange)
+    request, server, target = exchange.request, exchange.server, path.target
+    message = FindBackend(exchange.user, verb, target.resource, target.namespace, target.name, path.rest)
     backend = await server.api.ask(message, REQUEST_SECONDS)
     if backend.status is not None:
         raise errors.from_status(backend.status)
@@ -108,7 +112,7 @@ STREAMING_ROUTES = (
     Route(ANY_METHOD, POD_PATH + "/exec", serve_exec, Access.AUTHENTICATED),
     Route(ANY_METHOD, POD_PATH + "/attach", serve_attach, Access.AUTHENTICATED),
     Route(ANY_METHOD, POD_PATH + "/portforward", serve_port_forward, Access.AUTHENTICATED),
-    Route(tuple(PROXIED), POD_PATH + "/proxy/{path...}", serve_proxy, Access.AUTHENTICATED),
-    Route(tuple(PROXIED), SERVICE_PATH + "/proxy/{path...}", serve_proxy, Access.AUTHENTICATED),
-    Route(tuple(PROXIED), NODE_PATH + "/proxy/{path...}", serve_proxy, Access.AUTHENTICATED),
+    Route(ANY_METHOD, POD_PATH + "/proxy/{path...}", serve_proxy, Access.AUTHENTICATED),
+    Route(ANY_METHOD, SERVICE_PATH + "/proxy/{path...}", serve_proxy, Access.AUTHENTICATED),
+    Route(ANY_METHOD, NODE_PATH + "/proxy/{path...}", serve_proxy, Access.AUTHENTICATED),
 )

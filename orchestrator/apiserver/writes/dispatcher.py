@@ -18,6 +18,7 @@ from orchestrator.api.features.selection import Features
 from orchestrator.api.schema import Resource
 from orchestrator.apimachinery import errors
 from orchestrator.apiserver.authorization.authorizer import Authorizer, attributes_of, is_node_restricted
+from orchestrator.apiserver.authorization.write_checks import list_hidden_owners
 from orchestrator.apiserver.call import Call, error_response
 from orchestrator.apiserver.flowcontrol.fairness import ConcurrencyLimiter, ConcurrencySlot
 from orchestrator.apiserver.handler_table import HandlerTable
@@ -222,15 +223,17 @@ class RequestDispatcher:
             routes: Routes = {}
             for request in batch.requests:
                 try:
-                    routed = self._route_request(batch.identity, request, now, routes, single_message)
+                    route = self._get_route(batch.identity, request, routes)
+                    call = Call(batch.identity, request, route.resource, now)
+                    if collector.records is not None:
+                        call.record = collector.records[position]
+                    routed = self._route_call(call, route, single_message)
                 except errors.StatusError as error:
                     failures.append((position, error))
                 except Exception as bug:
                     self._context.log.exception("a request failed", target=str(request.target))
                     failures.append((position, errors.internal(str(bug))))
                 else:
-                    if collector.records is not None:
-                        (routed.call if isinstance(routed, Write) else routed).record = collector.records[position]
                     if isinstance(routed, Write):
                         routed.position, routed.actor = position, batch.actor
                         writes.append(routed)
@@ -263,27 +266,30 @@ class RequestDispatcher:
             write.collector, write.single = collector, single
         self._queue.put(writes, single=single)
 
-    def _route_request(
-        self, identity: Identity, request: Request, now: float, routes: Routes, single_message: ApiRequest | None
-    ) -> Write | Call:
-        """The write that a request asks for, or the call for a handler. Raises ``StatusError``."""
+    def _get_route(self, identity: Identity, request: Request, routes: Routes) -> RequestRoute:
         target = request.target
         key = request.verb, target.group, target.version, target.resource, target.subresource, target.namespace
         route = routes.get(key)
         if route is None:
             route = routes[key] = self._resolve_route(identity, request)
-        call = Call(identity, request, route.resource, now)
+        return route
+
+    def _route_call(self, call: Call, route: RequestRoute, single_message: ApiRequest | None) -> Write | Call:
+        """Authorize a call. Returns its write, or the call itself if a handler serves it. Raises ``StatusError``."""
         if single_message is not None:
             call.subscriber, call.tag = single_message.subscriber, single_message.tag
-        if not route.allows_any_name:
+        if not route.allows_any_name or call.record is not None:
             self._authorizer.authorize_call(call)
         if route.action is None or route.plan is None:
             return call
-        if request.verb is Verb.DELETE:
+        if call.verb is Verb.DELETE:
             options = parse_delete_options(call)
             if options is not call.options:
                 call.replace_options(options)
-        return Write(call, route.action, route.plan, compute_write_key(call, route.action))
+        write = Write(call, route.action, route.plan, compute_write_key(call, route.action))
+        if call.options.dry_run and write.wants_reasons:
+            write.hidden_owners = list_hidden_owners(self._authorizer, call)
+        return write
 
     def _resolve_route(self, identity: Identity, request: Request) -> RequestRoute:
         require_served(self._features, identity, request)

@@ -159,6 +159,7 @@ class WritePipeline:
         is_converted = has_conversion_webhook(profile)
         pure_stage = partial(WriteStage, thread_safe=True)
         is_claim = is_claim_status(profile.resource, profile.subresource)
+        may_create = action.operation is Operation.UPDATE and not profile.subresource
         return (
             pure_stage(self._decode_old_object),
             WriteStage(self._convert_old_by_webhook, is_converted, needs_old_object_converted),
@@ -184,6 +185,7 @@ class WritePipeline:
             WriteStage(self._fetch_claim_permissions, is_claim, self._needs_claim_permission_fetch),
             WriteStage(self._check_claim_permissions, is_claim),
             pure_stage(validate_write, action.prepares),
+            WriteStage(self._kind_checks.authorize_creation, may_create),
             WriteStage(
                 partial(self._convert_for_validators, plugins),
                 is_converted,

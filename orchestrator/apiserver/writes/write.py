@@ -155,6 +155,8 @@ class Write(msgspec.Struct, gc=False, eq=False):
     """What admission adds to the audit record of the request."""
     reasons: list[tuple[Reason, str]] | None = None
     """The arguments of the calls of ``record_reason``."""
+    hidden_owners: tuple[str, ...] = ()
+    """The kinds, such as ``limitrange/``, whose objects the caller may not read. No reason names such an object."""
     decisions: Decisions | None = None
     """The decisions that were fetched for ``authorization.write_checks``. They stay at a restart."""
     fetch_decision: Callable[[], Awaitable[None]] | None = None
@@ -210,7 +212,7 @@ class Write(msgspec.Struct, gc=False, eq=False):
 
     def record_reason(self, reason: Reason, keyword: str = "") -> None:
         """Add ``reason`` to the refusal of a dry run of ``podium why``, if the refusal's message has ``keyword``."""
-        if self.wants_reasons:
+        if self.wants_reasons and not reason.owner.startswith(self.hidden_owners):
             self.reasons = [*(self.reasons or ()), (reason, keyword)]
 
     def annotate(self, key: str, value: str) -> None:

@@ -2,11 +2,14 @@
 
 from __future__ import annotations
 
+import json
 import os
 from collections.abc import Iterator
+from contextlib import suppress
 from pathlib import Path
 from typing import Any
 
+from orchestrator.apiserver.bootstrap import misplaced_objects
 from orchestrator.cli.doctor.findings import Finding, report_error, report_ok, report_warning
 from orchestrator.cli.down import was_killed
 from orchestrator.cli.errors import CommandError
@@ -22,6 +25,7 @@ from orchestrator.version import __version__
 
 Object = dict[str, Any]
 EXPIRY_WARNING_SECONDS = 14 * 86400
+MAX_NAMED_OBJECTS = 10
 
 
 def check_cluster(data_dir: Path) -> Iterator[Finding]:
@@ -37,6 +41,7 @@ def check_cluster(data_dir: Path) -> Iterator[Finding]:
         for daemon_dir in contents.daemon_dirs:
             record = records.get(daemon_dir)
             yield from _check_daemon(record, daemon_dir) if record else _check_stopped_daemon(daemon_dir)
+            yield from _report_misplaced_objects(daemon_dir)
     if records and contents.kind is DataDirKind.NODE:
         yield from _report_degradations(records[data_dir].degradations)
     elif records:
@@ -57,6 +62,20 @@ def _check_stopped_daemon(data_dir: Path) -> Iterator[Finding]:
     if (port := read_last_port(data_dir)) and not find_reusable_port(data_dir, "127.0.0.1"):
         remedy = "stop that program, or start the cluster without --listen so that it takes another port"
         yield report_warning("port", f"another program listens on the cluster's port {port}", remedy)
+
+
+def _report_misplaced_objects(data_dir: Path) -> Iterator[Finding]:
+    for path in sorted((data_dir / misplaced_objects.DIRECTORY).glob("*.json")):
+        message = "cluster-scoped objects that were created below a namespace have been removed"
+        with suppress(OSError, ValueError, LookupError, TypeError):  # The administrator may have edited the file.
+            names = [
+                f"{entry['object']['kind']}/{entry['object']['metadata']['name']} in {entry['namespace']}"
+                for entry in json.loads(path.read_bytes())
+            ]
+            more = f", and {len(names) - MAX_NAMED_OBJECTS} more" if len(names) > MAX_NAMED_OBJECTS else ""
+            message += f": {', '.join(names[:MAX_NAMED_OBJECTS])}{more}"
+        remedy = f"read {path}, check who could write to these namespaces, and then delete the file"
+        yield report_warning("misplaced objects", message, remedy)
 
 
 def _check_daemon(record: DaemonRecord, data_dir: Path) -> Iterator[Finding]:

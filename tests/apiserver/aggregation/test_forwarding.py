@@ -23,6 +23,7 @@ from orchestrator.apiserver.config import ServerConfig
 from orchestrator.client.protocol import Identity, Target, Verb
 from orchestrator.pki.certificates import build_server_tls_context, make_ca, make_client_cert, make_serving_cert
 from tests.apiserver.harness import ApiServerHarness
+from tests.grants import build_binding, build_cluster_role
 
 pytestmark = pytest.mark.real_loop
 LOOPBACK = "127.0.0.1"
@@ -270,3 +271,18 @@ async def test_a_server_that_cannot_be_reached_is_unavailable(
             if entry["metadata"]["name"] == GROUP
         ]
         assert item["versions"] == [{"version": "v1alpha1", "resources": [], "freshness": "Stale"}]
+
+
+async def test_a_forwarded_request_is_authorized_like_a_local_request(tmp_path: Path) -> None:
+    async with start_aggregation(tmp_path, authorize=True) as harness:
+        await harness.available()
+        await harness.api.create("clusterroles", build_cluster_role("named", ["get", "list"], names=["a"]))
+        await harness.api.create("rolebindings", build_binding("named", "default", "system:anonymous"))
+        for path, code in (
+            (f"{FLUNDERS}?fieldSelector=metadata.name=a", 200),
+            (f"{FLUNDERS}/a?watch=true", 200),
+            (f"{ROOT}/watch/namespaces/default/flunders/a", 403),
+            (f"{ROOT}/namespaces//default/flunders/a", 403),
+        ):
+            async with harness.session.get(path) as response:
+                assert response.status == code, path

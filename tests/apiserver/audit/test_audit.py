@@ -94,7 +94,7 @@ async def test_a_request_by_https_says_where_it_is_from(tmp_path: Path) -> None:
         ("/api/v1/namespaces/default/pods", 403, "forbid"),
         ("/version", 200, "allow"),
         ("/metrics", 403, "forbid"),
-        ("/api/v1/nonsense", 404, "forbid"),
+        ("/api/v1/nonsense", 403, "forbid"),
         ("/api/v1/namespaces/default/pods/a/log", 403, "forbid"),
     ],
 )

@@ -103,3 +103,15 @@ async def test_the_match_condition_of_an_admission_webhook_asks_the_webhook(api,
 async def test_an_evicted_denial_does_not_pass_the_request_to_the_next_authorizer(api, monkeypatch):
     monkeypatch.setattr(webhook, "MAX_CACHED_DECISIONS", 0)
     assert (await as_remote_user(api, "joe").list("secrets")).code == 403
+
+
+async def test_a_webhook_decides_the_creation_by_an_update(tmp_path):
+    def allow_create_to_jane(body):
+        spec = body["spec"]
+        return {"status": {"allowed": spec["resourceAttributes"]["verb"] == "update" or spec["user"] == "jane"}}
+
+    async with run_external_service(tmp_path) as service:
+        service.answers["/authorize"] = allow_create_to_jane
+        async with start_api_server(config_with_webhook(service, tmp_path)) as api:
+            for user, code in ("joe", 403), ("jane", 201):
+                assert (await as_remote_user(api, user).update("leases", {"metadata": {"name": "a"}})).code == code

@@ -12,7 +12,7 @@ import pytest
 from actors import Ref, System
 from orchestrator.apimachinery.encoded import Object, encode
 from orchestrator.apiserver.bootstrap.role_updates import FORMER_AUTO_UPDATE
-from orchestrator.apiserver.bootstrap.roles import AUTO_UPDATE, RBAC, build_policy_rule, build_rbac_subject
+from orchestrator.apiserver.bootstrap.roles import AUTO_UPDATE, RBAC
 from orchestrator.apiserver.config import ServerConfig
 from orchestrator.apiserver.keys import object_key
 from orchestrator.apiserver.server import ApiServer
@@ -27,8 +27,8 @@ EDIT = object_key(RBAC, "clusterroles", "", "edit")
 BINDING = object_key(RBAC, "clusterrolebindings", "", "system:kube-scheduler")
 READER = object_key(RBAC, "roles", "kube-system", "extension-apiserver-authentication-reader")
 READERS = object_key(RBAC, "rolebindings", "kube-system", "system::extension-apiserver-authentication-reader")
-WIDGETS = build_policy_rule(("get", "example.com", "widgets"))
-JANE = build_rbac_subject("User", "jane")
+WIDGETS = {"apiGroups": ["example.com"], "resources": ["widgets"], "verbs": ["get"]}
+JANE = {"apiGroup": RBAC, "kind": "User", "name": "jane"}
 USER_SELECTOR = {"matchLabels": {"mine": "true"}}
 
 
@@ -101,7 +101,7 @@ async def test_an_added_permission_is_in_force_from_the_first_request(cluster: S
 
 
 async def test_a_rule_that_a_wider_one_covers_is_not_missing(cluster: StoppedCluster) -> None:
-    await cluster.change(SCHEDULER, rules=[build_policy_rule(("*", "*", "*"))])
+    await cluster.change(SCHEDULER, rules=[{"apiGroups": ["*"], "resources": ["*"], "verbs": ["*"]}])
     assert await cluster.run_once() == 0
 
 

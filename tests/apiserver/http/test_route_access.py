@@ -153,7 +153,8 @@ async def test_every_route_authorizes_and_audits_every_caller(tmp_path):
         for caller in CALLERS:
             event = last_events[f"{caller} {pattern}"]
             if caller in VALID and rule.allowed != CALLERS:
-                assert event.get("objectRef", {}).get("resource", "") == rule.resource, (caller, pattern)
+                resource = "" if rule.refusal else rule.resource  # Such a route records its reads separately.
+                assert event.get("objectRef", {}).get("resource", "") == resource, (caller, pattern)
                 assert event["user"]["username"], (caller, pattern)
                 assert ("impersonatedUser" in event) == (caller == "impersonated"), (caller, pattern)
 

@@ -137,3 +137,11 @@ async def test_keys_that_do_not_fit_the_scope_of_their_kind_are_left_out(cluster
     for limit in (0, 1):
         response = await read(cluster, ADMIN, PRIORITYCLASSES.target(""), at=now, limit=limit)
         assert response.items[0].decode()["metadata"]["name"] == "system-cluster-critical"
+
+
+async def test_the_timeline_shows_names_only_to_a_user_who_may_list_them(cluster):
+    await write_object(cluster, "Namespace", "staging", "a")
+    await write_object(cluster, "Secret", "db", "a")
+    for verb, names in (("get", set()), ("list", {"db"})):
+        await cluster.apply([build_cluster_role(verb, [verb], ["secrets"]), build_binding(verb, "staging")])
+        assert await list_changed_names(cluster, BOB) & {"db", "staging"} == names

@@ -126,7 +126,7 @@ class NodeRelations:
         places: tuple[ObjectId, ...] = ()
         # A node creates its own mirror pods, so their references must not grant it access.
         if MIRROR not in (decode_part(metadata).get("annotations") or {}):
-            references = (("namespaces", namespace), *iter_pod_references(name, spec, decode_part(status)))
+            references = iter_pod_references(name, spec, decode_part(status))
             places = tuple({(resource, namespace, other) for resource, other in references if other})
         self._pods[key] = node, places
         for place in places:

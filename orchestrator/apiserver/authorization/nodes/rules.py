@@ -10,12 +10,39 @@ from collections.abc import Callable
 from functools import lru_cache
 
 from orchestrator.apimachinery.quoting import quote
+from orchestrator.apiserver.authorization.components import EVENTS, READ, RuleRow, parse_rule_row
 from orchestrator.apiserver.authorization.nodes.relations import NodeRelations
-from orchestrator.apiserver.authorization.rbac import PolicyRule, RequestAttributes
-from orchestrator.apiserver.bootstrap.roles import NODE, build_policy_rule
+from orchestrator.apiserver.authorization.rbac import RequestAttributes
 from orchestrator.apiserver.keys import object_key
 
-NODE_RULES = tuple(PolicyRule.from_object(build_policy_rule(row)) for row in NODE)
+NODE_PERMISSIONS: tuple[RuleRow, ...] = (
+    ("create", "authentication.k8s.io", "tokenreviews"),
+    ("create", "authorization.k8s.io", "localsubjectaccessreviews subjectaccessreviews"),
+    (READ, "", "services"),
+    ("create get list watch", "", "nodes"),
+    ("patch update", "", "nodes nodes/status"),
+    EVENTS,
+    (READ, "", "pods"),
+    ("create delete", "", "pods"),
+    ("patch update", "", "pods/status"),
+    ("create", "", "pods/eviction"),
+    (READ, "", "configmaps secrets"),
+    ("get", "", "persistentvolumeclaims persistentvolumes"),
+    ("get", "", "endpoints"),
+    ("create get list watch", "certificates.k8s.io", "certificatesigningrequests podcertificaterequests"),
+    (READ, "certificates.k8s.io", "clustertrustbundles"),
+    ("create delete get patch update", "coordination.k8s.io", "leases"),
+    ("get", "storage.k8s.io", "volumeattachments"),
+    ("create", "", "serviceaccounts/token"),
+    ("get", "", "serviceaccounts"),
+    ("get patch update", "", "persistentvolumeclaims/status"),
+    (READ, "storage.k8s.io", "csidrivers"),
+    ("create delete get patch update", "storage.k8s.io", "csinodes"),
+    (READ, "node.k8s.io", "runtimeclasses"),
+    ("get", "resource.k8s.io", "resourceclaims"),
+    ("deletecollection create delete get list patch update watch", "resource.k8s.io", "resourceslices"),
+)
+NODE_RULES = tuple(map(parse_rule_row, NODE_PERMISSIONS))
 MAX_DECISIONS = 4096
 """The cache size of ``is_allowed_for_all_nodes``, which has one entry per verb, resource and subresource."""
 READS = ("get", "list", "watch")
@@ -192,7 +219,6 @@ AUTHORIZERS: dict[tuple[str, str], ResourceAuthorizer] = {
     ("", "configmaps"): _authorize_named_read,
     ("", "persistentvolumeclaims"): _authorize_volume_claim,
     ("", "persistentvolumes"): _authorize_named_get,
-    ("", "namespaces"): _authorize_named_get,  # The process runtime needs the Pod Security labels of its pods.
     ("", "serviceaccounts"): _authorize_service_account,
     ("", "nodes"): _authorize_node,
     ("", "pods"): _authorize_pod,

@@ -20,6 +20,7 @@ from orchestrator.apimachinery import errors
 from orchestrator.apiserver.authorization.rbac import SUPERUSERS
 from orchestrator.apiserver.call import error_response
 from orchestrator.apiserver.frontend_messages import AuthorizeWrite, ReleaseSeat, ServerRequest
+from orchestrator.apiserver.http.audit import audit_decision
 from orchestrator.apiserver.http.deadline import REQUEST_SECONDS
 from orchestrator.apiserver.http.encoding.bodies import MAX_BODY_BYTES
 from orchestrator.apiserver.http.limits.turns import TurnQueue
@@ -64,7 +65,7 @@ class BodyGate:
     async def admit(self, request: web.BaseRequest, identity: Identity, write: Request) -> AsyncIterator[None]:
         """A context in which to read and decode the body that ``write`` lacks. Raises ``WriteRefused`` or
         TooManyRequests."""
-        await self.authorize(identity, write)
+        await self._authorize(identity, write)
         if _has_small_body(request):
             yield
             return
@@ -79,7 +80,7 @@ class BodyGate:
             await self._ask_permission(AuthorizeWrite(identity, write, seat))
             yield
 
-    async def authorize(self, identity: Identity, write: Request) -> None:
+    async def _authorize(self, identity: Identity, write: Request) -> None:
         """Check a request before costly work is done for it. Raises ``WriteRefused``."""
         target, now = write.target, asyncio.get_running_loop().time()
         key = (
@@ -99,10 +100,11 @@ class BodyGate:
         self._allowed_until[key] = now + DECISION_SECONDS
 
     async def _ask_permission(self, message: AuthorizeWrite) -> None:
-        decision = await self._api.ask(message, REQUEST_SECONDS)
-        if decision.status is not None:
-            response = error_response(errors.from_status(decision.status))
-            raise WriteRefused(msgspec.structs.replace(response, flow=decision.flow))
+        reply = await self._api.ask(message, REQUEST_SECONDS)
+        audit_decision(reply.decision)
+        if reply.status is not None:
+            response = error_response(errors.from_status(reply.status))
+            raise WriteRefused(msgspec.structs.replace(response, flow=reply.flow))
 
 
 def _has_small_body(request: web.BaseRequest) -> bool:

@@ -78,10 +78,10 @@ async def test_a_node_reads_only_what_its_pods_need(api: ApiServerHarness, resou
     assert response.code == code, body_of(response)
 
 
-async def test_a_node_gets_only_the_namespaces_of_its_pods(api: ApiServerHarness) -> None:
+async def test_a_node_needs_a_role_to_get_the_namespaces_of_its_pods(api: ApiServerHarness) -> None:
     node = as_kubelet(api, "n1")
     responses = [await node.ask(request(Verb.GET, "namespaces", name)) for name in ("default", "kube-system")]
-    assert [response.code for response in responses] == [200, 403]
+    assert [response.code for response in responses] == [403, 403]
 
 
 async def test_a_refusal_says_why(api: ApiServerHarness) -> None:
