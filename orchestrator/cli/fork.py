@@ -145,8 +145,10 @@ async def _run_on_fork(
             print("\nthe copy lacks objects that you may not read, so the cluster may behave differently")
         if change_lines:
             print(f"\nafter {format_duration(cluster.age() - began)} of its time:")
+        elif is_complete and not cluster.skipped:
+            print("\nno pod would change")
         else:
-            print("\nno pod would change" if is_complete else "no pod of the copy changed")
+            print("\nno pod of the incomplete copy changed")
         print(*(f"  {line}" for line in change_lines), sep="\n")
         for name, workload in after.items():
             newly_waiting = len(workload.waiting) - len(before[name].waiting if name in before else ())

@@ -14,6 +14,7 @@ import msgspec
 from orchestrator.apimachinery.encoded import Object, decode_parts
 from orchestrator.apimachinery.errors import StatusError
 from orchestrator.apimachinery.meta import controller_of
+from orchestrator.apiserver.bootstrap.misplaced_objects import is_misplaced
 from orchestrator.apiserver.keys import split_key
 from orchestrator.client.kinds import DEPLOYMENTS, PODS, REPLICASETS, STATEFULSETS
 from orchestrator.embedding.forks.devices import restore_allocations
@@ -43,7 +44,9 @@ def decode_store_objects(values: Iterable[Value]) -> list[Object]:
     object_values = (
         value
         for value in values
-        if len(value.parts) == OBJECT_PARTS and split_key(value.key)[1] not in REGENERATED_RESOURCES
+        if len(value.parts) == OBJECT_PARTS
+        and split_key(value.key)[1] not in REGENERATED_RESOURCES
+        and not is_misplaced(value)
     )
     return [decode_parts(value.parts[0], value.parts[1], value.parts[2], value.mod_revision) for value in object_values]
 
@@ -92,7 +95,17 @@ async def restore_in_place(cluster: ClusterVerbs, dump: Iterable[Object]) -> lis
     )
     await cluster.settle()
     await _wait_for_original_readiness(cluster, pods, deployments)
-    return skipped
+    return skipped + _list_unfinished_rollouts(pods, deployments)
+
+
+def _list_unfinished_rollouts(pods: Sequence[Object], deployments: dict[str, str]) -> list[Skipped]:
+    """The workloads whose pods have different templates. The copy knows only the newest template."""
+    labels = {_object_key(pod): pod["metadata"].get("labels") or {} for pod in pods}
+    return [
+        Skipped(f"the rollout of {name}", "the copy treats all its pods as up to date, and removes surplus pods")
+        for name, workload in group_pods_by_workload(pods, deployments).items()
+        if len({labels[key].get(TEMPLATE_HASH_LABEL) or labels[key].get(REVISION_LABEL) for key in workload.pods}) > 1
+    ]
 
 
 async def _wait_for_original_readiness(
