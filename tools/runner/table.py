@@ -169,5 +169,6 @@ STEPS = [
     Step("starts", "full", "python -m tests.cli.starts --runs 1000", serial=True),
     Step("kill-reservations", "full", "python -m tests.actors.reservation_kills --kills 50"),
     Step("kill-machines", "full", "python -m tests.actors.machines --seconds 600", serial=True),
+    Step("access", "full", "python -m tests.oracle.access.compare"),
     Step("endurance", "full", "python -m tests.oracle.generated.endurance --seed 1 --requests 100000"),
 ]
