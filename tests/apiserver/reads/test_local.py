@@ -31,7 +31,7 @@ PATHS = [
     "/apis/apps/v1/namespaces/default/deployments/a/scale",
     "/apis/example.com/v1/namespaces/default/widgets/a",
     "/apis/example.com/v2/namespaces/default/widgets/a",
-    "/apis/authentication.k8s.io/v1/tokenreviews/a",
+    "/api/v1/namespaces/default/pods/a/binding",
 ]
 QUERIES = ["", "", "", "?pretty=true", "?timeout=x", "?resourceVersion=0"]
 HEADERS = [
