@@ -41,6 +41,12 @@ def pods_of(endpoints) -> set[tuple[str, str]]:
     return {(endpoint["targetRef"]["uid"], endpoint["nodeName"]) for endpoint in endpoints or ()}
 
 
+def find_missing_rules(stored: dict, default: dict) -> list[PolicyRule]:
+    return find_uncovered_permissions(
+        map(PolicyRule.from_object, stored.get("rules", ())), map(PolicyRule.from_object, default.get("rules", ()))
+    )
+
+
 @pytest.mark.slow
 @pytest.mark.real_loop
 async def test_a_released_data_directory_opens_whole(tmp_path: Path) -> None:
@@ -64,12 +70,10 @@ async def test_the_roles_of_a_released_data_directory_get_the_permissions_of_thi
     with tarfile.open(ARCHIVE) as archive:
         archive.extractall(tmp_path, filter="data")
     async with Cluster(data_dir=tmp_path, nodes=2) as cluster:
-        await cluster.wait("clusterrole/admin", lambda role: "events.k8s.io" in str(role["rules"]))
         for default in build_roles_and_bindings():
             name = f"{default['kind']}/{default['metadata']['name']}"
+            if "aggregationRule" in default:  # A controller passes new rules on in steps: to view, edit and then admin.
+                await cluster.wait(name, lambda role, default=default: not find_missing_rules(dict(role), default))
             stored = dict(await cluster.get(name, namespace=default["metadata"].get("namespace", "")))
-            assert not find_uncovered_permissions(
-                map(PolicyRule.from_object, stored.get("rules", ())),
-                map(PolicyRule.from_object, default.get("rules", ())),
-            ), name
+            assert not find_missing_rules(stored, default), name
             assert stored.get("subjects", []) == default.get("subjects", []), name
