@@ -26,11 +26,18 @@ def create_private_directory(path: Path) -> None:
 
 
 def restrict_to_owner(path: Path) -> None:
-    """Take all permissions from other users, if this user may. The target of a link is not Podium's and stays."""
-    with suppress(OSError):
+    """Take all permissions from other users, or log a warning. The target of a link is not Podium's and stays."""
+    try:
         mode = path.lstat().st_mode
         if mode & 0o077 and not stat.S_ISLNK(mode):
             path.chmod(stat.S_IMODE(mode) & ~0o077)
+    except FileNotFoundError:
+        return
+    except OSError as error:
+        from actors.log import Log  # Client commands import this module, and must start without the actor library.
+
+        message = "other users may be able to read a private file; run `chmod go=` on the file as its owner"
+        Log(name="orchestrator.files").warning(message, path=str(path), reason=error.strerror)
 
 
 def write_private_file(path: Path, data: bytes, *, mode: int = FILE_MODE) -> None:

@@ -1,6 +1,10 @@
 """Files with credentials are private under every umask. ``cli/test_secret_marker.py`` checks a whole daemon."""
 
+import errno
+import os
+
 import pytest
+from structlog.testing import capture_logs
 
 from actors.durable.sqlite import SqliteStore
 from actors.durable.store import Change
@@ -33,6 +37,19 @@ def test_a_start_restricts_what_an_earlier_release_left_open(tmp_path):
     prepare_start(ClusterConfig(tmp_path, runtime="simulated"), ServiceNotifier(), detached=False)
     open_names = {name for name, mode in read_modes(tmp_path).items() if mode & 0o077}
     assert open_names == {"volume", "unrelated", "daemon.log.2"}
+
+
+def test_a_start_warns_about_a_file_that_stays_open(tmp_path, monkeypatch):
+    def refuse_chmod(*arguments, **options):
+        raise PermissionError(errno.EPERM, "Operation not permitted")
+
+    (tmp_path / "claims").mkdir()
+    monkeypatch.setattr(os, "chmod", refuse_chmod)  # Root, who runs CI, may change every file.
+    with capture_logs() as logs:
+        prepare_start(ClusterConfig(tmp_path, runtime="simulated"), ServiceNotifier(), detached=False)
+    assert [(entry["path"], entry["reason"]) for entry in logs] == [
+        (str(tmp_path / "claims"), "Operation not permitted")
+    ]
 
 
 def test_compressed_audit_logs_of_an_earlier_release_are_restricted(tmp_path):
