@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from tests.apiserver.authorization.test_rbac import rule
-from tests.oracle.cases import NAMESPACE
+from tests.oracle.cases import JSON, MERGE, NAMESPACE
 from tests.oracle.restrictions.caller import (
     CORE,
     SIGNING_REQUESTS,
@@ -44,6 +44,17 @@ def build_slice(node):
 )
 def test_a_node_cannot_generate_further_names(kubelet, node, path):
     assert kubelet.post(path, {"metadata": {"generateName": node}}).code == 403
+
+
+@pytest.mark.parametrize("method", ["PUT", "PATCH"])
+def test_a_node_cannot_change_its_spec_through_its_status(kubelet, node, method):
+    path, content_type = f"/api/v1/nodes/{node}", JSON if method == "PUT" else MERGE
+    before = kubelet.get(path).body
+    for change, code in ({"taints": [{"key": "a", "effect": "NoSchedule"}]}, 403), ({"unschedulable": True}, 200):
+        body = {**before, "spec": before["spec"] | change, "status": {"capacity": {"cpu": "3"}}}
+        assert kubelet.send(method, f"{path}/status", body, content_type).code == code
+    after = kubelet.get(path).body
+    assert (after["spec"], after["status"]["capacity"]) == (before["spec"], {"cpu": "3"})
 
 
 def test_a_node_requests_a_certificate_only_for_itself(kubelet, node):
