@@ -153,6 +153,11 @@ class Authorizer:
             reasons.append(self.chain.decide(identity, attributes).reason)
         return "\n".join(filter(None, reasons))
 
+    def denies_explicitly(self, identity: Identity, attributes: RequestAttributes) -> bool:
+        """Whether a configured authorizer denies the request, so that a server that delegates to this server must
+        ask no further authorizer. RBAC never denies."""
+        return self.chain is not None and identity.remote and self.chain.decide(identity, attributes).allowed is False
+
     def allows_any_name(self, identity: Identity, request: Request) -> bool:
         """Whether ``identity`` may do this to every object of the target's kind and namespace.
 

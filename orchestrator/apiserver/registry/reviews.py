@@ -79,10 +79,12 @@ class ReviewHandler:
             )
         attributes = _read_review_attributes(spec)
         reason = await self._authorizer.prefetch_and_decide(identity, attributes)
+        status: Object = {"allowed": reason is not None}
         if reason is None:
-            denial_reason = self._authorizer.get_denial_reason(identity, attributes)
-            return {"allowed": False, "reason": denial_reason} if denial_reason else {"allowed": False}
-        return {"allowed": True, "reason": reason} if reason else {"allowed": True}
+            reason = self._authorizer.get_denial_reason(identity, attributes)
+            if self._authorizer.denies_explicitly(identity, attributes):
+                status["denied"] = True
+        return status | {"reason": reason} if reason else status
 
     def _review_rules(self, identity: Identity, spec: Object) -> Object:
         if not spec.get("namespace"):

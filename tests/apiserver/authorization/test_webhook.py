@@ -66,10 +66,20 @@ async def test_a_webhook_allows_denies_or_leaves_it_to_others(tmp_path: Path) ->
             assert (await as_remote_user(api, "jim").ask(get)).code == 403
             assert (await as_remote_user(api, "root", "system:masters").ask(get)).code == 200
             assert len(service.asked) == 3, "superusers are not asked about"
-            spec = {"user": "jane", "resourceAttributes": {"verb": "get", "resource": "pods"}}
+
+
+@pytest.mark.parametrize(
+    ("user", "decision"),
+    [("jane", {"allowed": True}), ("joe", {"allowed": False, "denied": True}), ("jim", {"allowed": False})],
+)
+async def test_a_review_distinguishes_a_denial_from_no_opinion(tmp_path: Path, user: str, decision: Any) -> None:
+    async with run_external_service(tmp_path) as service:
+        service.answers["/authorize"] = decide_by_user
+        async with start_api_server(config_with_webhook(service, tmp_path, RBAC)) as api:
+            spec = {"user": user, "resourceAttributes": {"verb": "get", "resource": "pods"}}
             review = {"apiVersion": "authorization.k8s.io/v1", "kind": "SubjectAccessReview", "spec": spec}
             response = await api.ask(request(Verb.CREATE, "subjectaccessreviews", body=review, namespace=""))
-            assert body_of(response)["status"] == {"allowed": True, "reason": "I know jane"}
+            assert body_of(response)["status"] == {**decision, "reason": f"I know {user}"}
 
 
 async def test_a_webhook_decides_about_the_parts_of_a_claims_status(tmp_path: Path) -> None:
