@@ -104,3 +104,21 @@ def test_the_list_of_permissions_has_names_and_paths(run):
     rows = [line.split() for line in run("auth can-i --list --no-headers --as ann --as-group readers")[1].splitlines()]
     assert rows[-2:] == [["pods", "[]", "[web]", "[get]"], ["deployments.apps/scale", "[]", "[web]", "[get]"]]
     assert ["[/healthz]", "[]", "[get]"] in rows
+
+
+@pytest.mark.parametrize(
+    ("typed", "stored", "warns"),
+    [
+        ("deployments", "apps:deployments", False),
+        ("deploy/scale", "apps:deployments/scale", False),
+        ("pod", ":pods", False),
+        ("events.events.k8s.io", "events.k8s.io:events", False),
+        ("*.apps", "apps:*", False),
+        ("users", ":users", False),
+        ("widgets.example.com", "example.com:widgets", True),
+    ],
+)
+def test_a_created_role_names_the_group_and_the_plural_of_its_resource(run, typed, stored, warns):
+    output = "jsonpath={.rules[0].apiGroups[0]}:{.rules[0].resources[0]};"
+    code, text = run(f"create role new --verb=get --resource={typed} --dry-run=server -o {output}")
+    assert (code, text.partition(";")[0], "may match nothing" in text) == (0, stored, warns)

@@ -48,6 +48,9 @@ def run(options: argparse.Namespace) -> int:
         raise CommandError(f"create what? -f FILE, or one of {', '.join(GENERATORS)}", code=2)
     _, generate = GENERATORS[_KIND_BY_ALIAS.get(options.what, options.what)]
     with CommandSession.from_options(options) as session:
+        if options.what in ("role", "clusterrole"):
+            entries = create_access.split_commas(options.resource)
+            options.resource = [create_access.qualify_resource(session.discovery, entry) for entry in entries]
         return create_objects.create_and_print(session, [generate(options)], options)
 
 

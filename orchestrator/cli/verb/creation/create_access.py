@@ -6,12 +6,15 @@ import argparse
 from collections.abc import Sequence
 from typing import Any
 
-from orchestrator.cli.errors import CommandError
+from orchestrator.cli.errors import CommandError, print_error
+from orchestrator.cli.remote.discovery import Discovery
 from orchestrator.cli.verb import pairs
 from orchestrator.cli.verb.creation.create_workloads import ObjectGenerator
 
 Object = dict[str, Any]
 RBAC = "rbac.authorization.k8s.io"
+UNSERVED_RESOURCES = frozenset(("*", "users", "groups", "uids", "userextras", "signers"))
+"""Names that are valid in rules, although discovery does not list them."""
 
 
 def add_service_account_arguments(parser: argparse.ArgumentParser) -> None:
@@ -25,7 +28,7 @@ def build_service_account(options: argparse.Namespace) -> Object:
 def add_role_arguments(parser: argparse.ArgumentParser) -> None:
     parser.add_argument("name")
     parser.add_argument("--verb", action="append", default=[], metavar="VERB,...")
-    parser.add_argument("--resource", action="append", default=[], metavar="PLURAL[.GROUP][/SUB],...")
+    parser.add_argument("--resource", action="append", default=[], metavar="RESOURCE[.GROUP][/SUB],...")
     parser.add_argument("--resource-name", action="append", default=[], metavar="NAME")
 
 
@@ -38,6 +41,22 @@ def add_cluster_role_arguments(parser: argparse.ArgumentParser) -> None:
         metavar="KEY=VALUE,...",
         help="take the rules of ClusterRoles with these labels",
     )
+
+
+def qualify_resource(discovery: Discovery, entry: str) -> str:
+    """Turn ``deploy/scale`` into ``deployments.apps/scale``, because rules match only plural names and exact groups.
+
+    An unknown resource stays as typed, with a warning: its definition may be installed later.
+    """
+    name, slash, subresource = entry.partition("/")
+    if name.partition(".")[0] in UNSERVED_RESOURCES or name.endswith(".*"):
+        return entry
+    try:
+        resource = discovery.find_resource(name)
+    except CommandError as error:
+        print_error(f"warning: the rule has {name!r} as typed, and may match nothing: {error}")
+        return entry
+    return f"{resource.resource}.{resource.group}{slash}{subresource}"
 
 
 def build_rules(options: argparse.Namespace, paths: Sequence[str] = ()) -> list[Object]:
