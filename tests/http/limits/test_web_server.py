@@ -177,6 +177,9 @@ class Http2Caller:
     async def exchange_frames(self):
         """Send and receive the pending frames, and return the error codes of all streams that were reset."""
         await self.client.send(self.frames.data_to_send())
+        return self.receive_frames()
+
+    def receive_frames(self):
         events = self.frames.receive_data(bytes(self.client.read()))
         self.client.received.clear()
         self.resets += [event.error_code for event in events if isinstance(event, StreamReset)]
@@ -199,6 +202,7 @@ async def test_a_stalled_http2_stream_is_reset_unless_it_is_grpc(path, content_t
         await time.advance(STALL_SECONDS - 1)
         assert await caller.exchange_frames() == []
         await time.advance(2)
+        await run_until(lambda: len(caller.receive_frames()) >= len(resets))  # The kernel delivers in real time.
         assert await caller.exchange_frames() == resets
         await time.advance(IDLE_SECONDS + 1)
         assert caller.client.is_closed == bool(resets)
