@@ -11,7 +11,6 @@ from functools import partial
 
 from orchestrator.apiserver.authorization.authorizer import Authorizer
 from orchestrator.apiserver.authorization.rbac import RequestAttributes
-from orchestrator.apiserver.call import Call
 from orchestrator.apiserver.offloading import call_on_loop
 from orchestrator.apiserver.writes.write import Decisions, Write
 from orchestrator.client.protocol import Identity
@@ -41,21 +40,6 @@ def decide_during_write(
     if (key := (identity.user, identity.groups, attributes)) not in write.decisions:
         raise DecisionPending(partial(_fetch_decision, authorizer, write.decisions, identity, attributes))
     return write.decisions[key]
-
-
-def list_hidden_owners(authorizer: Authorizer, call: Call) -> tuple[str, ...]:
-    """The kinds that a reason for ``podium why`` must not name: Kubernetes' errors name no object of these kinds, and
-    the caller is not known to have the permission to list them."""
-    kinds = (
-        ("", "limitrange", call.namespace),
-        ("admissionregistration.k8s.io", "mutatingwebhookconfiguration", ""),
-        ("admissionregistration.k8s.io", "validatingwebhookconfiguration", ""),
-    )
-    return tuple(
-        f"{kind}/"
-        for group, kind, namespace in kinds
-        if authorizer.allows(call.identity, RequestAttributes("list", group, "v1", f"{kind}s", "", namespace)) is None
-    )
 
 
 async def _fetch_decision(

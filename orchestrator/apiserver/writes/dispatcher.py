@@ -18,7 +18,7 @@ from orchestrator.api.features.selection import Features
 from orchestrator.api.schema import Resource
 from orchestrator.apimachinery import errors
 from orchestrator.apiserver.authorization.authorizer import Authorizer, attributes_of, is_node_restricted
-from orchestrator.apiserver.authorization.write_checks import list_hidden_owners
+from orchestrator.apiserver.authorization.rbac import RequestAttributes
 from orchestrator.apiserver.call import Call, error_response
 from orchestrator.apiserver.flowcontrol.fairness import ConcurrencyLimiter, ConcurrencySlot
 from orchestrator.apiserver.handler_table import HandlerTable
@@ -288,7 +288,7 @@ class RequestDispatcher:
                 call.replace_options(options)
         write = Write(call, route.action, route.plan, compute_write_key(call, route.action))
         if call.options.dry_run and write.wants_reasons:
-            write.hidden_owners = list_hidden_owners(self._authorizer, call)
+            write.hidden_owners = _list_hidden_owners(self._authorizer, call)
         return write
 
     def _resolve_route(self, identity: Identity, request: Request) -> RequestRoute:
@@ -324,3 +324,18 @@ class RequestDispatcher:
             self._context.log.exception("a request failed", target=str(call.request.target))
             response = error_response(errors.internal(str(bug)))
         collector.put(position, response)
+
+
+def _list_hidden_owners(authorizer: Authorizer, call: Call) -> tuple[str, ...]:
+    """The kinds that a reason for ``podium why`` must not name: Kubernetes' errors name no object of these kinds, and
+    the caller is not known to have the permission to list them."""
+    kinds = (
+        ("", "limitrange", call.namespace),
+        ("admissionregistration.k8s.io", "mutatingwebhookconfiguration", ""),
+        ("admissionregistration.k8s.io", "validatingwebhookconfiguration", ""),
+    )
+    return tuple(
+        f"{kind}/"
+        for group, kind, namespace in kinds
+        if authorizer.allows(call.identity, RequestAttributes("list", group, "v1", f"{kind}s", "", namespace)) is None
+    )
