@@ -17,6 +17,9 @@ from orchestrator.cli.verb.creation.create_workloads import ObjectGenerator
 
 Object = dict[str, Any]
 PREEMPTION_POLICIES = ("PreemptLowerPriority", "Never")
+DATA_KEY = re.compile(r"[-.\w]+", re.ASCII)
+"""Keys are checked here because the server quotes an invalid key, and a mistyped key can contain a secret value."""
+ENTRY_FORMAT = "KEY=VALUE, with a key of letters, digits and -._"
 
 
 def add_namespace_arguments(parser: argparse.ArgumentParser) -> None:
@@ -53,9 +56,11 @@ def collect_data_entries(options: argparse.Namespace) -> dict[str, bytes]:
     for file_name in options.from_env_file:
         for key, value in read_env_file(Path(file_name)):
             add_unique_key(values, key, value.encode())
-    for argument in options.from_literal:
-        for key, value in pairs.parse_pairs([argument]).items():
-            add_unique_key(values, key, value.encode())
+    for number, argument in enumerate(options.from_literal, 1):
+        key, equals, value = argument.partition("=")
+        if not equals or not DATA_KEY.fullmatch(key):
+            raise CommandError(f"--from-literal number {number} must be {ENTRY_FORMAT}", code=2)
+        add_unique_key(values, key, value.encode())
     return values
 
 
@@ -70,8 +75,8 @@ def read_env_file(path: Path) -> Iterator[tuple[str, str]]:
     for number, line in enumerate(text.split("\n"), 1):
         key, equals, value = line.removesuffix("\r").lstrip().partition("=")
         if key and not key.startswith("#"):
-            if not re.fullmatch(r"[-.\w]+", key, re.ASCII):  # The server would quote the line, which may be a secret.
-                raise CommandError(f"{path}: line {number} must be KEY=VALUE, with a key of letters, digits and -._")
+            if not DATA_KEY.fullmatch(key):
+                raise CommandError(f"{path}: line {number} must be {ENTRY_FORMAT}")
             yield key, value if equals else os.environ.get(key, "")
 
 

@@ -117,3 +117,10 @@ def test_a_cluster_role_may_be_about_paths_or_other_roles() -> None:
     for kind in ("role", "clusterrole"):
         with pytest.raises(CommandError, match="give --verb and --resource"):
             generate_object(kind, "r", "--verb=get")
+
+
+@pytest.mark.parametrize("literal", ["password:hunter2", "password: hunter2==", "=hunter2", "hunter2"])
+def test_a_mistyped_literal_is_refused_without_its_text(literal: str) -> None:
+    with pytest.raises(CommandError, match="number 2 must be KEY=VALUE") as refused:
+        generate_object("secret", "generic", "db", "--from-literal=user=ann", "--from-literal", literal)
+    assert "hunter2" not in str(refused.value)
