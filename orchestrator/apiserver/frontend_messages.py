@@ -106,6 +106,8 @@ class Timeline(msgspec.Struct, frozen=True, array_like=True):
 
     changes: list[PastChange]
     next: int = 0
+    is_restricted: bool = False
+    """Whether the caller may not list every resource. It does not reveal whether hidden changes exist."""
 
 
 class ReadTimeline(Ask[Timeline], wire_name="orchestrator.apiserver.door_messages.ReadTimeline"):

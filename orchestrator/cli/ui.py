@@ -7,6 +7,7 @@ import os
 import sys
 import webbrowser
 from pathlib import Path
+from urllib.parse import quote
 
 from orchestrator.cli.clusters.arguments import add_cluster_name_argument
 from orchestrator.cli.errors import CommandError
@@ -28,11 +29,13 @@ def arguments(parser: argparse.ArgumentParser) -> None:
 def run(options: argparse.Namespace) -> int:
     from orchestrator.cli.remote import access
     from orchestrator.cli.remote.connection import ApiConnection, ApiError
+    from orchestrator.cli.remote.session import choose_namespace, may_list_all_pods
 
     cluster_access = access.load_access(options.kubeconfig, options.context, os.environ, Path.home())
     connection = ApiConnection(apply_impersonation(cluster_access, options))
     try:
         login = connection.request("POST", LINKS_PATH)[1]
+        namespace = "" if may_list_all_pods(connection) else choose_namespace(options, cluster_access.namespace)
     except ApiError as error:
         if error.code == 404:
             raise CommandError(f"{connection.access.server} is not Podium: it has no web page") from error
@@ -40,6 +43,8 @@ def run(options: argparse.Namespace) -> int:
     finally:
         connection.close()
     link = connection.access.server.rstrip("/") + login["path"]
+    if namespace:
+        link = link.replace("#", f"?ns={quote(namespace)}#", 1)
     if options.only_print:
         print(link)
         return 0

@@ -60,7 +60,8 @@ async def serve_timeline(exchange: Exchange) -> web.Response:
     timeline = await exchange.server.api.ask(query, REQUEST_SECONDS)
     for collection in dict.fromkeys(msgspec.structs.replace(change.target, name="") for change in timeline.changes):
         audit_additional_read(exchange.server.api, collection)
-    return json_response({"changes": [_encode_change(change) for change in timeline.changes], "next": timeline.next})
+    page = {"changes": [_encode_change(change) for change in timeline.changes], "next": timeline.next}
+    return json_response(page | {"restricted": True} if timeline.is_restricted else page)
 
 
 def parse_object_path(request: web.BaseRequest) -> Target:

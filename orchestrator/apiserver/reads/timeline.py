@@ -51,13 +51,15 @@ async def read_timeline(
     changes: list[PastChange] = []
     searched = 0
     visibility = HistoryVisibility(storage, recorder, authorizer, request.identity)
+    list_everything = RequestAttributes(Verb.LIST, "*", "*", "*", "", request.namespace)
+    is_restricted = await authorizer.prefetch_and_decide(request.identity, list_everything) is None
     while last > request.after and (
         page := await query_history(storage.store, recorder, GetChangesUntil(last, request.after))
     ):
         for change in page:
             full = len(changes) >= min(request.limit, MAX_CHANGES) or searched >= MAX_SEARCHED
             if full and change.revision <= last:
-                return Timeline(changes, change.revision + 1)
+                return Timeline(changes, change.revision + 1, is_restricted)
             last, searched = change.revision - 1, searched + 1
             if not _matches_timeline_request(change, request):
                 continue
@@ -74,7 +76,7 @@ async def read_timeline(
                 changes.append(
                     PastChange(change.revision, change.at / 1000, by, _get_change_verb(change), resource.kind, target)
                 )
-    return Timeline(changes)
+    return Timeline(changes, is_restricted=is_restricted)
 
 
 def _matches_timeline_request(change: CommittedChange, request: ReadTimeline) -> bool:

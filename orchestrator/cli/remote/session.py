@@ -10,6 +10,7 @@ from pathlib import Path
 from typing import Any
 
 from orchestrator.cli.clusters.arguments import add_cluster_name_argument
+from orchestrator.cli.errors import CommandError
 from orchestrator.cli.remote import access, discovery
 from orchestrator.cli.remote.connection import JSON, MERGE, ApiConnection, Query
 from orchestrator.cli.remote.durations import POINT_IN_TIME_EXAMPLES
@@ -60,6 +61,16 @@ def choose_namespace(options: argparse.Namespace, context_namespace: str) -> str
     from orchestrator.daemon.kubeconfig_files import find_user_namespace
 
     return find_user_namespace(named_clusters.get_data_dir(options.cluster), os.environ) or context_namespace
+
+
+def may_list_all_pods(connection: ApiConnection) -> bool:
+    """Whether a view of the whole cluster is useful to the user. If the server does not say, the result is true."""
+    review = {"spec": {"resourceAttributes": {"verb": "list", "resource": "pods"}}}
+    try:
+        _, result = connection.request("POST", "/apis/authorization.k8s.io/v1/selfsubjectaccessreviews", body=review)
+    except CommandError:
+        return True
+    return bool(result["status"].get("allowed"))
 
 
 class CommandSession:

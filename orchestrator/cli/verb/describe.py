@@ -49,6 +49,18 @@ def fetch_and_describe(
 ) -> list[str]:
     events = fetch_events(session, obj) if options.show_events == "true" else []
     obj = {"apiVersion": resource.api_version, "kind": resource.kind, **obj}
+    try:
+        return describe_with_related_objects(session, resource, obj, events)
+    except ApiError as error:
+        if error.code != 403:
+            raise
+        print(f"warning: only the object's own fields are shown: {error}", file=sys.stderr)
+        return generic.describe_object(obj, events, session.now)
+
+
+def describe_with_related_objects(
+    session: CommandSession, resource: DiscoveredResource, obj: Object, events: list[Object]
+) -> list[str]:
     kind = resource.kind if resource.group in ("", "apps", "batch") else ""
     if kind == "Pod":
         return pod.describe_pod(obj, events, session.now)

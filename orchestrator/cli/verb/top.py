@@ -55,13 +55,14 @@ def run(options: argparse.Namespace) -> int:
 
 
 def start_live_view(options: argparse.Namespace) -> int:
-    """Run the live view, for all namespaces unless the user chose one."""
+    """Run the live view, for all namespaces unless the user chose a namespace or may not see all."""
     if not (sys.stdin.isatty() and sys.stdout.isatty()):
         raise CommandError("the live view needs a terminal; podium top pods prints usage once", code=2)
     from orchestrator.cli.live import app
 
-    options.all_namespaces = options.all_namespaces or not options.namespace
     with CommandSession.from_options(options) as session:
+        if not options.namespace and sessions.may_list_all_pods(session.connection):
+            session.namespace = ""
         app.run_live_view(session)
     return 0
 

@@ -1,4 +1,5 @@
 import argparse
+import json
 import re
 import tarfile
 
@@ -63,6 +64,35 @@ def test_the_web_page_opens_as_the_impersonated_user(run, monkeypatch):
     monkeypatch.setenv("BROWSER", "true")
     monkeypatch.setattr("webbrowser.open", lambda link: True)
     assert " as ann\n" in run("ui --as ann")[1]
+
+
+@pytest.mark.parametrize(("user", "query"), [("", ""), ("--as ann", "?ns=default")])
+def test_the_web_page_starts_in_the_namespace_of_a_restricted_user(run, user, query):
+    assert f"/ui/{query}#login=" in run(f"ui --print {user}")[1]
+
+
+@pytest.mark.parametrize(
+    ("arguments", "namespace"), [("", ""), ("-n a", "a"), ("--as ann", "default"), ("--as ann -A", "")]
+)
+def test_the_live_view_starts_in_the_namespace_of_a_restricted_user(run, monkeypatch, arguments, namespace):
+    monkeypatch.setattr("sys.stdin.isatty", lambda: True)
+    monkeypatch.setattr("sys.stdout.isatty", lambda: True)
+    monkeypatch.setattr("orchestrator.cli.live.app.run_live_view", lambda session: print(session.namespace))
+    assert run(f"top {arguments}") == (0, f"{namespace}\n")
+
+
+@pytest.mark.parametrize("user", ["", "--as ann"])
+def test_the_timeline_says_whether_permissions_restrict_it(run, user):
+    assert json.loads(run(f"get --raw /podium/v1/timeline {user}")[1]).get("restricted", False) is bool(user)
+
+
+def test_an_object_is_described_without_its_forbidden_related_objects(run):
+    run("create role services --verb=get --resource=services")
+    run("create rolebinding services --role=services --user=bot")
+    code, text = run("describe service/kubernetes --as bot")
+    assert code == 0
+    assert re.match(r"Name: +kubernetes", text)
+    assert "own fields are shown: endpointslices" in text
 
 
 def test_an_export_as_another_user_omits_the_daemons_log(run):

@@ -122,7 +122,7 @@ export function Now() {
       ) : loading ? (
         <Loading />
       ) : (
-        <p class={isRestricted ? "quiet" : "settled"}>{isRestricted ? "None of the objects that you may list needs attention." : "Everything is as it should be."}</p>
+        <p class={isRestricted ? "quiet" : "settled"}>{isRestricted ? "The kinds above were not checked. No other problem was found." : "Everything is as it should be."}</p>
       )}
       {all.length > SHOWN && <p class="quiet">and {count(all.length - SHOWN)} more</p>}
     </main>
