@@ -1,20 +1,21 @@
 """How fast the web page of a running cluster is, in Chromium: ``python -m bench.page --kubeconfig FILE``.
 
 For each screen: time until the first paint and until its content is there, CPU time of the browser's main thread, and
-the longest task while it scrolls. Then the delay until a new object is shown. Needs Chromium and ``playwright``.
+the longest task while it scrolls. Then the delay until a new object is shown. Needs Chromium and the dev packages.
 """
 
 from __future__ import annotations
 
 import argparse
 import json
-import shutil
 import subprocess
 import sys
 import time
 from typing import Any
 
-from playwright.sync_api import CDPSession, Error, Page, sync_playwright
+from playwright.sync_api import CDPSession, Page
+
+from tests.e2e.browser import launch_chromium, open_page
 
 SCREENS = {"Now": "", "Workloads": "workloads", "Nodes": "nodes", "Pods": "browse/-/v1/pods"}
 CONTENT = ".figures dd, table tbody tr td"
@@ -39,22 +40,10 @@ def main_thread_seconds(session: CDPSession) -> float:
     return float(next(metric["value"] for metric in metrics if metric["name"] == "TaskDuration"))
 
 
-def navigate(page: Page, address: str) -> None:
-    """Open the address, with retries: Chromium aborts its requests when an address of the machine changes, which other
-    containers cause."""
-    while True:
-        try:
-            page.goto(address, wait_until="commit")
-            return
-        except Error as error:
-            if not any(cause in error.message for cause in ("ERR_NETWORK_CHANGED", "another navigation")):
-                raise
-
-
 def measure_screen(page: Page, session: CDPSession, address: str) -> dict[str, float]:
     """Load and scroll one screen, and return its timings in milliseconds."""
     began = time.monotonic()
-    navigate(page, address)
+    page.goto(address, wait_until="commit")
     page.locator(CONTENT).first.wait_for()
     content = time.monotonic() - began
     page.evaluate(LONG_TASKS)
@@ -71,7 +60,7 @@ def measure_screen(page: Page, session: CDPSession, address: str) -> dict[str, f
 
 def measure_update_delay(page: Page, kubeconfig: str, address: str) -> float:
     """Seconds from the end of the command that creates a ConfigMap until a list shows it."""
-    navigate(page, f"{address}/ui/browse/-/v1/configmaps?ns=default")
+    page.goto(f"{address}/ui/browse/-/v1/configmaps?ns=default")
     page.locator(CONTENT).first.wait_for()
     name = f"measured-{time.time_ns()}"
     run_podium(
@@ -90,21 +79,19 @@ def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--kubeconfig", required=True)
     options = parser.parse_args()
-    with sync_playwright() as playwright:
-        browser = playwright.chromium.launch(executable_path=shutil.which("chromium") or shutil.which("google-chrome"))
-        page = browser.new_context(ignore_https_errors=True, viewport={"width": 1280, "height": 900}).new_page()
+    with launch_chromium() as browser:
+        page = open_page(browser)
         page.set_default_timeout(WAIT_MS)
         session = page.context.new_cdp_session(page)
         session.send("Performance.enable")
         link = run_podium(options.kubeconfig, "ui", "--print")
-        navigate(page, link)
+        page.goto(link)
         page.get_by_role("navigation", name="Screens").wait_for()
         address = link.partition("/ui/")[0]
         for name, path in SCREENS.items():
             timings = measure_screen(page, session, f"{address}/ui/{path}")
             print(f"{name:10}", ", ".join(f"{label} {value:.0f} ms" for label, value in timings.items()), flush=True)
         print(f"a new object is shown after {measure_update_delay(page, options.kubeconfig, address):.2f} s")
-        browser.close()
 
 
 if __name__ == "__main__":

@@ -2,16 +2,20 @@
 
 from __future__ import annotations
 
+import shlex
 import shutil
 import subprocess
+import sys
 import tempfile
 from collections.abc import Iterator
 from contextlib import contextmanager
+from pathlib import Path
 
 from axe_playwright_python.sync_playwright import Axe
-from playwright.sync_api import Browser, Error, Page, expect, sync_playwright
+from playwright.sync_api import Browser, Page, expect, sync_playwright
 
 from orchestrator.embedding.blocking import BlockingCluster
+from tests.e2e import without_netlink
 from tests.e2e.binaries import skip_unavailable
 from tests.e2e.daemon import COMMAND
 
@@ -21,11 +25,19 @@ MARKUP = "<img src=x onerror=document.title=1>"
 
 @contextmanager
 def launch_chromium() -> Iterator[Browser]:
+    """Start a Chromium that does not watch the machine's addresses.
+
+    Chromium aborts all its requests when an address changes, as happens whenever a pod of any test starts or ends.
+    """
     executable = shutil.which("chromium") or shutil.which("google-chrome")
     if executable is None:
         skip_unavailable("needs Chromium")
-    with sync_playwright() as playwright:
-        chromium = playwright.chromium.launch(executable_path=executable)
+    command = shlex.join([sys.executable, "-P", without_netlink.__file__, executable])
+    with tempfile.TemporaryDirectory() as directory, sync_playwright() as playwright:
+        launcher = Path(directory, "chromium")
+        launcher.write_text(f'#!/bin/sh\nexec {command} "$@"\n')
+        launcher.chmod(0o700)
+        chromium = playwright.chromium.launch(executable_path=launcher)
         yield chromium
         chromium.close()
 
@@ -44,21 +56,6 @@ def create_login_link(cluster: BlockingCluster) -> str:
         file.flush()
         command = [*COMMAND, "ui", "--print", "--kubeconfig", file.name]
         return subprocess.run(command, capture_output=True, text=True, check=True).stdout.strip()
-
-
-def visit(page: Page, address: str) -> None:
-    """Chromium aborts its requests when an address of the machine changes, as pods that start or end do.
-
-    It soon loads the address again by itself, which interrupts a second attempt.
-    """
-    while True:
-        try:
-            page.goto(address)
-            return
-        except Error as error:
-            causes = ("ERR_NETWORK_CHANGED", "chrome-error:", f'another navigation to "{address}"')
-            if not any(cause in error.message for cause in causes):
-                raise
 
 
 def list_accessibility_violations(page: Page) -> list[str]:

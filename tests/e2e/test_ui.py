@@ -17,7 +17,6 @@ from tests.e2e.browser import (
     launch_chromium,
     list_accessibility_violations,
     open_page,
-    visit,
 )
 from tests.e2e.daemon import CommandFailed, Daemon
 
@@ -74,7 +73,7 @@ def log_in(browser: Browser, daemon: Daemon, *arguments: str, width: int = 1280)
     """A page that is logged in by the link of ``podium ui``."""
     page = open_page(browser, width)
     daemon.wait("settled pods", lambda: are_pods_settled(daemon))
-    visit(page, daemon.podium("ui", "--print", "--kubeconfig", str(daemon.kubeconfig), *arguments).strip())
+    page.goto(daemon.podium("ui", "--print", "--kubeconfig", str(daemon.kubeconfig), *arguments).strip())
     expect(page.get_by_role("navigation", name="Screens")).to_be_visible()
     return page
 
@@ -91,6 +90,21 @@ def open_workload(page: Page, tab: str = "") -> None:
     page.get_by_role("link", name="web", exact=True).click()
     if tab:
         page.get_by_role("navigation", name="Views of this object").get_by_role("link", name=tab, exact=True).click()
+
+
+def test_a_login_whose_response_is_lost_is_repeated(browser: Browser, daemon: Daemon) -> None:
+    lost_statuses = []
+
+    def lose_response(route):
+        lost_statuses.append(route.fetch().status)
+        route.abort()
+
+    page = open_page(browser)
+    page.route("**/ui/session", lose_response, times=1)
+    page.goto(daemon.podium("ui", "--print").strip())
+    expect(page.get_by_role("navigation", name="Screens")).to_be_visible()
+    assert lost_statuses == [200]
+    page.context.close()
 
 
 def test_the_page_names_the_cluster(page: Page) -> None:
@@ -139,7 +153,7 @@ def test_a_command_runs_in_the_shell(page: Page) -> None:
 
 def test_an_edit_survives_a_conflict(page: Page, daemon: Daemon) -> None:
     daemon.kubectl("create", "configmap", "colours", "--from-literal=sky=blue")
-    visit(page, page.url.split("/ui/")[0] + "/ui/object/-/v1/configmaps/default/colours?tab=YAML")
+    page.goto(page.url.split("/ui/")[0] + "/ui/object/-/v1/configmaps/default/colours?tab=YAML")
     editor = page.get_by_role("textbox", name="YAML")
     expect(editor).to_contain_text("sky: blue")
     page.get_by_text("sky: blue").click()
@@ -179,7 +193,7 @@ def test_two_revisions_of_a_namespace_are_compared(page: Page, daemon: Daemon) -
     first = run_for_revision("create", "configmap", "sky", "--from-literal=colour=blue")
     run_for_revision("patch", "configmap", "sky", "-p", json.dumps({"data": {"colour": MARKUP}}))
     last = run_for_revision("create", "configmap", "grass")
-    visit(page, page.url.split("/ui/")[0] + "/ui/timeline?ns=past")
+    page.goto(page.url.split("/ui/")[0] + "/ui/timeline?ns=past")
     page.get_by_label(f"from revision {first}").check()
     page.get_by_label(f"to revision {last}").check()
     page.reload()  # the address has the choice
@@ -195,7 +209,7 @@ def test_two_revisions_of_a_namespace_are_compared(page: Page, daemon: Daemon) -
 def test_a_simulated_node_loses_its_power_and_time_passes(browser: Browser, capsys: pytest.CaptureFixture[str]) -> None:
     with Cluster.start(nodes=2, serve=True, clock="virtual") as cluster:
         page = open_page(browser)
-        visit(page, create_login_link(cluster))
+        page.goto(create_login_link(cluster))
         page.get_by_role("link", name="Nodes", exact=True).click()
         page.get_by_role("link", name="node-2").click()
         page.get_by_role("button", name="Power off").click()
@@ -226,8 +240,7 @@ def test_a_reader_is_offered_no_changes(browser: Browser, daemon: Daemon) -> Non
     daemon.kubectl("create", "clusterrolebinding", "reader", "--clusterrole=view", "--serviceaccount=default:reader")
     page = open_page(browser)
     context = page.context
-    daemon.wait("settled pods", lambda: are_pods_settled(daemon))
-    visit(page, f"https://127.0.0.1:{daemon.port}/ui/object/apps/v1/deployments/default/web")
+    page.goto(f"https://127.0.0.1:{daemon.port}/ui/object/apps/v1/deployments/default/web")
     page.get_by_label("Or paste a bearer token").fill(daemon.kubectl("create", "token", "reader").strip())
     page.get_by_role("button", name="Log in").click()
     expect(page.get_by_test_id("ready")).to_be_visible()
@@ -249,7 +262,7 @@ def test_the_screens_are_accessible_and_fit(browser: Browser, daemon: Daemon, wi
     page = log_in(browser, daemon, width=width)
     web = "object/apps/v1/deployments/default/web"
     for screen in ("", "workloads", "nodes", "timeline", "browse", "actors", web, f"{web}?tab=Why"):
-        visit(page, page.url.split("/ui/")[0] + f"/ui/{screen}")
+        page.goto(page.url.split("/ui/")[0] + f"/ui/{screen}")
         page.get_by_role("heading", level=1).wait_for()
         page.wait_for_timeout(500)
         assert list_accessibility_violations(page) == [], screen

@@ -17,7 +17,6 @@ from tests.e2e.browser import (
     launch_chromium,
     list_accessibility_violations,
     open_page,
-    visit,
 )
 from tests.grants import build_binding, build_cluster_role
 from tests.object_names import PUNCTUATED_NAMES, build_role
@@ -115,7 +114,7 @@ def browser():
 @pytest.fixture(scope="module")
 def page(browser, cluster):
     logged_in = open_page(browser)
-    visit(logged_in, create_login_link(cluster))
+    logged_in.goto(create_login_link(cluster))
     expect(logged_in.get_by_role("navigation", name="Screens")).to_be_visible()
     return logged_in
 
@@ -316,7 +315,7 @@ def log_in_as_account(browser, page, account):
     token_url = f"{server}/api/v1/namespaces/shop/serviceaccounts/{account}/token"
     response = page.request.post(token_url, data=request, headers={"Authorization": f"Bearer {admin_token}"})
     observer = open_page(browser)
-    visit(observer, f"{server}/ui/object/{DEPLOYMENT}")
+    observer.goto(f"{server}/ui/object/{DEPLOYMENT}")
     observer.get_by_label("Or paste a bearer token").fill(response.json()["status"]["token"])
     observer.get_by_role("button", name="Log in").click()
     return observer
