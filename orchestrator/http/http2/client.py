@@ -96,10 +96,8 @@ class ClientConnection(Http2Connection):
                 response = self._pending_responses.get(event.stream_id)
                 if response is not None and not response.done():
                     response.set_result(event.headers)
-            case RemoteSettingsChanged():
-                if not self.ready.done():
-                    self.ready.set_result(None)
-                self._wake_senders()
+            case RemoteSettingsChanged() if not self.ready.done():
+                self.ready.set_result(None)
             case _:
                 super().handle_event(event)
 

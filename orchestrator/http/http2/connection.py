@@ -13,6 +13,7 @@ from h2.events import (
     ConnectionTerminated,
     DataReceived,
     Event,
+    RemoteSettingsChanged,
     StreamEnded,
     StreamReset,
     TrailersReceived,
@@ -75,6 +76,8 @@ class Http2Stream:
         self._unacknowledged = 0
         """Bytes that were consumed but not yet returned to the peer's flow control window."""
         self._waiter: asyncio.Future[None] | None = None
+        self._needs_window = False
+        """Whether the blocked ``send`` has data left. The end of a stream needs no flow control window."""
 
     def acknowledge_read(self, size: int) -> None:
         """Record that the reader of ``body`` has consumed ``size`` bytes, for flow control."""
@@ -99,8 +102,15 @@ class Http2Stream:
         self.fail(code)
 
     def wake_sender(self) -> None:
-        """Wake a blocked ``send``, so that it checks again whether it can continue."""
-        if self._waiter is not None and not self._waiter.done():
+        """Wake a blocked ``send``, so that it checks again whether it can continue.
+
+        Waking restarts the stall timer, so a sender sleeps on while the peer reads only other streams.
+        """
+        if self._waiter is None or self._waiter.done():
+            return
+        state = self.connection.frames.streams.get(self.number)
+        is_window_closed = state is not None and state.outbound_flow_control_window <= 0
+        if self.error is not None or not (self._needs_window and is_window_closed):
             self._waiter.set_result(None)
 
     def fail(self, code: int) -> None:
@@ -119,6 +129,7 @@ class Http2Stream:
         frames, rest = self.connection.frames, memoryview(data)
         while rest or end:
             while (room := self.sendable_bytes(len(rest))) < min(1, len(rest)) or not self.connection.writable:
+                self._needs_window = bool(rest)
                 self._waiter = asyncio.get_running_loop().create_future()
                 try:
                     await self._wait_for_peer(self._waiter)
@@ -301,6 +312,8 @@ class Http2Connection(asyncio.Protocol):
                         stream.wake_sender()
                 else:
                     self._wake_senders()
+            case RemoteSettingsChanged():
+                self._wake_senders()
             case TrailersReceived():
                 if (stream := self.streams.get(event.stream_id)) is not None:
                     stream.body.trailers = decode_headers(event.headers)

@@ -9,6 +9,7 @@ from aiohttp import web
 from h2.connection import H2Connection
 from h2.errors import ErrorCodes
 from h2.events import StreamReset
+from h2.settings import SettingCodes
 
 from orchestrator.http.http2.connection import MAX_STREAMS
 from orchestrator.http.http2.usage import MAX_ADDRESS_STREAMS, MAX_ADDRESS_UNREAD_BYTES, AddressUsage
@@ -206,6 +207,31 @@ async def test_a_stalled_http2_stream_is_reset_unless_it_is_grpc(path, content_t
         assert await caller.exchange_frames() == resets
         await time.advance(IDLE_SECONDS + 1)
         assert caller.client.is_closed == bool(resets)
+
+
+@pytest.mark.parametrize("reads_stream", [False, True])
+async def test_only_progress_of_the_stream_itself_postpones_its_reset(reads_stream):
+    async with start_server() as (time, server, clients):
+        caller = Http2Caller(clients.connect())
+        caller.frames.update_settings({SettingCodes.INITIAL_WINDOW_SIZE: 1000})
+        stream = caller.open_stream("/endless", end=True)
+        await caller.exchange_frames()
+        await time.advance(STALL_SECONDS - 1)
+        caller.frames.increment_flow_control_window(1000, stream if reads_stream else None)
+        assert await caller.exchange_frames() == []
+        await time.advance(2)
+        assert server._http2_usage["127.0.0.1"] == AddressUsage(1 if reads_stream else 0)
+
+
+async def test_a_larger_initial_window_resumes_a_blocked_response():
+    async with start_server() as (_, _, clients):
+        caller = Http2Caller(clients.connect())
+        caller.frames.update_settings({SettingCodes.INITIAL_WINDOW_SIZE: 0})
+        caller.open_stream("/endless", end=True)
+        await caller.exchange_frames()
+        caller.frames.update_settings({SettingCodes.INITIAL_WINDOW_SIZE: 1000})
+        await caller.client.send(caller.frames.data_to_send())
+        await run_until(lambda: bytes(1000) in caller.client.read())
 
 
 @pytest.mark.slow
