@@ -31,9 +31,13 @@ def parse_arguments(parser: argparse.ArgumentParser, argv: list[str]) -> argpars
     end = argv.index("--") if "--" in argv else len(argv)
     _keep_options_of_parent(parser)
     try:
-        options = parser.parse_intermixed_args(argv[:end])
-    except TypeError:  # ``parse_intermixed_args`` does not support subcommands.
-        options = parser.parse_args(argv[:end])
+        options, surplus = parser.parse_known_intermixed_args(argv[:end])
+    except TypeError:  # Intermixed parsing does not support subcommands.
+        options, surplus = parser.parse_known_args(argv[:end])
+    if surplus and getattr(options, "has_secret_arguments", False):
+        parser.error("unrecognized arguments, not shown because they may be secret; check option names and quotes")
+    if surplus:
+        parser.error(f"unrecognized arguments: {' '.join(surplus)}")
     options.after = argv[end + 1 :]
     return options
 

@@ -31,6 +31,12 @@ def test_names_may_stand_before_and_after_options() -> None:
     assert options.what == ["pods", "web-1", "web-2"]
 
 
+def test_an_unknown_option_is_named(capsys) -> None:
+    with pytest.raises(SystemExit, match="2"):
+        parse_arguments(argparse.ArgumentParser(), ["--colour", "red"])
+    assert "unrecognized arguments: --colour red" in capsys.readouterr().err
+
+
 def test_arguments_after_two_dashes_are_not_parsed() -> None:
     options = parse_arguments(argparse.ArgumentParser(), ["--", "sh", "-c", "--", "x"])
     assert options.after == ["sh", "-c", "--", "x"]

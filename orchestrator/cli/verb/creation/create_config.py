@@ -122,6 +122,7 @@ def add_secret_arguments(parser: argparse.ArgumentParser) -> None:
     parser.add_argument("--docker-username", default="")
     parser.add_argument("--docker-password", default="")
     parser.add_argument("--docker-email", default="")
+    parser.set_defaults(has_secret_arguments=True)
 
 
 def build_secret(options: argparse.Namespace) -> Object:

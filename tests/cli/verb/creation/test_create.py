@@ -124,3 +124,21 @@ def test_a_mistyped_literal_is_refused_without_its_text(literal: str) -> None:
     with pytest.raises(CommandError, match="number 2 must be KEY=VALUE") as refused:
         generate_object("secret", "generic", "db", "--from-literal=user=ann", "--from-literal", literal)
     assert "hunter2" not in str(refused.value)
+
+
+@pytest.mark.parametrize(
+    "line",
+    [
+        "generic db --from-literal password= hunter2",
+        "generic db --from-literal password = hunter2",
+        "generic db --from-literal=user=ann password=hunter2",
+        "generic db --from-literals=password=hunter2",
+        "docker-registry db --docker-username ann --docker-password two hunter2",
+    ],
+)
+def test_a_surplus_argument_of_a_secret_is_refused_without_its_text(line: str, capsys) -> None:
+    with pytest.raises(SystemExit, match="2"):
+        generate_object("secret", *line.split())
+    message = capsys.readouterr().err
+    assert "unrecognized arguments" in message
+    assert "hunter2" not in message
