@@ -352,6 +352,8 @@ def test_a_user_with_few_permissions_is_told_what_is_missing(browser, page, clus
         show_screen(observer, address)
         expect(observer.get_by_role("main")).to_contain_text(f"You do not have permission to list {refused}")
         expect(observer.get_by_text(re.compile("^(Run now|Create|No endpoints|Everything is.*)$"))).to_have_count(0)
+    show_screen(observer, "?ns=default")
+    expect(observer.get_by_text("The kinds above were not checked.")).to_be_visible()
     show_screen(observer, "workloads")
     expect(observer.get_by_text("If your permissions apply to one namespace, enter its name above.")).to_be_visible()
     observer.context.close()
