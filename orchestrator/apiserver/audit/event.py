@@ -18,6 +18,9 @@ from orchestrator.client.protocol import Identity, RequestOrigin, Response
 
 MAX_AGENT = 1024
 """The most characters of a user agent that an audit event records."""
+BODY_QUOTING_CODES = (400, 422, 500)
+"""The errors of decoding, patching and validation, whose messages can quote the body of the request."""
+OMITTED_MESSAGE = "the message is omitted, because it can quote the values of a Secret"
 
 
 class AuditRecord(msgspec.Struct, eq=False):
@@ -77,7 +80,7 @@ def _encode_event(
     if not record.attributes.path:
         event["objectRef"] = _build_object_reference(record.attributes, outcome)
     if outcome is not None:
-        event["responseStatus"] = _build_response_status(outcome)
+        event["responseStatus"] = _build_response_status(record, outcome)
     if level >= AuditLevel.Request and record.body:
         event["requestObject"] = _strip_managed_fields(msgspec.msgpack.decode(record.body), record.decision)
     if level >= AuditLevel.RequestResponse and outcome is not None and _has_body(outcome.response):
@@ -120,16 +123,25 @@ def _build_object_reference(attributes: RequestAttributes, outcome: AuditOutcome
     return {key: value for key, value in parts.items() if value}
 
 
-def _build_response_status(outcome: AuditOutcome) -> Object:
+def _build_response_status(record: AuditRecord, outcome: AuditOutcome) -> Object:
     status = outcome.status
     if status is None and outcome.response is not None and outcome.code >= 400:
         status = decode_part(outcome.response.body)
+    if status and outcome.code in BODY_QUOTING_CODES and _hides_secret_body(record):
+        status = status | {"message": OMITTED_MESSAGE, "details": None}
     status_keys = ("status", "message", "reason", "details")
     return {
         "metadata": {},
         **{key: status[key] for key in status_keys if status and status.get(key)},
         "code": outcome.code,
     }
+
+
+def _hides_secret_body(record: AuditRecord) -> bool:
+    """Whether the request writes a Secret, and the policy does not ask for its body."""
+    attributes = record.attributes
+    is_secret = (attributes.group, attributes.resource) == ("", "secrets")
+    return is_secret and attributes.verb in ("create", "update", "patch") and record.decision.level < AuditLevel.Request
 
 
 def _has_body(response: Response | None) -> bool:
