@@ -10,6 +10,7 @@ import pytest
 from orchestrator.cli.live.snapshot import NODES, PODS, read_snapshot
 from orchestrator.cli.remote.session import CommandSession
 from tests.cli.test_against_a_daemon import WEB, PodiumCli
+from tests.cli.test_inner_loop import read_archive
 from tests.grants import build_binding, build_cluster_role
 
 pytestmark = [pytest.mark.slow, pytest.mark.real_loop]
@@ -68,6 +69,14 @@ def test_the_live_view_shows_pods_to_a_user_who_may_not_list_nodes(run_podium):
     with CommandSession.from_options(argparse.Namespace(kubeconfig=None, context=None, namespace="shop")) as session:
         pages = read_snapshot(session).pages
     assert (len(pages[PODS].rows), pages[NODES].columns) == (2, ("You may not list nodes.",))
+
+
+def test_an_export_of_a_user_of_one_namespace_covers_that_namespace(run_podium, served_cluster, tmp_path):
+    served_cluster.apply(build_binding("view", "default", user="guest"))
+    served_cluster.apply("{apiVersion: v1, kind: ConfigMap, metadata: {name: greeting}}")
+    output = run_podium("logs", "--export", str(tmp_path / "logs.tar.gz"), user="guest")
+    assert "namespaces other than default: you may not list" in output
+    assert b"name: greeting" in read_archive(tmp_path / "logs.tar.gz")["objects/configmaps.yaml"]
 
 
 def test_a_fork_runs_in_the_chosen_namespace_and_admits_an_incomplete_copy(run_podium, tmp_path):

@@ -26,7 +26,7 @@ from orchestrator.cli.remote import access
 from orchestrator.cli.remote.connection import ApiError
 from orchestrator.cli.remote.impersonation import list_impersonation_headers
 from orchestrator.cli.remote.resource import DiscoveredResource
-from orchestrator.cli.remote.session import CommandSession
+from orchestrator.cli.remote.session import CommandSession, may_list_all_pods
 from orchestrator.cli.show import output
 from orchestrator.client.errors import KubeconfigError
 from orchestrator.client.kubeconfig import load_kubeconfig
@@ -124,11 +124,15 @@ def fill_archive(archive: LogArchive, options: argparse.Namespace) -> LogArchive
 
 
 def add_objects(archive: LogArchive, session: CommandSession, options: argparse.Namespace) -> None:
+    namespace = options.namespace or ""
+    if not namespace and not may_list_all_pods(session.connection):
+        namespace = session.namespace
+        archive.errors.append(f"namespaces other than {namespace}: you may not list the pods of all namespaces")
     for resource in session.discovery.list_resources(fresh=True):
         if not resource.preferred or "list" not in resource.verbs or resource.plural_name in OMITTED_RESOURCES:
             continue
         with archive.record_errors(resource.plural_name):
-            objects = session.list(resource, options.namespace or "")
+            objects = session.list(resource, namespace)
             if objects:
                 documents = (output.format_yaml(output.strip_managed_fields(obj)) for obj in objects)
                 text = "".join(f"---\n{document.rstrip()}\n" for document in documents)
