@@ -10,7 +10,8 @@ packages that follow it here:
 - ``controllers``, ``kubelet``, ``scheduler``, and the ``client`` through which they reach the API server
 - ``api`` (kinds and their schemas), ``store`` (the replicated key-value store)
 - ``http`` (protocols), ``pki`` (certificates), ``apimachinery`` (what all kinds share), ``version``,
-  ``extras`` (the command that installs an optional feature), ``private_files`` (files that hold credentials)
+  ``extras`` (the command that installs an optional feature), ``private_files`` (files that hold credentials),
+  ``health`` (background work that keeps failing)
 
 ARCHITECTURE.md follows a request through the packages.
 """

@@ -45,6 +45,7 @@ from orchestrator.cluster.placement import CONTROLLERS_BY_PART, KUBELET_PREFIX
 from orchestrator.cluster.profiling.route import build_profile_route
 from orchestrator.cluster.specs import build_component_spec
 from orchestrator.cluster.status_report import ReportMetrics, ReportNow
+from orchestrator.health import list_lasting_failures
 from orchestrator.kubelet.node.objects import KUBELET_PORT
 from orchestrator.kubelet.pods.pod import Pod
 from orchestrator.pki.inspection import CertificateSpec
@@ -125,11 +126,12 @@ class ComponentFactory:
         self._event_clock = EventClock(system.clock)
 
     def list_degradations(self, *, is_starting: bool = False) -> list[Degradation]:
-        """The features of this machine's network and nodes that do not work."""
+        """The features of this machine's network and nodes that do not work, and the work that keeps failing."""
         return [
             *self.network.list_degradations(is_starting=is_starting),
             *self.nodes.list_degradations(),
             *self.manifest_degradations,
+            *map(Degradation.from_failure, list_lasting_failures(self._system)),
         ]
 
     def get_factory(self, part: str) -> ActorFactory | None:
