@@ -34,8 +34,17 @@ class EtcdClient:
 
     async def open(self) -> None:
         if self._http is None:
-            connector = aiohttp.TCPConnector(ssl=True if self._tls is None else self._tls)
+            connector = aiohttp.TCPConnector(ssl=self._tls or self._create_default_tls_context())
             self._http = aiohttp.ClientSession(connector=connector, timeout=self._timeout)
+
+    def _create_default_tls_context(self) -> ssl.SSLContext | bool:
+        """Trusts the system's authorities. aiohttp's own context verifies differently since Python 3.13."""
+        if not any(endpoint.startswith("https:") for endpoint in self._endpoints):
+            return True
+        context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
+        context.verify_flags |= ssl.VERIFY_X509_PARTIAL_CHAIN
+        context.load_default_certs()
+        return context
 
     async def close(self) -> None:
         http, self._http = self._http, None

@@ -8,23 +8,10 @@ from __future__ import annotations
 import ssl
 from base64 import b64encode
 from pathlib import Path
-from typing import Any
 
 from orchestrator.client.kubeconfig import ClusterAccess
+from orchestrator.pki.client_context import create_client_context
 from orchestrator.pki.loading import load_certificate_and_key
-
-
-class NamedServerContext(ssl.SSLContext):
-    """A context that expects ``server_name`` in the server's certificate (``tls-server-name`` of a kubeconfig),
-    whichever host a connection is made to."""
-
-    server_name = ""
-
-    def wrap_socket(self, *args: Any, **options: Any) -> ssl.SSLSocket:
-        return super().wrap_socket(*args, **options | {"server_hostname": self.server_name})
-
-    def wrap_bio(self, *args: Any, **options: Any) -> ssl.SSLObject:
-        return super().wrap_bio(*args, **options | {"server_hostname": self.server_name})
 
 
 def list_identity_headers(access: ClusterAccess) -> list[tuple[str, str]]:
@@ -47,18 +34,8 @@ def create_tls_context(access: ClusterAccess) -> ssl.SSLContext | None:
     """A context that verifies the server and presents the client certificate, or None if the server uses plain HTTP."""
     if access.server.lower().startswith("http:"):
         return None
-    # ``create_default_context`` would set VERIFY_X509_STRICT, which rejects the certificates of many clusters.
-    context = (NamedServerContext if access.server_name else ssl.SSLContext)(ssl.PROTOCOL_TLS_CLIENT)
-    if isinstance(context, NamedServerContext):
-        context.server_name = access.server_name
-    if access.authority:
-        context.load_verify_locations(cadata=access.authority.decode("ascii", "ignore"))
-    else:
-        context.load_default_certs()
-    context.verify_flags |= ssl.VERIFY_X509_PARTIAL_CHAIN  # As in Go, the authority need not be a root.
-    if access.insecure:
-        context.check_hostname = False
-        context.verify_mode = ssl.CERT_NONE
+    authorities = access.authority.decode("ascii", "ignore") if access.authority else None
+    context = create_client_context(authorities, verify=not access.insecure, server_name=access.server_name)
     if access.certificate:
         load_certificate_and_key(context, access.certificate + b"\n" + access.key)
     return context

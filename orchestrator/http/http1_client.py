@@ -28,7 +28,7 @@ class RequestNotSent(Exception):
 class ConnectionPool:
     """The connections to the server at ``url``. ``get_tls_context`` is called for each new HTTPS connection."""
 
-    def __init__(self, url: str, get_tls_context: Callable[[], ssl.SSLContext] = ssl.create_default_context) -> None:
+    def __init__(self, url: str, get_tls_context: Callable[[], ssl.SSLContext]) -> None:
         self._get_tls_context = get_tls_context
         self.url = url
         self._address = urlsplit(url)

@@ -6,7 +6,8 @@
 | ``inspection`` | reads certificates, and decides whether a certificate must be renewed |
 | ``keyring`` | the authorities and token keys that all members share, and their rotation |
 | ``key_directory`` | the directory ``pki/``: checks, repairs and renews its files |
-| ``tls`` | TLS contexts, and certificates that exist only in memory |
+| ``client_context`` | creates the TLS context of every client |
+| ``tls`` | the TLS contexts of servers, and certificates that exist only in memory |
 | ``loading`` | loads a certificate and its key from memory into a TLS context |
 | ``signing_keys`` | tells controllers about rotations |
 | ``signing`` | reads and signs certificate signing requests |

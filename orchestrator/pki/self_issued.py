@@ -10,6 +10,8 @@ import asyncio
 import ssl
 from datetime import UTC, datetime
 
+from orchestrator.pki.client_context import create_client_context
+
 SELF_SIGNED = 18
 """X509_V_ERR_DEPTH_ZERO_SELF_SIGNED_CERT of OpenSSL."""
 SECONDS = 10.0
@@ -35,8 +37,7 @@ async def trust_self_issued(
 
 async def _fetch_server_certificate(address: tuple[str, int], name: str | None) -> bytes:
     """The certificate that a server presents, in DER. Raises ``OSError`` and ``TimeoutError``."""
-    unchecked = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
-    unchecked.check_hostname, unchecked.verify_mode = False, ssl.CERT_NONE
+    unchecked = create_client_context(verify=False)
     async with asyncio.timeout(SECONDS):
         _, writer = await asyncio.open_connection(*address, ssl=unchecked, server_hostname=name)
         try:

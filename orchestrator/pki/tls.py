@@ -1,4 +1,4 @@
-"""TLS contexts, and certificates that exist only in memory and are renewed when they are used."""
+"""TLS contexts of servers, and certificates that exist only in memory and are renewed when they are used."""
 
 from __future__ import annotations
 

@@ -10,14 +10,18 @@ from orchestrator.pki.loading import load_certificate_and_key
 
 
 def connect(
-    server: ssl.SSLContext | CertKeyPair, authorities: str, host: str = "localhost", client: CertKeyPair | None = None
+    server: ssl.SSLContext | CertKeyPair,
+    authorities: str | ssl.SSLContext,
+    host: str = "localhost",
+    client: CertKeyPair | None = None,
 ) -> bytes:
-    """Verify ``server`` by ``authorities``, and return its certificate (DER). Raises ``ssl.SSLError``."""
+    """Verify ``server`` by ``authorities`` or a context, and return its certificate (DER). Raises ``ssl.SSLError``."""
     if isinstance(server, CertKeyPair):
         pair, server = server, ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
         load_certificate_and_key(server, b"\n".join(pair))
-    context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
-    context.load_verify_locations(cadata=authorities)
+    if isinstance(context := authorities, str):
+        context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
+        context.load_verify_locations(cadata=authorities)
     if client is not None:
         load_certificate_and_key(context, b"\n".join(client))
     upstream, downstream = ssl.MemoryBIO(), ssl.MemoryBIO()

@@ -11,6 +11,7 @@ from aiohttp.test_utils import RawTestServer
 
 from actors.durable import etcd_client as of_actors
 from orchestrator.http.http1_client import ConnectionPool, RequestNotSent
+from orchestrator.pki.client_context import create_client_context
 from orchestrator.store.etcd_backend.client import EtcdClient, EtcdOutcomeUnknown, EtcdUnavailable
 from tests.store.etcd import free_ports
 
@@ -56,7 +57,7 @@ def dead():
 
 @pytest.fixture
 async def connections(url):
-    pool = ConnectionPool(url)
+    pool = ConnectionPool(url, create_client_context)
     yield pool
     pool.close()
 
@@ -92,7 +93,7 @@ async def test_a_connection_that_failed_is_not_used_again(connections, path, sec
 async def test_a_request_without_a_connection_was_not_sent(dead):
     for address in (dead, "http://127.0.0.1:port"):
         with pytest.raises(RequestNotSent):
-            await ConnectionPool(address).post("/one", b"", 60)
+            await ConnectionPool(address, create_client_context).post("/one", b"", 60)
 
 
 @pytest.mark.parametrize(

@@ -15,6 +15,7 @@ from orchestrator.apiserver.admission.webhooks.denials import CallFailed
 from orchestrator.apiserver.aggregation.definition import AggregatedServer
 from orchestrator.apiserver.aggregation.front_proxy import EXTRA, GROUP, UID, USER, FrontProxy
 from orchestrator.client.protocol import Identity
+from orchestrator.pki.client_context import create_client_context
 from orchestrator.pki.loading import load_certificate_and_key
 from orchestrator.pki.self_issued import trust_self_issued
 
@@ -51,10 +52,7 @@ def tls_context(authorities: bytes, insecure: bool, proxy: FrontProxy | None) ->
 
 @lru_cache(MAX_CONTEXTS)
 def _build_tls_context(authorities: bytes, insecure: bool, credentials: bytes) -> ssl.SSLContext:
-    context = new_tls_context(b"" if insecure else authorities)
-    if insecure:
-        context.check_hostname = False
-        context.verify_mode = ssl.CERT_NONE
+    context = create_client_context(verify=False) if insecure else new_tls_context(authorities)
     if credentials:
         load_certificate_and_key(context, credentials)
     return context

@@ -18,6 +18,7 @@ import msgspec
 from orchestrator.api.cel.dynamic import compile_dynamic
 from orchestrator.api.cel.errors import CelError
 from orchestrator.apiserver.config_files import raise_config_errors, read_config_file
+from orchestrator.pki.client_context import create_client_context
 
 if TYPE_CHECKING:
     from orchestrator.api.cel.program import Program
@@ -151,7 +152,7 @@ def _validate_issuer(issuer: Issuer) -> Iterable[str]:
         yield "audienceMatchPolicy: it must be MatchAny for multiple audiences"
     if issuer.certificate_authority:
         try:
-            ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT).load_verify_locations(cadata=issuer.certificate_authority)
+            create_client_context(issuer.certificate_authority)
         except (ssl.SSLError, ValueError):
             yield "certificateAuthority: expected PEM certificates"
 

@@ -77,8 +77,10 @@ def iter_manifest_sources(path: str, recursive: bool) -> Iterator[tuple[str, byt
 def fetch_url(url: str) -> bytes:
     from urllib.request import urlopen
 
+    from orchestrator.pki.client_context import create_client_context
+
     try:
-        with urlopen(url, timeout=FETCH_SECONDS) as response:
+        with urlopen(url, timeout=FETCH_SECONDS, context=create_client_context()) as response:
             text: bytes = response.read()
     except OSError as error:
         raise CommandError(f"cannot read {url}: {error}") from error

@@ -3,13 +3,13 @@
 from __future__ import annotations
 
 import ipaddress
-import ssl
 from collections.abc import Mapping
 from contextlib import suppress
 from typing import Any
 from urllib.parse import unquote, urlsplit
 
 from orchestrator.client.errors import KubeconfigError
+from orchestrator.pki.client_context import create_client_context
 
 DEFAULT_PORTS = {"http": 80, "https": 443, "socks5": 1080, "socks5h": 1080}
 
@@ -47,7 +47,7 @@ def build_proxy_arguments(url: str) -> dict[str, Any]:
         "username": unquote(parts.username or ""),
         "password": unquote(parts.password or ""),
         "rdns": True,
-        "proxy_ssl": ssl.create_default_context() if parts.scheme == "https" else None,
+        "proxy_ssl": create_client_context() if parts.scheme == "https" else None,
     }
 
 

@@ -13,6 +13,7 @@ import msgspec
 
 from orchestrator.client.nodes.joining import CLUSTER_INFO_PATH, ClusterInfo, compute_ca_hash
 from orchestrator.daemon.joining.errors import JoinError, ServerUnreachable
+from orchestrator.pki.client_context import create_client_context
 from orchestrator.pki.inspection import split_certificates
 
 RESPONSE_TIMEOUT_SECONDS = 10.0
@@ -107,12 +108,7 @@ def _fetch_cluster_info(url: str, authorities: str | None) -> tuple[ClusterInfo,
 
     If ``authorities`` is None, the server is not verified.
     """
-    tls = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
-    if authorities is None:
-        tls.check_hostname, tls.verify_mode = False, ssl.CERT_NONE
-    else:
-        tls.load_verify_locations(cadata=authorities)
-        tls.verify_flags |= ssl.VERIFY_X509_PARTIAL_CHAIN
+    tls = create_client_context(authorities, verify=authorities is not None)
     parts = urlsplit(url)
     assert parts.hostname, "the command has checked it"
     connection = http.client.HTTPSConnection(

@@ -17,6 +17,7 @@ from actors import Refused
 from actors.remoting.reloading import ReloadingContext
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.client.nodes.joining import KUBELET_AUTHORITY_ANNOTATION
+from orchestrator.pki.client_context import create_client_context
 from orchestrator.pki.loading import load_certificate_and_key
 
 CONNECT_SECONDS = 5.0
@@ -103,6 +104,6 @@ class KubeletClient:
 
 @lru_cache(MAX_CONTEXTS)
 def _make_tls_context(authority: str, certificate: bytes, key: bytes) -> ssl.SSLContext:
-    context = ssl.create_default_context(cadata=authority)
+    context = create_client_context(authority)
     load_certificate_and_key(context, certificate + b"\n" + key)
     return context

@@ -28,9 +28,9 @@ class EtcdSettings:
 
     def build_tls_context(self) -> ssl.SSLContext:
         """A context that verifies etcd's certificate and host name. Raises ``OSError``."""
-        import ssl
+        from orchestrator.pki.client_context import create_client_context
 
-        context = ssl.create_default_context(cafile=self.ca_file)
+        context = create_client_context(self.ca_file)
         if self.cert_file is not None:
             # With an empty password an encrypted key is an error. Otherwise OpenSSL would ask at the terminal.
             context.load_cert_chain(self.cert_file, self.key_file, password="")

@@ -2,13 +2,21 @@
 
 from __future__ import annotations
 
+import datetime
 import hashlib
 import json
 from pathlib import Path
 
 import pytest
 
-from orchestrator.kubelet.runtime.docker.address import DEFAULT_SOCKET, EngineAddress, find_address
+from orchestrator.kubelet.runtime.docker.address import (
+    DEFAULT_SOCKET,
+    EngineAddress,
+    create_engine_tls_context,
+    find_address,
+)
+from orchestrator.pki.certificates import make_ca, make_serving_cert
+from tests.pki.handshakes import connect
 
 
 def write_docker_context(home: Path, name: str, host: str, *, current: bool = True) -> None:
@@ -41,3 +49,22 @@ def test_only_a_socket_of_this_machine_is_usable(tmp_path: Path) -> None:
     assert not EngineAddress(f"unix://{tmp_path}/file").is_usable()
     assert not EngineAddress(f"unix://{tmp_path}/missing").is_usable()
     assert not EngineAddress("tcp://127.0.0.1:2375").is_usable()
+
+
+def test_the_certificates_of_a_context_or_of_the_environment_verify_a_remote_engine(tmp_path):
+    now = datetime.datetime.now(datetime.UTC)
+    authority, digest = make_ca(now), hashlib.sha256(b"far").hexdigest()
+    meta, tls = tmp_path / "contexts/meta" / digest, tmp_path / "contexts/tls" / digest / "docker"
+    for folder in (meta, tls):
+        folder.mkdir(parents=True)
+    (meta / "meta.json").write_text('{"Endpoints": {"docker": {"Host": "tcp://localhost:2376"}}}')
+    (tls / "ca.pem").write_bytes(authority.certificate)
+    plain, server = EngineAddress("tcp://localhost:2376"), make_serving_cert(authority, now, ["localhost"])
+    assert create_engine_tls_context(plain, {}) is None
+    for address, environment in (
+        (plain._replace(context="far"), {"DOCKER_CONFIG": str(tmp_path)}),
+        (plain, {"DOCKER_TLS_VERIFY": "1", "DOCKER_CERT_PATH": str(tls)}),
+    ):
+        assert connect(server, create_engine_tls_context(address, environment))
+    with pytest.raises(ValueError, match="cannot read the certificates in"):
+        create_engine_tls_context(plain, {"DOCKER_TLS_VERIFY": "1", "DOCKER_CERT_PATH": str(meta)})

@@ -19,6 +19,7 @@ from orchestrator.apiserver.admission.webhooks.configurations import WebhookAddr
 from orchestrator.apiserver.admission.webhooks.denials import CallFailed
 from orchestrator.apiserver.admission.webhooks.endpoints import EndpointResolver
 from orchestrator.http.environment_proxy import find_proxy
+from orchestrator.pki.client_context import create_client_context
 from orchestrator.pki.self_issued import trust_self_issued
 
 if TYPE_CHECKING:
@@ -159,16 +160,11 @@ def new_tls_context(authorities: bytes) -> ssl.SSLContext:
 
     Raises ``CallFailed``.
     """
-    context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
-    context.hostname_checks_common_name = False
-    context.verify_flags |= ssl.VERIFY_X509_PARTIAL_CHAIN
-    if not authorities:
-        context.load_default_certs()
-        return context
     try:
-        context.load_verify_locations(cadata=authorities.decode("ascii", "replace"))
+        context = create_client_context(authorities.decode("ascii", "replace") or None)
     except (ssl.SSLError, ValueError) as error:
         raise CallFailed("unable to load root certificates: unable to parse bytes as PEM block") from error
+    context.hostname_checks_common_name = False
     return context
 
 

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import asyncio
-import ssl
 from collections.abc import AsyncIterator, Awaitable, Callable, Mapping, Sequence
 from typing import Any
 from urllib.parse import urlsplit
@@ -12,6 +11,7 @@ import orjson
 
 from orchestrator.http.spdy import DataReceived, GoAwayReceived, PingReceived, SpdyConnection, SpdyError, StreamReset
 from orchestrator.kubelet.runtime.errors import RuntimeFailure
+from orchestrator.pki.client_context import create_client_context
 
 PROTOCOL = "v4.channel.k8s.io"
 PORT_PROTOCOL = "portforward.k8s.io"
@@ -111,8 +111,7 @@ async def open_session(url: str, streams: Sequence[Mapping[str, str]], protocol:
     context = None
     if parts.scheme == "https":
         # The runtime signs its certificate itself, and the URL came from it over its socket.
-        context = ssl.create_default_context()
-        context.check_hostname, context.verify_mode = False, ssl.CERT_NONE
+        context = create_client_context(verify=False)
     try:
         async with asyncio.timeout(CONNECT_SECONDS):
             port = parts.port or (443 if context else 80)

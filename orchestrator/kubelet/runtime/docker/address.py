@@ -5,13 +5,17 @@ from __future__ import annotations
 import hashlib
 import json
 import os
+import ssl
 import stat
 from collections.abc import Mapping
 from pathlib import Path
 from typing import Any, NamedTuple
 
+from orchestrator.pki.client_context import create_client_context
+
 DEFAULT_SOCKET = "/var/run/docker.sock"
 UNIX_SCHEME = "unix://"
+NETWORK_SCHEMES = ("tcp://", "http://", "https://")
 
 
 class EngineAddress(NamedTuple):
@@ -43,16 +47,54 @@ def find_address(environment: Mapping[str, str] | None = None) -> EngineAddress:
     environment = os.environ if environment is None else environment
     if environment.get("DOCKER_HOST"):
         return EngineAddress(environment["DOCKER_HOST"])
-    folder = Path(environment.get("DOCKER_CONFIG") or Path(environment.get("HOME") or Path.home()) / ".docker")
+    folder = _find_config_folder(environment)
     config = _read_json_object(folder / "config.json") if (folder / "config.json").exists() else {}
     context = environment.get("DOCKER_CONTEXT") or config.get("currentContext") or "default"
     if context == "default":
         return EngineAddress(f"{UNIX_SCHEME}{DEFAULT_SOCKET}")
-    file = folder / "contexts" / "meta" / hashlib.sha256(context.encode()).hexdigest() / "meta.json"
+    file = _find_context_folder(environment, context, "meta") / "meta.json"
     try:
         return EngineAddress(str(_read_json_object(file)["Endpoints"]["docker"]["Host"]), context)
     except (KeyError, TypeError) as failure:
         raise ValueError(f"Docker context {context!r}: {file} names no host") from failure
+
+
+def create_engine_tls_context(address: EngineAddress, environment: Mapping[str, str]) -> ssl.SSLContext | None:
+    """The context for the certificates of the engine's Docker context, or for those that ``DOCKER_TLS_VERIFY`` selects.
+
+    Returns None if the engine does not use TLS. Raises ``ValueError``.
+    """
+    if not address.url.startswith(NETWORK_SCHEMES):
+        return None
+    if address.context:
+        folder = _find_context_folder(environment, address.context, "tls") / "docker"
+        meta = _read_json_object(_find_context_folder(environment, address.context, "meta") / "meta.json")
+        verify = not meta["Endpoints"]["docker"].get("SkipTLSVerify")
+        if folder.is_dir() or not verify:
+            return _load_certificate_folder(folder, verify=verify)
+    if environment.get("DOCKER_TLS_VERIFY", "") not in ("", "0"):
+        folder = Path(environment.get("DOCKER_CERT_PATH") or _find_config_folder(environment))
+        return _load_certificate_folder(folder, verify=True, needs_authority=True)
+    return create_client_context() if address.url.startswith("https://") else None
+
+
+def _load_certificate_folder(folder: Path, *, verify: bool, needs_authority: bool = False) -> ssl.SSLContext:
+    authority = folder / "ca.pem"
+    try:
+        context = create_client_context(authority if needs_authority or authority.exists() else None, verify=verify)
+        if (folder / "cert.pem").exists():
+            context.load_cert_chain(folder / "cert.pem", folder / "key.pem", password="")
+    except OSError as failure:
+        raise ValueError(f"cannot read the certificates in {folder}: {failure}") from failure
+    return context
+
+
+def _find_config_folder(environment: Mapping[str, str]) -> Path:
+    return Path(environment.get("DOCKER_CONFIG") or Path(environment.get("HOME") or Path.home()) / ".docker")
+
+
+def _find_context_folder(environment: Mapping[str, str], context: str, part: str) -> Path:
+    return _find_config_folder(environment) / "contexts" / part / hashlib.sha256(context.encode()).hexdigest()
 
 
 def _read_json_object(file: Path) -> dict[str, Any]:

@@ -4,11 +4,12 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
+import os
 from collections.abc import AsyncIterator, Iterable, Iterator, Mapping
 from contextlib import AbstractAsyncContextManager
 from typing import TYPE_CHECKING, Any, NamedTuple
 
-from orchestrator.kubelet.runtime.docker.address import EngineAddress, find_address
+from orchestrator.kubelet.runtime.docker.address import EngineAddress, create_engine_tls_context, find_address
 from orchestrator.kubelet.runtime.docker.group_lock import GroupLock
 from orchestrator.kubelet.runtime.docker.limiter import ConcurrencyLimiter
 from orchestrator.kubelet.runtime.errors import RuntimeFailure
@@ -83,6 +84,9 @@ class DockerEngine:
                 connector = aiohttp.UnixConnector(str(self.address.socket), limit=0)
                 session = aiohttp.ClientSession(connector=connector, timeout=timeout)
                 return aiodocker.Docker("unix://localhost", connector, session, timeout)
+            if tls := create_engine_tls_context(self.address, os.environ):
+                url = f"https://{self.address.url.partition('://')[2]}"
+                return aiodocker.Docker(url=url, timeout=timeout, ssl_context=tls)
             if self.address.context:
                 return aiodocker.Docker(context=self.address.context, timeout=timeout)
             return aiodocker.Docker(url=self.address.url, timeout=timeout)
