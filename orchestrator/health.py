@@ -19,6 +19,7 @@ its actor has ended for good. Code outside any actor passes ``system``; without 
 
 from __future__ import annotations
 
+import math
 from dataclasses import dataclass
 from weakref import WeakKeyDictionary
 
@@ -53,7 +54,8 @@ class BackgroundWork:
     ``name`` is the label in ``/metrics``. ``problem`` says what does not happen, and ``remedy`` what the user can do;
     both begin in lower case and have no full stop. The work is shown once it has failed ``min_failures`` times in a
     row, with at least ``min_seconds`` between the first failure and the last. Work that is not retried soon, or whose
-    failure cannot be transient, sets these to 1 and 0.
+    failure cannot be transient, sets these to 1 and 0. Work that may never be attempted again sets ``expiry_seconds``,
+    after which a failure that was not repeated is dropped.
     """
 
     name: str
@@ -61,6 +63,7 @@ class BackgroundWork:
     remedy: str
     min_failures: int = 2
     min_seconds: float = 20.0
+    expiry_seconds: float = math.inf
 
     def report_failure(
         self, cause: BaseException | str, *, subject: str = "", remedy: str = "", system: System | None = None
@@ -75,6 +78,8 @@ class BackgroundWork:
             return
         now = system.clock.monotonic()
         streaks = _STREAKS.setdefault(system, {}).setdefault(self, {})
+        if subject in streaks and now - streaks[subject].last_failed_at > self.expiry_seconds:
+            del streaks[subject]
         if subject not in streaks and not _make_room(streaks, system, now):
             return
         streak = streaks.setdefault(subject, _Streak(now))
@@ -112,10 +117,11 @@ _STREAKS: WeakKeyDictionary[System, dict[BackgroundWork, dict[str, _Streak]]] = 
 
 def list_lasting_failures(system: System) -> list[LastingFailure]:
     """One entry for each kind of work that keeps failing in ``system``, with the cause of its oldest failure."""
-    failures = []
+    failures, now = [], system.clock.monotonic()
     for work, streaks in _STREAKS.get(system, {}).items():
         _drop_ended_reporters(streaks, system)
-        if lasting := [streak for streak in streaks.values() if streak.is_lasting]:
+        recent = (streak for streak in streaks.values() if now - streak.last_failed_at <= work.expiry_seconds)
+        if lasting := [streak for streak in recent if streak.is_lasting]:
             others = f"; and {len(lasting) - 1} more" if len(lasting) > 1 else ""
             failures.append(LastingFailure(work.name, work.problem, lasting[0].cause + others, lasting[0].remedy))
     return failures

@@ -93,6 +93,18 @@ async def test_the_number_of_subjects_is_bounded_and_stale_subjects_give_way():
         assert list_causes(system) == ["new: locked"]
 
 
+async def test_a_failure_that_is_not_repeated_expires():
+    work = BackgroundWork("rare", "nothing is done", "hurry", min_seconds=0, expiry_seconds=60)
+    async with System() as system:
+        work.report_failure("locked", system=system)
+        work.report_failure("locked", system=system)
+        assert list_causes(system) == ["locked"]
+        await asyncio.sleep(61)
+        assert list_causes(system) == []
+        work.report_failure("locked", system=system)
+        assert list_causes(system) == []
+
+
 def test_a_cause_is_one_short_line_without_control_characters():
     assert health.format_cause("first\n  second \x1b[2J.") == "first second ?[2J"
     assert health.format_cause(TimeoutError()) == "TimeoutError"

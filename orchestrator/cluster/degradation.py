@@ -2,9 +2,10 @@
 
 from __future__ import annotations
 
-from typing import NamedTuple
+from typing import TYPE_CHECKING, NamedTuple
 
-from orchestrator.health import LastingFailure
+if TYPE_CHECKING:  # Commands import this module, and must start without the actor library.
+    from orchestrator.health import LastingFailure
 
 
 class Degradation(NamedTuple):
