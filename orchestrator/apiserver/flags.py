@@ -78,7 +78,8 @@ def resolve_flags(flags: Mapping[str, Any], folder: Path) -> dict[str, Any]:
             raise FlagError(name, f"expected {flag.kind.__name__}, found {value!r}")
         if flag.kind is int and value < 0:
             raise FlagError(name, f"expected no negative number, found {value}")
-        resolved[name] = str((folder / value).absolute()) if flag.path and value != "-" else value
+        is_path = flag.path and value not in ("", "-")
+        resolved[name] = str((folder / Path(value).expanduser()).absolute()) if is_path else value
     return resolved
 
 

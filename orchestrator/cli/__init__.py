@@ -11,8 +11,8 @@ A command for the cluster on this machine is a module in this folder and a line 
 In reading order:
 
 - ``main`` (runs one command), ``commands`` (lists the commands), ``errors``, ``hints`` (commands that messages suggest)
-- ``up`` with ``background``, ``last_start``, ``members/`` and ``demo``; ``status`` with ``status_view``; ``down``,
-  ``reset``, ``service/``, ``clusters/`` (names of clusters, ``podium list``), ``doctor/``,
+- ``up`` with ``background``, ``last_start``, ``existing_paths``, ``members/`` and ``demo``; ``status`` with
+  ``status_view``; ``down``, ``reset``, ``service/``, ``clusters/`` (names of clusters, ``podium list``), ``doctor/``,
   ``container/`` (a daemon in a container)
 - ``token`` with ``joining_roles``, ``join`` with ``join_options``, ``joined_status`` (nodes on other machines)
 - ``kubeconfig``, ``ui``, ``version``, ``controller``, ``test``, ``fork``, ``simulate/``, ``bench/``, ``image/``,

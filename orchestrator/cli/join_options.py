@@ -8,6 +8,7 @@ from dataclasses import replace
 from pathlib import Path
 
 from orchestrator.cli.errors import CommandError
+from orchestrator.cli.last_start import parse_path_argument
 from orchestrator.client.nodes.joining import NODE_NAME_SYNTAX
 from orchestrator.cluster.config import ClusterConfig, load
 from orchestrator.cluster.errors import ConfigError
@@ -33,7 +34,7 @@ def load_node_config(options: argparse.Namespace, data_dir: Path) -> ClusterConf
     config = ClusterConfig(data_dir=data_dir)
     try:
         if options.config:
-            config = load(options.config, config)
+            config = load(parse_path_argument(str(options.config)), config)
         if options.runtime:
             config = replace(config, runtime=options.runtime)
     except ConfigError as error:

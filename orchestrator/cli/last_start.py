@@ -25,11 +25,16 @@ StartOptions = dict[str, Any]
 """The values of ``OPTIONS`` that were on a command line."""
 
 
+def parse_path_argument(text: str) -> Path:
+    """The absolute path for an argument. It does not lead through the working directory, which may be deleted."""
+    path = Path(text).expanduser().absolute()
+    end = max((position + 1 for position, part in enumerate(path.parts) if part == ".."), default=0)
+    return Path(*path.parts[:end]).resolve().joinpath(*path.parts[end:]) if end else path
+
+
 def extract_start_options(options: argparse.Namespace) -> StartOptions:
     values = {name: value for name in OPTIONS if (value := getattr(options, name)) is not None}
-    if options.manifests:
-        values["manifests"] = [str(Path(path).expanduser().absolute()) for path in options.manifests]
-    return values | {"config": str(options.config.absolute())} if options.config else values
+    return values | {name: str(parse_path_argument(str(values[name]))) for name in PATH_OPTIONS if name in values}
 
 
 def save_start_options(data_dir: Path, options: StartOptions) -> None:
@@ -51,6 +56,32 @@ def load_start_options(data_dir: Path) -> StartOptions:
     return {name: stored[name] for name in OPTIONS if name in stored} if isinstance(stored, dict) else {}
 
 
+def load_absolute_options(data_dir: Path) -> StartOptions:
+    """Like ``load_start_options``, with absolute paths also for the files in ``data_dir``."""
+    options = load_start_options(data_dir)
+    return options | {name: str(data_dir.absolute() / options[name]) for name in PATH_OPTIONS if name in options}
+
+
+def merge_start_options(last: StartOptions, changes: StartOptions) -> StartOptions:
+    """An option of ``changes`` replaces that of ``last``. An option that can be repeated adds its values."""
+    added = {
+        name: [*(item for item in last.get(name, ()) if item not in values), *values]
+        for name, values in changes.items()
+        if isinstance(values, list)
+    }
+    return last | changes | added
+
+
+def find_dropped_options(last: StartOptions, current: StartOptions) -> StartOptions:
+    """The options of ``last`` that ``current`` lacks, and the missing values of options that can be repeated."""
+    dropped = {
+        name: [item for item in value if item not in current.get(name, ())] if isinstance(value, list) else value
+        for name, value in last.items()
+        if name not in current or isinstance(value, list)
+    }
+    return {name: value for name, value in dropped.items() if value != []}
+
+
 def are_options_damaged(data_dir: Path) -> bool:
     try:
         return not isinstance(json.loads((data_dir / FILE).read_bytes()), dict)
@@ -68,10 +99,13 @@ def apply_last_options(options: argparse.Namespace, last: StartOptions, data_dir
 
 
 def format_command_line(options: StartOptions) -> str:
-    arguments = [
+    return shlex.join(list_arguments(options))
+
+
+def list_arguments(options: StartOptions) -> list[str]:
+    return [
         argument
         for name, value in options.items()
         for item in (value if isinstance(value, list) else [value])
         for argument in (f"--{name.replace('_', '-')}", str(item))
     ]
-    return shlex.join(arguments)

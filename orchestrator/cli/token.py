@@ -105,7 +105,7 @@ def create_token(api_session: CommandSession, options: argparse.Namespace) -> in
     if is_loopback_url(cluster.url):
         print(
             "note: this cluster listens on its own machine only; "
-            "start it with `podium up --listen 0.0.0.0:6443` for others to join",
+            "start it with `podium up --keep-options --listen 0.0.0.0:6443` for others to join",
             file=sys.stderr,
         )
     return 0

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import argparse
 import json
-import os
 import sys
 import time
 from collections.abc import Callable
@@ -13,7 +12,7 @@ from functools import partial
 from pathlib import Path
 from typing import Any
 
-from orchestrator.cli import last_start
+from orchestrator.cli import existing_paths, last_start
 from orchestrator.cli.background import MemberNotReady, start_detached_daemon, wait_for_starting_daemon
 from orchestrator.cli.clusters import feature_options
 from orchestrator.cli.clusters.arguments import add_data_dir_arguments
@@ -31,6 +30,7 @@ from orchestrator.cluster.config import (
     parse_setting,
     parse_tls_names,
     placement,
+    read_yaml_mapping,
 )
 from orchestrator.cluster.errors import ConfigError, StartError
 from orchestrator.cluster.host.privileges import may_change_network
@@ -45,6 +45,11 @@ DEFAULT_HOST = "127.0.0.1"
 
 def arguments(parser: argparse.ArgumentParser) -> None:
     parser.add_argument("--detach", "-d", action="store_true", help="run in the background")
+    parser.add_argument(
+        "--keep-options",
+        action="store_true",
+        help="keep the options of the last start, and change or add only those that are given",
+    )
     parser.add_argument("--nodes", type=int, help="how many nodes (default 1)")
     parser.add_argument(
         "--runtime",
@@ -90,18 +95,24 @@ def arguments(parser: argparse.ArgumentParser) -> None:
             f"--{verb}-admission-plugins", action="append", metavar="NAME,...", help=f"admission plugins to {effect}"
         )
     parser.add_argument(
-        "--token-auth-file", type=os.path.abspath, metavar="FILE", help="a CSV file of static bearer tokens"
+        "--token-auth-file", type=parse_file_argument, metavar="FILE", help="a CSV file of static bearer tokens"
     )
-    parser.add_argument("--config", type=Path, help="a YAML file of settings; the options above win over it")
+    parser.add_argument(
+        "--config", type=last_start.parse_path_argument, help="a YAML file of settings; the options above win over it"
+    )
     parser.add_argument(
         "--demo", type=Path, metavar="FILE", help="apply this manifest and show it become ready (with --detach)"
     )
 
 
+def parse_file_argument(text: str) -> str:
+    return str(last_start.parse_path_argument(text))
+
+
 def parse_manifests_argument(text: str) -> str:
     if not Path(text).expanduser().exists():
         raise argparse.ArgumentTypeError(f"there is no file or folder {text}")
-    return text
+    return parse_file_argument(text)
 
 
 def run(options: argparse.Namespace) -> int:
@@ -167,7 +178,11 @@ def start_daemon(options: argparse.Namespace, config: ClusterConfig) -> int:
         return run_daemon(config, on_started=partial(finish_foreground_start, config.data_dir, save_options))
     if running is None:
         began = time.monotonic()
-        running = start_detached_daemon(config)
+        try:
+            running = start_detached_daemon(config)
+        except MemberNotReady:  # The member runs with these options, and waits for the other members.
+            save_options()
+            raise
         save_options()
         print(running.startup_message(time.monotonic() - began))
     else:
@@ -226,14 +241,20 @@ def check_data_dir(contents: datadir.DataDirContents, config: ClusterConfig, mem
 def resolve_start_options(options: argparse.Namespace) -> tuple[argparse.Namespace, ClusterConfig]:
     """The options to start with, and their configuration. Raises ``ConfigError``.
 
-    Without any, those of the last start apply, or for a member those of its group. Otherwise the user is told which
-    of them no longer do.
+    Without any, those of the last start apply, or for a member those of its group. Otherwise ``--keep-options`` adds
+    the options to these, or the user is told which of them no longer apply.
     """
+    current = last_start.extract_start_options(options)
+    if current and options.keep_options:
+        options = add_last_options(options)
+        command_line = last_start.format_command_line(last_start.extract_start_options(options))
+        print(f"podium up: with {command_line}", file=sys.stderr)
+        return options, build_cluster_config(options)
     config = build_cluster_config(options)
     assert config.data_dir is not None
     if datadir.read_record(config.data_dir) is not None:
         return options, config
-    last, current = last_start.load_start_options(config.data_dir), last_start.extract_start_options(options)
+    last = last_start.load_absolute_options(config.data_dir)
     if not current and last_start.are_options_damaged(config.data_dir):
         path = config.data_dir / last_start.FILE
         print(f"podium up: {path} is damaged, so the options of the last start do not apply", file=sys.stderr)
@@ -243,10 +264,29 @@ def resolve_start_options(options: argparse.Namespace) -> tuple[argparse.Namespa
         print(f"podium up: as at the last start, with {command_line}", file=sys.stderr)
         return options, build_cluster_config(options)
     if not current and (member_config := find_config_in_group(options, config.data_dir)):
+        print(f"podium up: with the options of the group in {config.data_dir.parent}", file=sys.stderr)
         return options, member_config
-    if dropped := {name: value for name, value in last.items() if name not in current}:
-        print(f"podium up: unlike the last start, without {last_start.format_command_line(dropped)}", file=sys.stderr)
+    if dropped := last_start.find_dropped_options(last, current):
+        print(
+            f"podium up: unlike the last start, without {last_start.format_command_line(dropped)}; "
+            "--keep-options changes only the options that you give",
+            file=sys.stderr,
+        )
     return options, config
+
+
+def add_last_options(options: argparse.Namespace) -> argparse.Namespace:
+    """Return ``options`` together with those that a start without options would use. Raises ``ConfigError``."""
+    data_dir = select_data_dir(options)
+    if last_start.are_options_damaged(data_dir):
+        raise ConfigError("--keep-options", f"{data_dir / last_start.FILE} is damaged; give all options instead")
+    last = last_start.load_absolute_options(data_dir)
+    without_options = argparse.Namespace(**vars(options) | dict.fromkeys(last_start.OPTIONS))
+    if not last and (member := find_config_in_group(without_options, data_dir)):
+        own_options = {"nodes": member.nodes, "listen": document(member)["listen"]}
+        last = last_start.load_absolute_options(data_dir.parent) | own_options
+    merged = last_start.merge_start_options(last, last_start.extract_start_options(options))
+    return last_start.apply_last_options(options, merged, data_dir)
 
 
 def find_config_in_group(options: argparse.Namespace, member_dir: Path) -> ClusterConfig | None:
@@ -265,10 +305,8 @@ def find_config_in_group(options: argparse.Namespace, member_dir: Path) -> Clust
     else:
         return None
     config = next((config for config in configs if config.data_dir == member_dir), None)
-    if config is not None:
-        if datadir.inspect_data_dir(member_dir).kind is DataDirKind.EMPTY:
-            raise CommandError(f"podium up: {member_dir} belongs to the group in {group_dir}, but has no data")
-        print(f"podium up: with the options of the group in {group_dir}", file=sys.stderr)
+    if config is not None and datadir.inspect_data_dir(member_dir).kind is DataDirKind.EMPTY:
+        raise CommandError(f"podium up: {member_dir} belongs to the group in {group_dir}, but has no data")
     return config
 
 
@@ -280,14 +318,19 @@ def start_members(options: argparse.Namespace, config: ClusterConfig) -> int:
         raise CommandError("podium up: several members run in the background: give --detach", code=2)
     began = time.monotonic()
     count = members.count_founders(config.data_dir) if options.members == 1 else options.members
-    records = members.start_all_members(members.build_member_configs(config, count), config.data_dir)
-    last_start.save_start_options(config.data_dir, last_start.extract_start_options(options))
+    configs, start_options = members.build_member_configs(config, count), last_start.extract_start_options(options)
+    running = datadir.inspect_data_dir(config.data_dir).find_running_daemons()
+    has_changes = start_options != last_start.load_absolute_options(config.data_dir)
+    records = members.start_all_members(configs, config.data_dir)
+    last_start.save_start_options(config.data_dir, start_options)
     urls = " ".join(record.url for record in records)
     print(
         f"Podium {records[0].version} is up in {format_duration(time.monotonic() - began)} "
         f"· {len(records)} members · {urls}{records[0].format_degradations()}"
     )
     stop = format_podium_command("down", config.data_dir)
+    if running and has_changes:
+        print(f"the members that ran already keep their earlier options until `{stop}`")
     print(f"next: {connect_kubectl(config.data_dir)} · {stop}")
     return 0
 
@@ -312,12 +355,26 @@ def find_unapplied_settings(config: ClusterConfig, running: datadir.DaemonRecord
     return [name for name, value in requested.items() if value not in (defaults.get(name), running_settings.get(name))]
 
 
+def select_data_dir(options: argparse.Namespace) -> Path:
+    """The data directory of the command line, else that of the configuration file, else the default."""
+    data_dir: Path | None = options.data_dir
+    if data_dir is None and options.config:
+        setting = read_yaml_mapping("config", options.config).get("dataDir")
+        data_dir = existing_paths.find_data_dir(setting, options.config) if isinstance(setting, str) else None
+    return (data_dir or datadir.default_data_dir()).expanduser().absolute()
+
+
 def build_cluster_config(options: argparse.Namespace) -> ClusterConfig:
     """The configuration from the defaults, the file and the command line; later ones win."""
-    config = ClusterConfig(data_dir=datadir.default_data_dir(), kernel=may_change_network(), history=ArchiveRetention())
+    data_dir = select_data_dir(options)
+    config = ClusterConfig(data_dir=data_dir, kernel=may_change_network(), history=ArchiveRetention())
     if options.config:
         config = load(options.config, config)
-    overrides: dict[str, Any] = {name: getattr(options, name) for name in ("nodes", "runtime", "data_dir", "store")}
+    overrides: dict[str, Any] = {name: getattr(options, name) for name in ("nodes", "runtime", "store")}
+    if config.encryption_keys:
+        setting = read_yaml_mapping("config", options.config)["encryptionKeys"]
+        contents = datadir.inspect_data_dir(data_dir)
+        overrides["encryption_keys"] = existing_paths.find_key_file(setting, options.config.parent, contents)
     if options.listen:
         overrides["listen"] = parse_listen(options.listen)
     if options.tls_san:
@@ -329,8 +386,6 @@ def build_cluster_config(options: argparse.Namespace) -> ClusterConfig:
     if options.place:
         overrides["place"] = {**config.place, **placement(options.place)}
     config = replace(config, **{name: value for name, value in overrides.items() if value is not None})
-    assert config.data_dir is not None
-    data_dir = config.data_dir.expanduser().absolute()
     listen = config.listen or (DEFAULT_HOST, choose_default_port(data_dir, DEFAULT_HOST))
     return replace(
         config, data_dir=data_dir, listen=listen, name=named_clusters.get_cluster_name(data_dir) or config.name

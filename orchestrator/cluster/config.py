@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import ipaddress
-import os
 import re
 from dataclasses import dataclass, field, fields, replace
 from pathlib import Path
@@ -312,15 +311,13 @@ def parse_setting(name: str, value: Any, folder: Path) -> Any:
         return scheduler(value, folder)
     if name == "listen":
         return parse_listen(str(value))
-    if name == "dataDir":
-        return Path(expect_type(name, value, str)).expanduser()
-    if name == "encryptionKeys":
-        return resolve_key_file(expect_type(name, value, str), folder)
+    if name in ("dataDir", "encryptionKeys"):
+        return resolve_path(expect_type(name, value, str), folder)
     if name == "backup":
         return parse_backup_policy(expect_type(name, value, dict), folder)
     if name == "manifests":
         paths = value if isinstance(value, list) else [value]
-        return tuple((folder / Path(expect_type(name, path, str)).expanduser()).absolute() for path in paths)
+        return tuple(resolve_path(expect_type(name, path, str), folder) for path in paths)
     if name == "place":
         return placement(value)
     if name == "images":
@@ -354,11 +351,9 @@ def parse_setting(name: str, value: Any, folder: Path) -> Any:
     return expect_type(name, value, int if name in ("nodes", "member") else str)
 
 
-def resolve_key_file(text: str, folder: Path) -> Path:
-    """The path of ``encryptionKeys``. A relative path starts at the working directory, unless only ``folder`` has the
-    file."""
-    path = Path(text).expanduser()
-    return folder / path if not os.path.exists(path) and os.path.exists(folder / path) else path
+def resolve_path(text: str, folder: Path) -> Path:
+    """The absolute path for a setting of the configuration file in ``folder``."""
+    return (folder / Path(text).expanduser()).absolute()
 
 
 def parse_network_list(name: str, value: Any) -> tuple[ipaddress.IPv4Network | ipaddress.IPv6Network, ...]:
@@ -408,7 +403,7 @@ def scheduler(value: Any, folder: Path) -> SchedulerConfiguration:
     from orchestrator.scheduler.errors import ConfigurationError
 
     if isinstance(value, str):
-        value = read_yaml_mapping("scheduler", folder / Path(value).expanduser())
+        value = read_yaml_mapping("scheduler", resolve_path(value, folder))
     try:
         return configuration.read(expect_type("scheduler", value, dict))
     except ConfigurationError as error:
@@ -434,7 +429,7 @@ def placement(value: Any) -> dict[str, str]:
 def document(config: ClusterConfig) -> dict[str, Any]:
     """The document from which ``settings`` recreates ``config`` in another process, except ``kernel``."""
     optional = {
-        "dataDir": config.data_dir and str(config.data_dir),
+        "dataDir": config.data_dir and str(config.data_dir.expanduser().absolute()),
         "listen": config.listen and f"{f'[{host}]' if ':' in (host := config.listen[0]) else host}:{config.listen[1]}",
         "podCIDR": config.pod_cidr,
         "loadBalancerAddresses": config.load_balancer_addresses,

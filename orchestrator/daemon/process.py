@@ -40,6 +40,7 @@ from orchestrator.daemon.datadir import (
     register_process,
     write_record,
 )
+from orchestrator.daemon.encryption_key import record_key_file, register_key_user
 from orchestrator.daemon.lifecycle import announce_start, prepare_start
 from orchestrator.daemon.log_file import DaemonLogFile
 from orchestrator.daemon.logger import BestEffortLogger
@@ -194,6 +195,8 @@ async def serve_cluster(
         raise StartError(str(error)) from error
     except OSError as error:
         raise StartError(explain_start_failure(error, directory)) from error
+    if config.encryption_keys:
+        register_key_user(config.encryption_keys, directory)
     cluster_class = _choose_cluster_class(config)
     cluster = cluster_class(config, pki=pki, opening=lambda: publish_kubeconfig(directory, pki.kubeconfig))
     try:
@@ -222,6 +225,7 @@ async def serve_cluster(
         )
         assert config.listen is not None
         save_port(directory, config.listen[1])
+        record_key_file(directory, config.encryption_keys)
         write_record(directory, record)
         on_started()
         await announce_start(cluster.system, config, record, notifier)

@@ -41,6 +41,26 @@ def test_install_enables_and_starts_the_unit_and_uninstall_removes_it(systemctl:
     assert calls == [f"--user {verb}" for verb in verbs]
 
 
+def test_the_unit_has_absolute_paths(tmp_path: Path, monkeypatch, capsys) -> None:
+    (tmp_path / "deploy").mkdir()
+    (tmp_path / "tokens.csv").write_text("a-long-token,alice,1")
+    (tmp_path / "podium.yaml").write_text("nodes: 2")
+    monkeypatch.chdir(tmp_path / "deploy")
+    monkeypatch.setenv("DOCKER_CONFIG", "docker")
+    options = ["--config=../podium.yaml", "--manifests", ".", "--token-auth-file", "../tokens.csv"]
+    assert main(["service", "install", "--print", "--", *options]) == 0
+    unit = capsys.readouterr().out.replace(str(tmp_path), "/T")
+    assert " up --config /T/podium.yaml --manifests /T/deploy --token-auth-file /T/tokens.csv --data-dir /T/" in unit
+    assert "DOCKER_CONFIG=/T/deploy/docker\n" in unit
+
+
+def test_keep_options_writes_the_remembered_options_into_the_unit(tmp_path: Path, capsys) -> None:
+    (tmp_path / "data").mkdir()
+    (tmp_path / "data" / "options.json").write_text('{"listen": "0.0.0.0:7002"}')
+    assert main(["service", "install", "--print", "--", "--keep-options", "--tls-san", "a"]) == 0
+    assert " up --listen 0.0.0.0:7002 --tls-san a --data-dir " in capsys.readouterr().out
+
+
 def test_only_its_owner_can_change_the_unit(unit_path: Path, open_umask) -> None:
     assert main(["service", "install", "--user"]) == 0
     assert (unit_path.stat().st_mode & 0o777, unit_path.parent.stat().st_mode & 0o777) == (0o644, 0o700)

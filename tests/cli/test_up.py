@@ -8,7 +8,9 @@ from pathlib import Path
 
 import pytest
 
+from orchestrator.apiserver.flags import read_features
 from orchestrator.cli import up
+from orchestrator.cli.background import MemberNotReady
 from orchestrator.cli.main import main
 from orchestrator.cluster.config import ClusterConfig, document
 from orchestrator.daemon.datadir import DaemonRecord, process_start_ticks, write_record
@@ -77,8 +79,56 @@ def test_new_options_replace_all_of_the_last_start(start):
     start("--nodes", "2", "--runtime", "process")
     config, stderr = start("--nodes", "3")
     assert (config.nodes, config.runtime) == (3, "auto")
-    assert stderr == "podium up: unlike the last start, without --runtime process\n"
+    assert stderr.startswith("podium up: unlike the last start, without --runtime process; --keep-options ")
     assert start()[0] == config
+
+
+def test_a_dropped_value_of_a_repeated_option_is_named(start):
+    start("--tls-san", "a", "--tls-san", "b")
+    assert "without --tls-san a;" in start("--tls-san", "b")[1]
+
+
+def test_keep_options_changes_one_option_and_adds_to_a_repeated_option(start):
+    start("--nodes", "2", "--listen", "0.0.0.0:7002", "--tls-san", "a", "--feature-gates", "ImageVolume=true")
+    config, stderr = start("--keep-options", "--nodes", "3", "--tls-san", "b", "--tls-san", "a")
+    assert (config.nodes, config.listen, config.tls_names) == (3, ("0.0.0.0", 7002), ("b", "a"))
+    assert stderr.startswith("podium up: with --nodes 3 --listen 0.0.0.0:7002 --tls-san b --tls-san a --feature-gates")
+    assert start()[0] == config
+
+
+def test_keep_options_overrides_an_earlier_feature_gate(start):
+    start("--feature-gates", "ContainerStopSignals=true,ImageVolume=true")
+    gates = read_features(start("--keep-options", "--feature-gates", "ContainerStopSignals=false")[0].apiserver).gates
+    assert ("ContainerStopSignals" in gates, "ImageVolume" in gates) == (False, True)
+
+
+def test_keep_options_is_refused_if_the_options_are_damaged(tmp_path, capsys):
+    (tmp_path / "options.json").write_text("[")
+    assert main(["up", "--detach", "--data-dir", str(tmp_path), "--keep-options", "--nodes", "2"]) == 2
+    assert "options.json is damaged; give all options" in capsys.readouterr().err
+
+
+def test_a_member_that_waits_for_a_majority_remembers_its_options(start, tmp_path, monkeypatch):
+    def wait_in_vain(config):
+        raise MemberNotReady("waiting")
+
+    start("--listen", "0.0.0.0:7002")
+    with monkeypatch.context() as patch:
+        patch.setattr(up, "start_detached_daemon", wait_in_vain)
+        start("--keep-options", "--tls-san", "a")
+    config, _ = start()
+    assert (config.listen, config.tls_names) == (("0.0.0.0", 7002), ("a",))
+
+
+def test_remembered_paths_do_not_lead_through_the_working_directory(start, tmp_path, monkeypatch):
+    (tmp_path / "podium.yaml").write_text("manifests: [podium.yaml]")
+    (tmp_path / "build").mkdir()
+    monkeypatch.chdir(tmp_path / "build")
+    first, _ = start("--config", "../podium.yaml", "--manifests", "../podium.yaml")
+    monkeypatch.chdir("/")
+    (tmp_path / "build").rmdir()
+    assert start()[0] == first
+    assert first.manifests == (tmp_path / "podium.yaml",) * 2
 
 
 def test_a_damaged_record_of_options_is_ignored(start, tmp_path):
@@ -104,6 +154,14 @@ def test_a_member_that_is_started_alone_has_the_options_of_its_group(start, grou
         config, _ = start("--data-dir", str(group / "member-3"))
         assert (config.member, config.listen, config.nodes) == (3, ("127.0.0.1", 7003), 2)
         assert (config.data_dir, config.runtime, config.cluster_domain) == (group / "member-3", "simulated", "a.test")
+
+
+def test_keep_options_gives_a_member_the_options_of_its_group(start, group):
+    (group / "member-3/store/log.sqlite").write_text("log")
+    for options in (["--keep-options", "--tls-san", "a"], []):
+        config, _ = start("--data-dir", str(group / "member-3"), *options)
+        assert (config.listen, config.nodes, config.tls_names) == (("127.0.0.1", 7003), 2, ("a",))
+        assert (config.runtime, config.cluster_domain) == ("simulated", "a.test")
 
 
 def test_no_cluster_is_founded_in_the_empty_directory_of_a_member(start, group, capsys):

@@ -11,11 +11,11 @@ from typing import Any
 import yaml
 
 from orchestrator.apiserver.flags import FLAGS
-from orchestrator.cli import last_start
+from orchestrator.cli import existing_paths, last_start
 from orchestrator.cli.backup.encryption import load_keys
 from orchestrator.cli.backup.errors import BackupError, print_warning
 from orchestrator.cluster.backup_policy import BackupPolicy, parse_backup_policy
-from orchestrator.cluster.config import expect_type, read_yaml_mapping, resolve_key_file
+from orchestrator.cluster.config import expect_type, read_yaml_mapping
 from orchestrator.cluster.errors import ConfigError, StartError
 from orchestrator.cluster.members.state_file import FIXED_SETTINGS, read_member_state
 from orchestrator.daemon.datadir import RESTORED_SETTINGS, DataDirContents
@@ -36,6 +36,7 @@ class ClusterSettings:
     options: last_start.StartOptions
     document: Document
     folder: Path
+    contents: DataDirContents
     error: str = ""
     """Why the configuration file could not be read."""
 
@@ -45,8 +46,12 @@ class ClusterSettings:
 
     @property
     def store_key_file(self) -> Path | None:
+        """Raises ``BackupError`` if a relative path does not lead to the file."""
         name = self.document.get("encryptionKeys")
-        return resolve_key_file(str(name), self.folder) if name else None
+        try:
+            return existing_paths.find_key_file(str(name), self.folder, self.contents) if name else None
+        except ConfigError as error:
+            raise BackupError(str(error)) from error
 
     def read_backup_policy(self) -> BackupPolicy:
         try:
@@ -58,8 +63,8 @@ class ClusterSettings:
         """The options, the configuration file, and the files that the configuration names."""
         document = {name: value for name, value in copy.deepcopy(self.document).items() if name not in LOCAL_SETTINGS}
         files: FileContents = {}
-        if self.store_key_file is not None:
-            document["encryptionKeys"] = str(self.store_key_file.absolute())
+        if key_file := self.store_key_file:
+            document["encryptionKeys"] = str(key_file)
         if token_file := self.options.get("token_auth_file"):
             document["apiserver"] = document.get("apiserver", {}) | {"token-auth-file": token_file}
         for number, (section, name) in enumerate(list_path_settings(document), 1):
@@ -103,17 +108,17 @@ def load_settings(contents: DataDirContents) -> ClusterSettings:
 
 def _load_own_settings(contents: DataDirContents) -> ClusterSettings:
     """The settings with which the cluster would start next; if their file is unusable, those with which it runs."""
-    options = last_start.load_start_options(contents.path)
-    if "token_auth_file" in options:
-        options["token_auth_file"] = str((contents.path / options["token_auth_file"]).absolute())
+    options = last_start.load_absolute_options(contents.path)
     running_settings = next((record.settings for record in contents.find_running_daemons().values()), {})
     if "config" not in options:
-        return ClusterSettings(options, {} if options else running_settings, contents.path)
-    path = contents.path / options["config"]
+        return ClusterSettings(options, {} if options else running_settings, contents.path, contents)
+    path = Path(options["config"])
     try:
-        return ClusterSettings(options, read_yaml_mapping("config", path), path.parent)
+        return ClusterSettings(options, read_yaml_mapping("config", path), path.parent, contents)
     except ConfigError as error:
-        return ClusterSettings(options, running_settings, contents.path, "" if running_settings else str(error))
+        return ClusterSettings(
+            options, running_settings, contents.path, contents, "" if running_settings else str(error)
+        )
 
 
 def read_tree(name: str, path: Path) -> FileContents:

@@ -9,15 +9,17 @@ import subprocess
 import sys
 from pathlib import Path
 
-from orchestrator.cli import down, up
+from orchestrator.cli import down, last_start, up
 from orchestrator.cli.clusters.arguments import add_data_dir_arguments
 from orchestrator.cli.container.detection import needs_container
 from orchestrator.cli.errors import CommandError
 from orchestrator.cli.hints import format_kubeconfig_export, format_podium_command
 from orchestrator.cli.service.unit import HEADER, format_unit
+from orchestrator.cluster.config import ClusterConfig
 from orchestrator.cluster.errors import ConfigError
 from orchestrator.daemon import datadir, named_clusters
 from orchestrator.daemon.datadir import DataDirKind
+from orchestrator.daemon.encryption_key import record_key_file
 from orchestrator.private_files import create_private_directory, write_private_file
 
 SYSTEM_UNIT_DIRECTORY = Path("/etc/systemd/system")
@@ -55,19 +57,25 @@ def run(options: argparse.Namespace) -> int:
             raise CommandError("podium service: --print and the options of `podium up` need install", code=2)
         uninstall_unit(path, user=user)
         return 0
-    data_dir, daemon_arguments = build_daemon_arguments(options.data_dir, options.after)
+    config, daemon_arguments = build_daemon_arguments(options.data_dir, options.after)
+    data_dir = config.data_dir
+    assert data_dir is not None
     environment = {name: os.environ[name] for name in INHERITED_VARIABLES if os.environ.get(name)}
+    if "DOCKER_CONFIG" in environment:
+        environment["DOCKER_CONFIG"] = os.path.abspath(environment["DOCKER_CONFIG"])
     command = [sys.executable, "-P", "-m", "orchestrator.cli.main", *daemon_arguments]
     unit = format_unit(command, data_dir, environment, user=user)
     if options.print:
         print(unit, end="")
     else:
+        if config.encryption_keys and config.encryption_keys.exists() and data_dir.exists():
+            record_key_file(data_dir, config.encryption_keys)  # The file may have been found in the working directory.
         install_unit(path, unit, data_dir, user=user)
     return 0
 
 
-def build_daemon_arguments(data_dir: Path | None, up_arguments: list[str]) -> tuple[Path, list[str]]:
-    """The data directory, and the arguments of the ``podium`` command that runs its daemon in the foreground."""
+def build_daemon_arguments(data_dir: Path | None, up_arguments: list[str]) -> tuple[ClusterConfig, list[str]]:
+    """The configuration, and the arguments of a ``podium`` command that runs its daemon from any directory."""
     parser = argparse.ArgumentParser(prog="podium service install --", allow_abbrev=False)
     up.arguments(parser)
     options = parser.parse_args(up_arguments, argparse.Namespace(data_dir=data_dir))
@@ -76,6 +84,9 @@ def build_daemon_arguments(data_dir: Path | None, up_arguments: list[str]) -> tu
     if options.detach or options.members != 1 or options.demo or options.join:
         raise CommandError("podium service: a unit cannot use --detach, --members, --join or --demo", code=2)
     try:
+        given = last_start.extract_start_options(options)
+        if options.keep_options or not given:
+            options = up.add_last_options(options)
         config = up.build_cluster_config(options)
     except ConfigError as error:
         raise CommandError(f"podium service: {error}", code=2) from error
@@ -88,10 +99,9 @@ def build_daemon_arguments(data_dir: Path | None, up_arguments: list[str]) -> tu
     if kind is DataDirKind.GROUP or (kind is DataDirKind.NODE and up_arguments):
         remedy = "give no options" if kind is DataDirKind.NODE else "install a unit for each directory member-N"
         raise CommandError(f"podium service: {data_dir} holds {kind.value}: {remedy}", code=2)
-    # The unit runs in another working directory. Of a repeated option, the last value applies.
-    config_option = ["--config", str(options.config.absolute())] if options.config else []
+    start_arguments = last_start.list_arguments(last_start.extract_start_options(options)) if given else []
     verb = "join" if kind is DataDirKind.NODE else "up"
-    return data_dir, [verb, *up_arguments, *config_option, "--data-dir", str(data_dir)]
+    return config, [verb, *start_arguments, "--data-dir", str(data_dir)]
 
 
 def install_unit(path: Path, unit: str, data_dir: Path, *, user: bool) -> None:
