@@ -193,6 +193,10 @@ class ClusterRuntime:
         """Stop the pods of this process's nodes, within the time limit in ``nodes.stopping``."""
         await self.node_factory.stop_pods([self._kubelet_ref_lookup(name) for name in self._list_node_names()])
 
+    async def wait_for_pod_statuses(self) -> None:
+        """Wait briefly until the nodes of this process have corrected the statuses from before the start."""
+        await self.node_factory.wait_for_statuses([self._kubelet_ref_lookup(name) for name in self._list_node_names()])
+
     async def _start_components(self) -> None:
         """Start the store and the API server first, then the informers, then the components that act."""
         system = self.system

@@ -218,6 +218,7 @@ async def serve_cluster(
         await _start_backup_scheduler(cluster, directory)
         await spawn_member_actors(cluster, control)
         await apply_startup_objects(cluster)
+        await cluster.wait_for_pod_statuses()
         note = "; ".join(filter(None, (runtime_note, cluster.node_factory.note)))
         record = _build_record(config, url, cluster.node_factory.runtime, note, time.monotonic() - start_time)
         record = replace(

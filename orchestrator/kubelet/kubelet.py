@@ -51,6 +51,7 @@ from orchestrator.kubelet.node.reporter import NodeReporter
 from orchestrator.kubelet.node.shutdown import SHUTDOWN_REJECTION, NodeShutdown
 from orchestrator.kubelet.node_fit import NodeFitChecker, is_new, needs_fit_check
 from orchestrator.kubelet.node_requests import NodeRequestHandler
+from orchestrator.kubelet.pods.archive import ContainerArchive
 from orchestrator.kubelet.pods.clock_shift import shift_deadlines
 from orchestrator.kubelet.pods.events import PodEventReporter
 from orchestrator.kubelet.pods.executor import ActionExecutor
@@ -99,8 +100,8 @@ class PodSubsystems(NamedTuple):
 class Kubelet(Reflector):
     """The actor of one node.
 
-    ``runtime``, ``prober``, ``manifests`` and ``images`` belong to this node and outlive the actor. All kubelets of the
-    process share ``registrations`` and ``heartbeats``. ``clock`` defaults to the system's.
+    ``runtime``, ``prober``, ``manifests``, ``images`` and ``archive`` belong to this node and outlive the actor. All
+    kubelets of the process share ``registrations`` and ``heartbeats``. ``clock`` defaults to the system's.
     """
 
     backoff_max_seconds = 10.0
@@ -109,6 +110,7 @@ class Kubelet(Reflector):
     # Few nodes use these attributes. As class-level defaults they cost the other nodes no memory.
     _manifests: ManifestReader | None = None
     _images: ImageCollector | None = None
+    _archive: ContainerArchive | None = None
     _static: StaticPodManager | None = None
     _housekeeping: Housekeeping | None = None
     _shutdown: NodeShutdown | None = None
@@ -128,10 +130,11 @@ class Kubelet(Reflector):
         *,
         manifests: ManifestReader | None = None,
         images: ImageCollector | None = None,
+        archive: ContainerArchive | None = None,
     ) -> None:
         super().__init__(client)
-        if manifests is not None or images is not None:
-            self._manifests, self._images = manifests, images
+        if manifests is not None or images is not None or archive is not None:
+            self._manifests, self._images, self._archive = manifests, images, archive
         self._clock = clock
         self._registrations = registrations
         self._heartbeats = heartbeats
@@ -205,7 +208,7 @@ class Kubelet(Reflector):
             images=create_image_provider(self._runtime, self._images),
             max_restart_seconds=self._config.settings.max_restart_seconds,
         )
-        pod_worker = PodWorker(self._runtime, executor, probes, writer, clock)
+        pod_worker = PodWorker(self._runtime, executor, probes, writer, clock, self._archive)
         placement = NodeFitChecker(self._client, self._config.name, clock)
         return PodSubsystems(pod_worker, writer, WakeQueue(clock, self._send_wake), resizer, placement)
 
@@ -255,7 +258,7 @@ class Kubelet(Reflector):
         terminations = None if self._pod_services is None else self._pod_services.pod_worker.terminations
         mirrors = None if self._static is None else self._static.mirrors
         parts = (self.context, self._config, self._runtime, self._volume_manager, self._pod_states)
-        return NodeRequestHandler(*parts, terminations, mirrors, self._images)
+        return NodeRequestHandler(*parts, terminations, mirrors, self._images, self._archive)
 
     def _start_housekeeping(self) -> None:
         if self._housekeeping is None:
@@ -634,4 +637,12 @@ class Kubelet(Reflector):
 
     def _build_status(self) -> KubeletStatus:
         driving = sum(pod_state.syncing for pod_state in self._pod_states.values())
-        return KubeletStatus(self._config.name, len(self._pod_states), driving, bool(self._node.uid))
+        return KubeletStatus(
+            self._config.name, len(self._pod_states), driving, bool(self._node.uid), self._has_reported()
+        )
+
+    def _has_reported(self) -> bool:
+        if not self._listed or any(state.observed.lost_containers is None for state in self._pod_states.values()):
+            return False
+        are_mirrors_written = self._static is None or self._static.mirrors.is_idle
+        return are_mirrors_written and (self._pod_services is None or self._pod_services.writer.is_idle)

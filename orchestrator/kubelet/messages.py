@@ -69,6 +69,8 @@ class KubeletStatus(msgspec.Struct, frozen=True):
     pods: int
     driving: int
     registered: bool
+    reported: bool = True
+    """Whether the API server has been told what the kubelet found of each of its pods."""
 
 
 class Describe(Ask[KubeletStatus], wire_name="orchestrator.kubelet.messages.Describe"):

@@ -16,6 +16,7 @@ from orchestrator.client.nodes.volumes import ManageVolumeDirectory, VolumeDirec
 from orchestrator.kubelet.images.manager import list_images, load_images, remove_image
 from orchestrator.kubelet.node.objects import NodeConfig
 from orchestrator.kubelet.node.usage import collect_node_usage, collect_pod_usages
+from orchestrator.kubelet.pods.archive import ContainerArchive
 from orchestrator.kubelet.pods.state import PodState
 from orchestrator.kubelet.pods.terminations import TerminationCounter
 from orchestrator.kubelet.runtime.runtime import Runtime
@@ -40,6 +41,7 @@ class NodeRequestHandler(NamedTuple):
     terminations: TerminationCounter | None
     mirrors: MirrorPodManager | None
     images: ImageCollector | None
+    archive: ContainerArchive | None = None
 
     async def handle_request(self, request: NodeRequest, now: float) -> Any:
         """Compute the reply to ``request``, which the kubelet's message handler returns."""
@@ -51,7 +53,9 @@ class NodeRequestHandler(NamedTuple):
                 return await self._await_or_defer(self._node_usage(request, now))
             case OpenLog() | OpenExec() | OpenAttach() | OpenPort():
                 own_request = replace(request, pod_uid=self._resolve_mirror_uid(request.pod_uid))
-                opening = open_session(own_request, self.pod_states, runtime, context, self.config.address)
+                opening = open_session(
+                    own_request, self.pod_states, runtime, context, self.config.address, self.archive
+                )
                 return context.later(opening, "open session")
             case OpenSystemLog():
                 from orchestrator.kubelet.streaming.system_logs import open_system_log

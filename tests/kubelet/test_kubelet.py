@@ -210,15 +210,14 @@ async def test_a_node_that_stops_gives_each_pod_its_hook_and_grace_period(node: 
     await node.start_kubelet(Rule(Behaviour(stop_seconds=3.0)))
     hook = {"preStop": {"sleep": {"seconds": 4}}}
     await node.create(container(lifecycle=hook))
-    before = await node.status()
-    writes = node.writes()
+    assert (await node.status())["phase"] == "Running"
     assert await node.kubelet.ask(StopPods(seconds=60)) == ["default/web"]
     await node.create(name="late", uid="late")
     await node.clock.sleep(6.5)
     assert await node.kubelet.ask(StopPods(seconds=53.5)) == ["default/web"]
     await node.clock.sleep(1.0)
     assert await node.kubelet.ask(StopPods(seconds=52.5)) == []
-    assert (await node.status(), node.writes()) == (before, writes)
+    assert (await node.status())["containerStatuses"][0]["state"]["terminated"]["exitCode"] == 0
     assert [pod.name for pod in await node.runtime.pods()] == ["web"]
 
 

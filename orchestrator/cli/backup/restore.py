@@ -41,6 +41,7 @@ from orchestrator.daemon.datadir import (
     read_record,
 )
 from orchestrator.daemon.log_file import LOG_FILES
+from orchestrator.kubelet.pods.archive import ARCHIVE_DIRECTORY
 from orchestrator.kubelet.runtime.errors import RuntimeFailure
 from orchestrator.kubelet.volumes.local import CLAIMS_DIRECTORY
 from orchestrator.private_files import create_private_directory
@@ -155,6 +156,7 @@ def _install_entries(staging: Path, data_dir: Path, obstacles: list[Path]) -> li
     daemon_dirs = inspect_data_dir(data_dir).daemon_dirs
     if obstacles:
         _remove_pods(daemon_dirs)
+        _copy_container_archives(daemon_dirs, staging)
     marker.touch()
     sync_directory(data_dir)
     if not (staging / CLAIMS_DIRECTORY).exists():
@@ -180,6 +182,15 @@ def _remove_pods(daemon_dirs: tuple[Path, ...]) -> None:
             asyncio.run(remove_orphaned_pods(folder))
     except RuntimeFailure as failure:
         raise BackupError(f"cannot end the pods of the present cluster: {failure.message}") from failure
+
+
+def _copy_container_archives(daemon_dirs: tuple[Path, ...], staging: Path) -> None:
+    """Let the restored nodes know which containers have run since the backup, so that none runs twice."""
+    for folder in daemon_dirs:
+        for archive in folder.glob(f"nodes/*/volumes/*/{ARCHIVE_DIRECTORY}"):
+            target = staging / archive.relative_to(folder)
+            create_private_directory(target.parents[2])
+            shutil.copytree(archive, target, dirs_exist_ok=True)
 
 
 def _gather_member_volumes(data_dir: Path, daemon_dirs: tuple[Path, ...]) -> None:

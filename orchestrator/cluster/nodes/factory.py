@@ -28,7 +28,7 @@ from orchestrator.cluster.network.dual_stack import get_pod_ipv6_range
 from orchestrator.cluster.nodes.engines import check_docker, choose_runtime, describe_process_fallback
 from orchestrator.cluster.nodes.node_settings import load_node_settings, open_static_manifests
 from orchestrator.cluster.nodes.shutdown import is_machine_shutting_down, shut_down_nodes
-from orchestrator.cluster.nodes.stopping import PodStopOptions, remove_pods, stop_pods
+from orchestrator.cluster.nodes.stopping import PodStopOptions, remove_pods, stop_pods, wait_for_statuses
 from orchestrator.cluster.owner_labels import CONTAINERS_DIRECTORY, CRI_DIRECTORY, compute_owner_hash
 from orchestrator.controllers.stages.claims import StageClaims
 from orchestrator.extras import format_install_command
@@ -39,6 +39,7 @@ from orchestrator.kubelet.node.heartbeats import HeartbeatScheduler
 from orchestrator.kubelet.node.objects import KUBELET_PORT, NodeConfig, count_heartbeat_slots
 from orchestrator.kubelet.node.registrations import RegistrationLimiter
 from orchestrator.kubelet.node.skewed_clock import SkewedClock
+from orchestrator.kubelet.pods.archive import ContainerArchive
 from orchestrator.kubelet.probes.prober import Prober, SimulatedProber, SlowProber
 from orchestrator.kubelet.runtime.behaviour import Behaviours, read_rule
 from orchestrator.kubelet.runtime.cri.address import find_socket, is_installed
@@ -119,7 +120,8 @@ class NodeFactory:
         """Applies the NetworkPolicies to a pod before its containers start. None if policies are not enforced."""
         self._isolation: IsolationPolicy
         """The confinement of pods of the process runtime; ``prepare`` sets it before nodes are created."""
-        self._runtimes: list[Runtime] = []
+        self._runtimes: list[tuple[Runtime, ContainerArchive]] = []
+        self._have_pods_stopped = False
         self._engine: DockerEngine | None = None
         """The Docker engine of all nodes."""
         self._docker_network: DockerNetwork | None = None
@@ -257,17 +259,24 @@ class NodeFactory:
 
     async def stop_pods(self, kubelets: Sequence[Ref[KubeletRequest]]) -> None:
         """Let the pods end unless ``keep_containers`` is set. Call it while ``kubelets`` run. The pods stay in the
-        store and run again at the next start, unless the machine shuts down: then they fail."""
+        store and follow their restart policy at the next start, unless the machine shuts down: then they fail."""
         if self._config.data_dir is not None and await is_machine_shutting_down(self._config):
             self.keep_containers = False
             await shut_down_nodes(kubelets, self.stopping, self._clock)
-        if self._runtimes and not self.keep_containers:
+        if self._runtimes and not self.keep_containers and not self._have_pods_stopped:
             await stop_pods(kubelets, self.stopping, self._clock)
+            await self.wait_for_statuses(kubelets)
+            self._have_pods_stopped = True
+
+    async def wait_for_statuses(self, kubelets: Sequence[Ref[KubeletRequest]]) -> None:
+        """Wait a few seconds at most until the API shows no pod as running whose real containers have ended."""
+        if self._runtimes:
+            await wait_for_statuses(kubelets, self._clock)
 
     async def release(self) -> None:
         """Remove all containers unless ``keep_containers`` is set. Call it after the last kubelet has stopped."""
         if not self.keep_containers:
-            await asyncio.gather(*(remove_pods(runtime, self.stopping) for runtime in self._runtimes))
+            await asyncio.gather(*(remove_pods(runtime, self.stopping, archive) for runtime, archive in self._runtimes))
             if self._runtimes and self._config.data_dir is not None:
                 from orchestrator.cluster.cleanup import release_volume_mounts
 
@@ -453,8 +462,9 @@ class NodeFactory:
         from orchestrator.kubelet.volumes.sources import VolumeSources
         from orchestrator.kubelet.volumes.volumes import PodVolumes
 
-        self._runtimes.append(runtime)
         folder = self._create_node_directory(config)
+        archive = ContainerArchive(folder / "volumes")
+        self._runtimes.append((runtime, archive))
         sources = VolumeSources(client, self._clock)
         plugins = DevicePlugins(folder / "device-plugins", folder / "devices.json") if is_installed() else None
         provider = create_image_provider(runtime, collector)
@@ -486,7 +496,9 @@ class NodeFactory:
         prober = NetworkProber(runtime, config.address)
         shared = (recorder, self._registrations, self.heartbeats)
         parts = (client, config, runtime, prober, volume_manager)
-        return partial(Kubelet, *parts, *shared, manifests=open_static_manifests(config), images=collector)
+        return partial(
+            Kubelet, *parts, *shared, manifests=open_static_manifests(config), images=collector, archive=archive
+        )
 
     def _create_node_directory(self, config: NodeConfig) -> Path:
         if self._config.data_dir is None:

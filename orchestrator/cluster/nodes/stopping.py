@@ -1,4 +1,4 @@
-"""Stops the pods of the nodes of this process when the cluster stops, and removes their containers."""
+"""Stops the pods of the nodes of this process when the cluster stops, records their end and removes them."""
 
 from __future__ import annotations
 
@@ -10,9 +10,10 @@ from dataclasses import dataclass
 from actors import ActorError, Clock, Ref
 from actors.log import Log
 from actors.patterns.many import ask_many
-from orchestrator.kubelet.messages import StopPods
+from orchestrator.kubelet.messages import Describe, StopPods
+from orchestrator.kubelet.pods.archive import ContainerArchive
 from orchestrator.kubelet.runtime.errors import RuntimeFailure
-from orchestrator.kubelet.runtime.runtime import RunState, Runtime
+from orchestrator.kubelet.runtime.runtime import RunState, Runtime, RuntimePod
 
 POLL_SECONDS = 0.1
 REPLY_SECONDS = 5.0
@@ -21,6 +22,10 @@ KILL_SECONDS = 3.0
 """The extra time that kubelets get, after the deadline for stopping pods, to kill the remaining containers."""
 SIGNAL_SECONDS = 3.0
 """Time between the stop signal and the kill for containers that no kubelet has stopped."""
+REPORT_SECONDS = 5.0
+"""How long a start or a stop waits for the kubelets to write the statuses of their pods. The API server may be
+unreachable."""
+REPORT_POLL_SECONDS = 0.02
 MAX_REMOVALS = 8
 """The maximum number of pods removed concurrently. Docker is no faster with more."""
 
@@ -53,12 +58,25 @@ async def stop_pods(kubelets: Sequence[Ref[StopPods]], stopping: PodStopOptions,
         await clock.sleep(POLL_SECONDS)
 
 
-async def remove_pods(runtime: Runtime, stopping: PodStopOptions) -> None:
-    """Remove all pods of a runtime. Containers that no kubelet has stopped get a signal before they are killed."""
+async def wait_for_statuses(kubelets: Sequence[Ref[Describe]], clock: Clock) -> None:
+    """Wait up to ``REPORT_SECONDS`` until the statuses in the API say what the kubelets have found of their pods."""
+    deadline = clock.monotonic() + REPORT_SECONDS
+    while (remaining := deadline - clock.monotonic()) > 0:
+        replies = await ask_many(kubelets, Describe(), remaining)
+        if all(isinstance(reply, ActorError) or reply.reported for reply in replies):
+            return
+        await clock.sleep(REPORT_POLL_SECONDS)
+
+
+async def remove_pods(runtime: Runtime, stopping: PodStopOptions, archive: ContainerArchive | None = None) -> None:
+    """Remove all pods of a runtime, after saving their exits and logs in ``archive``.
+
+    Containers that no kubelet has stopped get a signal before they are killed.
+    """
     try:
         await runtime.start(lambda uid: None)
         await _signal_containers(runtime, min(stopping.seconds, SIGNAL_SECONDS))
-        await _remove_all_pods(runtime, stopping)
+        await _remove_all_pods(runtime, stopping, archive)
     except RuntimeFailure as failure:
         log.error("containers remain", reason=failure.message)
     finally:
@@ -84,18 +102,18 @@ async def _list_running_containers(runtime: Runtime) -> list[str]:
     ]
 
 
-async def _remove_all_pods(runtime: Runtime, stopping: PodStopOptions) -> None:
+async def _remove_all_pods(runtime: Runtime, stopping: PodStopOptions, archive: ContainerArchive | None) -> None:
     pods = await runtime.pods()
     remaining = len(pods)
     limit = asyncio.Semaphore(MAX_REMOVALS)
 
-    async def remove_pod(uid: str) -> None:
+    async def remove_pod(pod: RuntimePod) -> None:
         nonlocal remaining
         async with limit:
             try:
-                await runtime.remove_pod(uid)
+                await _archive_and_remove_pod(runtime, pod, archive)
             except RuntimeFailure as failure:
-                log.error("a pod remains", uid=uid, reason=failure.message)
+                log.error("a pod remains", uid=pod.uid, reason=failure.message)
                 return
         remaining -= 1
         if remaining:
@@ -103,4 +121,19 @@ async def _remove_all_pods(runtime: Runtime, stopping: PodStopOptions) -> None:
 
     async with asyncio.TaskGroup() as group:
         for pod in pods:
-            group.create_task(remove_pod(pod.uid))
+            group.create_task(remove_pod(pod))
+
+
+async def _archive_and_remove_pod(runtime: Runtime, pod: RuntimePod, archive: ContainerArchive | None) -> None:
+    try:
+        if archive is not None:
+            await archive.save_pod(runtime, pod)
+    except OSError as failure:
+        # The runtime then holds the only record of how the containers ended, so they stay, as after a power cut.
+        log.error("a stopped pod remains, because its end was not recorded", uid=pod.uid, reason=str(failure))
+        for container in pod.containers:
+            if container.state is RunState.RUNNING:
+                await runtime.kill_container(container.id)
+        await runtime.stop_sandbox(pod.uid)
+    else:
+        await runtime.remove_pod(pod.uid)

@@ -100,6 +100,7 @@ async def serve_node(
     try:
         await node.system.spawn(build_component_spec(MemoryHousekeeper, "housekeeper"))
         await node.follow_addresses(control.request_restart)
+        await node.components.nodes.wait_for_statuses([node.system.ref(f"nodes/{membership.name}")])
         factory, seconds = node.components.nodes, time.monotonic() - start_time
         ticks = process_start_ticks(os.getpid())
         assert ticks is not None

@@ -39,6 +39,7 @@ async def clean_up_ended_pods(pod_states: Iterable[PodState], runtime: Runtime, 
         except RuntimeFailure as failure:
             log.warning("what an ended pod left was not removed", pod=pod_state.title, reason=failure.message)
         else:
+            observed.lost_containers = observed.archived_containers = ()
             observed.update_from_runtime(None)
             removed = True
     return removed

@@ -33,7 +33,7 @@ from orchestrator.kubelet.pods.action import (
 from orchestrator.kubelet.pods.backoff import increase_backoff
 from orchestrator.kubelet.pods.events import PodEventReporter
 from orchestrator.kubelet.pods.hook import HookRunner
-from orchestrator.kubelet.pods.observed import ContainerState, StartFailure, StopProgress
+from orchestrator.kubelet.pods.observed import ContainerState, ObservedPod, StartFailure, StopProgress
 from orchestrator.kubelet.pods.pod import Container
 from orchestrator.kubelet.pods.resize import POD_LEVEL, with_granted_resources
 from orchestrator.kubelet.pods.resizer import Resizer
@@ -419,7 +419,13 @@ class ActionExecutor:
         await self._runtime.kill_container(container_id)
 
     async def _remove_container(self, pod_state: PodState, action: RemoveContainer) -> None:
-        await self._runtime.remove_container(action.container_id)
+        await self._remove_attempt(pod_state.observed, action.container_id)
+
+    async def _remove_attempt(self, observed: ObservedPod, container_id: str) -> None:
+        if observed.is_lost(container_id):
+            observed.lost_containers = tuple(lost for lost in observed.lost_containers or () if lost.id != container_id)
+        else:
+            await self._runtime.remove_container(container_id)
 
     async def _resize_container(self, pod_state: PodState, action: ResizeContainer) -> None:
         await self._resizer.resize_container(pod_state, action.name)
@@ -433,7 +439,7 @@ class ActionExecutor:
             local_state.next_attempt = container.attempt + 1
             local_state.backoff = increase_backoff(local_state.backoff, self._clock.time(), self._max_restart_seconds)
         for container_id in action.container_ids:
-            await self._runtime.remove_container(container_id)
+            await self._remove_attempt(pod_state.observed, container_id)
 
     async def _remove_pod(self, pod_state: PodState, action: RemovePod) -> None:
         if not pod_state.observed.object_deleted and (

@@ -98,22 +98,33 @@ class ObservedPod(msgspec.Struct, gc=False):
     resize: ResizeState | None = None
     """The state of an unfinished in-place resize; None if the containers have the resources in the spec."""
     stop_by: float | None = None
-    """When the pod must have ended because its node stops. It stays in the API and runs again at the next start."""
+    """When the pod must have ended because its node stops. It stays in the API, and its restart policy applies at the
+    next start."""
+    lost_containers: tuple[RuntimeContainer, ...] | None = None
+    """The attempts that ended before this kubelet started and that the runtime no longer has, such as after ``podium
+    down``. None until the pod is first observed."""
+    archived_containers: tuple[RuntimeContainer, ...] = ()
+    """What the node's ``ContainerArchive`` has of the pod."""
 
     def update_from_runtime(self, runtime_pod: RuntimePod | None) -> None:
         """Store the runtime's report. None: the runtime does not have the pod."""
-        if runtime_pod is None:
-            self.sandbox, self.containers, self.previous_containers = None, {}, {}
-            return
-        self.sandbox = runtime_pod.sandbox
+        self.sandbox, attempts = (None, ()) if runtime_pod is None else (runtime_pod.sandbox, runtime_pod.containers)
+        if self.lost_containers:
+            unique = {
+                (container.attempt, container.name): container for container in (*attempts, *self.lost_containers)
+            }
+            attempts = tuple(unique[key] for key in sorted(unique))
         containers: dict[str, RuntimeContainer] = {}
         former: dict[str, RuntimeContainer] = {}
-        for container in runtime_pod.containers:
+        for container in attempts:
             before = containers.get(container.name)
             if before is not None:
                 former[container.name] = before
             containers[container.name] = container
         self.containers, self.previous_containers = containers, former or NO_CONTAINERS
+
+    def is_lost(self, container_id: str) -> bool:
+        return any(container.id == container_id for container in self.lost_containers or ())
 
     def container_state(self, name: str) -> ContainerState:
         """The notes on a container, created at the first call."""

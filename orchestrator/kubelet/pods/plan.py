@@ -15,13 +15,22 @@ from orchestrator.kubelet.pods.action import Action
 from orchestrator.kubelet.pods.observed import ContainerState, ObservedPod, TerminationVerdict
 from orchestrator.kubelet.pods.pod import Container, Pod, is_sidecar
 from orchestrator.kubelet.pods.resize import plan_pod_level_resize, plan_resize
-from orchestrator.kubelet.pods.restart import find_restart_all_trigger, next_restart_time, should_restart
+from orchestrator.kubelet.pods.restart import (
+    find_restart_all_trigger,
+    get_restart_policy,
+    next_restart_time,
+    should_restart,
+)
 from orchestrator.kubelet.pods.termination_plan import plan_container_stop, plan_termination
 from orchestrator.kubelet.runtime.runtime import RunState
 from orchestrator.kubelet.runtime.runtime import RuntimeContainer as RuntimeContainer
 from orchestrator.kubelet.status.phase import has_ended, is_terminal
 
 DEADLINE_MESSAGE = "Pod was active on the node longer than the specified deadline"
+SANDBOX_LOST = TerminationVerdict(
+    "SandboxLost",
+    "The pod's sandbox ended after an init container had run, and restartPolicy Never forbids a second run",
+)
 
 
 class PodPlan(msgspec.Struct, frozen=True):
@@ -65,11 +74,26 @@ def plan_pod(pod: Pod, observed: ObservedPod, now: float) -> PodPlan:
         plan_termination(pod, observed, now, builder)
         return builder.build()
     source = find_restart_all_trigger(pod, observed)
-    if source is None:
-        _plan_running(pod, observed, now, builder)
-    else:
+    if source is not None:
         _plan_reset(source, observed, now, builder)
+    elif pod.spec.init_containers and _has_lost_initialization(pod, observed):
+        return PodPlan(verdict=SANDBOX_LOST)
+    else:
+        _plan_running(pod, observed, now, builder)
     return builder.build()
+
+
+def _has_lost_initialization(pod: Pod, observed: ObservedPod) -> bool:
+    """Whether a pod that never restarts would start its main containers without the work of an init container."""
+    if pod.spec.restart_policy != "Never" or (observed.sandbox is not None and observed.sandbox.ready):
+        return False
+    if any(container.name in observed.containers for container in pod.spec.containers):
+        return False
+    return any(
+        current.state is RunState.EXITED and current.exit_code == 0
+        for container in pod.init_containers()
+        if get_restart_policy(pod, container) == "Never" and (current := observed.containers.get(container.name))
+    )
 
 
 def _plan_reset(source: RuntimeContainer, observed: ObservedPod, now: float, builder: _PlanBuilder) -> None:
@@ -145,6 +169,7 @@ def _plan_init(pod: Pod, observed: ObservedPod, now: float, builder: _PlanBuilde
     """Plan the init containers. True if the main containers may run.
 
     Init containers run again in each new sandbox, such as after a reboot, because their work may have been lost.
+    Those with the restart policy Never do not.
     """
     init = pod.spec.init_containers
     if not init:
@@ -162,7 +187,7 @@ def _plan_init(pod: Pod, observed: ObservedPod, now: float, builder: _PlanBuilde
         if current is None or current.state is not RunState.EXITED or current.exit_code != 0:
             _plan_container(pod, container, observed, now, builder, init=True)
             return False
-        if not observed.is_in_current_sandbox(container.name):
+        if not observed.is_in_current_sandbox(container.name) and get_restart_policy(pod, container) != "Never":
             _plan_next_attempt(container, observed, now, builder)
             return False
     return True

@@ -23,8 +23,18 @@ def should_restart(pod: Pod, container: Container, exit_code: int, *, init: bool
         return False
     if container.restart_policy_rules and restart_rule_action(container, exit_code):
         return True
-    policy = container.restart_policy or pod.spec.restart_policy
+    policy = get_restart_policy(pod, container)
     return policy == "Always" or (policy == "OnFailure" and exit_code != 0)
+
+
+def get_restart_policy(pod: Pod, container: Container) -> str:
+    return container.restart_policy or pod.spec.restart_policy
+
+
+def has_final_exits(pod: Pod) -> bool:
+    """Whether an exit can forbid a container of the pod to start again."""
+    containers = (*pod.init_containers(), *pod.spec.containers)
+    return any(get_restart_policy(pod, container) != "Always" for container in containers)
 
 
 def restart_rule_action(container: Container, exit_code: int) -> str:

@@ -4,9 +4,11 @@ from __future__ import annotations
 
 from actors import Clock
 from actors.log import Log
+from orchestrator.kubelet.pods.archive import ContainerArchive, select_latest_attempts
 from orchestrator.kubelet.pods.executor import ActionExecutor
 from orchestrator.kubelet.pods.plan import plan_pod
-from orchestrator.kubelet.pods.pruned import restore_pruned_containers
+from orchestrator.kubelet.pods.pruned import restore_lost_containers, restore_pruned_containers
+from orchestrator.kubelet.pods.restart import has_final_exits
 from orchestrator.kubelet.pods.state import PodState
 from orchestrator.kubelet.pods.terminations import TerminationCounter
 from orchestrator.kubelet.probes.manager import ProbeManager
@@ -33,11 +35,18 @@ class PodWorker:
     """Brings pods to their specified state. There is one per kubelet, which never syncs a pod twice at the same
     time."""
 
-    __slots__ = ("_clock", "_executor", "_probes", "_runtime", "_writer", "terminations")
+    __slots__ = ("_archive", "_clock", "_executor", "_probes", "_runtime", "_writer", "terminations")
 
     def __init__(
-        self, runtime: Runtime, executor: ActionExecutor, probes: ProbeManager, writer: StatusWriter, clock: Clock
+        self,
+        runtime: Runtime,
+        executor: ActionExecutor,
+        probes: ProbeManager,
+        writer: StatusWriter,
+        clock: Clock,
+        archive: ContainerArchive | None = None,
     ) -> None:
+        self._archive = archive
         self._runtime = runtime
         self._executor = executor
         self._probes = probes
@@ -85,9 +94,21 @@ class PodWorker:
         """Make and execute one plan. True if another one must follow at once."""
         pod, observed, now = pod_state.pod(), pod_state.observed, self._clock.time()
         before = observed.containers
-        observed.update_from_runtime(await self._runtime.observe(pod_state.uid))
+        runtime_pod = await self._runtime.observe(pod_state.uid)
+        is_first = observed.lost_containers is None
+        if is_first:
+            if self._archive is not None:
+                observed.archived_containers = await self._archive.load_containers(pod_state.uid)
+            from_status = runtime_pod is None or not self._runtime.does_io
+            restore_lost_containers(pod, observed, runtime_pod, now, from_status=from_status)
+        observed.update_from_runtime(runtime_pod)
         if self._runtime.does_io:
             restore_pruned_containers(pod_state.pod(), observed, before, self._clock.time())
+            has_sandbox = observed.sandbox is not None and observed.sandbox.ready
+            if observed.containers and (observed.stop_by is not None or (is_first and not has_sandbox)):
+                self._publish_status(pod_state)  # The stored status may still say that the pod runs.
+        if self._archive is not None and (observed.archived_containers or has_final_exits(pod)):
+            await self._archive_containers(self._archive, pod_state)
         self.terminations.count_exits(pod, before, observed.containers)
         ending = observed.is_ending(pod)
         if ending and observed.terminating_since is None:
@@ -117,6 +138,18 @@ class PodWorker:
         if observed.container_states and not ending:
             self._executor.report_back_off(pod_state, now)
         return pod_state.needs_resync or (changed and _needs_plan(pod_state, wake_at, now))
+
+    async def _archive_containers(self, archive: ContainerArchive, pod_state: PodState) -> None:
+        """Record starts and exits on the disk, where they outlast both the runtime's containers and the status."""
+        observed = pod_state.observed
+        containers = select_latest_attempts((*observed.previous_containers.values(), *observed.containers.values()))
+        if set(containers) == set(observed.archived_containers):
+            return
+        try:
+            await archive.save_containers(pod_state.uid, containers)
+            observed.archived_containers = containers
+        except OSError as failure:  # The pod must go on, also to free a full disk. The next plan tries again.
+            log.warning("containers were not recorded", pod=pod_state.title, reason=str(failure))
 
     def _publish_status(self, pod_state: PodState) -> None:
         self._writer.mark_dirty(pod_state)

@@ -108,6 +108,11 @@ class MirrorPodManager:
         """The uids of static pods whose mirror does not say that they have ended."""
         return {_static_pod_uid(mirror) for mirror in self._mirror_pods.values() if not is_terminal(mirror.pod())}
 
+    @property
+    def is_idle(self) -> bool:
+        """Whether all changes of mirror pods are written."""
+        return not self._writing
+
     def _mark_dirty(self, title: str) -> None:
         self._dirty.add(title)
         if not self._writing:

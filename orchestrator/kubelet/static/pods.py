@@ -121,7 +121,7 @@ class StaticPodManager:
                 del self._pod_states[pod_state.title]
                 self.mirrors.remove_static_pod(pod_state)
                 self._context.ref.tell_nowait(ManifestsChanged())
-        elif pod_state.observed.stop_by is None:
+        elif pod_state.observed.stop_by is None or pod_state.observed.containers:
             update = pod_state.build_status_update(
                 build_pod_status(pod_state.pod(), pod_state.observed, self._host, self._clock.time())
             )

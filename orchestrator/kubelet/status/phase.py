@@ -1,13 +1,13 @@
 """The phase of a pod, and whether it has ended. Pure.
 
-Pending: an init container has not finished or a main container has not started yet. Running: a container runs or will
-be restarted. Succeeded or Failed: all containers have ended for good.
+Pending: an init container has not finished, or a main container has not started yet in the pod's present sandbox.
+Running: a container runs or will be restarted. Succeeded or Failed: all containers have ended for good.
 """
 
 from __future__ import annotations
 
 from orchestrator.kubelet.pods.observed import ObservedPod
-from orchestrator.kubelet.pods.pod import Pod, is_sidecar
+from orchestrator.kubelet.pods.pod import Container, Pod, is_sidecar
 from orchestrator.kubelet.pods.restart import should_restart
 from orchestrator.kubelet.runtime.runtime import RunState
 
@@ -77,15 +77,24 @@ def compute_phase(pod: Pod, observed: ObservedPod) -> str:
         return "Failed" if has_init_failed(pod, observed) or _has_failed_container(pod, observed) else "Succeeded"
     if observed.terminating_since is not None and pod.deleting:
         return _phase_of_deleted(pod, observed, alive=alive)
-    if not is_initialized(pod, observed):
+    if not is_initialized(pod, observed) or (observed.stop_by is not None and not alive):
         return "Pending"
     for container in pod.spec.containers:
         current = observed.containers.get(container.name)
         if current is None and pod.last_container_status(container.name):
             continue  # The container ran before and is started again, such as after a reboot.
-        if current is None or (current.state is RunState.CREATED and current.attempt == 0):
+        if current is None or (current.state is not RunState.RUNNING and _awaits_start(pod, container, observed)):
             return "Pending"
     return "Running"
+
+
+def _awaits_start(pod: Pod, container: Container, observed: ObservedPod) -> bool:
+    """Whether a main container that does not run has yet to start in the pod's present sandbox."""
+    current = observed.containers[container.name]
+    if current.state is RunState.CREATED:
+        return current.attempt == 0 or pod.status.get("phase") == "Pending"
+    restarts = should_restart(pod, container, current.exit_code, init=False)
+    return restarts and not observed.is_in_current_sandbox(container.name)
 
 
 def _phase_of_deleted(pod: Pod, observed: ObservedPod, *, alive: bool) -> str:

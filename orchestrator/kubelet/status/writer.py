@@ -74,6 +74,11 @@ class StatusWriter:
         else:
             self._dirty[pod_state.uid] = pod_state
 
+    @property
+    def is_idle(self) -> bool:
+        """Whether the API server has answered the writes of all marked pods."""
+        return not self._dirty and not self._flushing
+
     def flush_soon(self) -> None:
         """Begin to write the pending statuses. If a batch is already being written, they go with the next one."""
         if self._dirty and not self._flushing:
@@ -125,13 +130,14 @@ class StatusWriter:
             requests.append(attach_cause(pod_state.build_delete_request(), pod_state.title, pod_state.revision))
             writes.append(_PendingWrite(pod_state, None))
             return
-        if pod_state.observed.object_deleted or pod_state.observed.stop_by is not None:
+        observed = pod_state.observed
+        if observed.object_deleted or (observed.stop_by is not None and not observed.containers):
             return
         pod = pod_state.pod()
-        if pod.status.get("phase") in ("Succeeded", "Failed") and not pod_state.observed.containers:
+        if pod.status.get("phase") in ("Succeeded", "Failed") and not observed.containers:
             pod_state.drop_decoded_view()  # the pod has ended and its containers are removed: its last status is final
             return
-        status: Object = build_pod_status(pod, pod_state.observed, self._host, now)
+        status: Object = build_pod_status(pod, observed, self._host, now)
         if self._devices is not None:
             self._devices.add_health_to_status(pod_state.uid, status)
         update = pod_state.build_status_update(status)

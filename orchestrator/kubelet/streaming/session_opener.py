@@ -3,11 +3,12 @@
 from __future__ import annotations
 
 import os
-from collections.abc import Mapping
+from collections.abc import AsyncIterator, Mapping
 from typing import Any, Protocol, runtime_checkable
 
 from actors import Context, Refused, temporary
 from orchestrator.client.nodes.sessions import OpenAttach, OpenExec, OpenLog, OpenPort, SessionOpened
+from orchestrator.kubelet.pods.archive import ContainerArchive
 from orchestrator.kubelet.pods.state import PodState
 from orchestrator.kubelet.runtime.errors import RuntimeFailure
 from orchestrator.kubelet.runtime.runtime import LogOptions, RunState, Runtime, RuntimeContainer
@@ -35,7 +36,12 @@ OpenRequest = OpenLog | OpenExec | OpenAttach | OpenPort
 
 
 async def open_session(
-    message: OpenRequest, pod_states: Mapping[str, PodState], runtime: Runtime, context: Context, host: str
+    message: OpenRequest,
+    pod_states: Mapping[str, PodState],
+    runtime: Runtime,
+    context: Context,
+    host: str,
+    archive: ContainerArchive | None = None,
 ) -> SessionOpened:
     """Start the child actor for a session. Raises ``Refused`` with not-found, not-running or failed."""
     pod_state = pod_states.get(message.pod_uid)
@@ -44,17 +50,19 @@ async def open_session(
     if len(context.children) >= MAX_SESSIONS:
         raise Refused("failed", f"expected at most {MAX_SESSIONS} open sessions on this node, found as many")
     try:
-        stream = await _open_stream(message, pod_state, runtime, host)
+        stream = await _open_stream(message, pod_state, runtime, host, archive)
     except (RuntimeFailure, OSError) as failure:
         raise Refused("failed", str(failure)) from failure
     session = await context.spawn(SessionActor, stream, message.subscriber, restart=temporary)
     return SessionOpened(session)
 
 
-async def _open_stream(message: OpenRequest, pod_state: PodState, runtime: Runtime, host: str) -> Any:
+async def _open_stream(
+    message: OpenRequest, pod_state: PodState, runtime: Runtime, host: str, archive: ContainerArchive | None
+) -> Any:
     match message:
         case OpenLog():
-            return LogStream(runtime.logs(_find_log_container(message, pod_state).id, _log_options(message)))
+            return LogStream(_open_log(message, pod_state, runtime, archive))
         case OpenExec():
             running = _require_running_container(pod_state, message.container)
             session = await runtime.open_exec(running.id, message.command, tty=message.tty, stdin=message.stdin)
@@ -79,6 +87,22 @@ async def _open_stream(message: OpenRequest, pod_state: PodState, runtime: Runti
             return ProgramStream(session, stdout=True, stderr=False)
 
 
+def _open_log(
+    message: OpenLog, pod_state: PodState, runtime: Runtime, archive: ContainerArchive | None
+) -> AsyncIterator[bytes]:
+    container, options = _find_log_container(message, pod_state), _log_options(message)
+    if not pod_state.observed.is_lost(container.id):
+        return runtime.logs(container.id, options)
+    if archive is None or (chunks := archive.open_log(container, options)) is None:
+        raise _build_missing_log_error(container.name, pod_state)
+    return chunks
+
+
+def _build_missing_log_error(name: str, pod_state: PodState) -> Refused:
+    text = f'container "{name}" in pod "{pod_state.name}" is terminated, and the node has no log of it'
+    return Refused("not-running", text)
+
+
 def _find_log_container(message: OpenLog, pod_state: PodState) -> RuntimeContainer:
     name, observed = message.container, pod_state.observed
     container = observed.previous_containers.get(name) if message.previous else observed.containers.get(name)
@@ -90,8 +114,7 @@ def _find_log_container(message: OpenLog, pod_state: PodState) -> RuntimeContain
     if pod_state.pod().container(name) is None:
         raise Refused("not-found", f"container {name} is not valid for pod {pod_state.name}")
     if is_terminal(pod_state.pod()):
-        text = f'container "{name}" in pod "{pod_state.name}" is terminated, and the node has no log of it'
-        raise Refused("not-running", text)
+        raise _build_missing_log_error(name, pod_state)
     raise Refused(
         "not-running",
         f'container "{name}" in pod "{pod_state.name}" is waiting to start: {_waiting_reason(pod_state, name)}',
