@@ -25,19 +25,24 @@ def create_private_directory(path: Path) -> None:
         directory.mkdir(DIRECTORY_MODE, exist_ok=True)
 
 
-def restrict_to_owner(path: Path) -> None:
-    """Take all permissions from other users, or log a warning. The target of a link is not Podium's and stays."""
+def restrict_to_owner(path: Path) -> bool:
+    """Take all permissions from other users, or log a warning and return False.
+
+    The target of a link is not Podium's and stays.
+    """
     try:
         mode = path.lstat().st_mode
         if mode & 0o077 and not stat.S_ISLNK(mode):
             path.chmod(stat.S_IMODE(mode) & ~0o077)
     except FileNotFoundError:
-        return
+        pass
     except OSError as error:
         from actors.log import Log  # Client commands import this module, and must start without the actor library.
 
         message = "other users may be able to read a private file; run `chmod go=` on the file as its owner"
         Log(name="orchestrator.files").warning(message, path=str(path), reason=error.strerror)
+        return False
+    return True
 
 
 def write_private_file(path: Path, data: bytes, *, mode: int = FILE_MODE) -> None:

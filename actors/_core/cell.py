@@ -285,9 +285,14 @@ class Cell:
         assert restart_manager, "only a child can end"
         restart_manager.on_instance_ended(self, exit_)
 
-    def _report_crash(self, exit_: Exit, error: BaseException | None) -> None:
+    def _count_crash(self, exit_: Exit) -> None:
         self.crashes += 1
         self.system.crashes += 1
+        for listener in self.system.crash_listeners:
+            listener(self.path, exit_)
+
+    def _report_crash(self, exit_: Exit, error: BaseException | None) -> None:
+        self._count_crash(exit_)
         log.error(
             "actor crashed",
             actor=self.path,
@@ -303,8 +308,7 @@ class Cell:
     def fail_restart(self, exit_: Exit) -> None:
         """The start of the next instance failed, which counts as a crash after a lifetime of 0 seconds."""
         self.start_failed = True
-        self.crashes += 1
-        self.system.crashes += 1
+        self._count_crash(exit_)
         if self.state is STARTING:  # In any other state the actor was stopped during the start.
             self.become_ended()
             self.exit = exit_

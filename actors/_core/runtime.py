@@ -79,6 +79,8 @@ class Runtime(ABC):
         self.cells: dict[str, Cell] = {}
         self.envelopes: dict[type[Message], bytes] = {}
         self.spawned = self.restarts = self.crashes = 0
+        self.crash_listeners: list[Callable[[str, Exit], object]] = []
+        """Each is called with the path and the exit of an instance that has crashed or failed to restart."""
         self.context = contextvars.Context()
         self._ended_totals: dict[str, list[Any]] = {}  # the counts of dead actors by kind
         self._tasks: dict[asyncio.Task[Any], None] = {}

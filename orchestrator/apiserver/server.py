@@ -107,6 +107,7 @@ from orchestrator.apiserver.writes.template_cache import WriteTemplateCache
 from orchestrator.apiserver.writes.write import Auditor
 from orchestrator.client.node_requests import NodeRequest
 from orchestrator.client.protocol import ApiRequest, BatchRequest, Response, Verb
+from orchestrator.health import BackgroundWork
 from orchestrator.store.archive.protocol import RecorderRequest
 from orchestrator.store.local_access import KeyReader, LocalAccess
 from orchestrator.store.protocol import Changes, StoreRequest, Unwatch, Watch, WatchCredit, WatchEnded, WatchFrame
@@ -121,6 +122,11 @@ if TYPE_CHECKING:
 
 WITHDRAW_SECONDS = 1.0
 """How long a stopping server tries to remove its address from the Service."""
+OWN_ENDPOINT = BackgroundWork(
+    "api-endpoint",
+    "this API server's address is not kept in the Service default/kubernetes",
+    "check that the store has a majority and free space",
+)
 
 
 class ApiServer(Actor):
@@ -551,8 +557,10 @@ class ApiServer(Actor):
         while True:
             try:
                 await endpoints.reconcile()
+                OWN_ENDPOINT.report_success()
             except errors.StatusError as error:
                 self.context.log.warning("its address is not kept in default/kubernetes", reason=str(error))
+                OWN_ENDPOINT.report_failure(error)
             await self.context.clock.sleep(RECONCILE_SECONDS)
 
     async def stop(self, exit: Exit) -> None:

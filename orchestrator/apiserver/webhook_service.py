@@ -22,6 +22,10 @@ class WebhookService:
     def __init__(self, access: ClusterAccess) -> None:
         self._access = access
 
+    @property
+    def url(self) -> str:
+        return self._access.server
+
     @cached_property
     def _tls_context(self) -> ssl.SSLContext | bool:
         return create_tls_context(self._access) or False

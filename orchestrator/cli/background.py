@@ -8,6 +8,7 @@ import select
 import subprocess
 import sys
 import time
+from contextlib import suppress
 from pathlib import Path
 from typing import Any
 
@@ -18,6 +19,8 @@ from orchestrator.private_files import create_private_directory, open_private_fi
 
 START_SECONDS = 60.0
 """How long a daemon may take until its API answers. Replaying a large log takes far less."""
+EXIT_SECONDS = 2.0
+MAX_LOG_TAIL_BYTES = 2000
 POLL_SECONDS = 0.1
 
 
@@ -50,6 +53,7 @@ def launch_daemon(
         ) from error
     read_fd, write_fd = os.pipe()
     with log:
+        log_offset = log.tell()
         process = subprocess.Popen(
             [sys.executable, "-m", module_arguments[0], "--ready-fd", str(write_fd), *module_arguments[1:]],
             stdin=subprocess.DEVNULL,
@@ -63,6 +67,9 @@ def launch_daemon(
     report = read_startup_report(read_fd, wait_seconds)
     if report.get("error"):
         raise CommandError(f"{command}: {report['error']}")
+    if not report:  # A process that ends closes the pipe shortly before its exit code is available.
+        with suppress(subprocess.TimeoutExpired):
+            process.wait(EXIT_SECONDS)
     record = datadir.read_record(data_dir)
     if (
         record is None
@@ -73,9 +80,25 @@ def launch_daemon(
             f"{command}: the member in {data_dir} runs, and serves as soon as it has caught up with a majority"
         )
     if record is None:
+        reason = explain_missing_report(process, data_dir / "daemon.log", log_offset, wait_seconds)
         process.kill()
-        raise CommandError(f"{command}: the daemon did not come up; {data_dir / 'daemon.log'} says why")
+        raise CommandError(f"{command}: the daemon did not come up: {reason}")
     return record
+
+
+def explain_missing_report(process: subprocess.Popen[bytes], log_path: Path, log_offset: int, seconds: float) -> str:
+    """How a daemon has ended without a report, and the last line that it wrote after ``log_offset``."""
+    code = process.poll()
+    if code is None:
+        outcome = f"it was not ready after {seconds:g} s"
+    else:
+        outcome = f"it ended with code {code}" if code >= 0 else f"it was ended by signal {-code}"
+    lines = []
+    with suppress(OSError), log_path.open("rb") as log:
+        log.seek(max(log_offset, log_path.stat().st_size - MAX_LOG_TAIL_BYTES))
+        lines = log.read().decode(errors="replace").strip().splitlines()
+    last_line = "".join(filter(str.isprintable, lines[-1])) if lines else ""
+    return f"{outcome}; {log_path} ends with: {last_line}" if last_line else outcome
 
 
 def wait_for_starting_daemon(data_dir: Path) -> datadir.DaemonRecord | None:

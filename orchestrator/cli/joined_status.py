@@ -32,6 +32,7 @@ def fetch_node_status(data_dir: Path, running: DaemonRecord, membership: members
         "runtime": running.runtime,
         "certificateRenewal": renewal_time(access.certificate),
         "certificateExpiry": read_validity(access.certificate)[1],
+        "degradations": running.degradations,
     }
     connection = ApiConnection(access, TIMEOUT_SECONDS)
     try:
@@ -71,5 +72,5 @@ def print_node_status(
 
         print(msgspec.json.format(msgspec.json.encode(status)).decode())
     else:
-        print(format_status_line(status, time.time()))
+        print(format_status_line(status, time.time()) + running.format_degradations())
     return 1 if "problem" in status else 0

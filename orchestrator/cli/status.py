@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import argparse
 import shutil
+import sys
 from pathlib import Path
 
 from orchestrator.cli.clusters.arguments import add_data_dir_arguments
@@ -28,6 +29,7 @@ def arguments(parser: argparse.ArgumentParser) -> None:
 
 def run(options: argparse.Namespace) -> int:
     daemon_dir = options.data_dir
+    records: dict[Path, datadir.DaemonRecord] = {}
     if not options.kubeconfig and is_container_cluster(daemon_dir):
         from orchestrator.cli.container.commands import require_running_container
 
@@ -37,6 +39,7 @@ def run(options: argparse.Namespace) -> int:
     elif not options.kubeconfig:
         contents = datadir.inspect_data_dir(options.data_dir)
         daemon_dir, running = find_running_daemon(contents)
+        records = contents.find_running_daemons()
         if contents.kind is datadir.DataDirKind.NODE:
             from orchestrator.cli.joined_status import print_node_status
             from orchestrator.daemon.joining.membership_file import read_membership
@@ -51,12 +54,17 @@ def run(options: argparse.Namespace) -> int:
     connection = ApiConnection(apply_impersonation(access.load_access(file, None, {}, Path.home()), options))
     try:
         status = connection.get(STATUS_PATH)
-    except ApiError as error:
-        if error.code == 404:
+    except CommandError as error:
+        if isinstance(error, ApiError) and error.code == 404:
             raise CommandError(f"{connection.access.server} is not Podium: it does not serve {STATUS_PATH}") from error
+        if not isinstance(error, ApiError) or error.code >= 500:  # The records may name the cause.
+            for degradation in list_recorded_degradations(records):
+                print(degradation.format_line(), file=sys.stderr)
         raise
     finally:
         connection.close()
+    if of_other_members := list_recorded_degradations(records, skipped_dir=daemon_dir):
+        status["degradations"] = [*status.get("degradations", ()), *(entry._asdict() for entry in of_other_members)]
     if options.output == "json":
         import json
 
@@ -72,6 +80,18 @@ def fetch_degradations(connection: ApiConnection) -> list[Degradation]:
         return [Degradation(**entry) for entry in connection.get(STATUS_PATH).get("degradations") or ()]
     except ApiError:
         return []
+
+
+def list_recorded_degradations(
+    records: dict[Path, datadir.DaemonRecord], skipped_dir: Path | None = None
+) -> list[Degradation]:
+    """The degradations in the records of one machine's daemons. Those of several daemons name their directory."""
+    return [
+        Degradation(f"{daemon_dir.name}: " * (len(records) > 1) + entry["problem"], entry["remedy"])
+        for daemon_dir, record in records.items()
+        if daemon_dir != skipped_dir
+        for entry in record.degradations
+    ]
 
 
 def find_running_daemon(contents: datadir.DataDirContents) -> tuple[Path, datadir.DaemonRecord]:

@@ -6,7 +6,7 @@ import textwrap
 from collections.abc import Iterator, Sequence
 from typing import Any, NamedTuple
 
-from orchestrator.cluster.degradation import Degradation
+from orchestrator.cluster.degradation import RENEWAL_PROBLEM, Degradation
 from orchestrator.daemon.progress import format_duration
 
 Object = dict[str, Any]
@@ -34,7 +34,7 @@ def render_status(status: Object, width: int) -> list[str]:
         *format_backlogs(status["tree"]),
         *format_member_problems(status),
         *format_degradations(status, width),
-        *format_certificates(status.get("certificates")),
+        *format_certificates(status.get("certificates"), with_problem=not is_renewal_degraded(status)),
         *unready,
         "",
         *format_queues(status["tree"]),
@@ -102,7 +102,12 @@ def format_degradations(status: Object, width: int) -> Iterator[str]:
         yield from textwrap.wrap(f"{DEGRADED} {Degradation(**entry).format_line()}", width, subsequent_indent="  ")
 
 
-def format_certificates(certificates: Object | None) -> Iterator[str]:
+def is_renewal_degraded(status: Object) -> bool:
+    """Whether a failed renewal has lasted long enough to be among the degradations."""
+    return any(entry["problem"].startswith(RENEWAL_PROBLEM) for entry in status.get("degradations") or ())
+
+
+def format_certificates(certificates: Object | None, *, with_problem: bool = True) -> Iterator[str]:
     """The line about the next expiry, a rotation in progress and a failed renewal, if the server reports them."""
     if certificates is None:
         return
@@ -113,8 +118,8 @@ def format_certificates(certificates: Object | None) -> Iterator[str]:
     if certificates["pendingMembers"]:
         parts.append(f"members without the new keys: {', '.join(map(str, certificates['pendingMembers']))}")
     yield f"certificates: {' · '.join(parts)}"
-    if certificates["problem"]:
-        yield f"certificates cannot be renewed: {certificates['problem']}"
+    if with_problem and certificates["problem"]:
+        yield f"{RENEWAL_PROBLEM}: {certificates['problem']}"
 
 
 def format_components(status: Object) -> Iterator[str]:

@@ -17,6 +17,7 @@ from orchestrator.apimachinery.timestamps import rfc3339_micro
 from orchestrator.client.client import Client
 from orchestrator.client.errors import TransportError
 from orchestrator.client.kinds import LEASES
+from orchestrator.health import BackgroundWork
 
 LEASE_SECONDS = 15.0
 """A holder that has not renewed the lease for this long may be replaced."""
@@ -26,6 +27,11 @@ RETRY_SECONDS = 2.0
 """The interval between attempts to acquire or renew the lease."""
 RELEASE_SECONDS = 2.0
 """The timeout for releasing the lease on stop. A release saves the next leader from waiting for it to expire."""
+ELECTION = BackgroundWork(
+    "leader-election",
+    "the leader of a component cannot be elected",
+    "check that the API server can write the Lease; it needs a majority of the members",
+)
 
 
 class TryAcquire(Tell, wire_name="orchestrator.client.election.Attempt"):
@@ -92,8 +98,10 @@ class LeaderElector(Actor):
         acquired: bool | None = None
         try:
             acquired = await self._acquire_or_renew(started_at)
+            ELECTION.report_success(subject=self._name)
         except (StatusError, TransportError) as failure:
             self.context.log.info("lease not written", lease=self._name, reason=str(failure))
+            ELECTION.report_failure(failure, subject=self._name)
         await self.context.ref.tell(AttemptResult(started_at, acquired))
 
     async def _handle_attempt_result(self, started_at: float, acquired: bool | None) -> None:

@@ -21,6 +21,7 @@ from orchestrator.client.client import Client, Listing
 from orchestrator.client.errors import TransportError
 from orchestrator.client.kinds import Kind
 from orchestrator.client.transport import Subscription
+from orchestrator.health import BackgroundWork
 from orchestrator.keepalive import get_keep_alives
 from orchestrator.store.protocol import Changes, Event, Refusal, WatchEnded, WatchFrame
 
@@ -38,6 +39,13 @@ SILENCE_SLACK_SECONDS = 0.1
 """Tolerance for rounding: a timer of ``SILENCE_SECONDS`` may fire when the clock shows slightly less."""
 EXPIRED = 410
 """HTTP code: the server no longer has the changes since the requested revision."""
+WATCH = BackgroundWork(
+    "watch",
+    "a component cannot watch objects, and acts on old data",
+    "check that the API server is reachable and permits the component to list and watch these objects",
+    min_failures=3,
+    min_seconds=30,
+)
 
 
 class OpenWatch(Tell, wire_name="orchestrator.client.reflector.Open"):
@@ -141,10 +149,16 @@ class Reflector(Actor):
             )
             self._watch = await transport.watch(request, self.context.ref, self._tag)
         except TransportError as failure:
+            WATCH.report_failure(failure, subject=self.context.path)
             self._schedule_watch_retry(str(failure))
         except StatusError as failure:
+            if failure.code == 404:  # The kind is not defined, so there are no objects to miss.
+                WATCH.report_success(subject=self.context.path)
+            else:
+                WATCH.report_failure(failure, subject=self.context.path)
             self._on_watch_rejected(failure)
         else:
+            WATCH.report_success(subject=self.context.path)
             self._failures = self._frames_since_credit = 0
             self._last_frame_at = self.context.clock.monotonic()
 

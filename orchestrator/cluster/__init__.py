@@ -11,7 +11,7 @@ In reading order:
   ``early_listener`` (the port and keys of a cluster that starts later)
 - ``placement`` (assigns components to worker processes), ``membership`` (joins processes to one control
   plane), ``members/`` (members that come, go and move)
-- ``status_report`` (for ``podium status``) with ``degradation``, ``metrics`` (for ``kubectl top``)
+- ``status_report`` (for ``podium status``) with ``degradation`` and ``crash_record``, ``metrics`` (for ``kubectl top``)
 - ``profiling/`` (for ``podium profile``)
 - ``cleanup``, ``owner_labels`` (find and remove what a killed daemon left behind)
 

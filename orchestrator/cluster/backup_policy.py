@@ -9,6 +9,9 @@ from typing import Any
 from orchestrator.cluster.errors import ConfigError
 
 S3_SCHEME = "s3://"
+KEEP_ALL = "all"
+RETENTION_WARNING = "older backups are not deleted"
+"""The words by which the schedule recognizes this warning of ``podium backup create``."""
 FIELD_TYPES = {
     "schedule": str,
     "keep": int,

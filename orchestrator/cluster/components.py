@@ -32,7 +32,8 @@ from orchestrator.client.protocol import Identity, Target, Verb
 from orchestrator.client.recorder import EventClock, EventRecorder
 from orchestrator.client.view import View
 from orchestrator.cluster.config import ClusterConfig
-from orchestrator.cluster.degradation import Degradation
+from orchestrator.cluster.crash_record import CrashRecord
+from orchestrator.cluster.degradation import Degradation, DegradationsByName, flatten_degradations
 from orchestrator.cluster.identities import ADMIN_IDENTITY, build_component_identity, build_node_identity
 from orchestrator.cluster.keys import Pki
 from orchestrator.cluster.members.admission_route import ADMISSION_ACTOR, build_admission_route
@@ -41,10 +42,15 @@ from orchestrator.cluster.metrics import MeasureNow
 from orchestrator.cluster.network.builder import ClusterNetwork, get_advertise_address
 from orchestrator.cluster.network.dual_stack import get_machine_ipv6_pool
 from orchestrator.cluster.nodes.factory import NodeFactory
-from orchestrator.cluster.placement import CONTROLLERS_BY_PART, KUBELET_PREFIX
+from orchestrator.cluster.placement import (
+    CONTROLLERS_BY_PART,
+    KUBELET_PREFIX,
+    format_worker_node_name,
+    list_worker_processes,
+)
 from orchestrator.cluster.profiling.route import build_profile_route
 from orchestrator.cluster.specs import build_component_spec
-from orchestrator.cluster.status_report import ReportMetrics, ReportNow
+from orchestrator.cluster.status_report import ReportDegradations, ReportMetrics, ReportNow, add_worker_degradations
 from orchestrator.health import list_lasting_failures
 from orchestrator.kubelet.node.objects import KUBELET_PORT
 from orchestrator.kubelet.pods.pod import Pod
@@ -123,16 +129,29 @@ class ComponentFactory:
         self._recorders: dict[str, EventRecorder] = {}
         self.manifest_degradations: list[Degradation] = []
         """The manifests that the daemon cannot apply."""
+        self.crashes = CrashRecord(system)
         self._event_clock = EventClock(system.clock)
 
     def list_degradations(self, *, is_starting: bool = False) -> list[Degradation]:
         """The features of this machine's network and nodes that do not work, and the work that keeps failing."""
-        return [
-            *self.network.list_degradations(is_starting=is_starting),
-            *self.nodes.list_degradations(),
-            *self.manifest_degradations,
-            *map(Degradation.from_failure, list_lasting_failures(self._system)),
-        ]
+        return flatten_degradations(self.group_degradations(is_starting))
+
+    def group_degradations(self, is_starting: bool = False) -> DegradationsByName:
+        """The degradations of this process. ``is_starting`` ignores the parts that start in the background."""
+        by_name = {
+            "network": self.network.list_degradations(is_starting=is_starting),
+            "nodes": self.nodes.list_degradations(),
+            "manifests": self.manifest_degradations,
+        }
+        for failure in (*self.crashes.list_crash_loops(), *list_lasting_failures(self._system)):
+            by_name[failure.name] = [*by_name.get(failure.name, ()), Degradation.from_failure(failure)]
+        return {name: degradations for name, degradations in by_name.items() if degradations}
+
+    async def collect_degradations(self, is_starting: bool = False) -> DegradationsByName:
+        """The degradations of this process and of its worker processes."""
+        processes = list_worker_processes(self._config.place.values())
+        workers = [format_worker_node_name(self._home, process) for process in processes]
+        return await add_worker_degradations(self._system, workers, self.group_degradations(is_starting))
 
     def get_factory(self, part: str) -> ActorFactory | None:
         """The factory of a component, by its name in ``--place``; a kubelet's is ``kubelet/NODE``.
@@ -295,6 +314,7 @@ class ComponentFactory:
             tls=self._pki.tls if self._pki else None,
             report=self._request_status_report,
             metrics=self._request_component_metrics,
+            degradations=self._request_degradations,
             local_reads=self.local_reads,
             extra_routes=[
                 *list_ui_routes(self.explain_placement, cluster_name=self._config.name),
@@ -331,6 +351,10 @@ class ComponentFactory:
         reporter: Ref[ReportNow] = self._system.ref("report", self._home)
         report: Object = await reporter.ask(ReportNow(), REPORT_SECONDS)
         return report
+
+    async def _request_degradations(self) -> DegradationsByName:
+        reporter: Ref[ReportDegradations] = self._system.ref("report", self._home)
+        return await reporter.ask(ReportDegradations(), REPORT_SECONDS)
 
     async def _request_component_metrics(self) -> list[ComponentMetrics]:
         reporter: Ref[ReportMetrics] = self._system.ref("report", self._home)

@@ -61,3 +61,8 @@ def _parse_assignment(item: str) -> tuple[str, str]:
     if not equals:
         raise ConfigError("place", f"expected PART=PROCESS, found {item!r}")
     return part, process
+
+
+def format_worker_node_name(daemon_node: str, process: str) -> str:
+    """The name of a worker process, unique among the actor nodes of all members."""
+    return f"{daemon_node}-{process}"

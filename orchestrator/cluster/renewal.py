@@ -18,8 +18,10 @@ from orchestrator.client.client import Client
 from orchestrator.client.errors import TransportError
 from orchestrator.client.kinds import CONFIGMAPS
 from orchestrator.cluster.config import ClusterConfig
+from orchestrator.cluster.degradation import RENEWAL_PROBLEM
 from orchestrator.cluster.keys import Pki, open_key_directory, renew_keys
 from orchestrator.cluster.membership import format_system_name
+from orchestrator.health import BackgroundWork
 from orchestrator.pki.errors import PkiError
 from orchestrator.pki.keyring import Keyring, merge_keyrings
 
@@ -32,6 +34,18 @@ REOFFER_SECONDS = 300.0
 AUTH_CONFIG_MAP = "extension-apiserver-authentication"
 
 MemberLister = Callable[[], Awaitable[Sequence[int]]]
+RENEWAL = BackgroundWork(
+    "certificate-renewal",
+    RENEWAL_PROBLEM,
+    "run `podium certificate check`, and check the space and permissions of the folder `pki` in the data directory",
+    min_seconds=CHECK_SECONDS,
+)
+DISTRIBUTION = BackgroundWork(
+    "key-distribution",
+    "rotated keys are not passed on",
+    "start the members that are missing, or remove them",
+    min_seconds=30,
+)
 
 
 class CheckKeys(Tell, wire_name="orchestrator.cluster.renewal.CheckKeys"):
@@ -116,10 +130,12 @@ class KeyRenewer(Actor):
                 await self.context.blocking(self._on_change)
                 self._published_kubeconfig = self._pki.kubeconfig
             self._problem = ""
+            RENEWAL.report_success()
         except (PkiError, OSError) as error:
             if str(error) != self._problem:
                 self.context.log.warning("certificates cannot be renewed", reason=str(error))
             self._problem = str(error)
+            RENEWAL.report_failure(error)
 
     def _merge_keyring(self, offered: Keyring) -> None:
         directory = open_key_directory(self._config)
@@ -130,27 +146,34 @@ class KeyRenewer(Actor):
         """Pass changed keys on. This is a task, so that two members that offer keys to each other do not deadlock."""
         while True:
             try:
+                problems = []
                 if self._list_members is not None and self._keyring.was_rotated:
                     self._members = [member for member in await self._list_members() if member != self._config.member]
-                    for member in self._members:
-                        await self._offer_keyring(member)
+                    problems = [problem for member in self._members if (problem := await self._offer_keyring(member))]
                 await self._publish_auth_config(client)
             except (ActorError, StatusError, TransportError) as error:
                 self.context.log.info("rotated keys are not distributed yet", reason=str(error))
+                problems = [str(error)]
+            if problems:
+                DISTRIBUTION.report_failure("; ".join(problems))
+            else:
+                DISTRIBUTION.report_success()
             await self.context.clock.sleep(CHECK_SECONDS)
 
-    async def _offer_keyring(self, member: int) -> None:
+    async def _offer_keyring(self, member: int) -> str:
+        """Returns why the member has not confirmed the keyring, or "" if it has."""
         keyring, now = self._keyring, self.context.clock.monotonic()
         confirmed, confirmed_at = self._confirmations.get(member, (None, 0.0))
         if confirmed == keyring and now - confirmed_at < REOFFER_SECONDS:
-            return
+            return ""
         peer: Ref[OfferKeyring] = self.context.system.ref(ACTOR_NAME, node=format_system_name(member))
         try:
             await peer.ask(OfferKeyring(msgspec.json.encode(keyring)), OFFER_TIMEOUT_SECONDS)
-        except ActorError:
-            self._confirmations.pop(member, None)  # The status report names the member.
-        else:
-            self._confirmations[member] = keyring, now
+        except ActorError as error:
+            self._confirmations.pop(member, None)
+            return f"member {member}: {error}"
+        self._confirmations[member] = keyring, now
+        return ""
 
     def _build_auth_config(self) -> dict[str, str]:
         return build_auth_config_data(self._pki.client_authorities, self._pki.front_proxy)

@@ -57,7 +57,12 @@ from orchestrator.cluster.members.node_proxies import MemberNodeProxies
 from orchestrator.cluster.metrics import UsageCollector
 from orchestrator.cluster.nodes.fleet import SimulatedNodeManager
 from orchestrator.cluster.nodes.kwok_stages import build_stage_controller_specs
-from orchestrator.cluster.placement import KUBELET_PREFIX, format_controller_part, list_worker_processes
+from orchestrator.cluster.placement import (
+    KUBELET_PREFIX,
+    format_controller_part,
+    format_worker_node_name,
+    list_worker_processes,
+)
 from orchestrator.cluster.specs import RESTART_BACKOFF, RESTARTS, build_component_spec, build_supervisor
 from orchestrator.cluster.status_report import StatusReportBuilder, StatusReporter
 from orchestrator.controllers.registry import CONTROLLERS
@@ -522,8 +527,7 @@ class ClusterRuntime:
         )
 
     def _format_worker_node_name(self, process: str) -> str:
-        """The name of a worker process, unique among the actor nodes of all members."""
-        return f"{self.system.name}-{process}"
+        return format_worker_node_name(self.system.name, process)
 
     def _build_metrics_supervisor(self) -> Supervisor:
         names, joined, find = self._local_nodes, self._joined_nodes, self._kubelet_ref_lookup
@@ -562,7 +566,13 @@ class ClusterRuntime:
         renewer = self.system.ref(renewal.ACTOR_NAME) if self._build_renewer_specs() else None
         workers = [self._format_worker_node_name(name) for name in list_worker_processes(self.config.place.values())]
         report = StatusReportBuilder(
-            self.system, self.store, self.client, self.system.clock, renewer, self.components.list_degradations, workers
+            self.system,
+            self.store,
+            self.client,
+            self.system.clock,
+            renewer,
+            self.components.group_degradations,
+            workers,
         )
         return build_component_spec(lambda: StatusReporter(report), "report")
 

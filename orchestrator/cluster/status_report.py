@@ -11,14 +11,14 @@ from typing import Any
 
 import msgspec
 
-from actors import Actor, ActorError, Ask, Clock, Node, Ref, System
+from actors import Actor, ActorError, Ask, Clock, Node, Ref, Refused, System
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.client.client import Client
 from orchestrator.client.kinds import NODES, PODS
 from orchestrator.client.metrics.components import ComponentMetrics, Workload, collect_local_metrics
 from orchestrator.client.protocol import Options
 from orchestrator.client.requests import list_
-from orchestrator.cluster.degradation import Degradation
+from orchestrator.cluster.degradation import DegradationsByName, flatten_degradations
 from orchestrator.cluster.membership import format_system_name, is_member_connected
 from orchestrator.cluster.profiling.sampler import ProcessProfile, record_profile
 from orchestrator.cluster.renewal import ReportKeys
@@ -43,6 +43,10 @@ class ReportMetrics(Ask[list[ComponentMetrics]], wire_name="orchestrator.cluster
     """Asks for the metrics of the controllers and the scheduler."""
 
 
+class ReportDegradations(Ask[DegradationsByName], wire_name="orchestrator.cluster.ReportDegradations"):
+    """Asks for the degradations of the receiver's process and its worker processes."""
+
+
 class RecordProfile(Ask[list[ProcessProfile]], wire_name="orchestrator.cluster.RecordProfile"):
     """Asks for a CPU profile of the receiver's process and its worker processes over the next ``seconds``."""
 
@@ -50,9 +54,14 @@ class RecordProfile(Ask[list[ProcessProfile]], wire_name="orchestrator.cluster.R
 
 
 class WorkerReporter(Actor):
-    """Reports the metrics of the components in a worker process, and the profile of the process."""
+    """Reports the metrics of the components in a worker process, and the degradations and profile of the process."""
 
-    async def receive(self, message: ReportMetrics | RecordProfile) -> Any:
+    def __init__(self, group_degradations: Callable[[], DegradationsByName] = dict) -> None:
+        self._group_degradations = group_degradations
+
+    async def receive(self, message: ReportMetrics | ReportDegradations | RecordProfile) -> Any:
+        if isinstance(message, ReportDegradations):
+            return self._group_degradations()
         if isinstance(message, RecordProfile):
             profiles = _record_profiles(self.context.system, (), message.seconds)
             return self.context.later(profiles, "profile", while_asked=True)
@@ -60,12 +69,14 @@ class WorkerReporter(Actor):
 
 
 class StatusReporter(Actor):
-    """Answers the HTTPS server, which may run in another process, with the status report, metrics or a profile."""
+    """Answers the HTTPS server, which may run in another process, about status, metrics and profiles."""
 
     def __init__(self, report: StatusReportBuilder) -> None:
         self._report = report
 
-    async def receive(self, message: ReportNow | ReportMetrics | RecordProfile) -> Any:
+    async def receive(self, message: ReportNow | ReportMetrics | ReportDegradations | RecordProfile) -> Any:
+        if isinstance(message, ReportDegradations):
+            return self.context.later(self._report.collect_degradations(), "degradations")
         if isinstance(message, RecordProfile):
             return self.context.later(self._report.record_profiles(message.seconds), "profile", while_asked=True)
         if isinstance(message, ReportMetrics):
@@ -84,10 +95,10 @@ class StatusReportBuilder:
         client: Client,
         clock: Clock,
         renewer: Ref[ReportKeys] | None = None,
-        list_degradations: Callable[[], Sequence[Degradation]] = tuple,
+        group_degradations: Callable[[], DegradationsByName] = dict,
         workers: Sequence[str] = (),
     ) -> None:
-        self._list_degradations = list_degradations
+        self._group_degradations = group_degradations
         self._workers = workers
         self._renewer = renewer
         self._system = system
@@ -102,11 +113,15 @@ class StatusReportBuilder:
         seconds = max(now - self._last_report_at, 1e-3)
         tree = self._system.tree()
         handled = {node.path: node.statistics.handled for node in _flatten_tree(tree)}
-        workloads = {component.path: component.workload for component in await self.collect_metrics()}
+        metrics, degradations = await asyncio.gather(self.collect_metrics(), self.collect_degradations())
+        workloads = {component.path: component.workload for component in metrics}
         tree_document = self._describe_actor_tree(tree, seconds, workloads)
         requests = (handled.get(API_SERVER_PATH, 0) - self._handled.get(API_SERVER_PATH, 0)) / seconds
         self._last_report_at, self._handled = now, handled
-        store = await self._store.ask(StoreStatus())
+        try:
+            store = await self._store.ask(StoreStatus())
+        except ActorError as error:
+            raise Refused("unavailable", f"the store does not report its status: {error}") from error
         members = await self._describe_members()
         has_majority = not members or bool(store.leader)  # Without a majority, objects cannot be read.
         nodes = (await self._client.list(NODES)).objects() if has_majority else []
@@ -117,7 +132,7 @@ class StatusReportBuilder:
             "revision": store.revision,
             "nodes": {"ready": len(nodes) - len(unready), "total": len(nodes)},
             "unready": [*unready, *find_nodes_under_pressure(nodes)][:MAX_UNREADY],
-            "degradations": [entry._asdict() for entry in self._list_degradations()],
+            "degradations": [entry._asdict() for entry in flatten_degradations(degradations)],
             "pods": await self._count_pods() if has_majority else 0,
             "members": members,
             "store": msgspec.structs.asdict(store),
@@ -133,6 +148,9 @@ class StatusReportBuilder:
         for worker_metrics in await asyncio.gather(*map(self._fetch_worker_metrics, self._workers)):
             metrics += worker_metrics
         return metrics
+
+    async def collect_degradations(self) -> DegradationsByName:
+        return await add_worker_degradations(self._system, self._workers, self._group_degradations())
 
     async def record_profiles(self, seconds: float) -> list[ProcessProfile]:
         return await _record_profiles(self._system, self._workers, seconds)
@@ -170,6 +188,25 @@ class StatusReportBuilder:
             **({} if workload is None else {"queue": msgspec.to_builtins(workload)}),
             "children": [self._describe_actor_tree(child, seconds, workloads) for child in node.children],
         }
+
+
+async def add_worker_degradations(
+    system: System, workers: Sequence[str], own: DegradationsByName
+) -> DegradationsByName:
+    """``own`` and the degradations of the worker processes that respond, without repetitions."""
+
+    async def fetch_degradations(worker: str) -> DegradationsByName:
+        reporter: Ref[ReportDegradations] = system.ref(WORKER_REPORTER, worker)
+        try:
+            return await reporter.ask(ReportDegradations(), WORKER_SECONDS)
+        except ActorError:
+            return {}  # A worker process that keeps failing crashes its actor in this process.
+
+    merged = dict(own)
+    for of_worker in await asyncio.gather(*map(fetch_degradations, workers)):
+        for name, degradations in of_worker.items():
+            merged[name] = list(dict.fromkeys([*merged.get(name, ()), *degradations]))
+    return merged
 
 
 async def _record_profiles(system: System, workers: Sequence[str], seconds: float) -> list[ProcessProfile]:

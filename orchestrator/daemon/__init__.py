@@ -10,4 +10,6 @@ kubeconfig and its copies) with ``kubeconfig_entries`` and ``kubeconfig_editing`
 node of a cluster on another machine), ``memory/`` (the memory policy),
 ``manifests/`` (applies manifest files). Next: ``orchestrator.cluster``, which defines
 the settings and creates the components.
+
+``start_failures`` explains a failed start, and ``health_publisher`` keeps the record's degradations current.
 """

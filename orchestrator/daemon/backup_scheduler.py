@@ -16,9 +16,10 @@ from pathlib import Path
 
 from actors import Actor, Tell
 from orchestrator.client.recorder import NORMAL, WARNING, EventRecorder, InvolvedObject
-from orchestrator.cluster.backup_policy import BackupPolicy
+from orchestrator.cluster.backup_policy import RETENTION_WARNING, BackupPolicy
 from orchestrator.controllers.jobs.schedule import CronSchedule
 from orchestrator.daemon.datadir import LAST_BACKUP_FILE, DataDirKind, inspect_data_dir
+from orchestrator.health import BackgroundWork
 
 CHECK_SECONDS = 10.0
 RETRY_SECONDS = 300.0
@@ -29,6 +30,20 @@ EVENT_SUBJECT = InvolvedObject("v1", "Namespace", "", "kube-system", uid="")
 
 RunPodium = Callable[[Sequence[str]], Awaitable[tuple[int, str]]]
 """Runs ``podium`` with arguments, and returns its exit code and its output."""
+BACKUP = BackgroundWork(
+    "backup",
+    "the scheduled backup was not created",
+    f"remove the cause; the backup is repeated every {RETRY_SECONDS / 60:g} minutes",
+    min_failures=1,
+    min_seconds=0,
+)
+RETENTION = BackgroundWork(
+    "backup-retention",
+    RETENTION_WARNING,
+    "permit listing and deleting at the backups' destination, or delete older backups in another way",
+    min_failures=1,
+    min_seconds=0,
+)
 
 
 class CheckSchedule(Tell, wire_name="orchestrator.daemon.backup_scheduler.CheckSchedule"):
@@ -64,6 +79,9 @@ class BackupScheduler(Actor):
         if self._is_due(clock.time()) and self._is_first_running_member():
             self._next_attempt = math.inf
             self.context.task(self._create_backup(), "backup")
+        else:  # Another member makes the backups now, and reports their failures.
+            BACKUP.report_success()
+            RETENTION.report_success()
 
     def _is_due(self, now: float) -> bool:
         if self._last_backup > now:  # The clock has gone back; the schedule continues from the present time.
@@ -86,10 +104,13 @@ class BackupScheduler(Actor):
         if code:
             self.context.log.warning("a scheduled backup failed", reason=message)
             self._recorder.event(EVENT_SUBJECT, WARNING, "BackupFailed", message)
+            BACKUP.report_failure(message)
         else:
             self.context.log.info("a scheduled backup was created", result=message)
             self._recorder.event(EVENT_SUBJECT, NORMAL, "BackupCreated", message)
             self._last_backup = self._record_backup(started)
+            BACKUP.report_success()
+            _report_retention(output)
         self._next_attempt = clock.monotonic() + (RETRY_SECONDS if code else 0.0)
 
     def _read_last_backup(self) -> float:
@@ -103,6 +124,15 @@ class BackupScheduler(Actor):
         with suppress(OSError):  # On a full disk, the time in memory keeps the schedule.
             (self._cluster_dir / LAST_BACKUP_FILE).write_text(f"{int(timestamp)}\n")
         return timestamp
+
+
+def _report_retention(output: str) -> None:
+    """Report whether the command, which has created a backup, could also delete the older backups."""
+    _, warning, cause = output.partition(f"{RETENTION_WARNING}: ")
+    if warning:
+        RETENTION.report_failure(cause.partition("\n")[0])
+    else:
+        RETENTION.report_success()
 
 
 def build_backup_arguments(policy: BackupPolicy, data_dir: Path) -> list[str]:

@@ -49,11 +49,9 @@ def default_data_dir() -> Path:
     return Path(os.environ.get("PODIUM_DATA_DIR") or Path.home() / ".podium")
 
 
-def restrict_private_entries(data_dir: Path) -> None:
-    """The data directory itself keeps its mode, because it may have other uses."""
-    for pattern in PRIVATE_ENTRIES:
-        for path in data_dir.glob(pattern):
-            restrict_to_owner(path)
+def restrict_private_entries(data_dir: Path) -> list[Path]:
+    """Returns the entries that stay open. The data directory itself keeps its mode, because it may have other uses."""
+    return [path for pattern in PRIVATE_ENTRIES for path in data_dir.glob(pattern) if not restrict_to_owner(path)]
 
 
 def find_admin_kubeconfig(data_dir: Path) -> Path:
@@ -87,7 +85,7 @@ class DaemonRecord:
     settings: dict[str, Any] = field(default_factory=dict)
     """The daemon's configuration as a JSON document; empty for a joined node."""
     degradations: list[dict[str, str]] = field(default_factory=list)
-    """The ``problem`` and the ``remedy`` for each feature that did not work when the daemon started."""
+    """The ``problem`` and the ``remedy`` of everything that does not work; at most a few seconds old."""
 
     def is_alive(self) -> bool:
         return process_start_ticks(self.pid) == self.start_ticks

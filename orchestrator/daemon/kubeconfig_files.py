@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import json
 import os
+import threading
 from collections.abc import Mapping
 from contextlib import suppress
 from pathlib import Path
@@ -25,23 +26,52 @@ COPIES_FILE = "kubeconfig-copies"
 log = Log(name="orchestrator.daemon")
 
 
-def publish_kubeconfig(data_dir: Path, text: str) -> None:
+def publish_kubeconfig(data_dir: Path, text: str) -> dict[Path, Object]:
     """Store the kubeconfig that the daemon has generated, and update every file that has the cluster's entries.
 
-    ``admin.kubeconfig`` comes last, so that the other files are updated again after a crash.
+    ``admin.kubeconfig`` comes last, so that the other files are updated again after a crash. Returns the copies
+    that could not be updated, each with the generated kubeconfig that it still has.
     """
     current = _rename_entries(json.loads(text), named_clusters.get_cluster_name(data_dir))
     previous, text = _read_generated(data_dir), json.dumps(current, indent=2) + "\n"
     entries = ClusterEntries(data_dir, current, previous)
+    stale_copies = {}
     if previous and previous != current:
         for path in filter(os.path.exists, _list_copies(data_dir)):
-            _update_copy(path, entries)
+            if error := _update_copy(path, entries):
+                log.warning("a copy of the kubeconfig is not updated", path=str(path), reason=error)
+                stale_copies[path] = previous
     _update_own_file(data_dir / "kubeconfig", entries, text)
     if previous != current:
         write_private_file(data_dir / ADMIN_KUBECONFIG, text.encode())
     elif not (data_dir / ADMIN_KUBECONFIG).exists():
         with suppress(OSError):  # A full disk must not prevent the first start after an upgrade.
             write_private_file(data_dir / ADMIN_KUBECONFIG, text.encode())
+    return stale_copies
+
+
+class KubeconfigPublisher:
+    """Publishes the kubeconfigs of a running daemon, and remembers the copies that could not be updated."""
+
+    def __init__(self, data_dir: Path) -> None:
+        self._data_dir = data_dir
+        self._lock = threading.Lock()
+        self.stale_copies: dict[Path, Object] = {}
+
+    def publish(self, text: str) -> None:
+        with self._lock:
+            self.stale_copies = publish_kubeconfig(self._data_dir, text) | self.stale_copies
+
+    def retry_stale_copies(self) -> list[str]:
+        """Returns the errors of the copies that are still stale."""
+        with self._lock:
+            current = _read_generated(self._data_dir)
+            errors = {
+                path: _update_copy(path, ClusterEntries(self._data_dir, current, previous))
+                for path, previous in self.stale_copies.items()
+            }
+            self.stale_copies = {path: previous for path, previous in self.stale_copies.items() if errors[path]}
+            return list(filter(None, errors.values()))
 
 
 def load_entries(data_dir: Path) -> ClusterEntries:
@@ -173,13 +203,15 @@ def _update_own_file(path: Path, entries: ClusterEntries, text: str) -> None:
             raise OSError(str(error)) from error
 
 
-def _update_copy(path: Path, entries: ClusterEntries) -> None:
+def _update_copy(path: Path, entries: ClusterEntries) -> str:
+    """Returns the error, or "" if the copy is current now."""
     try:
         if any(entries.find(read_document(path))):
             with edit_document(path) as document:
                 entries.update(document)
     except KubeconfigFileError as error:
-        log.warning("a copy of the kubeconfig is not updated", path=str(path), reason=str(error))
+        return str(error)
+    return ""
 
 
 def _read_generated(data_dir: Path) -> Object:

@@ -18,17 +18,22 @@ class BestEffortLogger:
         self._log_file = log_file
         self._descriptor = descriptor
         self._dropped_lines = 0
+        self._last_error: OSError | None = None
 
     def __call__(self, *args: object) -> BestEffortLogger:
         """Act as structlog's logger factory: return this logger for every name."""
         return self
 
-    def msg(self, message: str) -> None:
+    def resume_writing(self) -> OSError | None:
+        """Log the number of dropped lines, if there are any. Returns the error if the log still cannot be written."""
         if self._dropped_lines and self._write_line(
             f'level=warning event="log lines could not be written" lines={self._dropped_lines}'
         ):
             self._dropped_lines = 0
-        if self._dropped_lines or not self._write_line(message):
+        return self._last_error if self._dropped_lines else None
+
+    def msg(self, message: str) -> None:
+        if self.resume_writing() or not self._write_line(message):
             self._dropped_lines += 1
 
     debug = info = warning = error = critical = msg
@@ -43,6 +48,15 @@ class BestEffortLogger:
                 with suppress(OSError):
                     write_all(self._descriptor, data)
             self._log_file.append(data)
-        except OSError:
+        except OSError as error:
+            self._last_error = error
             return False
         return True
+
+
+def find_log_error() -> OSError | None:
+    """Why this process drops its log lines; None if it does not."""
+    import structlog
+
+    logger = structlog.get_config()["logger_factory"]
+    return logger.resume_writing() if isinstance(logger, BestEffortLogger) else None

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import asyncio
 import signal
 from dataclasses import replace
 from functools import partial
@@ -76,7 +75,7 @@ def check_not_removed(data_dir: Path) -> None:
 async def start_cluster(cluster: ClusterRuntime, control: RunControl) -> bool:
     """Start the cluster. Returns False if the daemon was stopped while it waited for a majority of the members.
 
-    Raises ``StartError`` if the member learns that it was removed, or if a component crashes.
+    Raises ``StartError`` if the member learns that it was removed.
     """
     from orchestrator.cluster.cleanup import remove_orphaned_pods
 
@@ -95,11 +94,6 @@ async def start_cluster(cluster: ClusterRuntime, control: RunControl) -> bool:
     try:
         async with control.cancel_on_stop():
             await cluster.__aenter__()
-    except asyncio.CancelledError as error:  # The actor system cancels the start when a supervisor gives up.
-        raise StartError(
-            f"a component of member {state.member} has crashed during the start; "
-            f"{config.data_dir / 'daemon.log'} says why"
-        ) from error
     except TimeoutError:
         if not control.stop_signal:
             raise

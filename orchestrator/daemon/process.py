@@ -25,7 +25,6 @@ from typing import TYPE_CHECKING, Any
 from orchestrator.apimachinery.addresses import format_url_host
 from orchestrator.cluster.config import ClusterConfig, document, settings
 from orchestrator.cluster.errors import ConfigError, StartError
-from orchestrator.cluster.host.disk_reserve import RESERVE_BYTES, is_disk_full
 from orchestrator.cluster.host.loop import create_event_loop
 from orchestrator.cluster.host.ports import open_listener
 from orchestrator.cluster.host.privileges import may_change_network
@@ -50,6 +49,8 @@ from orchestrator.daemon.named_clusters import list_other_data_dirs
 from orchestrator.daemon.progress import ProgressPrinter
 from orchestrator.daemon.restarts import RunControl
 from orchestrator.daemon.runtime_choice import KEPT_PROCESS_NOTE
+from orchestrator.daemon.start_failures import explain_start_errors
+from orchestrator.daemon.start_failures import explain_start_failure as explain_start_failure
 from orchestrator.daemon.systemd import ServiceNotifier
 from orchestrator.private_files import create_private_directory
 from orchestrator.version import __version__
@@ -181,7 +182,7 @@ async def serve_cluster(
     ``wait_for_keys`` waits for the keys that a child process creates.
     """
     from orchestrator.cluster.keys import load_or_create_pki
-    from orchestrator.daemon.kubeconfig_files import publish_kubeconfig
+    from orchestrator.daemon.kubeconfig_files import KubeconfigPublisher
     from orchestrator.pki.errors import PkiError
 
     handle_signals(control.request_stop)
@@ -198,17 +199,15 @@ async def serve_cluster(
     if config.encryption_keys:
         register_key_user(config.encryption_keys, directory)
     cluster_class = _choose_cluster_class(config)
-    cluster = cluster_class(config, pki=pki, opening=lambda: publish_kubeconfig(directory, pki.kubeconfig))
-    try:
+    kubeconfigs = KubeconfigPublisher(directory)
+    cluster = cluster_class(config, pki=pki, opening=lambda: kubeconfigs.publish(pki.kubeconfig))
+    with explain_start_errors(cluster.system, directory, StartError):
         if not await start_cluster(cluster, control):
             return
-    except StartError:
-        raise
-    except Exception as error:
-        raise StartError(explain_start_failure(error, directory)) from error
     try:
         from orchestrator.cluster.specs import build_component_spec
         from orchestrator.controllers.framework.standalone import iter_installed_controllers
+        from orchestrator.daemon.health_publisher import start_health_publisher
         from orchestrator.daemon.manifests.startup import apply_startup_objects
         from orchestrator.daemon.memory.housekeeper import MemoryHousekeeper
 
@@ -221,8 +220,9 @@ async def serve_cluster(
         await cluster.wait_for_pod_statuses()
         note = "; ".join(filter(None, (runtime_note, cluster.node_factory.note)))
         record = _build_record(config, url, cluster.node_factory.runtime, note, time.monotonic() - start_time)
+        collect = cluster.components.collect_degradations
         record = replace(
-            record, degradations=[entry._asdict() for entry in cluster.components.list_degradations(is_starting=True)]
+            record, degradations=await start_health_publisher(cluster.system, directory, collect, kubeconfigs)
         )
         assert config.listen is not None
         save_port(directory, config.listen[1])
@@ -363,44 +363,6 @@ def _url_host(host: str) -> str:
     if host in ("0.0.0.0", "::", ""):
         return "127.0.0.1"
     return format_url_host(host)
-
-
-def explain_start_failure(error: BaseException, directory: Path) -> str:
-    """The reason of a failed start. It names the data directory and the remedy, unless the error already does.
-
-    An actor or a worker process that ends or does not respond is no fault of the data directory.
-    """
-    from actors.errors import ActorError
-    from orchestrator.kubelet.runtime.errors import RuntimeFailure
-    from orchestrator.store.etcd_backend.client import EtcdUnavailable
-
-    cause: BaseException | None = error
-    while cause is not None:
-        if isinstance(cause, RuntimeFailure):
-            return cause.message  # This message is more useful than that of the socket error which caused it.
-        if isinstance(cause, EtcdUnavailable):
-            return str(cause)
-        cause = cause.__cause__
-    reason = _describe_root_cause(error)
-    if not isinstance(error, ConfigError) and is_disk_full(directory):
-        return f"the disk of {directory} is full ({reason}); free {2 * RESERVE_BYTES >> 20} MiB"
-    if isinstance(_find_root_cause(error), ActorError):
-        return f"a component did not start: {reason}; if the machine is overloaded, reduce its load and start again"
-    if not isinstance(error, ConfigError) and str(directory) not in reason:
-        reason = f"cannot use {directory}: {reason}; make it usable or choose another with --data-dir"
-    return reason
-
-
-def _find_root_cause(error: BaseException) -> BaseException:
-    while error.__cause__ is not None:
-        error = error.__cause__
-    return error
-
-
-def _describe_root_cause(error: BaseException) -> str:
-    """The innermost cause, in one line."""
-    error = _find_root_cause(error)
-    return " ".join(str(error).split()) or type(error).__name__
 
 
 def _build_record(config: ClusterConfig, url: str, runtime: str, note: str, seconds: float) -> DaemonRecord:

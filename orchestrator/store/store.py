@@ -16,6 +16,7 @@ import msgspec
 
 from actors import Actor, Down, Exit, Refused, Tell
 from actors.timer import Alarm
+from orchestrator.health import BackgroundWork
 from orchestrator.keepalive import KeepAliveTimer
 from orchestrator.store.commands import CompactCommand
 from orchestrator.store.disk import DiskPolicy, adds_data, build_revision_skip
@@ -87,6 +88,20 @@ PROGRESS_SECONDS = 30.0
 """The interval of progress frames. A watcher can request one earlier with a credit of 0."""
 MIN_TIMER_SECONDS = 0.01
 """The shortest timer for the end of a lease. A timer that fired slightly early could otherwise fire endlessly."""
+QUOTA = BackgroundWork(
+    "store-quota",
+    "objects cannot be created or enlarged",
+    "delete objects, or raise the quota with `podium store quota`",
+    min_failures=1,
+    min_seconds=0,
+)
+DISK_SPACE = BackgroundWork(
+    "store-disk",
+    "objects cannot be created or enlarged",
+    "free space on the disk of the data directory",
+    min_failures=1,
+    min_seconds=0,
+)
 
 
 class _ResendFrames(Tell, wire_name="orchestrator.store.store._Again"):
@@ -193,7 +208,14 @@ class Store(Actor):
         had_room, self._has_room = self._has_room, self._disk is None or self._disk.has_room()
         if had_room != self._has_room:
             self.context.log.warning("the disk is full" if had_room else "the disk has room again")
+            self._report_disk_space()
         return self._has_room
+
+    def _report_disk_space(self) -> None:
+        if self._has_room:
+            DISK_SPACE.report_success()
+        else:
+            DISK_SPACE.report_failure("the disk is full")
 
     def _handle_member_frame(self, frame: bytes) -> None:
         """Handles a message of another member. Ignores an undecodable one: it is damaged or of a newer version."""
@@ -421,6 +443,11 @@ class Store(Actor):
 
     def _check_compaction(self) -> None:
         self._check_room()
+        self._report_disk_space()  # The disk may have been full for the previous instance of this actor.
+        if self._state_machine.is_over_quota:
+            QUOTA.report_failure("the store has reached its quota")
+        else:
+            QUOTA.report_success()
         if self._member.is_leader:
             self._compaction_planner.update_target(self._state_machine.history, self._now_milliseconds())
             self._propose_compaction_step()

@@ -5,11 +5,12 @@ import asyncio
 import pytest
 
 from actors import System, child
-from orchestrator.cluster.backup_policy import BackupPolicy
+from orchestrator.cluster.backup_policy import RETENTION_WARNING, BackupPolicy
 from orchestrator.cluster.config import ClusterConfig, document, settings
 from orchestrator.cluster.errors import ConfigError
 from orchestrator.daemon.backup_scheduler import CHECK_SECONDS, RETRY_SECONDS, BackupScheduler
 from orchestrator.daemon.datadir import LAST_BACKUP_FILE
+from tests.degradations import read_causes
 
 PERIOD = 600
 
@@ -19,11 +20,12 @@ class Backups:
 
     def __init__(self):
         self.runs, self.events, self.code, self.seconds = [], [], 0, 0
+        self.output = "output\n"
 
     async def run_podium(self, arguments):
         self.runs.append(arguments)
         await asyncio.sleep(self.seconds)
-        return self.code, "output\n"
+        return self.code, self.output
 
     def event(self, involved, kind, reason, message):
         self.events.append(reason)
@@ -89,3 +91,25 @@ def test_the_setting_reaches_the_daemon_unchanged(tmp_path):
 def test_an_invalid_setting_is_named(section):
     with pytest.raises(ConfigError, match=f"backup.{next(iter(section))}"):
         settings({"backup": section})
+
+
+async def test_a_failed_backup_is_a_degradation_until_a_backup_succeeds(system, tmp_path):
+    backups = Backups()
+    backups.code, backups.output = 1, "podium backup: the bucket does not exist\n"
+    await backups.start(system, tmp_path)
+    await asyncio.sleep(PERIOD + RETRY_SECONDS / 2)
+    assert read_causes(system) == {"backup": "podium backup: the bucket does not exist"}
+    backups.code = 0
+    await asyncio.sleep(RETRY_SECONDS)
+    assert read_causes(system) == {}
+
+
+async def test_a_failed_retention_is_a_degradation_but_repeats_no_backup(system, tmp_path):
+    backups = Backups()
+    backups.output = f"podium backup: {RETENTION_WARNING}: AccessDenied\ncreated a backup\n"
+    await backups.start(system, tmp_path)
+    await asyncio.sleep(1.9 * PERIOD)
+    assert (read_causes(system), len(backups.runs)) == ({"backup-retention": "AccessDenied"}, 1)
+    backups.output = "created a backup\n"
+    await asyncio.sleep(PERIOD)
+    assert read_causes(system) == {}

@@ -14,10 +14,11 @@ from orchestrator.store.commands import CompactCommand, encode_command
 from orchestrator.store.disk import DiskPolicy
 from orchestrator.store.log.deferring_log import MAX_DEFERRED_CHANGES, DeferringLog
 from orchestrator.store.log.memory_log import MemoryLog
-from orchestrator.store.mvcc.retention import DEFAULT_RETENTION
+from orchestrator.store.mvcc.retention import COMPACT_MAX_SECONDS, DEFAULT_RETENTION
 from orchestrator.store.protocol import Batch, Change, Compact, Get, MemberAdd, Range, SetQuota, StoreStatus, Txn
 from orchestrator.store.raft.entry import HardState, LogEntry, LogPosition
 from orchestrator.store.store import Store
+from tests.degradations import read_causes
 
 
 @asynccontextmanager
@@ -126,3 +127,19 @@ async def test_a_full_disk_refuses_only_what_adds_data() -> None:
         has_room = True
         await put(store, "new")
         assert await read_values(store) == {"new": b"value"}
+
+
+async def test_a_full_disk_and_a_reached_quota_are_degradations_until_there_is_room() -> None:
+    has_room = False
+    disk = DiskPolicy(lambda change: False, lambda: has_room)
+    async with System() as system:
+        store = await system.spawn(child(lambda: Store(MemoryLog(), disk=disk), name="store"))
+        assert read_causes(system) == {"store-disk": "the disk is full"}
+        has_room = True
+        await put(store, "large", bytes(1000))
+        await store.ask(SetQuota(100))
+        await system.clock.sleep(2 * COMPACT_MAX_SECONDS)
+        assert list(read_causes(system)) == ["store-quota"]
+        await store.ask(SetQuota(0))
+        await system.clock.sleep(2 * COMPACT_MAX_SECONDS)
+        assert read_causes(system) == {}

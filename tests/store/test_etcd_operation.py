@@ -11,7 +11,10 @@ from datetime import UTC, datetime
 from pathlib import Path
 from typing import Any
 
+import aiohttp
 import pytest
+from aiohttp import web
+from aiohttp.test_utils import RawTestServer
 
 from actors import Ref, Refused, System, child
 from orchestrator.daemon.process import explain_start_failure
@@ -24,6 +27,7 @@ from orchestrator.store.etcd_backend.settings import EtcdSettings
 from orchestrator.store.etcd_backend.store import EtcdStore
 from orchestrator.store.mvcc.retention import Retention
 from orchestrator.store.protocol import Batch, Change, ChangeOutcome, Compact, Range, StoreStatus, Txn
+from tests.degradations import read_causes
 from tests.polling import wait_until
 from tests.store.etcd import run_etcd, run_etcd_cluster
 
@@ -183,3 +187,41 @@ async def test_a_watch_that_has_gone_silent_is_replaced(tmp_path: Path, monkeypa
             actor._client._watching.connection.transport.pause_reading()
             await put(store, "a/2")
             assert await list_keys(store) == ["a/1", "a/2"]
+
+
+@asynccontextmanager
+async def refuse_calls(url: str, paths: set[str]) -> AsyncIterator[str]:
+    """Yield the URL of a gateway that refuses ``paths``, as recent versions of etcd do for users other than root."""
+
+    async def forward(request: web.Request) -> web.StreamResponse:
+        if request.path.removeprefix("/v3/") in paths:
+            return web.json_response({"code": 7, "message": "etcdserver: permission denied"}, status=403)
+        async with session.post(url + request.path, data=await request.read()) as answer:
+            if request.path != "/v3/watch":
+                return web.Response(status=answer.status, body=await answer.read())
+            response = web.StreamResponse()
+            await response.prepare(request)
+            async for chunk in answer.content.iter_any():
+                await response.write(chunk)
+            return response
+
+    async with aiohttp.ClientSession() as session, RawTestServer(forward) as server:
+        yield f"http://127.0.0.1:{server.port}"
+
+
+async def test_a_user_who_may_not_compact_is_reported_at_the_start_and_until_it_may(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(store_module, "COMPACT_MAX_SECONDS", 0.1)
+    refused_paths = {"kv/compaction", "maintenance/status"}
+    with run_etcd(tmp_path / "etcd") as url:
+        async with refuse_calls(url, refused_paths) as gateway, System() as system:
+            await system.spawn(lambda: EtcdStore([gateway], settings=EtcdSettings(compact=False)))
+            assert read_causes(system) == {}
+            store = await system.spawn(lambda: EtcdStore([gateway]))
+            assert read_causes(system) == {"etcd-compaction-permission": "etcdserver: permission denied"}
+            await put(store, "a/1")
+            assert (await store.ask(StoreStatus())).keys == 1
+            refused_paths.clear()
+            await wait_until(lambda: not read_causes(system))
+            await call_etcd(url, "kv/range", {**ALL_KEYS, "revision": "1"})  # The checks have compacted nothing.

@@ -54,7 +54,7 @@ STEPS = [
         f"{PYTEST} -m e2e",
         Part("kubectl", "ci", "e2e/test_kubectl.py e2e/test_helm.py e2e/test_charts.py"),
         Part("runtimes", "ci", "kubelet e2e/test_pod_fields.py e2e/test_node_life.py"),
-        Part("ui", "ci", "e2e/test_ui.py"),
+        Part("ui", "ci", "e2e/test_ui.py e2e/test_degradations.py"),
         Part("other", "ci", "."),
         Part("shutdown", "full", "e2e/test_down.py"),
         Part("scenarios", "full", "e2e/test_seven_healing.py e2e/test_same_story.py e2e/test_network_policy.py"),

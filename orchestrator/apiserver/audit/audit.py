@@ -3,7 +3,9 @@
 from __future__ import annotations
 
 import asyncio
+import contextvars
 from collections.abc import Callable, Sequence
+from contextlib import suppress
 from urllib.parse import urlencode
 
 from actors import Context
@@ -20,9 +22,16 @@ from orchestrator.apiserver.frontend_messages import ReportAuditStage
 from orchestrator.apiserver.outbound import OutboundClient
 from orchestrator.apiserver.writes.write import Write
 from orchestrator.client.protocol import Batch, Identity, Request, RequestOrigin, Response, Verb
+from orchestrator.health import BackgroundWork
 
 COMPONENT = "podium"
 """The user agent of components in the cluster's own processes."""
+LOG_WRITING = BackgroundWork(
+    "audit-log",
+    "audit events are not written to the audit log",
+    "check the space and the permissions of the file's directory",
+    min_seconds=0,
+)
 
 
 class RequestAuditor:
@@ -41,7 +50,7 @@ class RequestAuditor:
         self._clock = context.clock
         self._kinds = kinds
         self._new_id = new_id
-        self._log = AuditLog(settings.log, context.clock.time) if settings.log else None
+        self._log = AuditLog(settings.log, context.clock.time, _build_log_reporter()) if settings.log else None
         self._webhook = AuditWebhook(settings.webhook, outbound, context) if settings.webhook else None
         self._sinks: tuple[Callable[[EventEncoder], None], ...] = tuple(
             sink.put for sink in (self._log, self._webhook) if sink
@@ -132,3 +141,20 @@ def _build_request_uri(request: Request) -> str:
     }
     text = urlencode({key: value for key, value in query.items() if value})
     return f"{request.target.path}{'?' if text else ''}{text}"
+
+
+def _build_log_reporter() -> Callable[[str], None]:
+    """A function with which any thread reports the outcome of a write in the name of the calling actor."""
+    loop, variables = asyncio.get_running_loop(), contextvars.copy_context()
+
+    def report_on_loop(reason: str) -> None:
+        if reason:
+            LOG_WRITING.report_failure(reason)
+        else:
+            LOG_WRITING.report_success()
+
+    def report(reason: str) -> None:
+        with suppress(RuntimeError):  # The loop is closed.
+            loop.call_soon_threadsafe(report_on_loop, reason, context=variables)
+
+    return report

@@ -33,9 +33,17 @@ log = Log(name="orchestrator.audit")
 
 class AuditLog:
     """The audit log file, which a thread writes. The file is opened at the first event; ``close`` writes the buffered
-    events."""
+    events. ``report`` is called, in any thread, with the reason of each lost event, and with "" when events are written
+    again."""
 
-    def __init__(self, settings: LogSettings, clock: Callable[[], float] = time.time) -> None:
+    def __init__(
+        self,
+        settings: LogSettings,
+        clock: Callable[[], float] = time.time,
+        report: Callable[[str], None] = lambda reason: None,
+    ) -> None:
+        self._report = report
+        self._has_reported_success = False
         self._file = RotatingFile(settings, clock)
         self._lines: queue.Queue[EventEncoder | None] = queue.Queue(MAX_BUFFERED_EVENTS)
         self._thread: threading.Thread | None = None
@@ -50,6 +58,7 @@ class AuditLog:
             self._lines.put_nowait(line)
         except queue.Full:
             self._error_log.add("audit events are dropped, because the disk is too slow")
+            self._report_loss("the disk is too slow")
 
     def close(self) -> None:
         """Blocks until all events are written."""
@@ -66,6 +75,15 @@ class AuditLog:
                 self._file.write(line())
             except OSError as error:
                 error_log.add(f"audit events are lost: {error}")
+                self._report_loss(str(error))
+            else:
+                if not self._has_reported_success and self._lines.empty():
+                    self._has_reported_success = True
+                    self._report("")
+
+    def _report_loss(self, reason: str) -> None:
+        self._has_reported_success = False
+        self._report(reason)
 
 
 class RateLimitedErrorLog:

@@ -10,6 +10,7 @@ from actors import Context
 from orchestrator.apiserver.audit.log import EventEncoder, RateLimitedErrorLog
 from orchestrator.apiserver.audit.settings import WebhookSettings
 from orchestrator.apiserver.outbound import CallError, OutboundClient
+from orchestrator.health import BackgroundWork
 
 TRIES = 5
 """The most attempts to send a batch before its events are dropped."""
@@ -20,6 +21,9 @@ LAST_SECONDS = 2.0
 MAX_BYTES = 10 * 1024 * 1024
 """Once a request body reaches this size, the rest of the batch goes into another request."""
 HEAD, TAIL = b'{"kind":"EventList","apiVersion":"audit.k8s.io/v1","metadata":{},"items":[', b"]}"
+DELIVERY = BackgroundWork(
+    "audit-webhook", "audit events do not reach the webhook", "check that the webhook runs and keeps up", min_seconds=0
+)
 
 
 class AuditWebhook:
@@ -43,6 +47,7 @@ class AuditWebhook:
         waiting, settings = self._waiting, self._settings
         if len(waiting) >= settings.buffer_size:
             self._error_log.add("audit events are dropped, because the webhook is too slow")
+            DELIVERY.report_failure("it is full, so events are dropped", subject="the buffer")
             return
         waiting.append(line)
         if len(waiting) >= settings.max_size:
@@ -77,6 +82,7 @@ class AuditWebhook:
                 if 0 < len(waiting) < size:
                     self._clock.call_later(self._settings.max_wait_seconds, self._due.set)
                     break
+            DELIVERY.report_success(subject="the buffer")
 
     async def _send_with_backoff(self, body: bytes, events: int) -> None:
         """Send one request body, with backoff. After ``TRIES`` failures its events are dropped; no error is raised."""
@@ -85,8 +91,10 @@ class AuditWebhook:
             self._sending = asyncio.ensure_future(self._post_events(body, events, TIMEOUT_SECONDS))
             try:
                 await asyncio.shield(self._sending)  # ``close`` awaits this call, so that no event is sent twice
+                DELIVERY.report_success()
                 return
             except CallError as error:
+                DELIVERY.report_failure(error)
                 if attempt == TRIES:
                     del self._batch[:events]
                     self._error_log.add(f"audit events are lost: {error}", events)

@@ -13,6 +13,7 @@ from orchestrator.apiserver.authentication.claims import ClaimMapper
 from orchestrator.apiserver.authentication.configuration import JwtAuthenticatorConfig
 from orchestrator.apiserver.outbound import CallError, OutboundClient
 from orchestrator.client.protocol import Identity
+from orchestrator.health import BackgroundWork
 
 ALGORITHMS = ("RS256", "RS384", "RS512", "ES256", "ES384", "ES512", "PS256", "PS384", "PS512")
 FETCH_SECONDS = 10.0
@@ -20,6 +21,12 @@ REFRESH_SECONDS = 5.0
 """The keys are fetched again for a token with an unknown key, but not more often than this."""
 LEEWAY_SECONDS = 300
 """How far the issuer's clock may be ahead."""
+KEY_FETCH = BackgroundWork(
+    "issuer-keys",
+    "the keys of an OpenID Connect issuer cannot be fetched",
+    "check the issuer, and its URL and certificate authority in the configuration",
+    expiry_seconds=600,
+)
 
 
 class JwtIssuer:
@@ -111,7 +118,9 @@ class JwtIssuer:
                 key for key in published_keys or () if isinstance(key, dict) and key.get("use", "sig") == "sig"
             ]
             self._fetch_error = ""
+            KEY_FETCH.report_success(subject=self._issuer.url)
         except CallError as error:
+            KEY_FETCH.report_failure(error, subject=self._issuer.url)
             self._fetch_error = f": cannot fetch the issuer's keys: {error}"
         self._fetch_times["failure" if self._fetch_error else "success"] = self._clock.time()
 

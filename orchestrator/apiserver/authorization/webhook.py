@@ -19,9 +19,16 @@ from orchestrator.apiserver.authorization.configuration import WebhookAuthorizer
 from orchestrator.apiserver.authorization.rbac import RequestAttributes
 from orchestrator.apiserver.outbound import CallError, OutboundClient
 from orchestrator.client.protocol import Identity
+from orchestrator.health import BackgroundWork
 
 MAX_CACHED_DECISIONS = 8192
 """The most webhook decisions that are cached; the oldest are dropped."""
+REVIEW = BackgroundWork(
+    "authorization-webhook",
+    "an authorization webhook fails",
+    "check the webhook and its configuration",
+    expiry_seconds=600,
+)
 
 log = Log(name="orchestrator.authorization")
 
@@ -88,7 +95,10 @@ class WebhookAuthorizer:
             )
         except CallError as error:
             log.warning("an authorization webhook failed", reason=str(error), denied=settings.denies_on_failure)
+            if not condition_error:
+                REVIEW.report_failure(error, subject=settings.service.url)
             return failed
+        REVIEW.report_success(subject=settings.service.url)
         if status.denied:
             return settings.refused_seconds, AuthorizerDecision(False, status.reason)
         if status.allowed:

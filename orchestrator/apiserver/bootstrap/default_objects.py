@@ -21,12 +21,23 @@ from orchestrator.apiserver.config import ServerConfig
 from orchestrator.apiserver.flowcontrol.control import GROUP as FLOW_GROUP
 from orchestrator.apiserver.keys import object_key
 from orchestrator.apiserver.storage import StoreClient, to_encoded_object
+from orchestrator.health import BackgroundWork
 from orchestrator.store.protocol import Change, ChangeOutcome, Value
 
 API_SERVICE = object_key("", "services", NAMESPACE, NAME)
 MAX_ATTEMPTS = 5
 """How often a start reads and writes the default objects. A conflict with another member needs two attempts."""
 EXPECTED = (ChangeOutcome.DONE, ChangeOutcome.CONFLICT, ChangeOutcome.NO_SPACE)
+DEFAULT_OBJECTS = BackgroundWork(
+    "default-objects",
+    "default objects, such as roles, are missing or out of date",
+    "free space in the store, then restart the cluster",
+    min_failures=1,
+    min_seconds=0,
+)
+SERVICE_RECREATION = BackgroundWork(
+    "api-service", "the Service default/kubernetes is missing", "check that the store has a majority and free space"
+)
 
 
 class DefaultObjectReconciler:
@@ -54,9 +65,11 @@ class DefaultObjectReconciler:
             if any(result.outcome == ChangeOutcome.NO_SPACE for _, result in results):
                 # The server has to start all the same: users make room by deleting objects through it.
                 self._context.log.warning("default objects are out of date", reason="the store is full")
+                DEFAULT_OBJECTS.report_failure("the store is full")
                 return
             # A create that conflicts needs no second attempt: another member has just made the same object.
             if not any(change.expect and result.outcome == ChangeOutcome.CONFLICT for change, result in results):
+                DEFAULT_OBJECTS.report_success()
                 return
         self._context.log.warning("default objects are out of date", reason="other writers keep changing them")
 
@@ -116,6 +129,8 @@ class DefaultObjectReconciler:
             await self._context.clock.sleep(RECONCILE_SECONDS)
             try:
                 await self.ensure_objects(build_api_service(config))
+                SERVICE_RECREATION.report_success()
                 return
             except errors.StatusError as error:
                 self._context.log.warning("default/kubernetes is missing", reason=str(error))
+                SERVICE_RECREATION.report_failure(error)

@@ -16,6 +16,7 @@ from orchestrator.apiserver.cause import encode_cause
 from orchestrator.apiserver.config import ServerIdentity
 from orchestrator.apiserver.keys import object_key
 from orchestrator.apiserver.storage import StoreClient, to_encoded_object
+from orchestrator.health import BackgroundWork
 from orchestrator.store.protocol import Change
 
 COMPONENT = "kube-apiserver"
@@ -26,6 +27,11 @@ LEASE_SECONDS = 3600
 RENEW_SECONDS = 600.0
 """kube-apiserver renews the Lease every 10 s, which would keep the disk of an idle daemon busy."""
 RETRY_SECONDS = 10.0
+RENEWAL = BackgroundWork(
+    "identity-lease",
+    "the Lease of this API server is not renewed",
+    "check that the store has a majority and free space",
+)
 
 
 class IdentityLease:
@@ -47,8 +53,10 @@ class IdentityLease:
             delay = RENEW_SECONDS
             try:
                 await self._renew_and_remove_expired()
+                RENEWAL.report_success()
             except errors.StatusError as error:
                 self._context.log.warning("the identity Lease was not renewed", reason=str(error))
+                RENEWAL.report_failure(error)
                 delay = RETRY_SECONDS
             await self._context.clock.sleep(delay)
 

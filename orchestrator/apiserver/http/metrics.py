@@ -1,9 +1,9 @@
-"""The families of ``/metrics``: components, actors summed by kind, priority levels, certificates and issuers."""
+"""The families of ``/metrics``: components, actors summed by kind, priority levels, certificates, degradations."""
 
 from __future__ import annotations
 
 import hashlib
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+from collections.abc import Awaitable, Callable, Iterable, Iterator, Mapping, Sequence
 
 import orjson
 
@@ -11,6 +11,9 @@ from actors import Node
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apiserver.config import ServerIdentity, ServerKeys
 from orchestrator.apiserver.exposition import HistogramFamily, MetricFamily
+from orchestrator.apiserver.frontend_messages import Authorize
+from orchestrator.apiserver.http.deadline import REQUEST_SECONDS
+from orchestrator.apiserver.http.routing import Exchange
 from orchestrator.client.metrics.components import ComponentMetrics, Histogram, Metric, Sample
 
 COMPONENT_CPU = Metric("podium_component_cpu_seconds_total", "CPU time of a controller or the scheduler.", ("name",))
@@ -21,6 +24,38 @@ ACTOR_METRICS = (
     ("podium_handled_messages_total", "Number of messages that the current actors have handled."),
     ("podium_restarts_total", "Number of restarts of the current actors."),
 )
+REPORT_PATH = "/podium/v1/status"
+COUNT_DESCRIPTION = "Number of things that do not work, by their source. podium status shows the causes and remedies."
+INFO_DESCRIPTION = "The problem and the remedy with which a source of degradations was first seen."
+
+FetchDegradations = Callable[[], Awaitable[Mapping[str, Sequence[tuple[str, str]]]]]
+"""Returns the problem and the remedy of each degradation, by the name of its source."""
+
+
+class DegradationMetrics:
+    """Each source has one series in each family, whose labels stay the same until the source has recovered.
+
+    Causes can name files and hosts, so only the callers who may read the status report get them.
+    """
+
+    def __init__(self, fetch_degradations: FetchDegradations | None) -> None:
+        self._fetch_degradations = fetch_degradations
+        self._first_seen: dict[str, tuple[str, str]] = {}
+
+    async def collect_families(self, exchange: Exchange) -> list[MetricFamily]:
+        by_name = {} if self._fetch_degradations is None else await self._fetch_degradations()
+        self._first_seen = {name: self._first_seen.get(name, entries[0]) for name, entries in by_name.items()}
+        if not by_name:
+            return []
+        counts = [((name,), len(entries)) for name, entries in by_name.items()]
+        texts = [((name, *entry), 1) for name, entry in self._first_seen.items()]
+        families = [MetricFamily("podium_degradations", COUNT_DESCRIPTION, ("name",), counts)]
+        if (
+            await exchange.server.api.ask(Authorize(exchange.user, "get", REPORT_PATH), REQUEST_SECONDS)
+        ).status is None:
+            labels = ("name", "problem", "remedy")
+            families.append(MetricFamily("podium_degradation_info", INFO_DESCRIPTION, labels, texts))
+        return families
 
 
 def group_samples(samples: Iterable[Sample]) -> Iterator[MetricFamily | HistogramFamily]:

@@ -20,6 +20,7 @@ from orchestrator.apiserver.http.deadline import REQUEST_SECONDS
 from orchestrator.apiserver.http.encoding.negotiation import JSON, MediaType
 from orchestrator.apiserver.http.encoding.responses import ResponseFormat, build_document_response
 from orchestrator.apiserver.http.metrics import (
+    DegradationMetrics,
     collect_actor_metrics,
     collect_certificate_metrics,
     collect_flow_control_metrics,
@@ -73,6 +74,7 @@ async def serve_health_metrics(exchange: Exchange) -> web.Response:
 async def serve_metrics(
     requests: RequestMetrics,
     fetch_components: Callable[[], Awaitable[list[ComponentMetrics]]] | None,
+    degradations: DegradationMetrics,
     exchange: Exchange,
 ) -> web.Response:
     """Serve the metrics of the process, the requests, the components, the priority levels and the actors."""
@@ -85,6 +87,7 @@ async def serve_metrics(
         *collect_flow_control_metrics(levels),
         *collect_certificate_metrics(exchange.server.config.keys),
         *collect_actor_metrics(context.system.tree()),
+        *await degradations.collect_families(exchange),
     ]
     if (config := exchange.server.config).authentication is not None:
         fetches = (await exchange.server.api.ask(FetchServerInfo("issuers"), REQUEST_SECONDS)).body or {}

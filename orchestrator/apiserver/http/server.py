@@ -49,6 +49,7 @@ from orchestrator.apiserver.http.limits.slow_readers import (
     WRITE_BYTES,
     SlowReaderMonitor,
 )
+from orchestrator.apiserver.http.metrics import REPORT_PATH, DegradationMetrics, FetchDegradations
 from orchestrator.apiserver.http.middleware import (
     add_default_headers,
     audit_request,
@@ -104,7 +105,6 @@ from orchestrator.http.proxying import ignore_disconnects
 from orchestrator.http.repeat_server import RepeatWebServer, Responder
 from orchestrator.store.local_access import LocalAccess
 
-REPORT_PATH = "/podium/v1/status"
 """Serves the output of ``podium status``, to callers with access to this path. Not part of the Kubernetes API."""
 OPENID_PATH = "/.well-known/openid-configuration"
 STOP_SECONDS = 2.0
@@ -132,7 +132,7 @@ class HttpServer(Actor):
     stops. ``report`` returns the document for ``podium status``. ``extra_routes`` are served in addition to the
     API's routes, for example the routes of the web page. ``metrics`` returns the metrics of the controllers and the
     scheduler; by default, those of this process are served. ``local_reads`` serves a GET without a message if the API
-    server runs in this process.
+    server runs in this process. ``degradations`` returns what does not work, for ``/metrics``.
     """
 
     def __init__(
@@ -148,8 +148,10 @@ class HttpServer(Actor):
         extra_routes: Sequence[Route] = (),
         metrics: Callable[[], Awaitable[list[ComponentMetrics]]] | None = None,
         local_reads: LocalAccess[LocalReader] | None = None,
+        degradations: FetchDegradations | None = None,
     ) -> None:
         self._component_metrics = metrics
+        self._degradation_metrics = DegradationMetrics(degradations)
         self._local_reads = local_reads or LocalAccess()
         self._extra_routes = extra_routes
         self._listener = listener
@@ -225,7 +227,9 @@ class HttpServer(Actor):
         serve_earlier_state = partial(
             serve_historical_read, self.serve_resource, partial(authorize_path, serve_document)
         )
-        serve_all_metrics = partial(serve_metrics, self._request_metrics, self._component_metrics)
+        serve_all_metrics = partial(
+            serve_metrics, self._request_metrics, self._component_metrics, self._degradation_metrics
+        )
         report_handlers = [] if self._report is None else [partial(serve_status_report, self._report)]
         return [
             *self._extra_routes,

@@ -7,6 +7,7 @@ import asyncio
 import json
 import re
 from contextlib import suppress
+from dataclasses import replace
 from pathlib import Path
 
 import msgspec
@@ -99,6 +100,7 @@ async def _save_from_etcd(settings: ClusterSettings, target: Path) -> None:
 
     endpoints = ClusterConfig(store=settings.store).etcd_endpoints
     etcd_settings = parse_setting("etcd", settings.document.get("etcd", {}), settings.folder)
+    etcd_settings = replace(etcd_settings, compact=False)
     try:
         async with System() as system:
             store = await system.spawn(child(lambda: EtcdStore(endpoints, settings=etcd_settings)), name="store")

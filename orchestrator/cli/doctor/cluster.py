@@ -14,8 +14,8 @@ from orchestrator.cli.doctor.findings import Finding, report_error, report_ok, r
 from orchestrator.cli.down import was_killed
 from orchestrator.cli.errors import CommandError
 from orchestrator.cli.hints import format_podium_command
-from orchestrator.cli.status import STATUS_PATH
-from orchestrator.cli.status_view import compute_health, format_member_problems, format_restarts
+from orchestrator.cli.status import STATUS_PATH, list_recorded_degradations
+from orchestrator.cli.status_view import compute_health, format_member_problems, format_restarts, is_renewal_degraded
 from orchestrator.daemon import datadir, kubeconfig_files
 from orchestrator.daemon.api_port import find_reusable_port, read_last_port
 from orchestrator.daemon.datadir import DaemonRecord, DataDirKind
@@ -45,7 +45,9 @@ def check_cluster(data_dir: Path) -> Iterator[Finding]:
     if records and contents.kind is DataDirKind.NODE:
         yield from _report_degradations(records[data_dir].degradations)
     elif records:
-        yield from check_api(next(iter(records)))
+        first_dir = next(iter(records))
+        yield from check_api(first_dir)
+        yield from (report_error("cluster", *entry) for entry in list_recorded_degradations(records, first_dir))
         yield check_kubeconfig(data_dir)
 
 
@@ -101,6 +103,8 @@ def check_api(daemon_dir: Path) -> Iterator[Finding]:
     except CommandError as error:
         remedy = f"read `{format_podium_command('logs --daemon', daemon_dir)}`, then restart the cluster"
         yield report_error("API server", str(error), remedy)
+        if record := datadir.read_record(daemon_dir):
+            yield from _report_degradations(record.degradations)
         return
     yield from check_status(status, daemon_dir)
 
@@ -119,7 +123,7 @@ def check_status(status: Object, data_dir: Path) -> Iterator[Finding]:
         yield report_error("components", f"{health.total - health.alive} actors are not running", f"read `{logs}`")
     elif health.worst is not None:
         yield report_warning("components", format_restarts(health.worst), f"read `{logs}`")
-    if certificates := status.get("certificates"):
+    if (certificates := status.get("certificates")) and not is_renewal_degraded(status):
         yield _check_certificates(certificates, data_dir)
 
 

@@ -20,10 +20,17 @@ from orchestrator.cluster.members.node_proxies import MemberNodeProxies
 from orchestrator.cluster.members.roster import ASK_SECONDS, Roster, replace_record_fields, update_roster
 from orchestrator.cluster.members.state_file import read_member_state, update_member_state
 from orchestrator.cluster.membership import list_node_names
+from orchestrator.health import BackgroundWork
 from orchestrator.store.protocol import MemberList, MemberPromote, MembershipRequest, RemovedMemberList, StoreRequest
 
 SYNC_SECONDS = 1.0
 """The interval of the syncs. A sync that finds nothing to change only reads."""
+ROSTER = BackgroundWork(
+    "roster",
+    "the roster of members is not current",
+    "check that a majority of the members runs, and that the data directory is writable",
+    min_seconds=30,
+)
 
 
 class MemberRegistrar(Actor):
@@ -67,10 +74,12 @@ class MemberRegistrar(Actor):
                 await self._sync_roster()
                 await self._request_promotion()
                 self._last_failure = ""
+                ROSTER.report_success()
             except (ActorError, StatusError, TransportError, OSError) as error:
                 if str(error) != self._last_failure:
                     self.context.log.warning("the roster of members is not current", reason=str(error))
                 self._last_failure = str(error)
+                ROSTER.report_failure(error)
             await self.context.clock.sleep(SYNC_SECONDS)
 
     async def _sync_roster(self) -> None:

@@ -16,8 +16,12 @@ from orchestrator.client.messages import Enqueue
 from orchestrator.client.nodes.joining import KUBELET_AUTHORITY_ANNOTATION, MACHINE_ADDRESS_ANNOTATION
 from orchestrator.client.view import View
 from orchestrator.cluster.nodes.join_record import write_join_record
+from orchestrator.health import BackgroundWork
 
 RETRY_SECONDS = 1.0
+JOIN_RECORD = BackgroundWork(
+    "join-record", "the record of other machines is not current", "check that the store has a majority and free space"
+)
 
 
 class SyncJoinRecord(Tell, wire_name="orchestrator.composition.machines.Note"):
@@ -92,8 +96,10 @@ class JoinedNodeManager(Actor):
             nodes = {view.name for view in self._cache.list() if KUBELET_AUTHORITY_ANNOTATION in view.annotations}
             await write_join_record(self._client, nodes, self.context.clock.time())
             await self._publish_annotations()
+            JOIN_RECORD.report_success()
         except (StatusError, TransportError) as failure:
             self.context.log.warning("the record of other machines is not current", reason=str(failure))
+            JOIN_RECORD.report_failure(failure)
             self.context.send_after(RETRY_SECONDS, SyncJoinRecord())
 
     def _lacks_annotations(self, node: View) -> bool:

@@ -34,6 +34,7 @@ from orchestrator.controllers.framework.keys import WatchedKind
 from orchestrator.controllers.framework.outcome import Outcome, retry
 from orchestrator.controllers.framework.status_pacer import StatusPacer
 from orchestrator.controllers.framework.time_slice import TimeSlice
+from orchestrator.health import BackgroundWork
 
 MAX_PACED_KEYS = 4096
 """When ``_last_run`` has more keys than this, entries older than ``pace_seconds`` are removed."""
@@ -43,6 +44,14 @@ MAX_QUIET_FAILURES = 3
 """A key's failures are logged once it has failed more than this many times in a row."""
 
 _is_synced = attrgetter("synced")
+RECONCILE = BackgroundWork(
+    "reconcile",
+    "a controller keeps crashing on an object",
+    "correct or delete the object, and report the traceback in `podium logs --daemon` to the controller's author",
+    min_failures=3,
+    expiry_seconds=3600,
+)
+"""Requests that the API server refuses are not reported, because they show on the object or in its Events."""
 
 
 class ControllerStatistics(msgspec.Struct, frozen=True):
@@ -246,13 +255,18 @@ class Reconciler(Actor):
         """Turn an exception into a retry of this key alone: other keys are not affected."""
         self._reconciled += 1
         try:
-            return await self.reconcile(key)
+            outcome = await self.reconcile(key)
         except (StatusError, TransportError) as failure:
-            return retry(str(failure))
+            outcome = retry(str(failure))
         except Exception as failure:
             self._crashed += 1
             self.context.log.exception("reconcile crashed", controller=type(self).__name__, key=key)
-            return retry(f"{type(failure).__name__}: {failure}")
+            reason = f"{type(failure).__name__}: {failure}"
+            RECONCILE.report_failure(reason, subject=f"{type(self).__name__} {key}")
+            return retry(reason)
+        if self._crashed:
+            RECONCILE.report_success(subject=f"{type(self).__name__} {key}")
+        return outcome
 
     def _requeue_by_outcome(self, item: WorkItem, outcome: Outcome) -> None:
         """Requeue the key as its outcome says."""

@@ -21,7 +21,6 @@ from orchestrator.daemon.process import (
     StopProgressReporter,
     begin_graceful_stop,
     configure_logging,
-    explain_start_failure,
     handle_signals,
     report_start_failure,
     report_start_outcome,
@@ -29,6 +28,7 @@ from orchestrator.daemon.process import (
 )
 from orchestrator.daemon.progress import format_duration
 from orchestrator.daemon.restarts import RunControl
+from orchestrator.daemon.start_failures import explain_start_errors
 from orchestrator.daemon.systemd import ServiceNotifier
 from orchestrator.version import __version__
 
@@ -79,6 +79,7 @@ async def serve_node(
 ) -> None:
     """Run the node until ``control`` ends the run. Raises ``JoinError``."""
     from orchestrator.cluster.specs import build_component_spec
+    from orchestrator.daemon.health_publisher import start_health_publisher
     from orchestrator.daemon.joining.node import JoinedNode
     from orchestrator.daemon.memory.housekeeper import MemoryHousekeeper
 
@@ -91,12 +92,8 @@ async def serve_node(
         control.request_stop(signal.SIGINT)
 
     node = JoinedNode(data_dir, config, membership, leave_cluster)
-    try:
+    with explain_start_errors(node.system, data_dir, JoinError):
         await node.__aenter__()
-    except JoinError:
-        raise
-    except Exception as error:
-        raise JoinError(explain_start_failure(error, data_dir)) from error
     try:
         await node.system.spawn(build_component_spec(MemoryHousekeeper, "housekeeper"))
         await node.follow_addresses(control.request_restart)
@@ -107,7 +104,7 @@ async def serve_node(
         daemon_record = DaemonRecord(
             os.getpid(), ticks, membership.url, 1, factory.runtime, factory.note, __version__, round(seconds, 3)
         )
-        degradations = [entry._asdict() for entry in node.components.list_degradations(is_starting=True)]
+        degradations = await start_health_publisher(node.system, data_dir, node.components.collect_degradations)
         daemon_record = replace(daemon_record, degradations=degradations)
         write_record(data_dir, daemon_record)
         await announce_start(node.system, config, daemon_record, notifier)

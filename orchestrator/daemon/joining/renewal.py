@@ -31,6 +31,7 @@ from orchestrator.daemon.joining.certificates import request_certificate
 from orchestrator.daemon.joining.discovery import refresh_cluster_info
 from orchestrator.daemon.joining.errors import JoinError, ServerUnreachable
 from orchestrator.daemon.joining.membership_file import CLIENT_CERT_NAME, FOLDER
+from orchestrator.health import BackgroundWork
 from orchestrator.pki.certificates import CERT_DAYS, DAY_SECONDS, CertKeyPair
 from orchestrator.pki.inspection import is_issued_by, read_validity
 from orchestrator.pki.recovery import create_recovery_token
@@ -42,6 +43,11 @@ RETRY_SECONDS = 600.0
 RENEWAL_FRACTION = 0.7
 """The fraction of its lifetime after which a certificate is renewed. The remaining time allows for retries."""
 REQUEST_SECONDS = 15.0
+RENEWAL = BackgroundWork(
+    "node-certificate-renewal",
+    "the certificate of this node is not renewed",
+    "run `podium doctor` on the server, and check the space and permissions of this node's data directory",
+)
 
 log = Log(name="orchestrator.joining")
 
@@ -67,6 +73,8 @@ class NodeCredentials:
         self._pair = CertKeyPair(transport.access.certificate, transport.access.key)
         self._published_annotations: dict[str, str] = {}
         self._retry_at = 0.0
+        self.is_renewal_pending = False
+        """Whether the certificate was due at the last check, and has not been renewed."""
 
     def get_authorities(self) -> str:
         """The authorities (PEM) whose client certificates the kubelet's port accepts."""
@@ -85,8 +93,10 @@ class NodeCredentials:
         not_before, not_after = read_validity(self._pair.certificate)
         is_valid = not_before <= now < not_after
         is_due = not is_valid or now >= renewal_time(self._pair.certificate) or not self._has_current_issuer()
+        self.is_renewal_pending = is_due
         if is_due and (not is_valid or self._clock.monotonic() >= self._retry_at):
             await self._renew_certificate(use_recovery_token=not is_valid)
+            self.is_renewal_pending = False
 
     async def publish_annotations(self) -> None:
         """Record on the Node which certificate it uses. Raises the client's errors."""
@@ -153,13 +163,18 @@ class CertificateRenewer(Actor):
         try:
             await self._credentials.renew_if_due()
             await self._credentials.publish_annotations()
-            self._problem = ""
+            if not self._credentials.is_renewal_pending:
+                self._problem = ""
+                RENEWAL.report_success()
+            elif self._problem:  # The next request waits for ``RETRY_SECONDS``.
+                RENEWAL.report_failure(self._problem)
         except (ServerUnreachable, TransportError):
             return  # The kubelet already reports an unreachable API server.
         except (JoinError, StatusError, OSError) as failure:
             if str(failure) != self._problem:
                 self.context.log.warning("the certificate of this node was not renewed", reason=str(failure))
             self._problem = str(failure)
+            RENEWAL.report_failure(failure)
             if isinstance(failure, StatusError) and failure.code == 403 and NODE_REMOVED_MESSAGE in failure.message:
                 self._leave()
 

@@ -22,10 +22,16 @@ from orchestrator.cluster.host.addresses import (
     resolve_local_address,
 )
 from orchestrator.daemon.joining.membership_file import Membership, read_membership, write_membership
+from orchestrator.health import BackgroundWork
 
 CHECK_SECONDS = 3.0
 MAX_DISCOVERED = 7
 """How many announced servers a node remembers. Former servers are kept, because a stopped member is not announced."""
+SERVER_LIST = BackgroundWork(
+    "server-list",
+    "the API servers are not stored for the next start",
+    "check the space and permissions of the data directory",
+)
 
 
 class _CheckMembership(Tell, wire_name="orchestrator.daemon.joining.servers._CheckMembership"):
@@ -52,6 +58,7 @@ class ServerFollower(Actor):
         self._membership = membership
         self._restart = restart
         self._server_slices: dict[str, View] = {}
+        self._is_write_pending = False
 
     async def start(self) -> None:
         self._slices = await self._informers.subscribe(ENDPOINTSLICES, self.context.ref, _select_server_slices)
@@ -65,6 +72,8 @@ class ServerFollower(Actor):
             self._restart()
         elif isinstance(message, Enqueue):
             self._adopt_servers(stored, message.keys)
+        elif self._is_write_pending:
+            self._adopt_servers(stored, ())
 
     def _adopt_servers(self, stored: Membership, changed_keys: Iterable[str]) -> None:
         views = {key: self._slices.get_key(key) for key in (*self._server_slices, *changed_keys)}
@@ -76,7 +85,11 @@ class ServerFollower(Actor):
             if updated != stored:
                 write_membership(self._data_dir, updated)
         except OSError as error:
-            self.context.log.warning("the API servers are not stored for the next start", reason=str(error))
+            self._is_write_pending = True
+            SERVER_LIST.report_failure(error)
+        else:
+            self._is_write_pending = False
+            SERVER_LIST.report_success()
 
 
 def _select_server_slices(old: View | None, new: View | None) -> Iterable[str]:

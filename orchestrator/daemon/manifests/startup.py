@@ -4,12 +4,10 @@ from __future__ import annotations
 
 import asyncio
 from contextlib import suppress
-from dataclasses import replace
 from functools import partial
 from pathlib import Path
 
 from actors import AskTimeout, Down
-from actors.log import Log
 from orchestrator.api.files.manifests import Manifest
 from orchestrator.apimachinery.status_error import StatusError
 from orchestrator.client.errors import TransportError
@@ -17,18 +15,23 @@ from orchestrator.cluster.degradation import Degradation
 from orchestrator.cluster.identities import ADMIN_IDENTITY
 from orchestrator.cluster.runtime import ClusterRuntime
 from orchestrator.cluster.specs import build_component_spec
-from orchestrator.daemon import datadir
 from orchestrator.daemon.manifests.applier import ApplyManifests, ManifestApplier
 from orchestrator.daemon.manifests.files import list_default_folders, read_manifest_file, scan_files
 from orchestrator.daemon.manifests.local_registry import publish_local_registry
+from orchestrator.health import BackgroundWork
 
 FIRST_APPLY_SECONDS = 20.0
 """How long the start waits for the manifests. Those that take longer are applied while the cluster runs."""
 MAX_PROBLEMS = 5
 """The most problems that are shown as degradations. The Events have all of them."""
 REMEDY = "correct the file, which is applied when it changes"
-
-log = Log(name="orchestrator.daemon")
+LOCAL_REGISTRY = BackgroundWork(
+    "local-registry",
+    "the ConfigMap of the local registry is not updated",
+    "remove the cause, then restart the cluster",
+    min_failures=1,
+    min_seconds=0,
+)
 
 
 async def apply_startup_objects(cluster: ClusterRuntime) -> None:
@@ -39,7 +42,7 @@ async def apply_startup_objects(cluster: ClusterRuntime) -> None:
         try:
             await publish_local_registry(client, config.local_registry)
         except (StatusError, TransportError) as error:
-            log.warning("the ConfigMap of the local registry is not updated", reason=str(error))
+            LOCAL_REGISTRY.report_failure(error, system=cluster.system)
     scan = partial(scan_files, list_default_folders(config.data_dir), config.manifests)
     recorder, publish = cluster.components.get_recorder("controllers"), partial(_publish_problems, cluster)
     factory = partial(ManifestApplier, scan, _read_in_thread, client, recorder, publish)
@@ -53,11 +56,4 @@ async def _read_in_thread(path: Path) -> list[Manifest]:
 
 
 def _publish_problems(cluster: ClusterRuntime, problems: list[str]) -> None:
-    """Show the problems in the cluster's status and, once the daemon has one, in its record."""
-    components, data_dir = cluster.components, cluster.config.data_dir
-    assert data_dir is not None
-    components.manifest_degradations = [Degradation(problem, REMEDY) for problem in problems[:MAX_PROBLEMS]]
-    if (record := datadir.read_record(data_dir)) is not None:
-        degradations = [entry._asdict() for entry in components.list_degradations(is_starting=True)]
-        with suppress(OSError):
-            datadir.write_record(data_dir, replace(record, degradations=degradations))
+    cluster.components.manifest_degradations = [Degradation(problem, REMEDY) for problem in problems[:MAX_PROBLEMS]]

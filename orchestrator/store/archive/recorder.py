@@ -15,6 +15,7 @@ from pathlib import Path
 from typing import Any, TypeVar, assert_never
 
 from actors import Actor, AskTimeout, Exit, Ref, Refused
+from orchestrator.health import BackgroundWork
 from orchestrator.store.archive.blocks import BlockCodec, decode_changes
 from orchestrator.store.archive.files import ArchiveFiles, ArchiveTooSmall, NotRecorded
 from orchestrator.store.archive.protocol import NOT_KEPT, UNUSABLE, FindHistoryPoint, HistoryPoint, RecorderRequest
@@ -51,6 +52,18 @@ RETRY_SECONDS = 5.0
 """The delay before a retry after a failure, such as a full disk. The store keeps the changes of the last minutes."""
 
 T = TypeVar("T")
+RECORDING = BackgroundWork(
+    "history",
+    "changes are not recorded in the history",
+    "check the store, and the space and permissions of the folder `history` in the data directory",
+)
+RECORDER_START = BackgroundWork(
+    "history-disabled",
+    "no history is recorded",
+    "remove the cause or turn the setting `history` off, then restart the cluster",
+    min_failures=1,
+    min_seconds=0,
+)
 
 
 class HistoryRecorder(Actor):
@@ -83,6 +96,7 @@ class HistoryRecorder(Actor):
         except (UnknownFormat, OSError, sqlite3.Error) as error:
             self._disable_recording(str(error))
             return
+        RECORDER_START.report_success()
         for damaged in self._files.damaged:
             self.context.log.warning("a file of the recorded history is damaged and was set aside", reason=damaged)
         self.context.task(self._run_record_loop(), "record")
@@ -124,8 +138,11 @@ class HistoryRecorder(Actor):
                 self._disable_recording(str(error))
             except (Refused, AskTimeout, sqlite3.Error, OSError) as error:
                 self.context.log.warning("changes cannot be recorded now", reason=str(error))
+                RECORDING.report_failure(error)
+                self._fetched_at = float("-inf")  # The next attempt writes what there is, and so tests the files.
                 await clock.sleep(RETRY_SECONDS)
             else:
+                RECORDING.report_success()
                 if not more:
                     await clock.sleep(POLL_SECONDS)
 
@@ -133,6 +150,8 @@ class HistoryRecorder(Actor):
         self._disabled_reason = reason
         self._ready.set()
         self.context.log.warning("no history is recorded", reason=reason)
+        RECORDING.report_success()
+        RECORDER_START.report_failure(reason)
 
     async def _resume_recording(self) -> None:
         """Continue the recorded history, or begin one."""

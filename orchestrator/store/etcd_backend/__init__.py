@@ -9,6 +9,7 @@ order:
 - ``settings``: TLS, authentication and compaction
 - ``mirror``: the state machine that follows etcd
 - ``txn_building``, ``batches``, ``transactions``: from changes to etcd's transactions
+- ``compaction``: compacts etcd, if the user may
 - ``leases``: leases, which etcd manages
 - ``encoding``: the encoding of keys and values in etcd
 - ``client``: the client of etcd's JSON gateway, on top of ``orchestrator.http.http1_client``

@@ -20,6 +20,8 @@ INDETERMINATE_CODES = frozenset((1, 4, 14))
 The call's outcome is unknown.
 """
 COMPACTED = "etcdserver: mvcc: required revision has been compacted"
+FUTURE_REVISION = "etcdserver: mvcc: required revision is a future revision"
+PERMISSION_DENIED = "etcdserver: permission denied"
 NO_SPACE = "etcdserver: mvcc: database space exceeded"
 NO_LEASE = "etcdserver: requested lease not found"
 LEASE_EXISTS = "etcdserver: lease already exists"

@@ -8,8 +8,10 @@ from collections.abc import Awaitable, Callable
 from itertools import count
 
 from actors.log import Log
+from orchestrator.health import BackgroundWork
 from orchestrator.store.etcd_backend.client import (
     NO_LEASE,
+    NO_SPACE,
     EtcdClient,
     EtcdOutcomeUnknown,
     EtcdRefused,
@@ -22,6 +24,10 @@ from orchestrator.store.protocol import LeaseGrant, LeaseReply, LeaseStatusReply
 
 REQUEST_LEASE_SECONDS = 60
 """How long the replies to requests that may be retried are stored. A new lease is taken after half of it."""
+REQUEST_LEASE = BackgroundWork(
+    "etcd-lease", "etcd grants no lease, which writes need", "check that etcd runs and has a leader", min_seconds=0
+)
+NO_SPACE_REMEDY = "compact and defragment etcd, then run `etcdctl alarm disarm`"
 
 log = Log(name="orchestrator.store.etcd")
 
@@ -68,7 +74,7 @@ class EtcdLeases:
         return [int(lease["ID"]) for lease in response.get("leases", []) if int(lease["ID"]) != self.request_lease]
 
     async def renew_request_lease(self, timeout_seconds: float) -> None:
-        """Takes a new lease for stored replies, with retries. A failure is only logged, because reads need no lease."""
+        """Takes a new lease for stored replies, with retries. A failure is not raised, because reads need no lease."""
         reason = "no response"
         try:
             async with asyncio.timeout(timeout_seconds):
@@ -76,9 +82,11 @@ class EtcdLeases:
                     try:
                         response = await self._client.call("lease/grant", {"TTL": str(REQUEST_LEASE_SECONDS)})
                         self.request_lease = int(response["ID"])
+                        REQUEST_LEASE.report_success()
                         return
                     except (EtcdRefused, EtcdUnavailable, EtcdOutcomeUnknown) as error:
                         reason = str(error)
                         await sleep_with_backoff(attempt)
         except TimeoutError:
             log.warning("etcd grants no lease for retried requests", reason=reason)
+            REQUEST_LEASE.report_failure(reason, remedy=NO_SPACE_REMEDY if reason == NO_SPACE else "")

@@ -12,6 +12,7 @@ from collections.abc import Awaitable
 from typing import Any, TypeVar, assert_never
 
 from actors import Actor, Down, Exit, Refused, Tell
+from orchestrator.health import BackgroundWork
 from orchestrator.store.etcd_backend.batches import EtcdBatchWriter
 from orchestrator.store.etcd_backend.client import (
     ALL_KEYS,
@@ -19,6 +20,7 @@ from orchestrator.store.etcd_backend.client import (
     COMPACTED,
     LEASE_EXISTS,
     NO_LEASE,
+    PERMISSION_DENIED,
     EtcdClient,
     EtcdCompacted,
     EtcdOutcomeUnknown,
@@ -26,6 +28,7 @@ from orchestrator.store.etcd_backend.client import (
     EtcdUnavailable,
     sleep_with_backoff,
 )
+from orchestrator.store.etcd_backend.compaction import EtcdCompactor
 from orchestrator.store.etcd_backend.encoding import (
     DEFAULT_PREFIX,
     FIRST_REVISION,
@@ -95,6 +98,12 @@ MAX_DEFERRED_EVENTS = 1_024
 """The most watch events that may be held back until the writes that caused them are answered."""
 
 T = TypeVar("T")
+ETCD_WATCH = BackgroundWork(
+    "etcd-watch",
+    "the changes in etcd cannot be read",
+    "check that etcd runs and has a leader, and the settings in `etcd`",
+    min_seconds=10,
+)
 
 
 class _ResendFrames(Tell, wire_name="orchestrator.store.etcd.store._Again"):
@@ -131,6 +140,7 @@ class EtcdStore(Actor):
     ) -> None:
         self._settings = settings or EtcdSettings()
         self._client = EtcdClient(endpoints, self._settings)
+        self._compactor = EtcdCompactor(self._client, is_enabled=self._settings.compact)
         self._start_seconds = START_SECONDS + CALL_SECONDS * (len(endpoints) - 1)
         self._prefix = prefix
         self._retention = retention
@@ -151,6 +161,7 @@ class EtcdStore(Actor):
         self._transactions = EtcdTxnRunner(self._client, self._mirror, self._prefix, lambda: leases.request_lease)
         await self._start_mirror()
         await leases.renew_request_lease(FIRST_LEASE_SECONDS)
+        await self._compactor.check_permission()
         await self._await_read_barrier()
         self._started = True
         self.context.send_every(PROGRESS_SECONDS, _SendProgress())
@@ -266,6 +277,7 @@ class EtcdStore(Actor):
                     start = FIRST_REVISION  # The watch then fails, and reports the oldest revision of etcd.
                 async for response in self._client.watch(start):
                     attempt = 0
+                    ETCD_WATCH.report_success()
                     self._on_watch_response(response)
                     start = self._mirror.machine.revision + FIRST_REVISION + 1
             except EtcdCompacted as compacted:
@@ -274,6 +286,7 @@ class EtcdStore(Actor):
                 start = compacted.revision + 1
             except (EtcdUnavailable, EtcdRefused) as error:
                 self.context.log.warning("etcd is not there", error=str(error))
+                ETCD_WATCH.report_failure(error)
                 await sleep_with_backoff(attempt)
                 attempt += 1
 
@@ -380,12 +393,7 @@ class EtcdStore(Actor):
     async def _compact_to(self, revision: int) -> CompactReply:
         await self._await_read_barrier()
         check_revision(self._mirror.machine, revision)
-        try:
-            if self._settings.compact:
-                await self._client.call("kv/compaction", {"revision": str(revision + FIRST_REVISION)})
-        except EtcdRefused as error:
-            if error.message != COMPACTED:  # COMPACTED means that another control plane has compacted first.
-                raise
+        await self._compactor.compact(revision + FIRST_REVISION)
         self._mirror.machine.history.compact(revision)
         return CompactReply(self._mirror.machine.history.compacted)
 
@@ -394,6 +402,8 @@ class EtcdStore(Actor):
         by_age = history.revision_before(self._now_milliseconds() - round(self._retention.seconds * 1000))
         revision = max(by_age, history.revision_keeping_last(self._retention.records))
         if revision <= history.compacted:
+            if self._compactor.has_failed:
+                await self._compactor.check_permission()
             return
         try:
             await self._compact_to(revision)
@@ -413,7 +423,12 @@ class EtcdStore(Actor):
 
     async def _get_status(self) -> StatusReply:
         await self._await_read_barrier()
-        response = await self._client.call("maintenance/status", {}, safe=True)
+        try:
+            response = await self._client.call("maintenance/status", {}, safe=True)
+        except EtcdRefused as error:
+            if error.message != PERMISSION_DENIED:
+                raise
+            response = {"header": {}}  # etcd 3.6.0 to 3.6.11 report their status only to the role root.
         machine = self._mirror.machine
         return StatusReply(
             revision=machine.revision,

@@ -10,11 +10,13 @@ from typing import Any
 import pytest
 
 from orchestrator.apiserver.audit.policy import read_policy
-from orchestrator.apiserver.audit.settings import AuditSettings, WebhookSettings
+from orchestrator.apiserver.audit.settings import AuditSettings, LogSettings, WebhookSettings
 from orchestrator.apiserver.config import ServerConfig
 from orchestrator.apiserver.webhook_service import load_webhook_kubeconfig
 from tests.apiserver.external_service import ExternalService, run_external_service
 from tests.apiserver.harness import ApiServerHarness, config_map, start_api_server
+from tests.degradations import read_causes
+from tests.polling import wait_until
 
 pytestmark = pytest.mark.real_loop
 POLICY = """
@@ -79,3 +81,28 @@ async def test_requests_are_served_while_the_webhook_is_gone(tmp_path: Path) -> 
         async with start_audited_server(tmp_path, service, max_size=1, buffer_size=2) as api:
             for name in "abcdef":
                 assert (await api.create("configmaps", config_map(name))).code == 201
+
+
+async def test_a_webhook_that_keeps_failing_is_a_degradation_until_it_takes_events(tmp_path: Path) -> None:
+    async with run_external_service(tmp_path) as service:
+        service.answers["/audit"] = lambda body: 500
+        async with start_audited_server(tmp_path, service, max_size=1, first_backoff_seconds=0.01) as api:
+            await api.create("configmaps", config_map("a"))
+            assert "500" in (await wait_until(lambda: read_causes(api.system)))["audit-webhook"]
+            service.answers["/audit"] = lambda body: 200
+            await api.create("configmaps", config_map("b"))
+            await wait_until(lambda: not read_causes(api.system))
+
+
+async def test_a_log_that_cannot_be_written_is_a_degradation_until_it_takes_events(tmp_path: Path) -> None:
+    (tmp_path / "policy.yaml").write_text(POLICY)
+    path = tmp_path / "audit.log"
+    path.mkdir()
+    settings = AuditSettings(read_policy(tmp_path / "policy.yaml"), log=LogSettings(str(path), 1))
+    async with start_api_server(ServerConfig(audit=settings)) as api:
+        for name in "ab":
+            await api.create("configmaps", config_map(name))
+        assert "Is a directory" in (await wait_until(lambda: read_causes(api.system)))["audit-log"]
+        path.rmdir()
+        await api.create("configmaps", config_map("c"))
+        await wait_until(lambda: not read_causes(api.system))

@@ -7,13 +7,14 @@ import datetime
 import time
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from pathlib import Path
 
 import pytest
 from cryptography import x509
 from cryptography.hazmat.primitives import hashes, serialization
 
+from actors import System
 from actors.clock import LoopClock
 from orchestrator.apimachinery.errors import StatusError
 from orchestrator.cli.main import main
@@ -27,12 +28,13 @@ from orchestrator.cluster.host.ports import find_free_port
 from orchestrator.cluster.keys import load_or_create_pki
 from orchestrator.cluster.renewal import ReportKeys
 from orchestrator.cluster.runtime import ClusterRuntime
-from orchestrator.daemon.joining import membership_file
+from orchestrator.daemon.joining import membership_file, renewal
 from orchestrator.daemon.joining.renewal import NodeCredentials
 from orchestrator.pki.certificates import CertKeyPair, load_key, make_ca, make_client_cert
 from orchestrator.pki.inspection import is_issued_by
 from orchestrator.pki.recovery import create_recovery_token
 from tests.daemon.joining.test_certificates import grant_joining_permissions
+from tests.degradations import read_causes
 from tests.polling import wait_until
 
 pytestmark = [pytest.mark.slow, pytest.mark.real_loop]
@@ -183,3 +185,16 @@ async def test_a_rotation_reaches_the_node_the_pods_and_token_secrets(tmp_path: 
             with pytest.raises(StatusError, match="Unauthorized"):
                 await old_client.get(NODES, "other")  # The connection is still open.
             await wait_until(has_current_keys)
+
+
+async def test_a_renewal_that_keeps_failing_is_a_degradation_until_it_succeeds(tmp_path: Path, monkeypatch) -> None:
+    monkeypatch.setattr(renewal, "RENEWAL", replace(renewal.RENEWAL, min_seconds=0))
+    monkeypatch.setattr(renewal, "CHECK_SECONDS", 0.1)
+    async with start_cluster(tmp_path) as setup, setup.start_node(setup.issue(300)) as (credentials, _):
+        obstacle = setup.node_dir / "joined/node.key.part"
+        obstacle.mkdir()
+        async with System() as system:
+            await system.spawn(renewal.CertificateRenewer, credentials, lambda: None)
+            assert str(obstacle) in (await wait_until(lambda: read_causes(system)))["node-certificate-renewal"]
+            obstacle.rmdir()
+            await wait_until(lambda: not read_causes(system))

@@ -24,6 +24,7 @@ from orchestrator.store.protocol import Batch, Change, Compact, Get, GetKeyChang
 from orchestrator.store.raft.config import decode_config
 from orchestrator.store.raft.entry import HardState, LogEntry
 from orchestrator.store.store import Store
+from tests.degradations import read_causes
 
 pytestmark = pytest.mark.real_loop
 
@@ -226,3 +227,11 @@ async def test_a_damaged_file_is_set_aside_and_a_newer_format_is_left_alone(tmp_
         revision = await put(store, "a/x", "3")
         with pytest.raises(Refused, match="has format 9, this version knows up to 1"):
             await recorder.ask(Get(["a/x"], revision))
+
+
+async def test_a_history_that_cannot_be_opened_is_a_degradation(tmp_path: Path) -> None:
+    (tmp_path / "history").write_text("not a folder")
+    async with System() as system:
+        store = await system.spawn(child(Store, MemoryLog(), name="store"))
+        await system.spawn(child(HistoryRecorder, store, tmp_path / "history", ArchiveRetention()))
+        assert str(tmp_path / "history") in read_causes(system)["history-disabled"]

@@ -80,7 +80,8 @@ export function Now() {
   const ingresses = useFeed(pathOf(INGRESSES, namespace));
   const { backends, services, slices } = useBackends(namespace);
   const pods = useCount(pathOf(PODS, namespace));
-  const status = usePolled<Status>("/podium/v1/status", { intervalMs: COUNT_MS }).value;
+  const { value: status, error: statusError } = usePolled<Status>("/podium/v1/status", { intervalMs: COUNT_MS });
+  const degradations = statusError && statusError.code >= 500 ? [{ problem: statusError.message, remedy: "run `podium doctor` on the server" }] : (status?.degradations ?? []);
 
   const broken = workloads.flatMap(({ kind, feed }) => troubles(kind, feed));
   const backedOff = useBackedOffPods(namespace, broken);
@@ -113,8 +114,11 @@ export function Now() {
       </dl>
       <h2>Needs attention</h2>
       <Refusal feeds={feeds} />
-      {all.length ? (
+      {all.length || degradations.length ? (
         <ul class="troubles">
+          {degradations.map((degradation) => (
+            <DegradationRow key={degradation.problem} {...degradation} />
+          ))}
           {all.slice(0, SHOWN).map((trouble) => (
             <Row key={`${trouble.kind.kind}/${trouble.item.metadata.uid}`} {...trouble} />
           ))}
@@ -159,13 +163,33 @@ function Row({ kind, item, health }: Trouble) {
   );
 }
 
+function DegradationRow({ problem, remedy }: Degradation) {
+  return (
+    <li data-testid="degradation">
+      <Badge health={{ level: "bad", word: "Degraded" }} />
+      <div>
+        <strong>Cluster</strong>
+        <p>{problem}</p>
+        <p class="quiet">Next: {remedy}</p>
+      </div>
+    </li>
+  );
+}
+
 /** How many objects a collection has, without reading them. */
 function useCount(path: string): number | null {
   const page = usePolled<ListOf<Obj>>(`${path}?limit=1`, { intervalMs: COUNT_MS }).value;
   return page ? (page.items?.length ?? 0) + (page.metadata.remainingItemCount ?? 0) : null;
 }
 
+/** A feature that does not work, or background work that keeps failing. */
+interface Degradation {
+  problem: string;
+  remedy: string;
+}
+
 interface Status {
+  degradations?: Degradation[];
   revision: number;
   requestsPerSecond: number;
 }

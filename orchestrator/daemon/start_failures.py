@@ -1,0 +1,84 @@
+"""Turns the exception of a failed start into one line with the cause and the remedy."""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Iterator
+from contextlib import contextmanager
+from pathlib import Path
+from typing import TYPE_CHECKING
+
+from orchestrator.cluster.errors import ConfigError
+from orchestrator.cluster.host.disk_reserve import RESERVE_BYTES, is_disk_full
+
+if TYPE_CHECKING:
+    from actors import Exit, System
+
+
+@contextmanager
+def explain_start_errors(system: System, directory: Path, error_type: type[Exception]) -> Iterator[None]:
+    """Raise every failure of the block, which starts the actors of ``system``, as ``error_type``."""
+    first_crash = ""
+
+    def record_crash(path: str, exit: Exit) -> None:
+        nonlocal first_crash
+        first_crash = first_crash or " ".join(f"{path}: {exit.error or exit.reason}".split())
+
+    system.crash_listeners.append(record_crash)
+    try:
+        yield
+    except error_type:
+        raise
+    except (Exception, asyncio.CancelledError) as error:  # A crash cancels the start of the actors that depend on it.
+        raise error_type(explain_start_failure(error, directory, first_crash)) from error
+    finally:
+        system.crash_listeners.remove(record_crash)
+
+
+def explain_start_failure(error: BaseException, directory: Path, first_crash: str = "") -> str:
+    """The reason of a failed start. It names the data directory and the remedy, unless the error already does.
+
+    An actor or a worker process that ends or does not respond is no fault of the data directory. It is often
+    a consequence of ``first_crash``, the path and the error of the actor that crashed first.
+    """
+    from actors.errors import ActorError, Refused
+    from orchestrator.apimachinery.errors import StatusError
+    from orchestrator.client.errors import TransportError
+    from orchestrator.kubelet.runtime.errors import RuntimeFailure
+    from orchestrator.store.etcd_backend.client import PERMISSION_DENIED, EtcdUnavailable
+    from orchestrator.store.etcd_backend.encoding import DEFAULT_PREFIX, REQUESTS_PREFIX
+
+    cause: BaseException | None = error
+    while cause is not None:
+        if isinstance(cause, RuntimeFailure):
+            return cause.message  # This message is more useful than that of the socket error which caused it.
+        if isinstance(cause, EtcdUnavailable):
+            return str(cause)
+        cause = cause.__cause__
+    reason = _describe_root_cause(error)
+    if not isinstance(error, ConfigError) and is_disk_full(directory):
+        return f"the disk of {directory} is full ({reason}); free {2 * RESERVE_BYTES >> 20} MiB"
+    root_cause = _find_root_cause(error)
+    if first_crash and isinstance(root_cause, ActorError | StatusError | TransportError | asyncio.CancelledError):
+        return f"the start has failed in {first_crash}"
+    if isinstance(root_cause, Refused) and root_cause.message == PERMISSION_DENIED:
+        return f"etcd refuses Podium's writes; permit its user to write below {DEFAULT_PREFIX} and {REQUESTS_PREFIX}"
+    if isinstance(root_cause, Refused):
+        return f"a component did not start: {reason}"
+    if isinstance(root_cause, ActorError):
+        return f"a component did not start: {reason}; if the machine is overloaded, reduce its load and start again"
+    if not isinstance(error, ConfigError) and str(directory) not in reason:
+        reason = f"cannot use {directory}: {reason}; make it usable or choose another with --data-dir"
+    return reason
+
+
+def _find_root_cause(error: BaseException) -> BaseException:
+    while error.__cause__ is not None:
+        error = error.__cause__
+    return error
+
+
+def _describe_root_cause(error: BaseException) -> str:
+    """The innermost cause, in one line."""
+    error = _find_root_cause(error)
+    return " ".join(str(error).split()) or type(error).__name__
