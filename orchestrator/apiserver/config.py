@@ -2,13 +2,14 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, NamedTuple, Protocol
 
 from orchestrator.api.features.selection import Features
 from orchestrator.apiserver.admission.pod_security.policy import NO_SETTINGS, PodSecuritySettings
 from orchestrator.apiserver.aggregation.front_proxy import FrontProxy
+from orchestrator.client.nodes.incarnation import Incarnation
 from orchestrator.version import KUBERNETES_VERSION
 
 if TYPE_CHECKING:
@@ -85,6 +86,8 @@ class ServerConfig:
     git_version: str = GIT_VERSION
     git_commit: str = "0000000000000000000000000000000000000000"
     build_date: str = "2026-01-01T00:00:00Z"
+    read_identity: Callable[[], tuple[str, Incarnation | None]] = lambda: ("", None)
+    """Returns the ID and the incarnation of the cluster, as far as they are known."""
     anonymous: bool = True
     authentication: AuthenticationConfiguration | None = None
     """Issuers of tokens, and the paths that are open to callers without credentials."""

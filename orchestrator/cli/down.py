@@ -69,8 +69,9 @@ def run(options: argparse.Namespace) -> int:
 
 def stop_daemon(options: argparse.Namespace, data_dir: Path) -> int:
     record = datadir.read_record(data_dir)
-    up, reset = format_podium_command("up", options.data_dir), format_podium_command("reset", options.data_dir)
-    orphans_hint = f"pods of a killed daemon go on: `{up}` adopts them, `{reset}` ends them"
+    is_node = datadir.inspect_data_dir(data_dir).kind is datadir.DataDirKind.NODE
+    up = format_podium_command("join --detach" if is_node else "up", options.data_dir)
+    orphans_hint = f"pods of a killed daemon go on: `{up}` adopts them, and `{format_podium_command('down', options.data_dir)}` then ends them"
     if record is None and (pid := datadir.read_process_id(data_dir)) is not None:
         return stop_starting_daemon(options, data_dir, pid)
     if record is None:

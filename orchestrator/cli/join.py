@@ -13,19 +13,23 @@ from urllib.parse import urlsplit
 
 import msgspec
 
+from orchestrator.cli import last_start
 from orchestrator.cli.background import launch_daemon
 from orchestrator.cli.clusters.arguments import add_data_dir_arguments
 from orchestrator.cli.errors import CommandError
 from orchestrator.cli.hints import format_podium_command
 from orchestrator.cli.join_options import choose_node_name, load_node_config, require_token
 from orchestrator.cli.token import parse_token
-from orchestrator.client.nodes.joining import CA_HASH_PATTERN, NODE_NAME_SYNTAX
+from orchestrator.client.nodes.joining import CA_HASH_PATTERN, NODE_NAME_SYNTAX, ClusterInfo
 from orchestrator.cluster.config import DEFAULT_PORT, RUNTIMES, document
+from orchestrator.cluster.errors import ConfigError, StartError
 from orchestrator.cluster.host.addresses import resolve_local_address
+from orchestrator.cluster.members.state_file import read_member_state
 from orchestrator.daemon import datadir
 from orchestrator.private_files import create_private_directory
 
 if TYPE_CHECKING:
+    from orchestrator.cli.members.rejoining import FormerNodes
     from orchestrator.daemon.joining.membership_file import Membership
 
 TAINT_EFFECTS = ("NoSchedule", "PreferNoSchedule", "NoExecute")
@@ -111,7 +115,8 @@ def run(options: argparse.Namespace) -> int:
 
     data_dir: Path = options.data_dir.expanduser().absolute()
     contents = datadir.inspect_data_dir(data_dir)
-    if options.control_plane:
+    # The systemd unit of a node that has become a member still runs this command.
+    if options.control_plane or (contents.kind is datadir.DataDirKind.MEMBER and not options.server):
         from orchestrator.cli.members.join import join_control_plane
 
         return join_control_plane(options, contents)
@@ -119,18 +124,19 @@ def run(options: argparse.Namespace) -> int:
         raise CommandError("podium join: only a member of the control plane listens: add --control-plane", code=2)
     running = datadir.read_record(data_dir)
     is_readdressing = contents.kind is datadir.DataDirKind.NODE and (options.server or options.node_ip)
-    if running is not None and (options.token or options.config or not is_readdressing):
-        stop_command = format_podium_command("down", data_dir)
-        raise CommandError(f"podium join: Podium runs in {data_dir} · {running.url}; `{stop_command}` stops it")
-    if contents.kind not in (datadir.DataDirKind.EMPTY, datadir.DataDirKind.NODE):
-        raise CommandError(f"podium join: {data_dir} has a cluster of its own; choose another with --data-dir")
-    stored_membership = membership_file.read_membership(data_dir)
     try:
-        if stored_membership is None or options.token:
-            join_with_token(options, data_dir)
+        if options.token:
+            join_with_token(options, contents)
+            running = None
+        elif running is not None and (options.config or not is_readdressing):
+            raise JoinError(format_running_message(data_dir, running))
+        elif contents.kind not in (datadir.DataDirKind.EMPTY, datadir.DataDirKind.NODE):
+            raise JoinError(format_own_cluster_message(data_dir))
+        elif (stored_membership := membership_file.read_membership(data_dir)) is None:
+            require_token(options)
         elif is_readdressing or options.config:
             membership_file.write_membership(data_dir, update_membership(stored_membership, options, data_dir))
-    except JoinError as error:
+    except (JoinError, ConfigError, StartError) as error:
         raise CommandError(f"podium join: {error}") from error
     if running is not None:
         print("The node takes the new addresses within seconds · its pods keep running")
@@ -143,6 +149,14 @@ def run(options: argparse.Namespace) -> int:
     assert membership is not None, "it has just started"
     print(format_joined_message(daemon, membership.name, time.monotonic() - began))
     return 0
+
+
+def format_running_message(data_dir: Path, running: datadir.DaemonRecord) -> str:
+    return f"Podium runs in {data_dir} · {running.url}; `{format_podium_command('down', data_dir)}` stops it"
+
+
+def format_own_cluster_message(data_dir: Path) -> str:
+    return f"{data_dir} has a cluster of its own; choose another with --data-dir"
 
 
 def update_membership(membership: Membership, options: argparse.Namespace, data_dir: Path) -> Membership:
@@ -177,7 +191,7 @@ def replace_server_urls(
     if {*membership.server_urls, confirmed_url}.isdisjoint(urls):
         raise JoinError(
             f"{data_dir} belongs to a node of {membership.url}; "
-            f"`{format_podium_command('reset', data_dir)}` makes it forget that"
+            "`podium token create` at the new server prints the command that joins it"
         )
     return msgspec.structs.replace(membership, url=urls[0], others=tuple(urls[1:]), discovered=())
 
@@ -188,21 +202,74 @@ def reload_node_settings(membership: Membership, options: argparse.Namespace, da
     return msgspec.structs.replace(membership, settings=document(load_node_config(options, data_dir)) | runtime_setting)
 
 
-def join_with_token(options: argparse.Namespace, data_dir: Path) -> None:
-    """Join with a token. Raises ``JoinError``."""
-    from orchestrator.daemon.joining.bootstrap import join_cluster
+def join_with_token(options: argparse.Namespace, contents: datadir.DataDirContents) -> None:
+    """Join with a token. A former node or server of the cluster keeps its name and volumes. Raises ``JoinError``."""
+    from orchestrator.cli.members import rejoining
+    from orchestrator.daemon.joining.bootstrap import build_token_access, join_cluster
     from orchestrator.daemon.joining.discovery import discover_first_reachable_server
+    from orchestrator.daemon.joining.membership_file import read_last_membership
 
+    data_dir, is_server = contents.path, contents.kind in rejoining.SERVER_KINDS
     require_token(options)
     url, cluster = discover_first_reachable_server(options.server, options.ca_hash)
-    membership = build_membership(options, data_dir, url, cluster)
+    check_may_become_node(contents, url, cluster)
+    former, previous = rejoining.read_former_nodes(contents, cluster), read_last_membership(data_dir)
+    membership = keep_former_settings(build_membership(options, data_dir, url, cluster), options, former)
     try:
         create_private_directory(data_dir)
     except OSError as error:
         raise CommandError(
             f"podium join: cannot use {data_dir}: {error.strerror}; choose another with --data-dir"
         ) from error
-    asyncio.run(join_cluster(data_dir, membership, options.token))
+    access = build_token_access(membership, options.token)
+    rejoining.stop_former_daemon(data_dir, access, as_member=False, keep_pods=not is_server)
+    pod_cidr = asyncio.run(join_cluster(data_dir, membership, options.token, rejoins=membership.name in former.names))
+    if is_server:
+        rejoining.discard_server_state(data_dir)
+        for name in (datadir.ADMIN_KUBECONFIG, last_start.FILE):
+            (data_dir / name).unlink(missing_ok=True)
+    elif previous is not None and previous.pod_cidr != pod_cidr:  # The cluster no longer routes to their addresses.
+        rejoining.end_former_pods(data_dir)
+
+
+def check_may_become_node(contents: datadir.DataDirContents, url: str, cluster: ClusterInfo) -> None:
+    """Raise ``JoinError`` if the data directory holds a server that is still needed, or a running node that works."""
+    from orchestrator.cli.members import rejoining
+    from orchestrator.daemon.joining.errors import JoinError
+    from orchestrator.daemon.joining.standing import must_join_again
+
+    data_dir, running = contents.path, datadir.read_record(contents.path)
+    if contents.kind in (datadir.DataDirKind.EMPTY, datadir.DataDirKind.NODE):
+        if running is not None and not must_join_again(data_dir, url, cluster):
+            raise JoinError(format_running_message(data_dir, running))
+        return
+    if contents.kind in rejoining.SERVER_KINDS:
+        try:
+            rejoining.check_same_cluster(contents, cluster)
+        except JoinError:
+            raise JoinError(format_own_cluster_message(data_dir)) from None
+        if rejoining.has_left_control_plane(data_dir, url, cluster):
+            return
+        if state := read_member_state(data_dir):
+            raise JoinError(
+                f"{data_dir} holds member {state.member} of that cluster: `podium token create --control-plane` there "
+                "prints the command for a member; to make it a node, remove the member first"
+            )
+    raise JoinError(format_own_cluster_message(data_dir))
+
+
+def keep_former_settings(membership: Membership, options: argparse.Namespace, former: FormerNodes) -> Membership:
+    """The join state with the former name, labels, taints and settings, except those that the command sets."""
+    from orchestrator.kubelet.node.objects import merge_taints
+
+    runtime = {"runtime": options.runtime} if options.runtime else {}
+    return msgspec.structs.replace(
+        membership,
+        name=options.node_name or next(iter(former.names), membership.name),
+        labels=options.labels or former.labels,
+        taints=membership.taints if options.taints else merge_taints(former.taints, membership.taints),
+        settings=membership.settings if options.config else membership.settings | former.settings | runtime,
+    )
 
 
 def build_membership(options: argparse.Namespace, data_dir: Path, url: str, cluster: Any) -> Membership:
@@ -228,9 +295,9 @@ def build_membership(options: argparse.Namespace, data_dir: Path, url: str, clus
 
 def find_previous_name(data_dir: Path, url: str, cluster: Any) -> str:
     """The name under which ``data_dir`` has joined this cluster before, if any. Local volumes are bound to the name."""
-    from orchestrator.daemon.joining.membership_file import read_membership
+    from orchestrator.daemon.joining.membership_file import read_last_membership
 
-    previous = read_membership(data_dir)
+    previous = read_last_membership(data_dir)
     if previous is None or (url not in previous.server_urls and previous.cluster.authority != cluster.authority):
         return ""
     return previous.name

@@ -8,10 +8,13 @@ from typing import Any
 
 from orchestrator.cli.errors import CommandError
 from orchestrator.cli.remote.connection import ApiConnection, ApiError
+from orchestrator.cli.status_view import format_identity
+from orchestrator.client.nodes.incarnation import describe_identity
 from orchestrator.daemon.datadir import DaemonRecord
 from orchestrator.daemon.joining import membership_file
 from orchestrator.daemon.joining.errors import JoinError
 from orchestrator.daemon.joining.renewal import renewal_time
+from orchestrator.daemon.joining.standing import explain_refused_credentials, find_server
 from orchestrator.daemon.progress import format_duration
 from orchestrator.pki.inspection import read_validity
 
@@ -28,6 +31,7 @@ def fetch_node_status(data_dir: Path, running: DaemonRecord, membership: members
     status: Object = {
         "node": membership.name,
         "server": membership.url,
+        "cluster": describe_identity(membership.cluster.id, membership.cluster.incarnation),
         "version": running.version,
         "runtime": running.runtime,
         "certificateRenewal": renewal_time(access.certificate),
@@ -38,12 +42,15 @@ def fetch_node_status(data_dir: Path, running: DaemonRecord, membership: members
     try:
         node = connection.get(f"/api/v1/nodes/{membership.name}")
         pods = connection.get("/api/v1/pods", {"fieldSelector": f"spec.nodeName={membership.name}"})
-    except ApiError as error:
-        return status | {"problem": f"the server refuses this node: {error}"}
     except CommandError as error:
-        return status | {"problem": f"its pods go on without the server: {error}"}
+        report = find_server(membership, membership.server_urls, access.certificate)
+        cause = "the server refuses this node" if isinstance(error, ApiError) else "its pods go on without the server"
+        refusal = explain_refused_credentials(report, membership, access.certificate) or membership.refusal
+        return status | {"problem": refusal or f"{cause}: {error}"}
     finally:
         connection.close()
+    if membership.refusal:
+        return status | {"problem": membership.refusal}
     return status | {"ready": is_ready(node), "pods": len(pods.get("items") or ())}
 
 
@@ -59,7 +66,7 @@ def format_status_line(status: Object, now: float) -> str:
     return (
         f"podium {status['version']} · node {status['node']} of {status['server']} · {status['runtime']} runtime · "
         f"{state} · certificate renewed in {renewal}"
-    )
+    ) + "".join(f" · {line}" for line in format_identity(status))
 
 
 def print_node_status(

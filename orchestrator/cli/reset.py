@@ -15,6 +15,7 @@ from orchestrator.cli.container.commands import delete_container_and_volume, fin
 from orchestrator.cli.container.detection import is_container_cluster
 from orchestrator.cli.errors import CommandError
 from orchestrator.cli.hints import format_podium_command
+from orchestrator.cluster.incarnation.record import RECORD_FILE
 from orchestrator.cluster.membership import NODE_NAMES_FILE
 from orchestrator.daemon import datadir, encryption_key, named_clusters
 from orchestrator.daemon.api_port import PORT_FILE
@@ -27,7 +28,7 @@ CLUSTER_FILES = (
     *("service-range", "history", datadir.FOUNDERS_FILE, datadir.JOIN_FILE, last_start.FILE),
     *(datadir.RESTORE_STAGING, datadir.RESTORE_MARKER, datadir.RESTORED_SETTINGS, datadir.LAST_BACKUP_FILE),
     *(NODE_NAMES_FILE, "misplaced-objects", encryption_key.RECORD_FILE),
-    *(datadir.MEMBER_FILE, datadir.PROCESS_FILE, datadir.REMOVED_STORE),
+    *(datadir.MEMBER_FILE, datadir.PROCESS_FILE, datadir.REMOVED_STORE, RECORD_FILE),
     "network",  # Deleted last: after a failed reset, this entry tells the next one that Docker can delete the rest.
 )
 """The files and folders that a cluster creates in its data directory."""

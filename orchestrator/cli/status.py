@@ -10,7 +10,6 @@ from pathlib import Path
 from orchestrator.cli.clusters.arguments import add_data_dir_arguments
 from orchestrator.cli.container.detection import is_container_cluster
 from orchestrator.cli.errors import CommandError
-from orchestrator.cli.hints import format_podium_command
 from orchestrator.cli.remote.connection import ApiConnection, ApiError
 from orchestrator.cli.remote.impersonation import add_impersonation_arguments, apply_impersonation, refuse_impersonation
 from orchestrator.cli.status_view import render_status
@@ -71,6 +70,10 @@ def run(options: argparse.Namespace) -> int:
         print(json.dumps(status, indent=2))
     else:
         print("\n".join(render_status(status, shutil.get_terminal_size((120, 24)).columns)))
+        if status.get("members") and not status["store"].get("leader") and not options.kubeconfig:
+            from orchestrator.cli.stopped_status import format_recovery_hint
+
+            print(f"\nno majority: {format_recovery_hint(daemon_dir)}")
     return 0
 
 
@@ -98,9 +101,7 @@ def find_running_daemon(contents: datadir.DataDirContents) -> tuple[Path, datadi
     """The data directory and the record of the first daemon that runs. Raises ``CommandError`` if none runs."""
     for daemon in contents.find_running_daemons().items():
         return daemon
-    if any(map(datadir.read_process_id, contents.daemon_dirs)):
-        is_member = contents.kind in (datadir.DataDirKind.MEMBER, datadir.DataDirKind.GROUP)
-        reason = ": it waits for a majority of the members, or catches up with them" if is_member else ""
-        raise CommandError(f"Podium is starting in {contents.path}{reason}")
-    start = format_podium_command("join" if contents.kind is datadir.DataDirKind.NODE else "up", contents.path)
-    raise CommandError(f"Podium is not running in {contents.path}; `{start}` starts it")
+    from orchestrator.cli.stopped_status import explain_stopped_daemon, explain_waiting_daemon
+
+    is_starting = any(map(datadir.read_process_id, contents.daemon_dirs))
+    raise CommandError(explain_waiting_daemon(contents) if is_starting else explain_stopped_daemon(contents))

@@ -35,6 +35,7 @@ def render_status(status: Object, width: int) -> list[str]:
         *format_member_problems(status),
         *format_degradations(status, width),
         *format_certificates(status.get("certificates"), with_problem=not is_renewal_degraded(status)),
+        *format_identity(status),
         *unready,
         "",
         *format_queues(status["tree"]),
@@ -55,6 +56,13 @@ def format_summary(status: Object) -> str:
         format_count(status.get("pods", 0), "pod"),
     ]
     return " · ".join(parts)
+
+
+def format_identity(status: Object) -> Iterator[str]:
+    """The line with the cluster's ID and incarnation, if the server reports them."""
+    if cluster := status.get("cluster"):
+        origin = f" ({cluster['cause']} at {cluster['since']})" if "since" in cluster else ""
+        yield f"cluster {cluster['id'][:8]} · incarnation {cluster['incarnation']}{origin}"
 
 
 def format_backlogs(tree: Object) -> Iterator[str]:

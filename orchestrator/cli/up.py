@@ -226,13 +226,13 @@ def check_data_dir(contents: datadir.DataDirContents, config: ClusterConfig, mem
     if kind is DataDirKind.RESTORING:
         remedy = "run `podium backup restore` again"
     elif kind is DataDirKind.NODE:
-        remedy = f"`{format_podium_command('join', path)}` starts it, `{reset}` makes it forget that"
+        remedy = f"`{format_podium_command('join', path)}` starts it; for a new cluster, choose another --data-dir"
     elif member_count != 1 and kind is not DataDirKind.GROUP:
         remedy = "start it without --members; `podium token create --control-plane` then adds members"
     elif config.store and contents.list_logs():
         remedy = f"its state is not in {config.store}, so start it without that store, or choose another --data-dir"
     elif kind is DataDirKind.EXTERNAL and not config.store:
-        remedy = f"name its etcd with --store, restore its log, or delete it with `{reset}`"
+        remedy = f"name its etcd with --store, restore its log or a backup, or delete it and its volumes with `{reset}`"
     else:
         return
     raise CommandError(f"podium up: {path} holds {kind.value}: {remedy}")

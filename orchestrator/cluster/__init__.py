@@ -10,7 +10,7 @@ In reading order:
 - ``keys`` (certificates), ``renewal`` (renews and distributes them),
   ``early_listener`` (the port and keys of a cluster that starts later)
 - ``placement`` (assigns components to worker processes), ``membership`` (joins processes to one control
-  plane), ``members/`` (members that come, go and move)
+  plane), ``members/`` (members that come, go and move), ``incarnation/`` (state that has gone back)
 - ``status_report`` (for ``podium status``) with ``degradation`` and ``crash_record``, ``metrics`` (for ``kubectl top``)
 - ``profiling/`` (for ``podium profile``)
 - ``cleanup``, ``owner_labels`` (find and remove what a killed daemon left behind)

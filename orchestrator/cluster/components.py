@@ -35,6 +35,7 @@ from orchestrator.cluster.config import ClusterConfig
 from orchestrator.cluster.crash_record import CrashRecord
 from orchestrator.cluster.degradation import Degradation, DegradationsByName, flatten_degradations
 from orchestrator.cluster.identities import ADMIN_IDENTITY, build_component_identity, build_node_identity
+from orchestrator.cluster.incarnation.record import read_identity
 from orchestrator.cluster.keys import Pki
 from orchestrator.cluster.members.admission_route import ADMISSION_ACTOR, build_admission_route
 from orchestrator.cluster.membership import get_kubelet_ref
@@ -116,6 +117,7 @@ class ComponentFactory:
             advertise_address=get_advertise_address(config),
             advertise_port=config.listen[1] if config.listen else 6443,
             keys=pki,
+            read_identity=partial(read_identity, config.data_dir),
             joins_updates=not config.etcd_endpoints,
             several=bool(config.member or config.etcd_endpoints),
             identity=ServerIdentity(socket.gethostname(), config.member) if config.listen else None,

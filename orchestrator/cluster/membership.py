@@ -20,7 +20,9 @@ from actors import Actor, AskTimeout, Down, Ref, Refused, System, Unpackable
 from actors.remoting.errors import FrameTooLarge
 from actors.remoting.network import Network
 from actors.remoting.security import Security, Tls
+from orchestrator.client.nodes.incarnation import ROLLBACK
 from orchestrator.cluster.config import ClusterConfig
+from orchestrator.cluster.incarnation.record import list_peer_protocols
 from orchestrator.kubelet.messages import KubeletRequest
 from orchestrator.pki.member_identity import find_member_name
 from orchestrator.store.protocol import Get, MembershipRequest, StoreRequest
@@ -39,6 +41,8 @@ MAX_MEMBERS = 7
 ASK_SECONDS = 5.0
 FORWARD_SECONDS = 12.0
 """How long the leader may take for a forwarded change of the members. It gives up after 10 s itself."""
+OTHER_INCARNATION = "other-incarnation"
+"""The ALPN name on which two members agree only if they have no incarnation in common."""
 NODE_NAME_PATTERN = re.compile(r"node-(\d+)-\d+")
 NODE_NAMES_FILE = "node-names"
 """The file with the names of the nodes of a cluster that was restored from the backup of members, one on each line."""
@@ -166,20 +170,36 @@ def load_member_security(config: ClusterConfig, peering: PeerTransportConfig | N
     if peering is not None:
         return peering.security
     assert config.data_dir is not None, "a member keeps its log on a disk"
-    return load_member_tls(config.data_dir / "pki", config.member)
+    return load_member_tls(config.data_dir / "pki", config.member, list_peer_protocols(config.data_dir))
 
 
 class MemberTls(Tls, frozen=True):
-    """Accepts only the certificates of members, although the same authority also signs those of users and nodes."""
+    """Accepts only the certificates of members, although the same authority also signs those of users and nodes.
+
+    The other member must also share one of ``protocols``, which name the incarnation. A member of an earlier release
+    offers no protocol, and is accepted unless this member was rolled back.
+    """
+
+    protocols: tuple[str, ...] = ()
+
+    def context(self, *, server: bool) -> ssl.SSLContext:
+        context = super().context(server=server)
+        if self.protocols:
+            context.set_alpn_protocols([*self.protocols, OTHER_INCARNATION])
+        return context
 
     def list_peer_names(self, connection: ssl.SSLObject) -> frozenset[str]:
         from cryptography import x509
 
+        protocol = connection.selected_alpn_protocol()
+        is_rolled_back = bool(self.protocols) and self.protocols[0].startswith(ROLLBACK)
+        if protocol == OTHER_INCARNATION or (protocol is None and is_rolled_back):
+            return frozenset()
         name = find_member_name(x509.load_der_x509_certificate(connection.getpeercert(binary_form=True) or b""))
         return frozenset() if name is None else frozenset([name])
 
 
-def load_member_tls(folder: Path, member: int) -> Tls:
+def load_member_tls(folder: Path, member: int, protocols: tuple[str, ...] = ()) -> Tls:
     """The certificates that ``keys.ensure_member_certificate`` has written."""
     name = format_system_name(member)
-    return MemberTls(folder / f"{name}.crt", folder / f"{name}.key", folder / "ca.crt")
+    return MemberTls(folder / f"{name}.crt", folder / f"{name}.key", folder / "ca.crt", protocols)

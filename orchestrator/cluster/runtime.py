@@ -49,6 +49,7 @@ from orchestrator.cluster.components import ComponentFactory
 from orchestrator.cluster.config import ClusterConfig, document
 from orchestrator.cluster.disk_policy import build_disk_policy
 from orchestrator.cluster.identities import ADMIN_IDENTITY, build_node_identity
+from orchestrator.cluster.incarnation.gate import IncarnationGate, record_cluster_id
 from orchestrator.cluster.keys import Pki
 from orchestrator.cluster.mailboxes import MailboxTransportFactory
 from orchestrator.cluster.members import ranges
@@ -72,7 +73,7 @@ from orchestrator.store.log.interface import StoreLog
 from orchestrator.store.log.memory_log import MemoryLog
 from orchestrator.store.log.sqlite_log import SqliteLog
 from orchestrator.store.mvcc.retention import DEFAULT_RETENTION
-from orchestrator.store.protocol import MemberList, MembershipRequest, StoreRequest
+from orchestrator.store.protocol import MemberList, MembershipRequest, SkipRevisions, StoreRequest
 from orchestrator.store.replication.group import MemberLost
 from orchestrator.store.store import Store
 
@@ -136,6 +137,8 @@ class ClusterRuntime:
         self.member_nodes = MemberNodeProxies(self.system, self.config)
         self.node_overrides: dict[str, Any] = {}
         """Fields of ``NodeConfig`` for all nodes of this process. They may be set before the start."""
+        self.guard_specs: list[ChildSpec] = []
+        """Actors that start first, and so also run while a member waits for a majority. Set them before the start."""
         self._has_router = False
         self.memory = MemoryLog() if self.config.data_dir is None else None
         self._local_nodes = dict.fromkeys(membership.list_node_names(self.config), "")
@@ -151,7 +154,7 @@ class ClusterRuntime:
 
     async def __aenter__(self) -> ClusterRuntime:
         await self.system.__aenter__()
-        self.store: Ref[StoreRequest | MembershipRequest | MemberLost] = self.system.ref("server/store")
+        self.store: Ref[StoreRequest | MembershipRequest | SkipRevisions | MemberLost] = self.system.ref("server/store")
         self.api: Ref[ServerRequest] = self.system.ref("server/apiserver")
         self.mailboxes = MailboxTransportFactory(self.api)
         self.components = ComponentFactory(
@@ -206,9 +209,13 @@ class ClusterRuntime:
         """Start the store and the API server first, then the informers, then the components that act."""
         system = self.system
         self.client, self.informers = self.components.client, self.components.informers
+        for spec in self.guard_specs:
+            await system.spawn(spec)
         if self.peers is not None:
             await self.peers.listen(system)
         await system.spawn(self._build_server_supervisor(), name="server")
+        if self.pki is not None and self.config.data_dir is not None:
+            await record_cluster_id(self.client, self.config.data_dir)
         await system.spawn(Supervisor(one_for_one, RESTARTS, self._informer_specs), name="informers")
         await system.spawn(self._build_events_supervisor(), name="events")
         if self.config.listen is not None:
@@ -297,6 +304,9 @@ class ClusterRuntime:
                 later=SERVER_LATER,
             ),
         ]
+        if self.pki is not None and self.config.data_dir is not None and not self.config.etcd_endpoints:
+            gate = partial(IncarnationGate, self.store, self.config.data_dir)
+            parts.insert(1, child(gate, name="incarnation", backoff=RESTART_BACKOFF))
         if (peers := self.peers) is not None:
             parts[1:1] = [
                 build_component_spec(lambda: PeerConnector(self.store, peers), CONNECTOR_NAME),
@@ -573,6 +583,7 @@ class ClusterRuntime:
             renewer,
             self.components.group_degradations,
             workers,
+            self.config.data_dir,
         )
         return build_component_spec(lambda: StatusReporter(report), "report")
 

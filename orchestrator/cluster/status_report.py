@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Callable, Mapping, Sequence
+from pathlib import Path
 from typing import Any
 
 import msgspec
@@ -16,9 +17,11 @@ from orchestrator.apimachinery.encoded import Object
 from orchestrator.client.client import Client
 from orchestrator.client.kinds import NODES, PODS
 from orchestrator.client.metrics.components import ComponentMetrics, Workload, collect_local_metrics
+from orchestrator.client.nodes.incarnation import describe_identity
 from orchestrator.client.protocol import Options
 from orchestrator.client.requests import list_
 from orchestrator.cluster.degradation import DegradationsByName, flatten_degradations
+from orchestrator.cluster.incarnation.record import read_identity
 from orchestrator.cluster.membership import format_system_name, is_member_connected
 from orchestrator.cluster.profiling.sampler import ProcessProfile, record_profile
 from orchestrator.cluster.renewal import ReportKeys
@@ -97,8 +100,10 @@ class StatusReportBuilder:
         renewer: Ref[ReportKeys] | None = None,
         group_degradations: Callable[[], DegradationsByName] = dict,
         workers: Sequence[str] = (),
+        data_dir: Path | None = None,
     ) -> None:
         self._group_degradations = group_degradations
+        self._data_dir = data_dir
         self._workers = workers
         self._renewer = renewer
         self._system = system
@@ -128,6 +133,7 @@ class StatusReportBuilder:
         unready = find_unready_nodes(nodes)
         return {
             "version": __version__,
+            "cluster": describe_identity(*read_identity(self._data_dir)),
             "uptimeSeconds": round(now - self._started_at, 3),
             "revision": store.revision,
             "nodes": {"ready": len(nodes) - len(unready), "total": len(nodes)},

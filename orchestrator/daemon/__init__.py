@@ -5,7 +5,8 @@ which commands find a running daemon), ``lifecycle`` (steps of the start) with `
 ``named_clusters``, ``api_port`` (keeps the port stable), ``logger`` with ``log_file``, ``kubeconfig_files`` (the
 kubeconfig and its copies) with ``kubeconfig_entries`` and ``kubeconfig_editing``, ``progress``, ``backup_scheduler``,
 ``encryption_key`` (which clusters use which key file),
-``member`` (the steps of a member), ``restarts`` (a new run while the pods keep running),
+``member`` (the steps of a member), ``succession`` (stops a server that its cluster has left behind),
+``restarts`` (a new run while the pods keep running),
 ``worker`` (sets up a worker process), ``joining/`` (a
 node of a cluster on another machine), ``memory/`` (the memory policy),
 ``manifests/`` (applies manifest files). Next: ``orchestrator.cluster``, which defines

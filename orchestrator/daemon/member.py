@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import signal
+from contextlib import suppress
 from dataclasses import replace
 from functools import partial
 from pathlib import Path
@@ -13,6 +14,7 @@ import msgspec
 from actors.log import Log
 from orchestrator.cluster.config import ClusterConfig
 from orchestrator.cluster.errors import ConfigError, StartError
+from orchestrator.cluster.incarnation.record import read_incarnation_record, read_refusal
 from orchestrator.cluster.members.location import locate_member, select_dial_addresses
 from orchestrator.cluster.members.state_file import (
     MemberState,
@@ -23,11 +25,15 @@ from orchestrator.cluster.members.state_file import (
 )
 from orchestrator.daemon.datadir import has_lost_log
 from orchestrator.daemon.restarts import AddressWatcher, RunControl
+from orchestrator.daemon.succession import Refusal, SuccessionCheck, SuccessionWatcher
+from orchestrator.kubelet.runtime.errors import RuntimeFailure
 
 if TYPE_CHECKING:
     from orchestrator.cluster.runtime import ClusterRuntime
 
-REJOIN_HINT = "`podium token create --control-plane` at another member prints the command that joins again"
+REJOIN_HINT = (
+    "`podium token create --control-plane` at another member prints the command that joins again and keeps the volumes"
+)
 
 log = Log(name="orchestrator.daemon")
 
@@ -39,9 +45,7 @@ def resolve_member_config(config: ClusterConfig) -> ClusterConfig:
     state = _load_member_state(config, config.data_dir)
     if state is None:
         return config
-    check_not_removed(config.data_dir)
-    if has_lost_log(config.data_dir):
-        raise StartError(f"member {state.member} has lost its log, and with it its votes; {REJOIN_HINT}")
+    check_may_start(config.data_dir)
     try:
         address = locate_member(state, config.listen[0]).machine_address
         config = apply_member_state(config, state)
@@ -66,20 +70,46 @@ def _load_member_state(config: ClusterConfig, data_dir: Path) -> MemberState | N
     return state
 
 
+def check_may_start(data_dir: Path) -> None:
+    """Raise ``StartError`` if the data directory holds a member that was removed or has lost its log."""
+    check_not_removed(data_dir)
+    if has_lost_log(data_dir) and (state := read_member_state(data_dir)):
+        raise StartError(f"member {state.member} has lost its log, and with it its votes; {REJOIN_HINT}")
+
+
 def check_not_removed(data_dir: Path) -> None:
     state = read_member_state(data_dir)
     if state is not None and state.removed:
         raise StartError(f"member {state.member} was removed from its control plane; {REJOIN_HINT}")
 
 
-async def start_cluster(cluster: ClusterRuntime, control: RunControl) -> bool:
+async def check_succession(config: ClusterConfig) -> SuccessionCheck:
+    """Raise ``StartError`` if the cluster has gone on without this server. A final refusal also ends its pods."""
+    assert config.data_dir is not None
+    check = SuccessionCheck(config)
+    try:
+        await asyncio.to_thread(check.prepare_start)
+    except StartError:
+        from orchestrator.cluster.cleanup import remove_orphaned_pods
+
+        if (record := read_incarnation_record(config.data_dir)) and record.is_superseded:
+            with suppress(RuntimeFailure):  # `podium join` tries again, and reports the failure.
+                await remove_orphaned_pods(config.data_dir)
+        raise
+    return check
+
+
+async def start_cluster(cluster: ClusterRuntime, control: RunControl, check: SuccessionCheck) -> bool:
     """Start the cluster. Returns False if the daemon was stopped while it waited for a majority of the members.
 
     Raises ``StartError`` if the member learns that it was removed.
     """
     from orchestrator.cluster.cleanup import remove_orphaned_pods
+    from orchestrator.cluster.specs import build_component_spec
 
     config, peers = cluster.config, cluster.peers
+    watcher = partial(_create_succession_watcher, cluster, check, control)
+    cluster.guard_specs = [build_component_spec(watcher, "succession")]
     if peers is None:
         await cluster.__aenter__()
         return True
@@ -99,9 +129,21 @@ async def start_cluster(cluster: ClusterRuntime, control: RunControl) -> bool:
             raise
         if not control.keeps_pods:
             await remove_orphaned_pods(config.data_dir)
+        if refusal := read_refusal(config.data_dir):
+            raise StartError(refusal) from None
         check_not_removed(config.data_dir)
         return False
     return True
+
+
+def _create_succession_watcher(
+    cluster: ClusterRuntime, check: SuccessionCheck, control: RunControl
+) -> SuccessionWatcher:
+    def stop_daemon(refusal: Refusal) -> None:
+        log.error("this daemon stops" + " with its pods" * refusal.is_final, reason=refusal.message)
+        control.request_stop(signal.SIGINT if refusal.is_final else signal.SIGTERM)
+
+    return SuccessionWatcher(check, cluster.store, stop_daemon)
 
 
 def _leave_group(data_dir: Path, control: RunControl) -> None:

@@ -43,7 +43,7 @@ from orchestrator.daemon.encryption_key import record_key_file, register_key_use
 from orchestrator.daemon.lifecycle import announce_start, prepare_start
 from orchestrator.daemon.log_file import DaemonLogFile
 from orchestrator.daemon.logger import BestEffortLogger
-from orchestrator.daemon.member import resolve_member_config, spawn_member_actors, start_cluster
+from orchestrator.daemon.member import check_succession, resolve_member_config, spawn_member_actors, start_cluster
 from orchestrator.daemon.memory.policy import DEDICATED
 from orchestrator.daemon.named_clusters import list_other_data_dirs
 from orchestrator.daemon.progress import ProgressPrinter
@@ -190,6 +190,7 @@ async def serve_cluster(
     assert directory is not None
     url = _server_url(config)
     wait_for_keys()
+    check = await check_succession(config)
     try:
         pki = load_or_create_pki(config, url, time.time())
     except PkiError as error:
@@ -202,7 +203,7 @@ async def serve_cluster(
     kubeconfigs = KubeconfigPublisher(directory)
     cluster = cluster_class(config, pki=pki, opening=lambda: kubeconfigs.publish(pki.kubeconfig))
     with explain_start_errors(cluster.system, directory, StartError):
-        if not await start_cluster(cluster, control):
+        if not await start_cluster(cluster, control, check):
             return
     try:
         from orchestrator.cluster.specs import build_component_spec

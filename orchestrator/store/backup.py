@@ -13,7 +13,6 @@ from orchestrator.store.errors import LogError, UnknownCommand
 from orchestrator.store.log.encryption import EncryptedLog, Keyring
 from orchestrator.store.log.interface import RecoveredLog
 from orchestrator.store.log.sqlite_log import SqliteLog
-from orchestrator.store.mvcc.history import History
 from orchestrator.store.mvcc.machine import StateMachine
 from orchestrator.store.mvcc.snapshot import SnapshotLoader, dump_snapshot
 from orchestrator.store.protocol import Value
@@ -38,6 +37,12 @@ async def save_offline(path: str, target: Path, keys: Keyring | None = None) -> 
     All entries of the log are applied, because a member may crash before it learns that an acknowledged entry is
     committed. No entry is added to the log: an election held here would conflict with the terms of the member's group.
     """
+    machine = await load_log_state(path, keys)
+    return snapshot_file.write_snapshot_file(target, snapshot_file.frame_chunks(dump_snapshot(machine)))
+
+
+async def load_log_state(path: str, keys: Keyring | None = None, *, only_committed: bool = False) -> StateMachine:
+    """The state of the stopped store with the log ``path``. Raises ``LogError``."""
     log = EncryptedLog(SqliteLog(path), keys)
     try:
         recovered = await log.open()
@@ -48,8 +53,15 @@ async def save_offline(path: str, target: Path, keys: Keyring | None = None) -> 
     finally:
         await log.close()
     for entry in _list_entries_after_snapshot(recovered):
-        _apply_entry(machine, entry)
-    return snapshot_file.write_snapshot_file(target, snapshot_file.frame_chunks(dump_snapshot(machine)))
+        if not only_committed or entry.index <= recovered.state.commit:
+            _apply_entry(machine, entry)
+    return machine
+
+
+def find_last_change_time(machine: StateMachine) -> float:
+    """The Unix time of the last change; 0 if the history no longer has it."""
+    last = machine.history.get_record(machine.revision)
+    return last.at / 1000 if last is not None else 0.0
 
 
 async def find_latest_log(paths: Sequence[str]) -> tuple[str, list[LogError]]:
@@ -103,8 +115,7 @@ def read_snapshot_values(source: Path) -> tuple[list[Value], float]:
     """The values in a snapshot, and the Unix time of the last change; 0: unknown. Errors as in
     ``describe_snapshot``."""
     machine = _load_snapshot(source)
-    last = machine.history.get_record(machine.revision)
-    return list(machine.live.values()), last.at / 1000 if last is not None else 0.0
+    return list(machine.live.values()), find_last_change_time(machine)
 
 
 async def restore_snapshot(
@@ -118,8 +129,7 @@ async def restore_snapshot(
     machine = _load_snapshot(source)
     machine.config = Membership(addresses=machine.config.reduce_to(1).addresses)
     if bump_revision:
-        machine.revision += bump_revision
-        machine.history = _build_compacted_history(machine)
+        machine.skip_to_revision(machine.revision + bump_revision)
     log = EncryptedLog(SqliteLog(path), keys)
     try:
         await log.open()
@@ -136,11 +146,3 @@ def _load_snapshot(source: Path) -> StateMachine:
     for chunk in snapshot_file.read_snapshot_file(source):
         loader.add_chunk(chunk)
     return loader.finish()
-
-
-def _build_compacted_history(machine: StateMachine) -> History:
-    """A history that begins at the current revision."""
-    history = History(machine.live, machine.revision)
-    for value in machine.live.values():
-        history.add_to_quota(value)
-    return history

@@ -56,7 +56,23 @@ class SetQuotaCommand(msgspec.Struct, frozen=True, array_like=True, tag=6):
     quota_bytes: int
 
 
-Command = WriteCommand | TxnCommand | CompactCommand | GrantLeaseCommand | RevokeLeaseCommand | SetQuotaCommand
+class SkipRevisionsCommand(msgspec.Struct, frozen=True, array_like=True, tag=8):
+    """Continues after ``revision`` with ``change`` and without history, if ``change`` has no conflict."""
+
+    at: int
+    revision: int
+    change: Change
+
+
+Command = (
+    WriteCommand
+    | TxnCommand
+    | CompactCommand
+    | GrantLeaseCommand
+    | RevokeLeaseCommand
+    | SetQuotaCommand
+    | SkipRevisionsCommand
+)
 
 
 class _IndexedChange(msgspec.Struct, frozen=True, array_like=True, gc=False):

@@ -22,6 +22,7 @@ from orchestrator.store.protocol import (
     LeaseGrant,
     LeaseRevoke,
     SetQuota,
+    SkipRevisions,
     Txn,
 )
 
@@ -34,7 +35,7 @@ MAX_PARTS = 16
 MAX_TTL_SECONDS = 9_000_000_000.0
 """etcd's limit."""
 
-Proposal = Batch | Txn | Compact | LeaseGrant | LeaseRevoke | SetQuota
+Proposal = Batch | Txn | Compact | LeaseGrant | LeaseRevoke | SetQuota | SkipRevisions
 
 
 def to_command(proposal: Proposal, timestamp: int) -> Command:
@@ -61,6 +62,9 @@ def to_command(proposal: Proposal, timestamp: int) -> Command:
             if quota < 0:
                 raise Refused("invalid", f"quota_bytes is {quota}: 0 (no bound) or more is expected")
             return commands.SetQuotaCommand(timestamp, quota)
+        case SkipRevisions(revision=revision, change=change):
+            _validate_change(change)
+            return commands.SkipRevisionsCommand(timestamp, revision, change)
 
 
 def _build_txn_command(txn: Txn, timestamp: int) -> TxnCommand:

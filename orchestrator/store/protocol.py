@@ -331,6 +331,17 @@ class Compact(Ask[CompactReply], wire_name="orchestrator.store.protocol.Compact"
     revision: int
 
 
+class SkipRevisions(Ask[None], wire_name="orchestrator.store.protocol.SkipRevisions"):
+    """Continues after ``revision`` with ``change``, and compacts all earlier revisions. Only the Raft store accepts it.
+
+    Nothing happens unless the key has the revision that ``change`` expects. Open watches are not told, and members of
+    releases without this request cannot apply it.
+    """
+
+    revision: int
+    change: Change
+
+
 class LeaseReply(msgspec.Struct, frozen=True, array_like=True):
     lease: int
     ttl_seconds: float

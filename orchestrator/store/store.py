@@ -62,6 +62,7 @@ from orchestrator.store.protocol import (
     RemovedMemberList,
     SaveSnapshot,
     SetQuota,
+    SkipRevisions,
     SnapshotReply,
     StatusReply,
     StoreRequest,
@@ -125,7 +126,7 @@ class _CheckCompaction(Tell, wire_name="orchestrator.store.store._CompactNow"):
 
 
 _Timer = _ResendFrames | _SendProgress | _RaftTick | _ExpireLeases | _CheckCompaction
-StoreMessage = StoreRequest | MembershipRequest | FromMember | MemberLost | Down | _Timer
+StoreMessage = StoreRequest | MembershipRequest | SkipRevisions | FromMember | MemberLost | Down | _Timer
 
 
 class Store(Actor):
@@ -233,7 +234,7 @@ class Store(Actor):
 
     async def receive(self, message: StoreMessage) -> Any:
         match message:
-            case Batch() | Txn() | Compact() | LeaseGrant() | LeaseRevoke() | SetQuota():
+            case Batch() | Txn() | Compact() | LeaseGrant() | LeaseRevoke() | SetQuota() | SkipRevisions():
                 return self._handle_proposal(message)
             case Get() | Range():
                 return self._handle_read(message)

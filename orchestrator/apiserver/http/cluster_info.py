@@ -19,9 +19,12 @@ async def serve_cluster_info(exchange: Exchange) -> web.Response:
     return web.Response(body=orjson.dumps(build_cluster_info(exchange.server.config)), content_type="application/json")
 
 
-def build_cluster_info(config: ServerConfig) -> dict[str, str]:
+def build_cluster_info(config: ServerConfig) -> dict[str, object]:
     host = f"[{config.advertise_address}]" if ":" in config.advertise_address else config.advertise_address
+    cluster_id, incarnation = config.read_identity()
     return ClusterInfo(
+        id=cluster_id,
+        incarnation=incarnation,
         authority=config.keys.ca_certificate if config.keys else "",
         founding_authority=config.keys.founding_authority if config.keys else "",
         client_authorities=config.keys.client_authorities if config.keys else "",

@@ -16,6 +16,8 @@ from contextlib import ExitStack
 from datetime import UTC, datetime
 from pathlib import Path
 
+from msgspec.structs import replace
+
 from orchestrator.cli.backup.encryption import decrypt_file, is_encrypted
 from orchestrator.cli.backup.errors import BackupError
 from orchestrator.cli.backup.locations import open_folder, split_location, sync_directory
@@ -26,7 +28,15 @@ from orchestrator.cli.backup.unpacking import unpack_archive
 from orchestrator.cli.hints import format_podium_command
 from orchestrator.cli.reset import CLUSTER_FILES
 from orchestrator.cli.store.gateway import is_store_running
+from orchestrator.client.nodes.incarnation import RESTORE
 from orchestrator.cluster.cleanup import remove_orphaned_pods
+from orchestrator.cluster.incarnation.record import (
+    MAX_WRITES_PER_SECOND,
+    MIN_REVISION_BUMP,
+    plan_incarnation,
+    read_incarnation_record,
+    write_incarnation_record,
+)
 from orchestrator.cluster.owner_labels import CLUSTERS_DIRECTORY
 from orchestrator.daemon.api_port import PORT_FILE
 from orchestrator.daemon.datadir import (
@@ -51,9 +61,10 @@ from orchestrator.store.log.encryption import load_keys
 from orchestrator.store.mvcc.snapshot import UnreadableSnapshot
 from orchestrator.store.snapshot_file import SnapshotDamaged
 
-MIN_REVISION_BUMP = 1_000_000_000
-MAX_WRITES_PER_SECOND = 100_000
-"""More than a store can commit. A later restore of the same backup thus starts ahead of an earlier restore."""
+REJOIN_NOTE = (
+    "other members, and nodes that the backup lacks or whose keys were rotated since, must join again; "
+    "`podium status` on each machine says so"
+)
 KEPT_ENTRIES = (
     RESTORE_MARKER,
     RESTORE_STAGING,
@@ -78,6 +89,7 @@ def restore_backup(data_dir: Path, location: str, *, force: bool, key_file: Path
         try:
             manifest = _unpack_backup(location, staging, key_file, s3_endpoint)
             summary = _create_store(staging, manifest)
+            _plan_restored_incarnation(data_dir, staging)
             obstacles = _list_obstacles(data_dir, os.listdir(staging))
             _check_target(data_dir, obstacles, force=force)
             notes = _install_entries(staging, data_dir, obstacles)
@@ -92,6 +104,7 @@ def restore_backup(data_dir: Path, location: str, *, force: bool, key_file: Path
         f"restored the backup of {timestamp:%Y-%m-%dT%H:%M:%SZ} into {data_dir}: {summary}",
         *manifest.notes,
         *notes,
+        REJOIN_NOTE,
     ]
 
 
@@ -148,6 +161,13 @@ def _create_store(staging: Path, manifest: Manifest) -> str:
         raise BackupError(f"cannot restore the store: {error}") from error
     snapshot.unlink()
     return f"{summary.keys:,} keys, revision {summary.revision}"
+
+
+def _plan_restored_incarnation(data_dir: Path, staging: Path) -> None:
+    """Make the restored cluster begin an incarnation that follows the last incarnation in ``data_dir``."""
+    records = filter(None, map(read_incarnation_record, inspect_data_dir(data_dir).daemon_dirs))
+    latest = max(records, key=lambda record: record.incarnation.began, default=None)
+    write_incarnation_record(staging, replace(plan_incarnation(latest, RESTORE, time.time()), cluster_id=""))
 
 
 def _install_entries(staging: Path, data_dir: Path, obstacles: list[Path]) -> list[str]:

@@ -3,8 +3,8 @@
 This module starts the members in the subdirectories ``member-N`` of a data directory. ``members.json`` lists the
 founding members for later starts. The directory of a member that was added can be moved to another machine.
 
-``admission`` asks a cluster to admit a member, ``join`` is ``podium join --control-plane``, and ``repair`` brings back
-a control plane that has no majority.
+``admission`` asks a cluster to admit a member, ``join`` is ``podium join --control-plane``, ``rejoining`` has the
+steps for a machine that was in the cluster before, and ``repair`` brings back a control plane that has no majority.
 """
 
 from __future__ import annotations

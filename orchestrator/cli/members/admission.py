@@ -4,16 +4,20 @@ from __future__ import annotations
 
 import shutil
 import time
+from collections.abc import Sequence
 from pathlib import Path
 
 import msgspec
 
 from orchestrator.cli.errors import CommandError
+from orchestrator.cli.members.rejoining import discard_server_state
 from orchestrator.cli.remote.connection import ApiConnection, ApiError
 from orchestrator.client.kubeconfig import ClusterAccess
 from orchestrator.client.nodes.joining import MEMBERS_PATH, Admission, AdmissionRequest
-from orchestrator.cluster.members.state_file import MEMBER_FILE, MemberState, write_member_state
-from orchestrator.daemon.datadir import JOIN_FILE, REMOVED_STORE
+from orchestrator.cluster.incarnation.record import IncarnationRecord, write_incarnation_record
+from orchestrator.cluster.members.state_file import MemberState, write_member_state
+from orchestrator.cluster.membership import NODE_NAMES_FILE
+from orchestrator.daemon.joining import membership_file
 from orchestrator.private_files import create_private_directory, write_private_file
 
 RETRY_SECONDS = 90.0
@@ -56,21 +60,24 @@ def build_member_state(admission: Admission) -> MemberState:
     return MemberState(member=admission.member, members=admission.members, joins=True, settings=admission.settings)
 
 
-def prepare_member_directory(data_dir: Path, admission: Admission, state: MemberState) -> None:
-    """Store the keys and the state of a new member. Raises ``OSError``.
+def prepare_member_directory(
+    data_dir: Path, admission: Admission, state: MemberState, node_names: Sequence[str] = ()
+) -> None:
+    """Store the keys and the state of a new member, and its ``node_names`` if it has several. Raises ``OSError``.
 
     The state is written last, so a directory with the state is complete. The log of a former member is set aside, and
     its volumes stay.
     """
-    if (data_dir / "store").exists():
-        shutil.rmtree(data_dir / REMOVED_STORE, ignore_errors=True)
-        (data_dir / "store").rename(data_dir / REMOVED_STORE)
-    for name in (MEMBER_FILE, JOIN_FILE, "kubeconfig"):
-        (data_dir / name).unlink(missing_ok=True)
-    for name in ("pki", "history"):
-        shutil.rmtree(data_dir / name, ignore_errors=True)
+    discard_server_state(data_dir)
+    membership_file.delete_membership(data_dir)
     create_private_directory(data_dir)
     (data_dir / "pki").mkdir(mode=0o700)
     for name, text in admission.key_files.items():
         write_private_file(data_dir / "pki" / Path(name).name, text.encode())
+    if admission.incarnation is not None:
+        record = IncarnationRecord(cluster_id=admission.cluster_id, incarnation=admission.incarnation)
+        write_incarnation_record(data_dir, record)
+    if len(node_names) > 1:
+        write_private_file(data_dir / NODE_NAMES_FILE, "".join(f"{name}\n" for name in node_names).encode())
     write_member_state(data_dir, state)
+    shutil.rmtree(data_dir / membership_file.FOLDER, ignore_errors=True)

@@ -14,14 +14,16 @@ from orchestrator.cli import last_start, up
 from orchestrator.cli.errors import CommandError
 from orchestrator.cli.hints import format_podium_command
 from orchestrator.cli.join_options import choose_node_name, load_node_config, require_token
+from orchestrator.cli.members import rejoining, was_removed
 from orchestrator.cli.members.admission import build_member_state, prepare_member_directory, request_admission
 from orchestrator.cli.store import gateway
 from orchestrator.client.kubeconfig import ClusterAccess
-from orchestrator.client.nodes.joining import Admission, AdmissionRequest, list_ca_hashes
+from orchestrator.client.nodes.joining import Admission, AdmissionRequest, ClusterInfo
 from orchestrator.cluster.config import DEFAULT_PORT, parse_listen
 from orchestrator.cluster.errors import ConfigError, StartError
 from orchestrator.cluster.host.addresses import find_source_address, is_loopback_host, resolve_local_address
 from orchestrator.cluster.host.ports import is_port_free
+from orchestrator.cluster.incarnation.record import read_refusal
 from orchestrator.cluster.members.location import choose_peer_address
 from orchestrator.cluster.members.state_file import MemberState, read_member_state
 from orchestrator.daemon import datadir
@@ -36,49 +38,65 @@ POLL_SECONDS = 0.2
 
 
 def join_control_plane(options: argparse.Namespace, contents: datadir.DataDirContents) -> int:
-    """Have this machine admitted unless it is a member already, then start it. Raises ``CommandError``."""
+    """Have this machine admitted unless the cluster still counts on it as a member, then start it.
+
+    Raises ``CommandError``.
+    """
     data_dir = contents.path
+    _admit_if_needed(options, contents)
     try:
-        if _needs_admission(contents):
-            _admit_machine(options, data_dir)
-        elif options.ca_hash:
-            _check_same_cluster(options, data_dir)
-    except (JoinError, ConfigError, StartError) as error:
-        raise CommandError(f"podium join: {error}") from error
-    except OSError as error:
-        raise CommandError(f"podium join: cannot use {error.filename or data_dir}: {error.strerror}") from error
-    parser = argparse.ArgumentParser()
-    up.arguments(parser)
+        code = _start_member(options, data_dir)
+    except CommandError:
+        if not (options.token and was_removed(data_dir)):
+            raise
+        code = 1
+    if code and options.token and was_removed(data_dir):  # Only the other members know of a removal while it was down.
+        _wait_for_exit(data_dir)
+        _admit_if_needed(options, contents)
+        return _start_member(options, data_dir)
+    return code
+
+
+def _start_member(options: argparse.Namespace, data_dir: Path) -> int:
     changes = last_start.extract_start_options(_select_start_options(options))
-    arguments = argparse.Namespace(**vars(parser.parse_args([])) | {"detach": options.detach})
-    code = up.run(last_start.apply_last_options(arguments, last_start.load_start_options(data_dir) | changes, data_dir))
+    arguments = rejoining.build_start_arguments(data_dir, last_start.load_start_options(data_dir) | changes)
+    arguments.detach = options.detach
+    code = up.run(arguments)
     state = read_member_state(data_dir)
-    if options.detach and state is not None and state.node_name:
+    if options.detach and state is not None and (state.node_name or state.promotes_itself):
         _wait_for_vote(data_dir, state.member)
     return code
 
 
-def _needs_admission(contents: datadir.DataDirContents) -> bool:
-    """Whether the directory is empty, or is that of a member that was removed or has lost its log."""
-    if contents.kind is DataDirKind.EMPTY:
-        return True
-    if contents.kind is not DataDirKind.MEMBER:
-        remedy = f"choose another with --data-dir, or delete it with `{format_podium_command('reset', contents.path)}`"
-        raise CommandError(f"podium join: {contents.path} holds {contents.kind.value}; {remedy}")
-    state = read_member_state(contents.path)
-    is_finished = (state is not None and state.removed) or datadir.has_lost_log(contents.path)
-    return is_finished and datadir.read_process_id(contents.path) is None
+def _wait_for_exit(data_dir: Path) -> None:
+    deadline = time.monotonic() + VOTE_SECONDS
+    while datadir.read_process_id(data_dir) and time.monotonic() < deadline:
+        time.sleep(POLL_SECONDS)
 
 
-def _check_same_cluster(options: argparse.Namespace, data_dir: Path) -> None:
-    """Raise ``CommandError`` if the command names another cluster than the cluster of the member in ``data_dir``."""
+def _admit_if_needed(options: argparse.Namespace, contents: datadir.DataDirContents) -> None:
+    """Ask the server of the command whether this machine is one of its members, and have it admitted otherwise."""
+    data_dir, kind = contents.path, contents.kind
+    if kind is DataDirKind.MEMBER and not options.server:
+        return
+    occupied = f"{data_dir} holds {kind.value}; {rejoining.format_other_directory_hint(data_dir)}"
+    if kind not in (DataDirKind.EMPTY, DataDirKind.NODE, *rejoining.SERVER_KINDS):
+        raise CommandError(f"podium join: {occupied}")
+    require_token(options)
     try:
-        hashes = list_ca_hashes((data_dir / "pki" / "ca.crt").read_text())
-    except (OSError, ValueError):
-        return  # The start recreates the file, or names it.
-    if options.ca_hash not in hashes:
-        reset = format_podium_command("reset", data_dir)
-        raise CommandError(f"podium join: {data_dir} holds a member of another cluster; `{reset}` deletes it")
+        url, cluster = discover_first_reachable_server(options.server, options.ca_hash)
+        if kind is not DataDirKind.EMPTY:
+            rejoining.check_same_cluster(contents, cluster)
+        if kind in rejoining.SERVER_KINDS and not rejoining.has_left_control_plane(data_dir, url, cluster):
+            if kind is DataDirKind.SINGLE:
+                raise JoinError(f"{data_dir} holds the only member of that cluster: run the command on another machine")
+            if not rejoining.has_lost_votes_or_keys(data_dir, cluster):
+                return
+        _admit_machine(options, contents, url, cluster)
+    except (JoinError, ConfigError, StartError) as error:
+        raise CommandError(f"podium join: {error}") from error
+    except OSError as error:
+        raise CommandError(f"podium join: cannot use {error.filename or data_dir}: {error.strerror}") from error
 
 
 def _select_start_options(options: argparse.Namespace) -> argparse.Namespace:
@@ -86,25 +104,50 @@ def _select_start_options(options: argparse.Namespace) -> argparse.Namespace:
     return argparse.Namespace(**{name: getattr(options, name, None) for name in last_start.OPTIONS})
 
 
-def _admit_machine(options: argparse.Namespace, data_dir: Path) -> None:
+def _admit_machine(
+    options: argparse.Namespace, contents: datadir.DataDirContents, url: str, cluster: ClusterInfo
+) -> None:
     """Everything that can be checked on this machine is checked before the cluster is changed."""
-    require_token(options)
-    config, node_name = load_node_config(options, data_dir), choose_node_name(options)
-    url, cluster = discover_first_reachable_server(options.server, options.ca_hash)
+    data_dir, former = contents.path, rejoining.read_former_nodes(contents, cluster)
+    config = load_node_config(options, data_dir)
+    node_names = former.names if former.names and not options.node_name else (choose_node_name(options),)
     host = options.node_ip or find_source_address(urlsplit(url).hostname or "")
     if not resolve_local_address(host):
         raise JoinError(f"{host!r} is not an address of this machine: choose another with --node-ip")
-    listen = _choose_listen_address(parse_listen(options.listen) if options.listen else config.listen, host)
-    create_private_directory(data_dir)
-    start_options = last_start.extract_start_options(_select_start_options(options))
-    last_start.save_start_options(data_dir, start_options | {"listen": listen})
     others = tuple(other for other in options.server if other != url)
     access = ClusterAccess(url, authority=cluster.authority.encode(), token=options.token, others=others)
-    admission = request_admission("podium join", access, AdmissionRequest(choose_peer_address(host), node_name))
-    node = {"node_name": node_name, "labels": options.labels, "taints": options.taints}
-    state: MemberState = msgspec.structs.replace(build_member_state(admission), **node)
-    prepare_member_directory(data_dir, admission, state)
+    last_options = last_start.load_start_options(data_dir) if contents.kind in rejoining.SERVER_KINDS else {}
+    requested = parse_listen(options.listen) if options.listen else config.listen
+    if contents.kind in rejoining.SERVER_KINDS:  # Its daemon may hold the port.
+        rejoining.stop_former_daemon(data_dir, access, as_member=True, keep_pods=False)
+    listen = _choose_listen_address(requested or _find_last_listen_address(last_options, host), host)
+    if contents.kind is DataDirKind.NODE:
+        rejoining.stop_former_daemon(data_dir, access, as_member=True, keep_pods=True)
+    create_private_directory(data_dir)
+    start_options = last_start.extract_start_options(_select_start_options(options))
+    last_start.save_start_options(data_dir, last_options | start_options | {"listen": listen})
+    rejoins = node_names[0] in former.names and contents.kind is not DataDirKind.EMPTY
+    request = AdmissionRequest(choose_peer_address(host), node_names[0], rejoins)
+    admission = request_admission("podium join", access, request)
+    state: MemberState = msgspec.structs.replace(
+        build_member_state(admission),
+        node_name=node_names[0] if len(node_names) == 1 else "",
+        promotes_itself=len(node_names) > 1,
+        labels=options.labels or former.labels,
+        taints=options.taints or former.taints,
+        settings=former.settings | admission.settings,
+    )
+    prepare_member_directory(data_dir, admission, state, node_names)
     _print_admission(admission, data_dir)
+
+
+def _find_last_listen_address(last_options: last_start.StartOptions, machine_address: str) -> tuple[str, int] | None:
+    """The address at which this machine has served before, if that is free and other members can reach it."""
+    if "listen" not in last_options:
+        return None
+    host, port = parse_listen(last_options["listen"])
+    is_reachable = is_loopback_host(machine_address) or not is_loopback_host(host)
+    return (host, port) if is_reachable and is_port_free(host, port) else None
 
 
 def _choose_listen_address(requested: tuple[str, int] | None, machine_address: str) -> str:
@@ -136,6 +179,8 @@ def _wait_for_vote(data_dir: Path, member: int) -> None:
                 print(f"Member {member} votes · the control plane has {len(voters)} voters{warning}")
                 return
         time.sleep(POLL_SECONDS)
+    if refusal := read_refusal(data_dir):
+        raise CommandError(f"podium join: {refusal}")
     raise CommandError(
         f"podium join: member {member} has no vote yet: check that the members reach each other's ports; "
         f"{data_dir / 'daemon.log'} has the details"

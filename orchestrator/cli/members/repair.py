@@ -4,11 +4,14 @@ from __future__ import annotations
 
 import argparse
 import asyncio
+import time
 
 from orchestrator.cli.errors import CommandError
 from orchestrator.cli.hints import format_podium_command
 from orchestrator.cli.store import find_log_path, load_keyring
+from orchestrator.client.nodes.incarnation import RECOVERY
 from orchestrator.cluster.errors import StartError
+from orchestrator.cluster.incarnation.record import schedule_incarnation
 from orchestrator.cluster.members.location import parse_peer_address
 from orchestrator.cluster.members.state_file import MemberState, read_member_state, update_member_state
 from orchestrator.daemon import datadir
@@ -43,7 +46,8 @@ def recover_member(options: argparse.Namespace) -> None:
     log = EncryptedLog(SqliteLog(find_log_path(options)), load_keyring(options))
     try:
         removed = asyncio.run(remove_other_members(log, state.member, [*state.members, *state.addresses]))
-    except (LogError, ValueError) as error:
+        schedule_incarnation(options.data_dir, RECOVERY, time.time())
+    except (LogError, ValueError, OSError) as error:
         raise CommandError(f"podium store member recover: {error}") from error
     print(f"member {state.member} is the only member · removed: {', '.join(map(str, removed)) or 'none'}")
     print(f"next: {format_podium_command('up --detach', options.data_dir)}, then podium token create --control-plane")

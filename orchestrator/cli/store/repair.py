@@ -4,9 +4,13 @@ from __future__ import annotations
 
 import argparse
 import asyncio
+import time
 
 from orchestrator.cli.errors import CommandError
 from orchestrator.cli.store import add_keys_argument, find_log_path, load_keyring
+from orchestrator.client.nodes.incarnation import REPAIR
+from orchestrator.cluster.incarnation.record import schedule_incarnation
+from orchestrator.daemon import datadir
 from orchestrator.store.errors import LogError
 
 
@@ -33,6 +37,8 @@ def run(options: argparse.Namespace) -> int:
         report = asyncio.run(repair_log(path))
     except LogError as error:
         raise CommandError(f"podium store repair: {error}") from error
+    if datadir.inspect_data_dir(options.data_dir).kind is datadir.DataDirKind.SINGLE:
+        schedule_incarnation(options.data_dir, REPAIR, time.time())
     print(
         f"kept {report.kept_entries} entries up to {report.last_index}, "
         f"dropped {report.dropped_rows} batches after them"

@@ -5,12 +5,15 @@ from __future__ import annotations
 import argparse
 import asyncio
 import sys
+import time
 from base64 import b64decode
 from collections.abc import Iterator
 from pathlib import Path
 
 from orchestrator.cli.errors import CommandError
 from orchestrator.cli.store import add_data_dir_argument, add_keys_argument, gateway, load_keyring
+from orchestrator.client.nodes.incarnation import RESTORE
+from orchestrator.cluster.incarnation.record import schedule_incarnation
 from orchestrator.daemon import datadir
 from orchestrator.store.errors import LogError
 from orchestrator.store.mvcc.snapshot import UnreadableSnapshot
@@ -87,6 +90,7 @@ def restore_snapshot(options: argparse.Namespace) -> int:
             f"podium store snapshot restore: {options.data_dir} holds {kind.value}; choose another with --data-dir"
         )
     state = asyncio.run(make(str(path), options.file, options.bump_revision))
+    schedule_incarnation(options.data_dir, RESTORE, time.time())
     print(f"{path}: revision {state.revision}, {state.keys:,} keys")
     print(SCOPE_NOTE, file=sys.stderr)
     return 0

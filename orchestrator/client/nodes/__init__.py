@@ -8,4 +8,5 @@
 | ``volumes`` | the directories of the local volumes of a node |
 | ``isolation`` | a kubelet's request to the network before it starts the containers of a pod |
 | ``joining`` | the names and formats with which a machine joins a cluster |
+| ``incarnation`` | how often and when the state of a cluster has gone back |
 """

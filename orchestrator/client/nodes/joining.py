@@ -8,6 +8,7 @@ from typing import Any
 
 import msgspec
 
+from orchestrator.client.nodes.incarnation import Incarnation
 from orchestrator.pki.inspection import hash_public_key, parse_certificate, split_certificates
 
 CLUSTER_INFO_PATH = "/podium/v1/cluster"
@@ -56,6 +57,18 @@ class ClusterInfo(msgspec.Struct, frozen=True, rename="camel"):
     """The cluster's first authority, which identifies the cluster after rotations. Earlier releases send none."""
     client_authorities: str = ""
     """The authorities whose client certificates are accepted, oldest first. Earlier releases send none."""
+    id: str = ""
+    """The cluster's ID. Earlier releases send neither the ID nor the incarnation."""
+    incarnation: Incarnation | None = None
+
+    def is_same_cluster(self, cluster_id: str, founding_authority: str) -> bool:
+        """Whether this is the cluster with that ID. If an ID is unknown, the first authorities decide."""
+        if self.id and cluster_id:
+            return self.id == cluster_id
+        try:
+            return compute_ca_hash(self.founding_authority or self.authority) == compute_ca_hash(founding_authority)
+        except ValueError:
+            return False
 
     @property
     def signing_authority(self) -> str:
@@ -81,6 +94,8 @@ class AdmissionRequest(msgspec.Struct, frozen=True, rename="camel"):
 
     address: str
     node_name: str = ""
+    rejoins: bool = False
+    """Whether the machine has run the node of that name in this cluster, and has its volumes."""
 
 
 class Admission(msgspec.Struct, frozen=True, kw_only=True, rename="camel"):
@@ -94,6 +109,8 @@ class Admission(msgspec.Struct, frozen=True, kw_only=True, rename="camel"):
     replaced_members: list[int] = []
     lost_members: list[int] = []
     """The members that the admitting member cannot reach."""
+    cluster_id: str = ""
+    incarnation: Incarnation | None = None
 
 
 def list_ca_hashes(authorities: str) -> list[str]:

@@ -11,8 +11,14 @@ from actors import Actor, ActorError, Ref, Refused
 from orchestrator.apimachinery.errors import StatusError
 from orchestrator.client.client import Client
 from orchestrator.client.kinds import NODES
-from orchestrator.client.nodes.joining import Admission
+from orchestrator.client.nodes.joining import (
+    CERTIFICATE_START_ANNOTATION,
+    KUBELET_AUTHORITY_ANNOTATION,
+    SIGNING_AUTHORITY_ANNOTATION,
+    Admission,
+)
 from orchestrator.cluster.config import ClusterConfig
+from orchestrator.cluster.incarnation.record import read_identity
 from orchestrator.cluster.keys import read_shared_files
 from orchestrator.cluster.members.admission_route import CONFLICT, AdmitMember
 from orchestrator.cluster.members.location import choose_peer_address
@@ -24,7 +30,7 @@ from orchestrator.cluster.members.state_file import (
     select_settings,
     write_member_state,
 )
-from orchestrator.cluster.membership import MAX_MEMBERS, NODE_NAME_PATTERN, is_member_connected
+from orchestrator.cluster.membership import MAX_MEMBERS, NODE_NAME_PATTERN, is_member_connected, list_node_names
 from orchestrator.kubelet.runtime import simulated_world
 from orchestrator.store.protocol import (
     MemberAdd,
@@ -65,7 +71,7 @@ class MemberAdmission(Actor):
         try:
             if self._config.member:
                 return await self._admit_member(message)
-            await self._check_node_name(message.node_name, {})
+            await self._check_node_name(message, {})
             self._found_group(message.server_host)
         except (StatusError, ActorError, OSError) as error:
             raise error if isinstance(error, Refused) else Refused("unavailable", str(error)) from None
@@ -88,7 +94,7 @@ class MemberAdmission(Actor):
 
     async def _admit_member(self, request: AdmitMember) -> Admission:
         roster = await read_roster(self._store)
-        await self._check_node_name(request.node_name, roster)
+        await self._check_node_name(request, roster)
         addresses = {
             entry.member: (roster[entry.member].address if entry.member in roster else "")
             or entry.address
@@ -103,13 +109,18 @@ class MemberAdmission(Actor):
         if len(addresses) >= MAX_MEMBERS:
             raise Refused(CONFLICT, f"the control plane has {MAX_MEMBERS} members, which is the limit")
         number = choose_member_number(addresses, [*roster, *removed_members, *replaced_members])
+        if request.rejoins and request.node_name:
+            await self._release_joined_node(request.node_name)
         await self._store.ask(MemberAdd(number, request.address), ASK_SECONDS)
         fields: dict[str, Any] = {
             "address": request.address,
             "node_names": (request.node_name,) if request.node_name else (),
         }
         await update_roster(self._store, partial(replace_record_fields, member=number, **fields))
+        cluster_id, incarnation = read_identity(self._data_dir)
         return Admission(
+            cluster_id=cluster_id,
+            incarnation=incarnation,
             member=number,
             members={member: address for member, address in addresses.items() if address} | {number: request.address},
             key_files=await self.context.blocking(read_shared_files, self._config),
@@ -118,11 +129,14 @@ class MemberAdmission(Actor):
             lost_members=[member for member in addresses if not is_member_connected(self.context.system, member)],
         )
 
-    async def _check_node_name(self, name: str, roster: Roster) -> None:
-        """Raise ``Refused`` if the name is reserved, or if a node that belongs to no member has the name."""
+    async def _check_node_name(self, request: AdmitMember, roster: Roster) -> None:
+        """Raise ``Refused`` if the name is reserved, or is that of another machine's node that belongs to no member."""
+        name = request.node_name
+        if request.rejoins and name in list_node_names(self._config):
+            raise Refused(CONFLICT, f"that server runs the node {name} itself: choose another name with --node-name")
         if NODE_NAME_PATTERN.fullmatch(name):
             raise Refused(CONFLICT, f"names like {name} are reserved: choose another with --node-name")
-        if not name or any(name in record.node_names for record in roster.values()):
+        if not name or request.rejoins or any(name in record.node_names for record in roster.values()):
             return
         try:
             await self._client.get(NODES, name)
@@ -131,6 +145,15 @@ class MemberAdmission(Actor):
                 return
             raise
         raise Refused(CONFLICT, f"the cluster has a node {name}: delete it, or choose another name with --node-name")
+
+    async def _release_joined_node(self, name: str) -> None:
+        """Turn a joined node into the node of a member. The Node stays, but its certificate loses its rights."""
+        annotations = (KUBELET_AUTHORITY_ANNOTATION, SIGNING_AUTHORITY_ANNOTATION, CERTIFICATE_START_ANNOTATION)
+        try:
+            await self._client.patch(NODES, name, document={"metadata": {"annotations": dict.fromkeys(annotations)}})
+        except StatusError as error:
+            if error.code != 404:
+                raise
 
     async def _remove_lost_member(self, member: int) -> None:
         """Remove a member that the new member replaces. Raises ``Refused`` if that member still runs."""

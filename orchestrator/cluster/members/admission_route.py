@@ -26,6 +26,7 @@ class AdmitMember(Ask[Admission], wire_name="orchestrator.cluster.members.AdmitM
     address: str
     node_name: str
     server_host: str
+    rejoins: bool = False
 
 
 def build_admission_route(admission: Ref[AdmitMember]) -> Route:
@@ -37,7 +38,8 @@ async def serve_admission(admission: Ref[AdmitMember], exchange: Exchange) -> we
     request = parse_admission_request(await read_body(exchange.request))
     server_host = exchange.request.get_extra_info("sockname", ("127.0.0.1",))[0]
     try:
-        reply = await admission.ask(AdmitMember(request.address, request.node_name, server_host), ADMISSION_SECONDS)
+        message = AdmitMember(request.address, request.node_name, server_host, request.rejoins)
+        reply = await admission.ask(message, ADMISSION_SECONDS)
     except Refused as refusal:
         if refusal.code == CONFLICT:
             raise errors.status(409, "Conflict", refusal.message) from refusal

@@ -7,6 +7,7 @@ from typing import NamedTuple
 from urllib.parse import urlsplit
 
 from orchestrator.apimachinery.addresses import format_url_host
+from orchestrator.cluster.config import ClusterConfig
 from orchestrator.cluster.errors import StartError
 from orchestrator.cluster.host.addresses import (
     external_address,
@@ -73,6 +74,16 @@ def _find_machine_address(peer_hosts: Iterable[str]) -> str:
     """The address from which this machine reaches another member, else its first address, else ""."""
     sources = (find_source_address(host) for host in peer_hosts if not is_loopback_host(host))
     return next(filter(None, sources), "") or external_address()
+
+
+def format_api_url(config: ClusterConfig) -> str:
+    """The URL at which the other members reach the API server of a member; "" if it has none."""
+    if config.listen is None:
+        return ""
+    host, port = config.listen
+    if host in ("0.0.0.0", "::", "") or is_loopback_host(host):
+        host = config.machine_address or (host if is_loopback_host(host) else "127.0.0.1")
+    return f"https://{format_url_host(host)}:{port}"
 
 
 def select_dial_addresses(state: MemberState) -> dict[int, str]:

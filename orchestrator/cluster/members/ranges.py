@@ -36,6 +36,8 @@ class RangePlanner:
     config: ClusterConfig
     machine: MachineRanges
     joined_ranges: Sequence[Network] = ()
+    own_ranges: Sequence[Network] = ()
+    """The pod ranges that this member's node got when it was a joined node. A Node's ranges cannot change."""
 
     def add_ranges(self, roster: Roster) -> Roster:
         """The roster with this member's ranges. Raises ``ConfigError`` if a pool is used up."""
@@ -46,7 +48,13 @@ class RangePlanner:
             *self.joined_ranges,
             *(ip_network(text) for other in others for text in other.pod_ranges + other.node_ranges),
         ]
-        preferred_pods = [config.pod_ipv4, config.pod_ipv6, self.machine.pods, *map(ip_network, record.pod_ranges)]
+        preferred_pods = [
+            config.pod_ipv4,
+            config.pod_ipv6,
+            *self.own_ranges,
+            self.machine.pods,
+            *map(ip_network, record.pod_ranges),
+        ]
         pod_ranges = self._choose_ranges(preferred_pods, used, IPv4Network(POD_POOL), PODS_SUBNET)
         preferred_nodes = [self.machine.nodes, *map(ip_network, record.node_ranges)]
         node_ranges = (
@@ -100,6 +108,14 @@ async def allocate_ranges(store: Ref[StoreRequest], client: Client, config: Clus
     """Record this member's ranges in the roster, and return its record. Raises ``ConfigError`` and ``ActorError``."""
     assert config.data_dir is not None
     machine = await asyncio.to_thread(read_machine_ranges, config.data_dir)
-    specs = (node.get("spec") or {} for node in (await client.list(NODES)).objects())
-    joined_ranges = [ip_network(text, strict=False) for spec in specs for text in spec.get("podCIDRs") or ()]
-    return (await update_roster(store, RangePlanner(config, machine, joined_ranges).add_ranges))[config.member]
+    ranges_by_node = {
+        node["metadata"]["name"]: [
+            ip_network(text, strict=False) for text in node.get("spec", {}).get("podCIDRs") or ()
+        ]
+        for node in (await client.list(NODES)).objects()
+    }
+    own_ranges = ranges_by_node.pop(config.node_name, [])
+    planner = RangePlanner(
+        config, machine, [network for ranges in ranges_by_node.values() for network in ranges], own_ranges
+    )
+    return (await update_roster(store, planner.add_ranges))[config.member]

@@ -13,9 +13,11 @@ from orchestrator.apimachinery.errors import StatusError
 from orchestrator.client.client import Client
 from orchestrator.client.errors import TransportError
 from orchestrator.client.kinds import NODES
+from orchestrator.client.nodes.joining import KUBELET_AUTHORITY_ANNOTATION
 from orchestrator.cluster.config import ClusterConfig
+from orchestrator.cluster.incarnation.record import read_incarnation_record, update_incarnation_record
 from orchestrator.cluster.members.connector import PeerSettings
-from orchestrator.cluster.members.location import select_dial_addresses
+from orchestrator.cluster.members.location import format_api_url, select_dial_addresses
 from orchestrator.cluster.members.node_proxies import MemberNodeProxies
 from orchestrator.cluster.members.roster import ASK_SECONDS, Roster, replace_record_fields, update_roster
 from orchestrator.cluster.members.state_file import read_member_state, update_member_state
@@ -57,9 +59,11 @@ class MemberRegistrar(Actor):
         self._proxies = proxies
         self._own_fields: dict[str, Any] = {
             "address": peers.listen_addresses[0],
+            "url": format_api_url(config),
             "node_names": tuple(list_node_names(config)),
         }
         self._applied_roster: Roster = {}
+        self._promotes_itself = False
         self._last_failure = ""
 
     async def start(self) -> None:
@@ -100,7 +104,9 @@ class MemberRegistrar(Actor):
         kept_names = {name for record in drop_records(roster, removed_members).values() for name in record.node_names}
         for name in {name for record in roster.values() for name in record.node_names} - kept_names:
             try:
-                await self._client.delete(NODES, name)
+                annotations = (await self._client.get(NODES, name))["metadata"].get("annotations") or {}
+                if KUBELET_AUTHORITY_ANNOTATION not in annotations:  # Otherwise the machine is a joined node now.
+                    await self._client.delete(NODES, name)
             except StatusError as error:
                 if error.code != 404:
                     raise
@@ -113,11 +119,19 @@ class MemberRegistrar(Actor):
         addresses = {member: record.address for member, record in roster.items() if record.address}
         self._peers.addresses = select_dial_addresses(msgspec.structs.replace(state, addresses=addresses))
         await self.context.blocking(partial(update_member_state, self._data_dir, addresses=addresses))
+        self._promotes_itself = state.promotes_itself
+        self._record_peers({member: record.url for member, record in others.items() if record.url})
+
+    def _record_peers(self, peers: dict[int, str]) -> None:
+        """Remember where to ask for a later incarnation. A former peer that has joined again is a former peer no more."""
+        if record := read_incarnation_record(self._data_dir):
+            former_peers = tuple(url for url in record.former_peers if url not in peers.values())
+            update_incarnation_record(self._data_dir, peers=peers, former_peers=former_peers)
 
     async def _request_promotion(self) -> None:
         """Become a voter. The preceding linearizable read has shown that this member has caught up."""
         own_number = self._config.member
-        if self._config.node_name:
+        if self._config.node_name or self._promotes_itself:
             members = await self._store.ask(MemberList(), ASK_SECONDS)
             if any(entry.member == own_number and not entry.voter for entry in members):
                 await self._store.ask(MemberPromote(own_number), ASK_SECONDS)

@@ -33,6 +33,8 @@ class MemberState(msgspec.Struct, frozen=True, kw_only=True, rename="camel"):
     """A document of settings that apply unless the member's own configuration has them."""
     node_name: str = ""
     """The name of the member's only node, if the member has joined with a token. Such a member promotes itself."""
+    promotes_itself: bool = False
+    """Whether the member has joined with a token, and has no ``node_name`` because it brought several nodes along."""
     labels: dict[str, str] = {}
     taints: list[dict[str, str]] = []
     removed: bool = False

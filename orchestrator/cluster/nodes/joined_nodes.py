@@ -65,7 +65,7 @@ class JoinedNodeManager(Actor):
                 return (old.name,) if old is not None and old.name in joined else ()
             if new.name in own:
                 return (new.name,) if self._lacks_annotations(new) else ()
-            return (new.name,) if new.name not in joined and KUBELET_AUTHORITY_ANNOTATION in new.annotations else ()
+            return (new.name,) if (new.name in joined) != (KUBELET_AUTHORITY_ANNOTATION in new.annotations) else ()
 
         self._cache = await self._informers.subscribe(NODES, self.context.ref, select_changed_nodes)
         self.context.ref.tell_nowait(
@@ -84,7 +84,8 @@ class JoinedNodeManager(Actor):
                 assert_never(message)
 
     async def _sync_node(self, name: str) -> None:
-        if self._cache.get_key(name) is None:
+        node = self._cache.get_key(name)
+        if node is None or KUBELET_AUTHORITY_ANNOTATION not in node.annotations:
             if name in self._joined:
                 await self._stop_proxy(name)
         elif name not in self._joined and name not in self._local_nodes:

@@ -7,16 +7,19 @@ import ssl
 import time
 from collections.abc import Collection, Sequence
 from email.utils import parsedate_to_datetime
+from typing import NamedTuple
 from urllib.parse import urlsplit
 
 import msgspec
 
-from orchestrator.client.nodes.joining import CLUSTER_INFO_PATH, ClusterInfo, compute_ca_hash
+from orchestrator.client.nodes.joining import CLUSTER_INFO_PATH, ClusterInfo, compute_ca_hash, list_ca_hashes
 from orchestrator.daemon.joining.errors import JoinError, ServerUnreachable
 from orchestrator.pki.client_context import create_client_context
 from orchestrator.pki.inspection import split_certificates
 
 RESPONSE_TIMEOUT_SECONDS = 10.0
+PROBE_SECONDS = 3.0
+"""How long a start waits for a server that may be switched off."""
 MAX_DOCUMENT_BYTES = 64 * 1024
 MAX_SKEW_SECONDS = 300.0
 """The largest accepted clock difference to the server. Certificates are backdated by this much."""
@@ -70,6 +73,38 @@ def refresh_cluster_info(urls: Sequence[str], authorities: str) -> tuple[Cluster
     raise failure
 
 
+class ServerReport(NamedTuple):
+    """What the server at ``url`` says about its cluster. ``is_verified``: a known authority vouches for the server."""
+
+    url: str
+    cluster: ClusterInfo
+    is_verified: bool
+
+
+def probe_server(url: str, authorities: str, retired_hashes: Collection[str] = ()) -> ServerReport | None:
+    """The report of a server whose keys may differ from ``authorities``; None if there is no such server.
+
+    A retired authority counts as known, because a restore can bring it back.
+    """
+    try:
+        return ServerReport(url, _fetch_cluster_info(url, authorities, PROBE_SECONDS)[0], is_verified=True)
+    except ServerUnreachable:
+        return None
+    except JoinError:
+        pass
+    try:
+        claimed = _fetch_cluster_info(url, None, PROBE_SECONDS)[0]
+        list_ca_hashes(claimed.authority)
+    except (JoinError, ValueError):
+        return None
+    if pinned := _select_authorities(claimed.authority, {*list_ca_hashes(authorities), *retired_hashes}):
+        try:
+            return ServerReport(url, _fetch_cluster_info(url, pinned, PROBE_SECONDS)[0], is_verified=True)
+        except JoinError:
+            return None
+    return ServerReport(url, claimed, is_verified=False)
+
+
 def _select_authorities(authorities: str, hashes: Collection[str]) -> str:
     """The certificates whose keys have one of ``hashes``. Nothing else of an unverified response may be trusted."""
     try:
@@ -103,7 +138,9 @@ def check_clock_skew(ahead: float) -> None:
         )
 
 
-def _fetch_cluster_info(url: str, authorities: str | None) -> tuple[ClusterInfo, float | None]:
+def _fetch_cluster_info(
+    url: str, authorities: str | None, seconds: float = RESPONSE_TIMEOUT_SECONDS
+) -> tuple[ClusterInfo, float | None]:
     """Fetch the server's description of its cluster. Returns the description and the server's time.
 
     If ``authorities`` is None, the server is not verified.
@@ -111,9 +148,7 @@ def _fetch_cluster_info(url: str, authorities: str | None) -> tuple[ClusterInfo,
     tls = create_client_context(authorities, verify=authorities is not None)
     parts = urlsplit(url)
     assert parts.hostname, "the command has checked it"
-    connection = http.client.HTTPSConnection(
-        parts.hostname, parts.port or 443, timeout=RESPONSE_TIMEOUT_SECONDS, context=tls
-    )
+    connection = http.client.HTTPSConnection(parts.hostname, parts.port or 443, timeout=seconds, context=tls)
     try:
         connection.request("GET", CLUSTER_INFO_PATH)
         response = connection.getresponse()

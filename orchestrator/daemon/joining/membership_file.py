@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from contextlib import suppress
 from dataclasses import replace
 from pathlib import Path
 from typing import Any
@@ -18,6 +19,8 @@ from orchestrator.pki.inspection import is_intact
 from orchestrator.private_files import create_private_directory, write_private_file
 
 FOLDER = "joined"
+FORMER_FILE = "former-node.json"
+"""The membership of a deleted node, which keeps the node's name for the next join."""
 CLIENT_CERT_NAME = "node"
 """The name of the node's certificate and key."""
 KUBELET_CA_NAME = "kubelet-ca"
@@ -42,6 +45,11 @@ class Membership(msgspec.Struct, frozen=True, kw_only=True):
     pod_cidr: str = ""
     """The node's pod CIDR; empty until the cluster has assigned it."""
     settings: dict[str, Any] = {}
+    refusal: str = ""
+    """Why the node must join again with a token, as of the last contact with the cluster."""
+
+    def belongs_to(self, cluster: ClusterInfo) -> bool:
+        return cluster.is_same_cluster(self.cluster.id, self.cluster.founding_authority or self.cluster.authority)
 
     @property
     def server_urls(self) -> list[str]:
@@ -59,11 +67,25 @@ def write_membership(data_dir: Path, membership: Membership) -> None:
     folder = data_dir / FOLDER
     create_private_directory(folder)
     write_private_file(folder / "node.json", msgspec.json.encode(membership))
+    (folder / FORMER_FILE).unlink(missing_ok=True)
 
 
 def delete_membership(data_dir: Path) -> None:
     """Make the next start ask for a token, because the cluster refuses this node's certificate."""
-    (data_dir / FOLDER / "node.json").unlink(missing_ok=True)
+    with suppress(FileNotFoundError):
+        (data_dir / FOLDER / "node.json").replace(data_dir / FOLDER / FORMER_FILE)
+
+
+def read_last_membership(data_dir: Path) -> Membership | None:
+    """The stored membership, or else that of a node which the cluster has deleted."""
+    path = data_dir / FOLDER / FORMER_FILE
+    if (membership := read_membership(data_dir)) is not None or not path.exists():
+        return membership
+    return msgspec.json.decode(path.read_bytes(), type=Membership)
+
+
+def format_rejoin_hint(url: str) -> str:
+    return f"`podium token create` at {url} prints the command that joins this machine again and keeps its volumes"
 
 
 def load_node_access(data_dir: Path, membership: Membership) -> ClusterAccess:
@@ -71,7 +93,7 @@ def load_node_access(data_dir: Path, membership: Membership) -> ClusterAccess:
     pair = CertKeyPair.load(data_dir / FOLDER, CLIENT_CERT_NAME)
     if pair is None or not is_intact(pair):
         raise JoinError(
-            f"{data_dir / FOLDER / CLIENT_CERT_NAME}.crt or its key is damaged; run `podium reset` and join again"
+            f"{data_dir / FOLDER / CLIENT_CERT_NAME}.crt or its key is damaged; {format_rejoin_hint(membership.url)}"
         )
     authority = membership.cluster.authority.encode()
     return ClusterAccess(

@@ -6,11 +6,14 @@ The components are those of the daemon. Their client sends its requests over HTT
 from __future__ import annotations
 
 from collections.abc import Callable
+from contextlib import suppress
 from datetime import UTC, datetime
 from functools import partial
 from pathlib import Path
 from types import TracebackType
 from typing import Any
+
+from msgspec.structs import replace
 
 from actors import Actor, ChildSpec, Ref, Supervisor, System, child, one_for_one
 from orchestrator.client.client import Client
@@ -26,12 +29,14 @@ from orchestrator.cluster.placement import KUBELET_PREFIX
 from orchestrator.cluster.runtime import EVENTS_MAILBOX
 from orchestrator.cluster.specs import RESTART_BACKOFF, RESTARTS, build_component_spec, build_supervisor
 from orchestrator.daemon.joining import membership_file
+from orchestrator.daemon.joining.errors import JoinError
 from orchestrator.daemon.joining.membership_file import Membership
 from orchestrator.daemon.joining.registration import register_and_await_cidr
 from orchestrator.daemon.joining.relay import ApiRelay
 from orchestrator.daemon.joining.removal_watcher import NodeRemovalWatcher
 from orchestrator.daemon.joining.renewal import CertificateRenewer, NodeCredentials
 from orchestrator.daemon.joining.servers import ServerFollower, refresh_addresses
+from orchestrator.daemon.joining.standing import StandingWatcher, update_standing
 from orchestrator.daemon.restarts import AddressWatcher
 from orchestrator.pki import certificates
 from orchestrator.pki.inspection import CertificateSpec, is_intact, read_validity
@@ -82,6 +87,7 @@ class JoinedNode:
 
     async def _start_components(self) -> None:
         system, name = self.system, self._membership.name
+        await self._check_standing()
         authority = self._load_or_create_ca()
         annotations = {KUBELET_AUTHORITY_ANNOTATION: authority.certificate.decode()}
         credentials = NodeCredentials(self._data_dir, self._transport, system.clock, annotations)
@@ -143,6 +149,15 @@ class JoinedNode:
             build_component_spec(partial(NodeRemovalWatcher, self._client, name, self._leave), "presence")
         )
 
+    async def _check_standing(self) -> None:
+        """Raise ``JoinError`` if the cluster says that this node must join again."""
+        with suppress(OSError):
+            self._membership = await update_standing(self._data_dir, self._transport) or replace(
+                self._membership, refusal=""
+            )
+        if self._membership.refusal:
+            raise JoinError(self._membership.refusal)
+
     async def follow_addresses(self, restart: Callable[[], None]) -> None:
         """Follow the API servers from now on. ``restart`` is called when the node has to start with new addresses."""
         membership = self._membership
@@ -152,6 +167,8 @@ class JoinedNode:
         await self.system.spawn(build_component_spec(follower, "servers"))
         watcher = partial(AddressWatcher, membership.address, restart, lambda: refresh_addresses(membership).address)
         await self.system.spawn(build_component_spec(watcher, "address"))
+        standing = partial(StandingWatcher, self._data_dir, self._transport, membership, restart)
+        await self.system.spawn(build_component_spec(standing, "standing"))
 
     async def _stop_components(self) -> None:
         components = getattr(self, "components", None)

@@ -17,6 +17,7 @@ from orchestrator.store.commands import (
     GrantLeaseCommand,
     RevokeLeaseCommand,
     SetQuotaCommand,
+    SkipRevisionsCommand,
     TxnCommand,
     WriteCommand,
 )
@@ -89,6 +90,8 @@ class StateMachine:
             case SetQuotaCommand():
                 self.quota_bytes = command.quota_bytes
                 return ApplyResult(None, [])
+            case SkipRevisionsCommand():
+                return self._apply_revision_skip(command)
             case _:
                 assert_never(command)
 
@@ -108,6 +111,21 @@ class StateMachine:
         """Repeats a change from a snapshot's history, which succeeded at this revision."""
         self.revision = revision
         self._apply_change(change, timestamp)
+
+    def skip_to_revision(self, revision: int) -> None:
+        """Continues after ``revision``, and compacts all earlier revisions."""
+        self.revision = max(self.revision, revision)
+        self.history = History(self.live, self.revision)
+        for value in self.live.values():
+            self.history.add_to_quota(value)
+
+    def _apply_revision_skip(self, command: SkipRevisionsCommand) -> ApplyResult:
+        rejection = self._check_change(command.change)
+        if rejection is not None and rejection.outcome is not ChangeOutcome.NO_SPACE:
+            return ApplyResult(None, [])
+        self.skip_to_revision(command.revision)
+        self.revision += 1
+        return ApplyResult(None, [self._apply_change(command.change, command.at)])
 
     def _apply_write(self, command: WriteCommand) -> ApplyResult:
         cached_reply = self.requests.get(command.request_id)

@@ -1,0 +1,52 @@
+"""What ``podium status`` says about a data directory whose daemon does not serve."""
+
+from __future__ import annotations
+
+from pathlib import Path
+
+from orchestrator.cli.hints import format_podium_command
+from orchestrator.cluster.errors import StartError
+from orchestrator.cluster.incarnation.record import is_rolled_back, read_incarnation_record, read_refusal
+from orchestrator.daemon.datadir import DataDirContents, DataDirKind
+
+
+def explain_waiting_daemon(contents: DataDirContents) -> str:
+    path = contents.path
+    if contents.kind not in (DataDirKind.MEMBER, DataDirKind.GROUP):
+        return f"Podium is starting in {path}"
+    reason = "it waits for a majority of the members, or catches up with them"
+    if is_rolled_back(path, read_incarnation_record(path)):
+        reason = "its store is an older copy, so it waits for a majority of the members that were also rolled back"
+    hint = f"; {format_recovery_hint(path)}" if contents.kind is DataDirKind.MEMBER else ""
+    return f"Podium is starting in {path}: {reason}{hint}"
+
+
+def format_recovery_hint(data_dir: Path) -> str:
+    commands = ("down --keep-containers", "store member recover --yes", "up --detach")
+    steps = ", then ".join(f"`{format_podium_command(command, data_dir)}`" for command in commands)
+    return f"if the other members cannot start again, continue with this member alone: {steps}"
+
+
+def explain_stopped_daemon(contents: DataDirContents) -> str:
+    path = contents.path
+    if reason := find_reason_to_rejoin(contents):
+        return f"Podium is not running in {path}: {reason}"
+    start = format_podium_command("join" if contents.kind is DataDirKind.NODE else "up", path)
+    return f"Podium is not running in {path}; `{start}` starts it"
+
+
+def find_reason_to_rejoin(contents: DataDirContents) -> str:
+    """Why the machine must join its cluster again, and the remedy; "" if no reason is known."""
+    from orchestrator.daemon.joining.membership_file import format_rejoin_hint, read_last_membership
+    from orchestrator.daemon.member import check_may_start
+
+    if contents.kind in (DataDirKind.NODE, DataDirKind.EMPTY):
+        membership = read_last_membership(contents.path)
+        if membership is None or contents.kind is DataDirKind.NODE:
+            return membership.refusal if membership else ""
+        return f"node {membership.name} was removed from its cluster; {format_rejoin_hint(membership.url)}"
+    try:
+        check_may_start(contents.path)
+    except StartError as error:
+        return str(error)
+    return read_refusal(contents.path)

@@ -1,0 +1,9 @@
+"""Notices that the state of a cluster has gone back, and begins a new incarnation then.
+
+In reading order:
+
+- ``record``: what a data directory remembers about its cluster outside ``store`` and ``pki``
+- ``gate``: begins a new incarnation in the store before the API server starts
+
+``docs/designs/0004-incarnations.md`` explains the design. Next: ``daemon.succession``.
+"""

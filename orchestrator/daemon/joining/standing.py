@@ -1,0 +1,162 @@
+"""Finds out whether the cluster still accepts this node, and follows the cluster into a new incarnation."""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Callable, Sequence
+from contextlib import suppress
+from pathlib import Path
+
+from msgspec.structs import replace
+
+from actors import Actor, Tell
+from orchestrator.apimachinery.errors import StatusError
+from orchestrator.client.client import Client
+from orchestrator.client.errors import TransportError
+from orchestrator.client.https import HttpTransport
+from orchestrator.client.kinds import NODES, SERVICES
+from orchestrator.client.nodes.incarnation import FIRST_INCARNATION
+from orchestrator.client.nodes.joining import NODE_REMOVED_MESSAGE, ClusterInfo
+from orchestrator.client.protocol import Options
+from orchestrator.client.requests import list_
+from orchestrator.daemon.joining.discovery import ServerReport, probe_server
+from orchestrator.daemon.joining.errors import JoinError
+from orchestrator.daemon.joining.membership_file import (
+    Membership,
+    format_rejoin_hint,
+    load_node_access,
+    read_last_membership,
+    read_membership,
+    write_membership,
+)
+from orchestrator.pki.inspection import is_issued_by
+
+CHECK_SECONDS = 5.0
+
+
+def accepts_credentials(report: ServerReport, certificate: bytes) -> bool:
+    """Whether the node trusts the server, and the server trusts the issuer of the node's certificate."""
+    cluster = report.cluster
+    return report.is_verified and is_issued_by(certificate, cluster.client_authorities or cluster.authority)
+
+
+def has_later_incarnation(cluster: ClusterInfo, membership: Membership) -> bool:
+    return (cluster.incarnation or FIRST_INCARNATION).began > (
+        membership.cluster.incarnation or FIRST_INCARNATION
+    ).began
+
+
+def find_server(membership: Membership, urls: Sequence[str], certificate: bytes) -> ServerReport | None:
+    """The first server of the node's cluster that accepts the node, or else one that does not. Blocking."""
+    refusing_server = None
+    for url in urls:
+        report = probe_server(url, membership.cluster.authority)
+        if report is not None and membership.belongs_to(report.cluster):
+            if accepts_credentials(report, certificate):
+                return report
+            refusing_server = refusing_server or report
+    return refusing_server
+
+
+def explain_refused_credentials(report: ServerReport | None, membership: Membership, certificate: bytes) -> str:
+    """Why the node and the server have no keys in common, and the remedy; "" if they have, or if there is no server."""
+    if report is None or accepts_credentials(report, certificate):
+        return ""
+    reason = "has missed a rotation of the cluster's keys"
+    if report.cluster.incarnation and has_later_incarnation(report.cluster, membership):
+        reason = f"has other keys than the cluster has had since {report.cluster.incarnation.format_origin()}"
+    return f"node {membership.name} {reason}; {format_rejoin_hint(report.url)}"
+
+
+def must_join_again(data_dir: Path, url: str, cluster: ClusterInfo) -> bool:
+    """Whether the node in ``data_dir`` belongs to ``cluster``, but cannot go on as it is. Blocking."""
+    membership = read_last_membership(data_dir)
+    if membership is None or not membership.belongs_to(cluster):
+        return False
+    try:
+        certificate = load_node_access(data_dir, membership).certificate
+    except JoinError:
+        return True
+    is_leaving = read_membership(data_dir) is None
+    if is_leaving or membership.refusal or has_later_incarnation(cluster, membership):
+        return True
+    report = find_server(membership, [url], certificate)
+    return report is not None and not accepts_credentials(report, certificate)
+
+
+async def update_standing(data_dir: Path, transport: HttpTransport) -> Membership | None:
+    """Ask the cluster, and store its ID, its incarnation and why it refuses the node. Returns the result.
+
+    Returns None if no server answers, or if the node is leaving the cluster. Raises ``OSError``.
+    """
+    membership, access = read_membership(data_dir), transport.access
+    if membership is None:
+        return None
+    report = await asyncio.to_thread(find_server, membership, [access.server, *access.others], access.certificate)
+    if report is None:
+        return None
+    cluster, refusal = report.cluster, explain_refused_credentials(report, membership, access.certificate)
+    is_adopted = not refusal and (has_later_incarnation(cluster, membership) or not membership.cluster.id)
+    if is_adopted and cluster.incarnation and has_later_incarnation(cluster, membership):
+        try:
+            is_adopted = await _is_node_known(Client(transport), membership.name)
+        except (StatusError, TransportError):
+            return None
+        if not is_adopted:
+            reason = f"is not part of the cluster since {cluster.incarnation.format_origin()}"
+            refusal = f"node {membership.name} {reason}; {format_rejoin_hint(report.url)}"
+    if (stored := read_membership(data_dir)) is None:
+        return None
+    known = replace(stored.cluster, id=cluster.id, incarnation=cluster.incarnation) if is_adopted else stored.cluster
+    if (updated := replace(stored, cluster=known, refusal=refusal)) != stored:
+        write_membership(data_dir, updated)
+    return updated
+
+
+async def _is_node_known(client: Client, name: str) -> bool:
+    """Whether the state has the Node and the roles of joined nodes. Raises the client's errors."""
+    try:
+        await client.get(NODES, name)
+        await client.request(list_(SERVICES, "", Options(limit=1)))
+    except StatusError as error:
+        if error.code not in (403, 404) or NODE_REMOVED_MESSAGE in error.message:
+            raise
+        return False
+    return True
+
+
+class _CheckStanding(Tell, wire_name="orchestrator.daemon.joining.standing._CheckStanding"):
+    """A timer message."""
+
+
+class StandingWatcher(Actor):
+    """Logs why the cluster refuses the node. Calls ``restart`` for a new incarnation, which may lack the node's latest
+    registration."""
+
+    def __init__(
+        self, data_dir: Path, transport: HttpTransport, membership: Membership, restart: Callable[[], None]
+    ) -> None:
+        self._data_dir = data_dir
+        self._transport = transport
+        self._membership = membership
+        self._restart = restart
+        self._refusal = ""
+
+    async def start(self) -> None:
+        self.context.send_after(CHECK_SECONDS, _CheckStanding())
+
+    async def receive(self, message: _CheckStanding) -> None:
+        self.context.task(self._check_standing(), "check")
+
+    async def _check_standing(self) -> None:
+        updated = None
+        with suppress(OSError):  # The next check stores the result. The kubelet reports a full disk.
+            updated = await update_standing(self._data_dir, self._transport)
+        if updated is not None:
+            if updated.refusal not in ("", self._refusal):
+                self.context.log.error("this node must join again", reason=updated.refusal)
+            self._refusal = updated.refusal
+            if has_later_incarnation(updated.cluster, self._membership):
+                self.context.log.warning("the state of the cluster has gone back, so the node registers again")
+                self._restart()
+        self.context.send_after(CHECK_SECONDS, _CheckStanding())
