@@ -71,7 +71,8 @@ def stop_daemon(options: argparse.Namespace, data_dir: Path) -> int:
     record = datadir.read_record(data_dir)
     is_node = datadir.inspect_data_dir(data_dir).kind is datadir.DataDirKind.NODE
     up = format_podium_command("join --detach" if is_node else "up", options.data_dir)
-    orphans_hint = f"pods of a killed daemon go on: `{up}` adopts them, and `{format_podium_command('down', options.data_dir)}` then ends them"
+    down = format_podium_command("down", options.data_dir)
+    orphans_hint = f"pods of a killed daemon go on: `{up}` adopts them, and `{down}` then ends them"
     if record is None and (pid := datadir.read_process_id(data_dir)) is not None:
         return stop_starting_daemon(options, data_dir, pid)
     if record is None:

@@ -20,9 +20,8 @@ from actors import Actor, AskTimeout, Down, Ref, Refused, System, Unpackable
 from actors.remoting.errors import FrameTooLarge
 from actors.remoting.network import Network
 from actors.remoting.security import Security, Tls
-from orchestrator.client.nodes.incarnation import ROLLBACK
 from orchestrator.cluster.config import ClusterConfig
-from orchestrator.cluster.incarnation.record import list_peer_protocols
+from orchestrator.cluster.incarnation.fence import IncarnationFence, load_fence
 from orchestrator.kubelet.messages import KubeletRequest
 from orchestrator.pki.member_identity import find_member_name
 from orchestrator.store.protocol import Get, MembershipRequest, StoreRequest
@@ -41,8 +40,6 @@ MAX_MEMBERS = 7
 ASK_SECONDS = 5.0
 FORWARD_SECONDS = 12.0
 """How long the leader may take for a forwarded change of the members. It gives up after 10 s itself."""
-OTHER_INCARNATION = "other-incarnation"
-"""The ALPN name on which two members agree only if they have no incarnation in common."""
 NODE_NAME_PATTERN = re.compile(r"node-(\d+)-\d+")
 NODE_NAMES_FILE = "node-names"
 """The file with the names of the nodes of a cluster that was restored from the backup of members, one on each line."""
@@ -170,36 +167,30 @@ def load_member_security(config: ClusterConfig, peering: PeerTransportConfig | N
     if peering is not None:
         return peering.security
     assert config.data_dir is not None, "a member keeps its log on a disk"
-    return load_member_tls(config.data_dir / "pki", config.member, list_peer_protocols(config.data_dir))
+    return load_member_tls(config.data_dir / "pki", config.member, load_fence(config.data_dir, config.member))
 
 
 class MemberTls(Tls, frozen=True):
-    """Accepts only the certificates of members, although the same authority also signs those of users and nodes.
+    """Accepts only the certificates of members, although the same authority also signs those of users and nodes."""
 
-    The other member must also share one of ``protocols``, which name the incarnation. A member of an earlier release
-    offers no protocol, and is accepted unless this member was rolled back.
-    """
-
-    protocols: tuple[str, ...] = ()
+    fence: IncarnationFence | None = None
 
     def context(self, *, server: bool) -> ssl.SSLContext:
         context = super().context(server=server)
-        if self.protocols:
-            context.set_alpn_protocols([*self.protocols, OTHER_INCARNATION])
+        if self.fence is not None:
+            context.set_alpn_protocols(self.fence.list_protocols())
         return context
 
     def list_peer_names(self, connection: ssl.SSLObject) -> frozenset[str]:
         from cryptography import x509
 
-        protocol = connection.selected_alpn_protocol()
-        is_rolled_back = bool(self.protocols) and self.protocols[0].startswith(ROLLBACK)
-        if protocol == OTHER_INCARNATION or (protocol is None and is_rolled_back):
-            return frozenset()
         name = find_member_name(x509.load_der_x509_certificate(connection.getpeercert(binary_form=True) or b""))
-        return frozenset() if name is None else frozenset([name])
+        if name is None or (self.fence is not None and not self.fence.admit_peer(connection.selected_alpn_protocol())):
+            return frozenset()
+        return frozenset([name])
 
 
-def load_member_tls(folder: Path, member: int, protocols: tuple[str, ...] = ()) -> Tls:
+def load_member_tls(folder: Path, member: int, fence: IncarnationFence | None = None) -> Tls:
     """The certificates that ``keys.ensure_member_certificate`` has written."""
     name = format_system_name(member)
-    return MemberTls(folder / f"{name}.crt", folder / f"{name}.key", folder / "ca.crt", protocols)
+    return MemberTls(folder / f"{name}.crt", folder / f"{name}.key", folder / "ca.crt", fence)

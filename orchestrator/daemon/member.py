@@ -14,6 +14,7 @@ import msgspec
 from actors.log import Log
 from orchestrator.cluster.config import ClusterConfig
 from orchestrator.cluster.errors import ConfigError, StartError
+from orchestrator.cluster.incarnation.fence import REJOIN_HINT
 from orchestrator.cluster.incarnation.record import read_incarnation_record, read_refusal
 from orchestrator.cluster.members.location import locate_member, select_dial_addresses
 from orchestrator.cluster.members.state_file import (
@@ -30,10 +31,6 @@ from orchestrator.kubelet.runtime.errors import RuntimeFailure
 
 if TYPE_CHECKING:
     from orchestrator.cluster.runtime import ClusterRuntime
-
-REJOIN_HINT = (
-    "`podium token create --control-plane` at another member prints the command that joins again and keeps the volumes"
-)
 
 log = Log(name="orchestrator.daemon")
 

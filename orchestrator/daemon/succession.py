@@ -126,6 +126,8 @@ class SuccessionCheck:
     def find_refusal(self, connected_members: Collection[int] = (), *, has_majority: bool = False) -> Refusal | None:
         """Ask the peers that are not connected."""
         record = read_incarnation_record(self._data_dir)
+        if record is not None and record.is_superseded:
+            return Refusal(record.refusal, is_final=True)
         if record is None or not (urls := self._list_peer_urls(record, connected_members)):
             return None
         from orchestrator.daemon.joining.discovery import probe_server

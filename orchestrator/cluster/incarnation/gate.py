@@ -48,6 +48,9 @@ class IncarnationGate(Actor):
             except ActorError as error:
                 self.context.log.info("the incarnation of the cluster is not known yet", reason=str(error))
                 await self.context.clock.sleep(RETRY_SECONDS)
+        record = read_incarnation_record(self._data_dir) or record
+        if record.is_superseded:
+            return  # The daemon is about to stop.
         if incarnation.began != record.incarnation.began:
             record = replace(record, former_peers=record.list_all_peers())
         settled = replace(record, incarnation=incarnation, is_pending=False, refusal="")

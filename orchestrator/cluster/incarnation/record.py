@@ -12,7 +12,7 @@ from typing import Any
 import msgspec
 from msgspec.structs import replace
 
-from orchestrator.client.nodes.incarnation import FIRST_INCARNATION, ROLLBACK, Incarnation
+from orchestrator.client.nodes.incarnation import FIRST_INCARNATION, Incarnation
 from orchestrator.private_files import write_private_file
 
 RECORD_FILE = "incarnation.json"
@@ -106,21 +106,6 @@ def _read_stamp(data_dir: Path) -> int:
         return int((data_dir / STAMP_FILE).read_bytes())
     except (OSError, ValueError):
         return 0
-
-
-def list_peer_protocols(data_dir: Path) -> tuple[str, ...]:
-    """The ALPN names of which another member must share one. Empty if the incarnation is not known yet.
-
-    Members that were rolled back connect only to each other, and to the incarnation that they begin together.
-    """
-    record = read_incarnation_record(data_dir)
-    if record is None:
-        return ()
-    incarnation = record.incarnation
-    if is_rolled_back(data_dir, record):
-        return (f"{ROLLBACK}-{incarnation.began}",)
-    late_members = (f"{ROLLBACK}-{incarnation.previous}",) if incarnation.cause == ROLLBACK else ()
-    return (f"incarnation-{incarnation.began}", *late_members)
 
 
 def read_identity(data_dir: Path | None) -> tuple[str, Incarnation | None]:

@@ -123,7 +123,7 @@ class MemberRegistrar(Actor):
         self._record_peers({member: record.url for member, record in others.items() if record.url})
 
     def _record_peers(self, peers: dict[int, str]) -> None:
-        """Remember where to ask for a later incarnation. A former peer that has joined again is a former peer no more."""
+        """Remember the URLs at which this member asks for a later incarnation."""
         if record := read_incarnation_record(self._data_dir):
             former_peers = tuple(url for url in record.former_peers if url not in peers.values())
             update_incarnation_record(self._data_dir, peers=peers, former_peers=former_peers)
