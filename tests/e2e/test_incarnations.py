@@ -6,12 +6,14 @@ from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 
+from tests.e2e import test_member_changes
 from tests.e2e.daemon import CommandFailed
 from tests.e2e.test_join import wait_for_output
-from tests.e2e.test_member_changes import SECONDS, members  # noqa: F401
+from tests.e2e.test_member_changes import SECONDS
 from tests.polling import block_until
 
 pytestmark = pytest.mark.e2e
+members = test_member_changes.members
 REJOIN = "`podium token create --control-plane` at .* keeps (its|the) volumes"
 
 
