@@ -105,7 +105,13 @@ def test_a_crashed_cluster_is_restored_with_state_keys_and_volumes(podium, origi
     assert read_keys(copy) == [SECRET]
     assert ((copy / "pki/ca.key").read_text(), (copy / "pki/ca.key").stat().st_mode & 0o777) == ("authority", 0o600)
     assert (copy / "claims/data/file").read_text() == "precious"
-    assert sorted(path.name for path in copy.iterdir()) == ["claims", "options.json", "pki", "store"]
+    assert sorted(path.name for path in copy.iterdir()) == [
+        "claims",
+        "incarnation.json",
+        "options.json",
+        "pki",
+        "store",
+    ]
 
 
 def test_settings_and_their_files_work_after_a_restore_and_a_move(podium, tmp_path):
