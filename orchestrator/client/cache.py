@@ -91,6 +91,8 @@ class Cache:
         """The cache includes all changes up to this revision."""
         self.synced = False
         """Whether the first list is complete. Until then, an object that is not here may still exist."""
+        self.relisted_at = 0.0
+        """When the objects were last listed again, in Unix seconds. The state may have gone back at that time."""
         self._views: dict[str, View] = {}
         self._namespaces: dict[str, dict[str, None]] = {}
         self._functions: dict[str, Index] = {}
@@ -207,15 +209,13 @@ class MutableCache(Cache):
         ``before`` is the view that the cache holds, if the caller has looked it up already.
         """
         view = View(encoded, self._parts, before)
-        return self._put_view(view, before or self._views.get(view.key))
+        old = before or self._views.get(view.key)
+        return None if old is not None and old.encoded.revision >= encoded.revision else self._put_view(view, old)
 
-    def _put_view(self, view: View, old: View | None) -> Change | None:
-        revision = view.encoded.revision
-        if old is not None and old.encoded.revision >= revision:
-            return None
+    def _put_view(self, view: View, old: View | None) -> Change:
         self._events += 1
         self._store_and_index(view.key, old, view)
-        return Change(old, view, revision)
+        return Change(old, view, view.encoded.revision)
 
     def remove(self, key: str, revision: int) -> Change | None:
         """Remove an object deleted at ``revision``. Returns None if it is unknown or was created again since."""
@@ -228,7 +228,10 @@ class MutableCache(Cache):
         return Change(old, None, revision)
 
     def replace(self, items: Iterable[EncodedObject], revision: int) -> Sequence[Change]:
-        """Take ``items`` as all objects that exist at ``revision`` and remove the others."""
+        """Take ``items`` as all objects that exist at ``revision`` and remove the others.
+
+        An item replaces a newer object too: the state may have gone back, and passed the cache's revision since.
+        """
         if revision < self.revision:
             return self._replace_after_rollback(items, revision)
         changes: list[Change] = []
@@ -236,9 +239,9 @@ class MutableCache(Cache):
         for item in items:
             view = View(item, self._parts)
             present.add(view.key)
-            change = self._put_view(view, self._views.get(view.key))
-            if change is not None:
-                changes.append(change)
+            old = self._views.get(view.key)
+            if old is None or not _is_same_object(old, view):
+                changes.append(self._put_view(view, old))
         for key in [key for key in self._views if key not in present]:
             deletion = self.remove(key, revision)
             if deletion is not None:
@@ -344,3 +347,8 @@ def _discard_from_index(index: dict[str, dict[str, None]], value: str, key: str)
         keys.pop(key, None)
         if not keys:
             del index[value]
+
+
+def _is_same_object(old: View, new: View) -> bool:
+    """Compares the contents too, because a revision is used again after the state has gone back."""
+    return old.revision == new.revision and (old.encoded.parts() == new.encoded.parts() or old.object == new.object)

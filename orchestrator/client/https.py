@@ -282,7 +282,7 @@ def _parse_watch_frame(
         entry = orjson.loads(line)
         obj = entry["object"]
         if entry["type"] == "ERROR":
-            reason = Refusal.COMPACTED if obj.get("code") == 410 else Refusal.STOPPED
+            reason = Refusal.COMPACTED if errors.needs_new_list(obj) else Refusal.STOPPED
             end_reason = reason, obj.get("message", "")
             break
         revision = max(revision, _read_revision(obj))

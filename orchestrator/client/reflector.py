@@ -1,7 +1,8 @@
 """The base of every actor that follows objects of the API server: list them, then watch from the list's revision.
 
-A watch that ends or falls silent is opened again at the last revision seen, so no change is lost or repeated; the
-objects are listed again only when the server no longer has the changes since that revision. Attempts back off.
+A watch that ends or falls silent is opened again at the last revision seen, so no change is lost or repeated. The
+objects are listed again when the server refuses that revision as expired or too new, and after an outage of a server
+on the network: its state may have gone back and passed that revision since. Attempts back off.
 
 A subclass says which objects it follows (``_build_watch_query``) and what it does with a list (``_replace_objects``)
 and with changes (``_apply_watch_events``). This is a base class because a separate helper object would cost memory in
@@ -15,7 +16,7 @@ from typing import Any, NamedTuple, assert_never
 
 from actors import Actor, Down, ReceiveTimeout, Tell
 from actors.exit import Exit
-from orchestrator.apimachinery.errors import StatusError
+from orchestrator.apimachinery.errors import StatusError, needs_new_list
 from orchestrator.client import requests
 from orchestrator.client.client import Client, Listing
 from orchestrator.client.errors import TransportError
@@ -37,8 +38,6 @@ SILENCE_SECONDS = 90.0
 """A watch without a frame for this long is opened again; the server sends progress every 30 s."""
 SILENCE_SLACK_SECONDS = 0.1
 """Tolerance for rounding: a timer of ``SILENCE_SECONDS`` may fire when the clock shows slightly less."""
-EXPIRED = 410
-"""HTTP code: the server no longer has the changes since the requested revision."""
 WATCH = BackgroundWork(
     "watch",
     "a component cannot watch objects, and acts on old data",
@@ -150,6 +149,7 @@ class Reflector(Actor):
             self._watch = await transport.watch(request, self.context.ref, self._tag)
         except TransportError as failure:
             WATCH.report_failure(failure, subject=self.context.path)
+            self._distrust_revision()
             self._schedule_watch_retry(str(failure))
         except StatusError as failure:
             if failure.code == 404:  # The kind is not defined, so there are no objects to miss.
@@ -164,8 +164,12 @@ class Reflector(Actor):
 
     def _on_watch_rejected(self, failure: StatusError) -> None:
         """Called when the server has refused the list or the watch."""
-        self._listed = self._listed and failure.code != EXPIRED
+        self._listed = self._listed and not needs_new_list(failure.status)
         self._schedule_watch_retry(str(failure))
+
+    def _distrust_revision(self) -> None:
+        """Called when the server was unreachable. A server that is an actor ends the watch if its state goes back."""
+        self._listed = self._listed and self._client.transport.server is not None
 
     async def _handle_watch_frame(self, message: Changes) -> None:
         if message.tag != self._tag:
@@ -203,10 +207,11 @@ class Reflector(Actor):
         return self.context.clock.monotonic() - silent_since >= SILENCE_SECONDS - SILENCE_SLACK_SECONDS
 
     async def _reopen_watch(self, reason: str) -> None:
-        """Replace the open watch by one that resumes from the last revision seen."""
+        """Replace the open watch, which may be dead."""
         if self._watch is not None:
             await self._watch.close()
             self._watch = None
+            self._distrust_revision()
             self._schedule_watch_retry(reason)
 
     def _schedule_watch_retry(self, reason: str) -> None:

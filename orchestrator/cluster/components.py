@@ -255,6 +255,7 @@ class ComponentFactory:
             "certificate": self._pki.ca_certificate if self._pki else "",
             "key_feed": self._pki.feed if self._pki and self._pki.snapshot else None,
             "base_path": str(self.nodes.claims_folder),
+            "started_at": self._system.clock.time(),
             "ask_node": self._ask_node_about_volume,
             "measure": self.usage_reader,
             "read_metrics": partial(self._read_from_aggregated_api, entry.identity),

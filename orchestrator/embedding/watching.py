@@ -62,6 +62,9 @@ class QueueingReflector(Reflector):
     def _on_watch_rejected(self, failure: StatusError) -> None:
         self._change_queue.put_nowait(failure)
 
+    def _distrust_revision(self) -> None:
+        """A list cannot replace the changes that an iterator promises, so the watch resumes."""
+
     def _is_silent(self) -> bool:
         return self._change_queue.empty() and super()._is_silent()
 

@@ -443,8 +443,12 @@ class Kubelet(Reflector):
         touched: list[PodState] = []
         metadata = [(item.decode_metadata(), item) for item in listing.items]
         listed_uids = {meta["uid"] for meta, _ in metadata}
+        if self._static is not None:
+            self._static.mirrors.forget_mirrors()
         # The oldest pod first, because it has priority for exclusive resources such as host ports.
-        for _, item in sorted(metadata, key=lambda pair: str(pair[0].get("creationTimestamp"))):
+        for meta, item in sorted(metadata, key=lambda pair: str(pair[0].get("creationTimestamp"))):
+            if (known := self._pod_states.get(meta["uid"])) is not None:
+                self._prepare_for_listed_object(known, is_deleting="deletionTimestamp" in meta)
             pod_state = self._store_pod(item.metadata, item.status, item.rest, item.revision)
             if pod_state is not None:
                 touched.append(pod_state)
@@ -452,10 +456,17 @@ class Kubelet(Reflector):
             if pod_state.uid not in listed_uids and not pod_state.static:
                 pod_state.observed.object_deleted = True
                 touched.append(pod_state)
-        if self._static is not None:
-            self._static.mirrors.on_pods_listed(listed_uids)
         await self._try_remove_orphans(listed_uids)
         await (self._sync_with_resizes(touched) if self._resizing else self._sync_pods(touched))
+
+    def _prepare_for_listed_object(self, pod_state: PodState, *, is_deleting: bool) -> None:
+        """Let a listed object replace what the kubelet holds even if it is older, because the state has gone back."""
+        pod_state.revision = 0
+        if pod_state.observed.object_deleted or (pod_state.pod().deleting and not is_deleting):
+            if pod_state.finished:
+                self._forget_pod(pod_state)
+            else:
+                pod_state.cancel_deletion()
 
     async def _try_remove_orphans(self, listed_uids: set[str]) -> None:
         try:

@@ -160,6 +160,8 @@ class SchedulingEngine:
         known = self._known_pods.get(key)
         if known is not None and (info is None or info.uid != known[0]):
             self._forget_pod(key, now)
+        elif known is not None and info is not None and known[2] and not info.node and info.uid not in self._assumed:
+            self._forget_pod(key, now)  # A bound pod loses its node when the state goes back.
         if info is None:
             return
         if info.finished:

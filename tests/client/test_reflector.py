@@ -10,6 +10,7 @@ from typing import Any
 import pytest
 
 from actors import Ref
+from orchestrator.apimachinery import errors
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.client.client import Client, Listing
 from orchestrator.client.errors import TransportError
@@ -28,13 +29,15 @@ class RecordingTransport:
         self.inner = inner
         self.clock = clock
         self.down = False
+        self.is_remote = False
+        self.refusal: Exception | None = None
         self.attempts: list[float] = []
         self.credits: list[int] = []
         self.closed = 0
 
     @property
     def server(self) -> Ref[Any] | None:
-        return self.inner.server
+        return None if self.is_remote else self.inner.server
 
     @property
     def may_fall_silent(self) -> bool:
@@ -48,6 +51,9 @@ class RecordingTransport:
 
     async def watch(self, request: Request, subscriber: Ref[Any], tag: str) -> Subscription:
         self.attempts.append(self.clock.monotonic())
+        if self.refusal is not None:
+            refusal, self.refusal = self.refusal, None
+            raise refusal
         if self.down:
             raise TransportError("watch", "that the line is down")
         return RecordingSubscription(await self.inner.watch(request, subscriber, tag), self)
@@ -142,6 +148,25 @@ async def test_an_expired_revision_leads_to_a_new_list(reason: Refusal) -> None:
         await harness.client.create(CONFIGMAPS, make_config_map("third"))
         await harness.settle(0.1)
         assert (reflector.lists, reflector.changes) == ([["first"], ["first", "second"]], ["third"])
+
+
+@pytest.mark.parametrize(
+    ("refusal", "is_remote", "lists"),
+    [
+        (errors.too_large_resource_version(200, 100), False, 2),
+        (errors.timeout("the store is slow"), False, 1),
+        (TransportError("watch", "that the server is down"), True, 2),
+        (TransportError("watch", "that the server is down"), False, 1),
+    ],
+)
+async def test_a_sign_that_the_state_may_have_gone_back_leads_to_a_new_list(
+    refusal: Exception, is_remote: bool, lists: int
+) -> None:
+    async with start_reflector() as (harness, reflector, transport):
+        transport.refusal, transport.is_remote = refusal, is_remote
+        harness.fake_api.end_watches(Refusal.STOPPED)
+        await harness.settle(2.0)
+        assert len(reflector.lists) == lists
 
 
 async def test_a_silent_watch_is_replaced() -> None:

@@ -33,7 +33,7 @@ async def add_nodes(harness, machine):
         await harness.client.create(NODES, {"metadata": {"name": name, "labels": {"kubernetes.io/hostname": name}}})
 
 
-async def start_provisioner(harness, *machines):
+async def start_provisioner(harness, *machines, **options):
     """Register the nodes of ``machines``, and start a provisioner that sends its requests to them."""
     for machine in machines:
         await add_nodes(harness, machine)
@@ -42,6 +42,8 @@ async def start_provisioner(harness, *machines):
         return next(machine for machine in machines if node.name in machine.nodes).handle_request(request)
 
     def create_provisioner():
-        return VolumeProvisioner(harness.client, harness.informers, harness.recorder, base_path=BASE, ask_node=ask_node)
+        return VolumeProvisioner(
+            harness.client, harness.informers, harness.recorder, base_path=BASE, ask_node=ask_node, **options
+        )
 
     await harness.system.spawn(child(create_provisioner), name="provisioner")

@@ -178,3 +178,40 @@ async def test_the_lost_directory_of_a_legacy_volume_is_not_created_again(harnes
     await start_provisioner(harness, machine)
     message = f"no node has the volume's directory; restore or create {base}/{LEGACY_DIRECTORY}"
     assert (await list_warnings(harness), machine.directories) == ({message}, {})
+
+
+async def restore_unused_claim(harness, *, has_volume):
+    """Start from a state that knows no directory of a claim. Returns the name that the directory would have."""
+    created = await harness.client.create(PERSISTENTVOLUMECLAIMS, claim(storageClassName="standard"))
+    if has_volume:
+        await start_provisioner(harness, Machine("a"), Machine("b"))
+        await harness.settle()
+        await harness.system.stop_actor(harness.system.ref("provisioner"))
+        for name in ("a", "b"):
+            await harness.client.delete(NODES, name)
+    await harness.client.create(PODS, pod_with_claim(nodeName="n1"))
+    await harness.settle(60)
+    return f"default-data-pvc-{created['metadata']['uid']}"
+
+
+@pytest.mark.parametrize("has_volume", [True, False])
+@pytest.mark.parametrize("has_files", [True, False])
+async def test_after_a_restore_a_claim_waits_for_the_machine_that_may_have_its_files(harness, has_volume, has_files):
+    first, second = Machine("n1"), Machine("n2")
+    directory = await restore_unused_claim(harness, has_volume=has_volume)
+    second.directories, second.error = {directory: True} if has_files else {}, "it is off"
+    await start_provisioner(harness, first, second, started_at=harness.system.clock.time())
+    assert any("node n2" in text and "may have files of this claim" in text for text in await list_warnings(harness))
+    assert first.directories == {}
+    second.error = ""
+    await wait_for_retry(harness)
+    assert (await get_holders(harness), len(first.directories)) == ((["n2"], 0) if has_files else (["n1"], 1))
+
+
+async def test_a_claim_from_after_the_start_waits_for_no_other_machine(harness):
+    first, second = Machine("n1"), Machine("n2")
+    second.error = "it is off"
+    await start_provisioner(harness, first, second, started_at=harness.system.clock.time())
+    await create_claim(harness)
+    await harness.client.create(PODS, pod_with_claim(nodeName="n1"))
+    assert await get_holders(harness) == ["n1"]

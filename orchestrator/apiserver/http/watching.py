@@ -147,7 +147,7 @@ def _get_event_object(event: Event) -> EncodedObject:
 
 def encode_watch_ended_event(ended: WatchEnded) -> bytes:
     """The ERROR event for a watch that the store ended."""
-    if ended.reason in (Refusal.COMPACTED, Refusal.SLOW):
+    if ended.reason in (Refusal.COMPACTED, Refusal.FUTURE, Refusal.SLOW):
         error = errors.expired("The resourceVersion for the provided watch is too old.")
     else:
         error = errors.internal(f"the watch ended: {ended.message}")

@@ -11,7 +11,7 @@ import aiohttp
 import orjson
 
 from orchestrator.apimachinery.encoded import Object
-from orchestrator.apimachinery.status_error import StatusError
+from orchestrator.apimachinery.status_error import StatusError, needs_new_list
 from orchestrator.bench.burner.api import ClusterApi
 from orchestrator.bench.burner.readiness import Rule, describe_object, list_stages
 from orchestrator.bench.failure import BenchmarkError
@@ -21,7 +21,6 @@ from orchestrator.client.requests import watch
 BEFORE_JOB = float("-inf")
 """The time of everything that had happened before the watch began."""
 RECONNECT_SECONDS = 0.1
-EXPIRED = 410
 
 
 @dataclass(slots=True)
@@ -78,7 +77,7 @@ class KindWatcher:
                 with suppress(aiohttp.ClientPayloadError, aiohttp.ServerDisconnectedError):
                     await self._read_stream()
             except StatusError as error:
-                if error.code != EXPIRED:
+                if not needs_new_list(error.status):
                     raise BenchmarkError(f"cannot watch {self.kind.label}: {error.message}") from error
                 self.has_gaps = True
                 await self.list_objects()

@@ -31,8 +31,6 @@ STRATEGIC = "application/strategic-merge-patch+json"
 JSON_PATCH = "application/json-patch+json"
 TABLE = "application/json;as=Table;v=v1;g=meta.k8s.io,application/json"
 
-GONE = 410
-"""HTTP status for a resourceVersion that the server has compacted."""
 REQUEST_SECONDS = 60.0
 CHUNK_BYTES = 64 * 1024
 MAX_LINE_BYTES = 8 * 2**20

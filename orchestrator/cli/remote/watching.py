@@ -6,8 +6,9 @@ import time
 from collections.abc import Callable, Iterator
 from typing import Any, TypeVar
 
+from orchestrator.apimachinery.errors import needs_new_list
 from orchestrator.apimachinery.field_selectors import escape_field_value
-from orchestrator.cli.remote.connection import GONE, ApiError
+from orchestrator.cli.remote.connection import ApiError
 from orchestrator.cli.remote.resource import DiscoveredResource
 from orchestrator.cli.remote.session import CommandSession
 
@@ -41,7 +42,7 @@ def watch_object(
             for event in session.connection.watch_events(path, query):
                 yield None if event["type"] == "DELETED" else event["object"]
         except ApiError as error:
-            if error.code != GONE:
+            if not needs_new_list(error.status):
                 raise
         if time.monotonic() >= deadline:
             return

@@ -7,12 +7,13 @@ import sys
 from collections.abc import Iterator, Sequence
 from typing import Any
 
+from orchestrator.apimachinery.errors import needs_new_list
 from orchestrator.apimachinery.field_selectors import escape_field_value
 from orchestrator.cli.errors import CommandError
 from orchestrator.cli.remote import arguments as words
 from orchestrator.cli.remote import session as sessions
 from orchestrator.cli.remote.arguments import Selection
-from orchestrator.cli.remote.connection import GONE, TABLE, ApiError
+from orchestrator.cli.remote.connection import TABLE, ApiError
 from orchestrator.cli.remote.session import PAGE_SIZE, CommandSession
 from orchestrator.cli.show import output, rows
 from orchestrator.cli.show.rows import TableLayout
@@ -219,7 +220,7 @@ def watch_and_print(
             ):
                 revision = printer.print_event(event) or revision
         except ApiError as error:
-            if error.code != GONE:
+            if not needs_new_list(error.status):
                 raise
             revision = session.connection.get(path, {**watch_query, "limit": 1})["metadata"]["resourceVersion"]
 

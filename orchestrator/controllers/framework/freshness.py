@@ -30,6 +30,8 @@ class FreshnessTracker:
         self._caches = caches
         self._expected: dict[str, dict[str, int]] = {}
         """By key, then by the label of a kind: the revision that the kind's cache must reach."""
+        self._relisted_at = 0.0
+        """The latest ``relisted_at`` of the caches that ``_expected`` takes into account."""
         self._lost_response_keys: set[str] = set()
         """Keys with a write that may or may not have been done, because its response was lost."""
 
@@ -55,9 +57,18 @@ class FreshnessTracker:
         if expected is None:
             return True
         if any(self._caches[label].revision < revision for label, revision in expected.items()):
+            self._forget_revisions_after_relist()
             return False
         del self._expected[key]
         return True
+
+    def _forget_revisions_after_relist(self) -> None:
+        """If the state has gone back, no cache reaches the expected revisions, so the keys ask the server again."""
+        relisted_at = max(cache.relisted_at for cache in self._caches.values())
+        if relisted_at != self._relisted_at:
+            self._relisted_at = relisted_at
+            self._lost_response_keys.update(self._expected)
+            self._expected.clear()
 
     async def expect_latest(self, key: str) -> bool:
         """Have ``key`` wait until all caches reach the server's present revision. False: the server did not answer."""

@@ -7,6 +7,9 @@ uses it, the volume has neither directory nor affinity.
 
 The volume's name is derived from the claim's uid, so that a claim never gets two volumes. The directory is removed
 before the volume, so that no directory is left without a volume.
+
+After the state has gone back, a claim can have a directory that the state does not know. So before a claim from before
+the daemon's start gets a directory, every machine must have answered that it has none.
 """
 
 from __future__ import annotations
@@ -26,6 +29,7 @@ from orchestrator.api.volumes import (
 )
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.quantity import compare_quantities
+from orchestrator.apimachinery.timestamps import parse_time
 from orchestrator.client.cache import Index
 from orchestrator.client.kinds import NODES, PERSISTENTVOLUMECLAIMS, PERSISTENTVOLUMES, PODS, STORAGECLASSES, Kind
 from orchestrator.client.nodes.volumes import DirectoryAction, ManageVolumeDirectory, VolumeDirectory
@@ -137,13 +141,15 @@ def should_reclaim(volume: View) -> bool:
 class VolumeProvisioner(Controller, kind=PERSISTENTVOLUMECLAIMS):
     """Provisions directory volumes. A queue key with a slash names a claim, and one without names a volume.
 
-    ``base_path`` is the directory of the volumes on the provisioner's own machine.
+    ``base_path`` is the directory of the volumes on the provisioner's own machine. ``started_at`` is when the daemon
+    started, in Unix seconds.
     """
 
-    def __init__(self, *args: Any, base_path: str, ask_node: AskNode, **options: Any) -> None:
+    def __init__(self, *args: Any, base_path: str, ask_node: AskNode, started_at: float = 0.0, **options: Any) -> None:
         super().__init__(*args, **options)
         self._base_path = base_path.rstrip("/")
         self._ask_node = ask_node
+        self._started_at = started_at
 
     def watches(self) -> list[WatchedKind]:
         pod_keys = IdleFilteredKeys(lambda: not len(self.cache(PERSISTENTVOLUMES)), self._keys_for_pod)
@@ -189,9 +195,10 @@ class VolumeProvisioner(Controller, kind=PERSISTENTVOLUMECLAIMS):
         key, path, nodes = claim.key, build_volume_path(claim, self._base_path), tuple[str, ...]()
         selected_node = claim.annotations.get(SELECTED_NODE, "")
         if node := selected_node or await self._choose_node(key, path):
-            directory = await self._request_action(node, "create", path)
-            path = directory.path or path
-            nodes = (node,) if selected_node else directory.nodes or (node,)
+            directory = await self._find_earlier_directory(claim, path)
+            directory = directory or await self._request_action(node, "create", path)
+            path, machine_nodes = directory.path or path, directory.nodes or (node,)
+            nodes = (node,) if selected_node in machine_nodes else machine_nodes
         volume = build_volume(claim, storage_class, path, nodes)
         failures = list_failed_writes(await self.write(key, PERSISTENTVOLUMES, [create(PERSISTENTVOLUMES, volume)]))
         if failures and failures[0][1] != "AlreadyExists":
@@ -254,10 +261,9 @@ class VolumeProvisioner(Controller, kind=PERSISTENTVOLUMECLAIMS):
             raise PlacementError(f"node {node} cannot {action} the volume's directory: {reason}") from error
 
     async def _request_from_all_machines(
-        self, action: DirectoryAction, volume: View
+        self, action: DirectoryAction, path: str, *, legacy: bool
     ) -> tuple[list[VolumeDirectory], list[PlacementError]]:
         """Send the request to one node of each machine. Returns the responses and the errors."""
-        path, legacy = volume.spec["hostPath"]["path"], is_legacy_volume(volume.spec)
         directories, errors, answered = [], [], set[str]()
         for node in self.cache(NODES).list():
             if node.name not in answered:
@@ -287,7 +293,10 @@ class VolumeProvisioner(Controller, kind=PERSISTENTVOLUMECLAIMS):
     async def _place_volume(self, volume: View) -> Outcome:
         """Give a volume its node affinity, as soon as a machine holds its directory."""
         claim_key, path = _get_claim_key(volume), volume.spec["hostPath"]["path"]
-        directory = await self._find_legacy_directory(volume) if is_legacy_volume(volume.spec) else None
+        if is_legacy_volume(volume.spec):
+            directory = await self._find_legacy_directory(volume)
+        else:
+            directory = await self._find_earlier_directory(self.cache(PERSISTENTVOLUMECLAIMS).get_key(claim_key), path)
         if directory is None and (node := await self._choose_node(claim_key, path)):
             directory = await self._request_action(node, "create", path)
         if directory is None or not directory.nodes:
@@ -301,16 +310,28 @@ class VolumeProvisioner(Controller, kind=PERSISTENTVOLUMECLAIMS):
         await self._delete_misplaced_pods(claim_key, directory.nodes)
         return DONE
 
+    async def _find_earlier_directory(self, claim: View | None, path: str) -> VolumeDirectory | None:
+        """The directory that the claim got before the state went back; None if there is none. Raises
+        ``PlacementError`` unless the answer is certain."""
+        certain_since = int(max(self._started_at, self.cache(PERSISTENTVOLUMECLAIMS).relisted_at))
+        created = None if claim is None else claim.meta.creationTimestamp
+        if created is None or parse_time(created) >= certain_since:
+            return None
+        directories, errors = await self._request_from_all_machines("inspect", path, legacy=False)
+        holders = _require_single_holder(choose_holders(directories, ()))
+        if errors and not any(holder.has_files for holder in holders):
+            raise PlacementError(f"{errors[0]}; it may have files of this claim, so start the node or delete its Node")
+        return holders[0] if holders else None
+
     async def _find_legacy_directory(self, volume: View) -> VolumeDirectory | None:
         """The directory that an earlier release created; None if no pod has used the volume yet. Raises
         ``PlacementError`` unless the answer is certain."""
-        directories, errors = await self._request_from_all_machines("inspect", volume)
+        directories, errors = await self._request_from_all_machines(
+            "inspect", volume.spec["hostPath"]["path"], legacy=True
+        )
         consumers = self._list_consumers(_get_claim_key(volume))
         consumer_nodes = {get_pod_info(pod).node for pod in consumers}
-        holders = choose_holders(directories, consumer_nodes)
-        if len(holders) > 1:
-            names = " and ".join(holder.nodes[0] for holder in holders)
-            raise PlacementError(f"nodes {names} have different files for this volume; set its nodeAffinity to choose")
+        holders = _require_single_holder(choose_holders(directories, consumer_nodes))
         is_in_use = any(holder.has_files and not consumer_nodes.isdisjoint(holder.nodes) for holder in holders)
         if errors and not is_in_use:
             raise errors[0]
@@ -337,12 +358,19 @@ class VolumeProvisioner(Controller, kind=PERSISTENTVOLUMECLAIMS):
             node = next((holder for holder in holders if holder in self.cache(NODES)), holders[0])
             await self._request_action(node, "remove", volume.spec["hostPath"]["path"], legacy=legacy)
         elif legacy or volume.spec.get("nodeAffinity"):
-            _, errors = await self._request_from_all_machines("remove", volume)
+            _, errors = await self._request_from_all_machines("remove", volume.spec["hostPath"]["path"], legacy=legacy)
             if errors:
                 raise errors[0]
         request = delete(PERSISTENTVOLUMES, name, uid=volume.uid, want=ResponseDetail.REVISION)
         failures = list_failed_writes(await self.write(name, PERSISTENTVOLUMES, [request]))
         return retry(failures[0][2]) if failures and failures[0][1] != "NotFound" else DONE
+
+
+def _require_single_holder(holders: list[VolumeDirectory]) -> list[VolumeDirectory]:
+    if len(holders) > 1:
+        names = " and ".join(holder.nodes[0] for holder in holders)
+        raise PlacementError(f"nodes {names} have different files for this volume; set its nodeAffinity to choose")
+    return holders
 
 
 def _get_claim_key(volume: View) -> str:

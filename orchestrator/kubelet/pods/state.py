@@ -128,6 +128,14 @@ class PodState:
         self._pod = self._object = self.needs_object = None
         return True
 
+    def cancel_deletion(self) -> None:
+        """Let the pod go on after its deletion was undone. The next ``update_object`` counts as a change."""
+        observed = self.observed
+        observed.object_deleted, observed.terminating_since, self.conflicted = False, None, True
+        for local_state in observed.container_states.values():
+            if local_state.stopping is not None:
+                local_state.restart_reason = "The container was stopping when the deletion of its pod was undone"
+
     def record_status_write(self, status: bytes, revision: int) -> None:
         """Record a successful status write, so that its watch event is not treated as a change."""
         if revision > self.revision:

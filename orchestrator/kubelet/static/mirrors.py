@@ -5,8 +5,6 @@ A mirror pod is never run, and nothing that happens to it reaches its static pod
 
 from __future__ import annotations
 
-from collections.abc import Collection
-
 import msgspec
 
 from actors import Clock, Context
@@ -89,9 +87,9 @@ class MirrorPodManager:
         if self._mirror_pods.pop(title, None) is not None or title in self._static:
             self._mark_dirty(title)
 
-    def on_pods_listed(self, uids: Collection[str]) -> None:
-        """Forget the mirror pods that are missing from ``uids``, a complete list of the node's pods."""
-        self._mirror_pods = {title: mirror for title, mirror in self._mirror_pods.items() if mirror.uid in uids}
+    def forget_mirrors(self) -> None:
+        """Forget all mirror pods, before those of a new list are added."""
+        self._mirror_pods = {}
         for title in self._static:
             self._mark_dirty(title)
 

@@ -8,6 +8,7 @@ order:
 - ``store``: the actor
 - ``settings``: TLS, authentication and compaction
 - ``mirror``: the state machine that follows etcd
+- ``rollback``: detects that etcd was put back to an earlier state
 - ``txn_building``, ``batches``, ``transactions``: from changes to etcd's transactions
 - ``compaction``: compacts etcd, if the user may
 - ``leases``: leases, which etcd manages

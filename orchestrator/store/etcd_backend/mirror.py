@@ -22,6 +22,8 @@ class EtcdMirror:
 
     def __init__(self, prefix: str) -> None:
         self.machine = StateMachine()
+        self.last_put: dict[str, Any] | None = None
+        """The most recently written key under ``prefix`` as etcd sent it; None if that key has been deleted since."""
         self._prefix = prefix
         self._waiting: list[tuple[int, int, asyncio.Future[None]]] = []
         self._numbers = itertools.count()
@@ -32,6 +34,7 @@ class EtcdMirror:
         self.machine.history = History(self.machine.live, revision)
         self.machine.restore(values)
         self.machine.revision = revision
+        self.last_put = None
         self._wake_waiters()
 
     def apply(self, response: dict[str, Any], timestamp: int) -> list[ChangeRecord]:
@@ -67,9 +70,12 @@ class EtcdMirror:
             return
         key = key[len(self._prefix) :]
         if event.get("type") == "DELETE":
+            if self.last_put is not None and self.last_put["key"] == kv["key"]:
+                self.last_put = None
             if key in self.machine.live:
                 self.machine.replay(revision, timestamp, Change(key, None))
             return
+        self.last_put = kv
         stored = decode_value(read_kv_bytes(kv))
         change = Change(key, stored.parts, None, stored.fields, int(kv.get("lease", 0)), stored.cause)
         self.machine.replay(revision, timestamp, change)

@@ -2,7 +2,8 @@
 
 Guarantees: those of the store's protocol, with these differences. The changes of a large batch run in parallel, those
 of one key in order. A transaction cannot compare the store's own revision, and the quota is a flag of etcd. A write
-whose connection is lost is refused with code "unknown"; with a ``request_id`` it may be retried for 30 s.
+whose connection is lost is refused with code "unknown"; with a ``request_id`` it may be retried for 30 s. If etcd is
+put back to an earlier state, the actor ends its watches with ``Refusal.FUTURE`` and crashes, to fill a new mirror.
 """
 
 from __future__ import annotations
@@ -39,6 +40,7 @@ from orchestrator.store.etcd_backend.encoding import (
 )
 from orchestrator.store.etcd_backend.leases import REQUEST_LEASE_SECONDS, EtcdLeases
 from orchestrator.store.etcd_backend.mirror import EtcdMirror
+from orchestrator.store.etcd_backend.rollback import EtcdRolledBack, verify_history
 from orchestrator.store.etcd_backend.settings import EtcdSettings
 from orchestrator.store.etcd_backend.transactions import EtcdTxnRunner
 from orchestrator.store.mvcc.causes import list_recent_values, trace_causes
@@ -150,6 +152,7 @@ class EtcdStore(Actor):
         self._barrier_due = asyncio.Event()
         # Whether the mirror may have been read. From then on it must not skip a revision.
         self._started = False
+        self._is_rolled_back = False
         self._writes_in_flight = 0
         self._deferred_records: list[ChangeRecord] = []
         self._changes = 0
@@ -224,7 +227,8 @@ class EtcdStore(Actor):
         return None
 
     async def stop(self, exit: Exit) -> None:
-        self._watches.end_all(Refusal.STOPPED, f"the store stops at revision {self._mirror.machine.revision}")
+        reason = Refusal.FUTURE if self._is_rolled_back else Refusal.STOPPED
+        self._watches.end_all(reason, f"the store stops at revision {self._mirror.machine.revision}")
         await self._client.close()
 
     def _reply_later(self, work: Awaitable[Any]) -> Any:
@@ -266,6 +270,7 @@ class EtcdStore(Actor):
             await self.context.clock.sleep(CALL_SECONDS)
             if was_behind and self._mirror.machine.revision == revision:
                 self._client.close_watch()
+            self._barrier_due.set()  # This finds a rollback even if the connection seems open and nobody reads.
 
     async def _follow_etcd(self, start: int) -> None:
         """Watches etcd from the mirror's revision on. If that was compacted, the actor crashes and begins anew."""
@@ -276,10 +281,16 @@ class EtcdStore(Actor):
                 if skips_revisions and not await self._fill_mirror(start - 1):
                     start = FIRST_REVISION  # The watch then fails, and reports the oldest revision of etcd.
                 async for response in self._client.watch(start):
+                    if response.get("created") and self._started:
+                        # etcd cannot be replaced without ending this watch, so one check holds for all its events.
+                        await verify_history(self._client, self._mirror, self._prefix)
                     attempt = 0
                     ETCD_WATCH.report_success()
                     self._on_watch_response(response)
                     start = self._mirror.machine.revision + FIRST_REVISION + 1
+            except EtcdRolledBack:
+                self._is_rolled_back = True
+                raise
             except EtcdCompacted as compacted:
                 if self._started:
                     raise
@@ -345,6 +356,7 @@ class EtcdStore(Actor):
             await self._barrier_due.wait()
             self._barrier_due.clear()
             waiters, self._barriers = self._barriers, []
+            known_revision = self._mirror.machine.revision
             try:
                 response = await self._client.call(
                     "kv/range", {"key": encode_key(self._prefix), "count_only": True}, safe=True
@@ -354,9 +366,13 @@ class EtcdStore(Actor):
                     if not future.done():
                         future.set_exception(EtcdUnavailable(str(error)))
                 continue
+            revision = to_store_revision(response["header"]["revision"])
+            if revision < known_revision:
+                self._is_rolled_back = True
+                raise EtcdRolledBack(known_revision)
             for future in waiters:
                 if not future.done():
-                    future.set_result(to_store_revision(response["header"]["revision"]))
+                    future.set_result(revision)
 
     # Keys
 

@@ -1,0 +1,38 @@
+"""Detects that etcd was put back to an earlier state, after which the mirror has changes that etcd never had."""
+
+from __future__ import annotations
+
+from orchestrator.store.etcd_backend.client import COMPACTED, FUTURE_REVISION, EtcdClient, EtcdCompacted, EtcdRefused
+from orchestrator.store.etcd_backend.encoding import FIRST_REVISION, encode_key, prefix_range_end
+from orchestrator.store.etcd_backend.mirror import EtcdMirror
+
+
+class EtcdRolledBack(Exception):
+    """The history of etcd is no longer the history that the mirror has followed."""
+
+    def __init__(self, revision: int) -> None:
+        super().__init__(f"etcd has gone back to a state before revision {revision + FIRST_REVISION}; reading it again")
+
+
+async def verify_history(client: EtcdClient, mirror: EtcdMirror, prefix: str) -> None:
+    """Raise ``EtcdRolledBack`` unless etcd had the mirror's last put and number of keys at the mirror's revision.
+
+    This also finds a rollback after which etcd's revision has passed the mirror's. Raises ``EtcdCompacted`` if
+    etcd no longer has that revision, and the errors of ``EtcdClient.call``.
+    """
+    revision, key_count, last_put = mirror.machine.revision, len(mirror.machine.live), mirror.last_put
+    query = {"key": encode_key(prefix), "range_end": encode_key(prefix_range_end(prefix)), "count_only": True}
+    try:
+        response = await client.call("kv/range", {**query, "revision": str(revision + FIRST_REVISION)}, safe=True)
+        is_same = int(response.get("count", 0)) == key_count
+        if is_same and last_put is not None:
+            query = {"key": last_put["key"], "revision": str(revision + FIRST_REVISION)}
+            is_same = (await client.call("kv/range", query, safe=True)).get("kvs") == [last_put]
+    except EtcdRefused as error:
+        if error.message == COMPACTED:
+            raise EtcdCompacted(revision + FIRST_REVISION + 1) from error
+        if error.message != FUTURE_REVISION:
+            raise
+        is_same = False
+    if not is_same:
+        raise EtcdRolledBack(revision)

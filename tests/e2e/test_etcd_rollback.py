@@ -1,0 +1,116 @@
+"""A running cluster whose etcd is put back to an earlier state."""
+
+from __future__ import annotations
+
+import asyncio
+import shutil
+import subprocess
+from collections.abc import Iterator
+from contextlib import suppress
+from pathlib import Path
+
+import pytest
+
+from orchestrator.apimachinery.errors import StatusError
+from orchestrator.client.errors import TransportError
+from orchestrator.client.kinds import CONFIGMAPS, NAMESPACES, PODS
+from orchestrator.cluster.config import ClusterConfig
+from orchestrator.cluster.runtime import ClusterRuntime
+from orchestrator.store.etcd_backend.encoding import encode_key
+from tests.polling import wait_until
+from tests.store.etcd import run_etcd_cluster
+from tests.store.test_etcd_operation import call_etcd
+
+pytestmark = [pytest.mark.e2e, pytest.mark.real_loop]
+
+
+class ReplaceableEtcd:
+    def __init__(self, url: str, process: subprocess.Popen, folder: Path) -> None:
+        self.url, self._process, self._folder = url, process, folder
+
+    def restart_from(self, copy: Path) -> None:
+        """Restart etcd from ``copy``, which is made now if it does not exist."""
+        self.stop()
+        if copy.exists():
+            shutil.rmtree(self._folder)
+            shutil.copytree(copy, self._folder)
+        else:
+            shutil.copytree(self._folder, copy)
+        self._process = subprocess.Popen(self._process.args, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
+
+    def stop(self) -> None:
+        self._process.kill()
+        self._process.wait()
+
+
+@pytest.fixture
+def etcd(tmp_path: Path) -> Iterator[ReplaceableEtcd]:
+    with run_etcd_cluster([tmp_path / "etcd"], "--heartbeat-interval=10", "--election-timeout=100") as processes:
+        etcd = ReplaceableEtcd(*next(iter(processes.items())), tmp_path / "etcd")
+        try:
+            yield etcd
+        finally:
+            etcd.stop()
+
+
+async def wait_for(condition, description: str) -> None:
+    async def check():
+        with suppress(StatusError, TransportError):
+            return await condition()
+
+    await wait_until(check, timeout_seconds=60, description=description)
+
+
+def make_pod(name: str, **spec) -> dict:
+    containers = [{"name": "app", "image": "app"}]
+    return {"metadata": {"name": name, "namespace": "default"}, "spec": {"containers": containers, **spec}}
+
+
+async def advance_revision(copy: Path, revisions: int) -> None:
+    """Write keys of another program into the copy."""
+    with run_etcd_cluster([copy], "--heartbeat-interval=10", "--election-timeout=100") as processes:
+        for _ in range(revisions):
+            await call_etcd(next(iter(processes)), "kv/put", {"key": encode_key("other")})
+
+
+@pytest.mark.parametrize("later_revisions", [0, 150], ids=["behind", "passed"])
+async def test_the_api_and_all_components_follow_the_earlier_state(
+    etcd: ReplaceableEtcd, tmp_path: Path, later_revisions: int
+) -> None:
+    copy = tmp_path / "copy" / "etcd"
+    async with ClusterRuntime(
+        ClusterConfig(nodes=1, runtime="simulated", store=etcd.url.replace("http", "etcd"))
+    ) as cluster:
+        client, runtime = cluster.client, cluster.node_factory.simulated["node-1"]
+        cache = await cluster.informers.synced(CONFIGMAPS)
+
+        async def are_running(*names: str) -> bool:
+            phases = {pod["metadata"]["name"]: pod["status"]["phase"] for pod in (await client.list(PODS)).objects()}
+            return phases == dict.fromkeys(names, "Running") and {pod.name for pod in await runtime.pods()} == {*names}
+
+        async def has_value(value: str) -> bool:
+            stored = await client.get(CONFIGMAPS, "settings", "default")
+            return stored["data"] == cache.get("default", "settings").object["data"] == {"key": value}
+
+        async def ungate_pod() -> dict:
+            return await client.patch(PODS, "gated", "default", {"spec": {"schedulingGates": None}})
+
+        await wait_for(lambda: client.create(PODS, make_pod("gated", schedulingGates=[{"name": "a"}])), "a pod exists")
+        await client.create(CONFIGMAPS, {"metadata": {"name": "settings"}, "data": {"key": "old"}}, "default")
+        await asyncio.to_thread(etcd.restart_from, copy)
+        await wait_for(ungate_pod, "etcd is back")
+        await client.patch(CONFIGMAPS, "settings", "default", {"data": {"key": "new"}})
+        await client.create(NAMESPACES, {"metadata": {"name": "undone"}})
+        await client.create(PODS, make_pod("undone"))
+        await wait_for(lambda: are_running("gated", "undone"), "both pods run")
+        assert cache.relisted_at == 0, "a restart of etcd is no rollback"
+        if later_revisions:
+            await advance_revision(copy, later_revisions)
+
+        await asyncio.to_thread(etcd.restart_from, copy)
+        await wait_for(lambda: has_value("old"), "the API and the cache have the old value")
+        with pytest.raises(StatusError, match='"undone" not found'):
+            await client.create(CONFIGMAPS, {"metadata": {"name": "orphan"}}, "undone")
+        await ungate_pod()
+        await client.create(PODS, make_pod("new"))
+        await wait_for(lambda: are_running("gated", "new"), "the node runs the pods of the state")
