@@ -142,7 +142,7 @@ async def _delete_pods_and_folders(directories: list[Path], paths: list[Path]) -
     from orchestrator.kubelet.runtime.errors import RuntimeFailure
 
     try:
-        removed = sum([await remove_orphaned_pods(directory) for directory in directories])
+        removed = sum([await remove_orphaned_pods(directory, archive=False) for directory in directories])
         engines = [find_docker_engine(directory) for directory in directories]
         folders = [path for path in paths if path.is_dir() and not path.is_symlink()]
         await delete_trees(folders, next((engine for engine in engines if engine is not None), None))

@@ -111,6 +111,10 @@ class Reflector(Actor):
             case OpenWatch(attempt=attempt):
                 if attempt == self._attempt:
                     await self._list_and_watch()
+            case WatchEnded(reason=Refusal.FUTURE) if message.tag != self._tag:
+                # The state has gone back, and the ``Down`` of the server came first, so the watch may have resumed.
+                self._listed = False
+                await self._reopen_watch(message.message)
             case WatchEnded():
                 self._on_watch_ended(message)
             case Down():

@@ -17,12 +17,17 @@ if TYPE_CHECKING:
     from orchestrator.kubelet.runtime.docker.engine import DockerEngine
 
 
-async def remove_orphaned_pods(directory: Path) -> int:
+async def remove_orphaned_pods(directory: Path, *, archive: bool = True) -> int:
     """End the pods of a killed daemon and free what they used. Returns the number of removed containers.
 
-    Raises ``RuntimeFailure`` if the engine or runtime does not answer.
+    With ``archive``, their exits and logs are saved for the next start. Raises ``RuntimeFailure`` if the engine or
+    runtime does not answer.
     """
     engine = find_docker_engine(directory)
+    if archive:
+        from orchestrator.cluster.nodes.orphans import archive_orphaned_pods
+
+        await archive_orphaned_pods(directory, engine)
     removed = 0
     if engine is not None:
         from orchestrator.kubelet.runtime.docker.cleanup import remove_containers

@@ -324,11 +324,16 @@ class ClusterRuntime:
         assert config.history is not None
         return HistoryRecorder(self.store, config.data_dir / "history", config.history, config.encryption_keys)
 
+    @cached_property
+    def _etcd_store_factory(self) -> Callable[[], Actor]:
+        from orchestrator.store.etcd_backend.rollback import RollbackRecord  # imported late: it loads an HTTP client
+        from orchestrator.store.etcd_backend.store import EtcdStore
+
+        return partial(EtcdStore, self.config.etcd_endpoints, settings=self.config.etcd, rollback=RollbackRecord())
+
     def _make_store(self) -> Actor:
         if self.config.etcd_endpoints:
-            from orchestrator.store.etcd_backend.store import EtcdStore  # imported late: it loads an HTTP client
-
-            return EtcdStore(self.config.etcd_endpoints, settings=self.config.etcd)
+            return self._etcd_store_factory()
         name, member_group = (
             membership.format_store_name(self.config),
             membership.build_raft_group(self.system, self.config, self._peering),

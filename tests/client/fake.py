@@ -99,6 +99,12 @@ class FakeApi(Actor):
             watcher.subscriber.tell_nowait(WatchEnded(number, watcher.tag, reason, "ended by the fake"))
         self._watchers.clear()
 
+    def roll_back(self, objects: dict[str, EncodedObject], revision: int) -> None:
+        """Go back to an earlier copy of ``objects``, and continue at ``revision``."""
+        self.objects, self.revision = dict(objects), revision
+        self.forget_history()
+        self.end_watches(Refusal.FUTURE)
+
     def forget_history(self) -> None:
         """Compact all revisions up to now: a watch can no longer start at an earlier revision."""
         self._history.clear()

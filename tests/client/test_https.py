@@ -12,12 +12,13 @@ from aiohttp import web
 
 from actors import Actor, System
 from orchestrator import Cluster
+from orchestrator.apimachinery import errors
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.errors import StatusError
 from orchestrator.client import requests
 from orchestrator.client.client import Client
 from orchestrator.client.errors import TransportError
-from orchestrator.client.https import HttpTransport, build_query_string, build_request_body
+from orchestrator.client.https import HttpTransport, _parse_watch_frame, build_query_string, build_request_body
 from orchestrator.client.kinds import CONFIGMAPS, DEPLOYMENTS, NODES, Kind
 from orchestrator.client.kubeconfig import ClusterAccess
 from orchestrator.client.kubeconfig.reader import parse_kubeconfig
@@ -194,3 +195,12 @@ async def test_a_name_addresses_only_the_object_of_that_name() -> None:
                 await client.get(CONFIGMAPS, "..", "default")
         finally:
             await transport.close()
+
+
+@pytest.mark.parametrize(
+    ("error", "reason"),
+    [(errors.too_large_resource_version(9, 5), Refusal.COMPACTED), (errors.timeout("slow"), Refusal.STOPPED)],
+)
+def test_a_watch_that_is_refused_as_too_new_ends_like_an_expired_watch(error: StatusError, reason: Refusal) -> None:
+    line = orjson.dumps({"type": "ERROR", "object": error.status})
+    assert _parse_watch_frame([line], CONFIGMAPS.target(""), 1, "tag")[1] == (reason, error.message)

@@ -12,6 +12,7 @@ from orchestrator.client.kinds import CONFIGMAPS
 from orchestrator.client.messages import Enqueue
 from orchestrator.client.reflector import SILENCE_SECONDS
 from orchestrator.client.view import View
+from orchestrator.controllers.framework.freshness import FreshnessTracker
 from orchestrator.store.protocol import Changes, Event, Refusal, Unwatch, Value
 from tests.controllers.harness import ControllerHarness
 
@@ -174,3 +175,21 @@ async def test_a_restarted_informer_ignores_frames_of_the_previous_watch() -> No
         await harness.system.ref(informer).tell(late)  # Sent to the previous instance, but delivered after its end.
         await harness.settle(0.1)
         assert cache.list() == []
+
+
+@pytest.mark.parametrize("later_revisions", [0, 100], ids=["behind", "passed"])
+async def test_a_cache_takes_older_objects_after_the_state_has_gone_back(later_revisions: int) -> None:
+    async with ControllerHarness.start() as harness:
+        api = harness.fake_api
+        await harness.client.create(CONFIGMAPS, make_config_map("one", key="old"))
+        objects, revision = dict(api.objects), api.revision
+        cache = await harness.informers.synced(CONFIGMAPS)
+        changed = await harness.client.patch(CONFIGMAPS, "one", "default", {"data": {"key": "new"}})
+        await harness.client.create(CONFIGMAPS, make_config_map("undone"))
+        await harness.settle(1.0)
+        freshness = FreshnessTracker(harness.client, harness.informers, CONFIGMAPS, {CONFIGMAPS.label: cache})
+        freshness.expect("key", CONFIGMAPS, int(changed["metadata"]["resourceVersion"]) + 1000)
+        api.roll_back(objects, revision + later_revisions)
+        await harness.settle(1.0)
+        assert [view.object["data"] for view in cache.list()] == [{"key": "old"}]
+        assert [await freshness.is_fresh("key") for _ in range(2)] == [False, True]

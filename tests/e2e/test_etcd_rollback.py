@@ -11,7 +11,8 @@ from pathlib import Path
 
 import pytest
 
-from orchestrator.apimachinery.errors import StatusError
+from orchestrator.apimachinery.errors import StatusError, needs_new_list
+from orchestrator.client import requests
 from orchestrator.client.errors import TransportError
 from orchestrator.client.kinds import CONFIGMAPS, NAMESPACES, PODS
 from orchestrator.cluster.config import ClusterConfig
@@ -104,6 +105,7 @@ async def test_the_api_and_all_components_follow_the_earlier_state(
         await client.create(PODS, make_pod("undone"))
         await wait_for(lambda: are_running("gated", "undone"), "both pods run")
         assert cache.relisted_at == 0, "a restart of etcd is no rollback"
+        undone_revision = (await client.list(PODS)).revision
         if later_revisions:
             await advance_revision(copy, later_revisions)
 
@@ -111,6 +113,9 @@ async def test_the_api_and_all_components_follow_the_earlier_state(
         await wait_for(lambda: has_value("old"), "the API and the cache have the old value")
         with pytest.raises(StatusError, match='"undone" not found'):
             await client.create(CONFIGMAPS, {"metadata": {"name": "orphan"}}, "undone")
+        with pytest.raises(StatusError) as refusal:
+            await client.transport.watch(requests.watch(PODS, revision=undone_revision), cluster.store, "old")
+        assert needs_new_list(refusal.value.status)
         await ungate_pod()
         await client.create(PODS, make_pod("new"))
         await wait_for(lambda: are_running("gated", "new"), "the node runs the pods of the state")

@@ -237,6 +237,24 @@ async def test_a_node_that_stops_kills_what_still_runs_at_the_earliest_deadline(
     assert node.clock.monotonic() - began == pytest.approx(expected, abs=0.2)
 
 
+async def test_after_the_state_has_gone_back_the_node_runs_the_pods_of_the_state(node: PodLifecycleHarness) -> None:
+    await node.start_kubelet(Rule(Behaviour(stop_seconds=10.0)))
+    await node.create()
+    await node.create(name="deleted", uid="deleted")
+    objects, revision = dict(node.fake_api.objects), node.fake_api.revision
+    await node.create(name="undone", uid="undone")
+    await node.clock.sleep(1.0)
+    await node.client.patch(PODS, "web", "default", {"spec": {"containers": [container(image="nginx:2")]}})
+    await node.clock.sleep(60.0)
+    await node.client.patch(PODS, "deleted", "default", {"metadata": {"finalizers": ["example.com/wait"]}})
+    await node.client.delete(PODS, "deleted", "default")
+    await node.clock.sleep(1.0)
+    node.fake_api.roll_back(objects, revision)
+    assert [(await node.status(name, after=60.0))["phase"] for name in ("web", "deleted")] == ["Running"] * 2
+    images = {pod.name: (pod.containers[-1].image, pod.containers[-1].state) for pod in await node.runtime.pods()}
+    assert images == {"web": ("nginx:1", "running"), "deleted": ("nginx:1", "running")}
+
+
 async def test_a_pod_without_an_api_object_is_removed(node: PodLifecycleHarness) -> None:
     await node.start_kubelet()
     await node.create()

@@ -74,7 +74,7 @@ STEPS = [
         Part("throwaway", "full", "e2e/test_throwaway_cluster.py"),
         Part("bench", "full", "e2e/test_bench.py"),
         Part("years", "full", "e2e/test_years.py"),
-        Part("etcd", "full", "store/test_etcd_operation.py"),
+        Part("etcd", "full", "store/test_etcd_operation.py e2e/test_etcd_rollback.py"),
         Part("faults", "full", "e2e/test_kill.py e2e/test_docker_faults.py e2e/test_full_disk.py"),
         Part(
             "network",

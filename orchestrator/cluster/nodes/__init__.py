@@ -7,5 +7,5 @@ In reading order:
   ``kubelet_ports``
 - ``fleet`` (a kubelet for each Node object of a simulated cluster), ``kwok_stages``
 - ``joined_nodes``, ``remote_nodes``, ``join_record`` (nodes of other machines)
-- ``stopping`` (when the cluster stops), ``shutdown`` (when the machine shuts down)
+- ``stopping`` (when the cluster stops), ``shutdown`` (when the machine shuts down), ``orphans`` (pods without a daemon)
 """

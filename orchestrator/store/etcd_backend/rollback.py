@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from dataclasses import dataclass
+
 from orchestrator.store.etcd_backend.client import COMPACTED, FUTURE_REVISION, EtcdClient, EtcdCompacted, EtcdRefused
 from orchestrator.store.etcd_backend.encoding import FIRST_REVISION, encode_key, prefix_range_end
 from orchestrator.store.etcd_backend.mirror import EtcdMirror
@@ -12,6 +14,16 @@ class EtcdRolledBack(Exception):
 
     def __init__(self, revision: int) -> None:
         super().__init__(f"etcd has gone back to a state before revision {revision + FIRST_REVISION}; reading it again")
+
+
+@dataclass
+class RollbackRecord:
+    """What the store's actor must remember of a rollback across its restart."""
+
+    is_pending: bool = False
+    """Whether a rollback was detected and etcd has not been read again yet."""
+    first_revision: int = 0
+    """The revision at which etcd was read again. A client may know earlier revisions from the undone history."""
 
 
 async def verify_history(client: EtcdClient, mirror: EtcdMirror, prefix: str) -> None:

@@ -40,7 +40,7 @@ from orchestrator.store.etcd_backend.encoding import (
 )
 from orchestrator.store.etcd_backend.leases import REQUEST_LEASE_SECONDS, EtcdLeases
 from orchestrator.store.etcd_backend.mirror import EtcdMirror
-from orchestrator.store.etcd_backend.rollback import EtcdRolledBack, verify_history
+from orchestrator.store.etcd_backend.rollback import EtcdRolledBack, RollbackRecord, verify_history
 from orchestrator.store.etcd_backend.settings import EtcdSettings
 from orchestrator.store.etcd_backend.transactions import EtcdTxnRunner
 from orchestrator.store.mvcc.causes import list_recent_values, trace_causes
@@ -130,7 +130,7 @@ EtcdStoreMessage = StoreRequest | Down | _ResendFrames | _SendProgress | _CheckC
 class EtcdStore(Actor):
     """The actor that serves the store's protocol from an etcd cluster.
 
-    ``endpoints`` are ``host:port`` pairs or URLs of the gateways of one etcd cluster.
+    ``endpoints`` are ``host:port`` pairs or URLs of the gateways of one etcd cluster. ``rollback`` outlives the actor.
     """
 
     def __init__(
@@ -139,6 +139,7 @@ class EtcdStore(Actor):
         prefix: str = DEFAULT_PREFIX,
         retention: Retention = DEFAULT_RETENTION,
         settings: EtcdSettings | None = None,
+        rollback: RollbackRecord | None = None,
     ) -> None:
         self._settings = settings or EtcdSettings()
         self._client = EtcdClient(endpoints, self._settings)
@@ -152,7 +153,7 @@ class EtcdStore(Actor):
         self._barrier_due = asyncio.Event()
         # Whether the mirror may have been read. From then on it must not skip a revision.
         self._started = False
-        self._is_rolled_back = False
+        self._rollback = rollback or RollbackRecord()
         self._writes_in_flight = 0
         self._deferred_records: list[ChangeRecord] = []
         self._changes = 0
@@ -166,6 +167,8 @@ class EtcdStore(Actor):
         await leases.renew_request_lease(FIRST_LEASE_SECONDS)
         await self._compactor.check_permission()
         await self._await_read_barrier()
+        if self._rollback.is_pending:
+            self._rollback.is_pending, self._rollback.first_revision = False, self._mirror.machine.revision
         self._started = True
         self.context.send_every(PROGRESS_SECONDS, _SendProgress())
         self.context.send_every(COMPACT_MAX_SECONDS, _CheckCompaction())
@@ -227,7 +230,7 @@ class EtcdStore(Actor):
         return None
 
     async def stop(self, exit: Exit) -> None:
-        reason = Refusal.FUTURE if self._is_rolled_back else Refusal.STOPPED
+        reason = Refusal.FUTURE if self._rollback.is_pending else Refusal.STOPPED
         self._watches.end_all(reason, f"the store stops at revision {self._mirror.machine.revision}")
         await self._client.close()
 
@@ -289,7 +292,7 @@ class EtcdStore(Actor):
                     self._on_watch_response(response)
                     start = self._mirror.machine.revision + FIRST_REVISION + 1
             except EtcdRolledBack:
-                self._is_rolled_back = True
+                self._rollback.is_pending = True
                 raise
             except EtcdCompacted as compacted:
                 if self._started:
@@ -368,7 +371,7 @@ class EtcdStore(Actor):
                 continue
             revision = to_store_revision(response["header"]["revision"])
             if revision < known_revision:
-                self._is_rolled_back = True
+                self._rollback.is_pending = True
                 raise EtcdRolledBack(known_revision)
             for future in waiters:
                 if not future.done():
@@ -401,6 +404,8 @@ class EtcdStore(Actor):
         machine, after = self._mirror.machine, max(0, watch.revision)
         if watch.revision:
             check_revision(machine, after)
+            if 0 < after < self._rollback.first_revision:
+                raise RevisionUnavailable(Refusal.COMPACTED, after, self._rollback.first_revision)
         missed = machine.history.records_after(after) if watch.revision else []
         self._publish_deferred()
         self.context.watch(watch.subscriber)
