@@ -188,12 +188,6 @@ def too_large_resource_version(requested: int, current: int, retry_seconds: int 
     return status(504, "Timeout", message, {"causes": causes, "retryAfterSeconds": retry_seconds})
 
 
-def needs_new_list(document: Object) -> bool:
-    """Whether a ``Status`` refuses a resourceVersion: as expired, or as too new because the state has gone back."""
-    causes = (document.get("details") or {}).get("causes") or ()
-    return document.get("code") == 410 or any(cause.get("reason") == "ResourceVersionTooLarge" for cause in causes)
-
-
 def internal(message: str) -> StatusError:
     details = {"causes": [{"message": message}]}
     return status(500, "InternalError", f"Internal error occurred: {message}", details)

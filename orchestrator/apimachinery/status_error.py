@@ -29,3 +29,9 @@ class StatusError(Exception):
 
     def __reduce__(self) -> tuple[Any, ...]:
         return StatusError, (self.status,)
+
+
+def needs_new_list(document: dict[str, Any]) -> bool:
+    """Whether a ``Status`` refuses a resourceVersion: as expired, or as too new because the state has gone back."""
+    causes = (document.get("details") or {}).get("causes") or ()
+    return document.get("code") == 410 or any(cause.get("reason") == "ResourceVersionTooLarge" for cause in causes)

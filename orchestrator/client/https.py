@@ -19,6 +19,7 @@ from yarl import URL
 from actors import Ref
 from orchestrator.apimachinery import errors
 from orchestrator.apimachinery.encoded import Object, decode_part, encode, encode_part
+from orchestrator.apimachinery.status_error import needs_new_list
 from orchestrator.client.credentials import list_identity_headers
 from orchestrator.client.errors import KubeconfigError, TransportError
 from orchestrator.client.kubeconfig import ClusterAccess
@@ -282,7 +283,7 @@ def _parse_watch_frame(
         entry = orjson.loads(line)
         obj = entry["object"]
         if entry["type"] == "ERROR":
-            reason = Refusal.COMPACTED if errors.needs_new_list(obj) else Refusal.STOPPED
+            reason = Refusal.COMPACTED if needs_new_list(obj) else Refusal.STOPPED
             end_reason = reason, obj.get("message", "")
             break
         revision = max(revision, _read_revision(obj))

@@ -16,7 +16,8 @@ from typing import Any, NamedTuple, assert_never
 
 from actors import Actor, Down, ReceiveTimeout, Tell
 from actors.exit import Exit
-from orchestrator.apimachinery.errors import StatusError, needs_new_list
+from orchestrator.apimachinery.errors import StatusError
+from orchestrator.apimachinery.status_error import needs_new_list
 from orchestrator.client import requests
 from orchestrator.client.client import Client, Listing
 from orchestrator.client.errors import TransportError

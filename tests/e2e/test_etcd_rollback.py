@@ -11,7 +11,8 @@ from pathlib import Path
 
 import pytest
 
-from orchestrator.apimachinery.errors import StatusError, needs_new_list
+from orchestrator.apimachinery.errors import StatusError
+from orchestrator.apimachinery.status_error import needs_new_list
 from orchestrator.client import requests
 from orchestrator.client.errors import TransportError
 from orchestrator.client.kinds import CONFIGMAPS, NAMESPACES, PODS

@@ -6,8 +6,8 @@ import time
 from collections.abc import Callable, Iterator
 from typing import Any, TypeVar
 
-from orchestrator.apimachinery.errors import needs_new_list
 from orchestrator.apimachinery.field_selectors import escape_field_value
+from orchestrator.apimachinery.status_error import needs_new_list
 from orchestrator.cli.remote.connection import ApiError
 from orchestrator.cli.remote.resource import DiscoveredResource
 from orchestrator.cli.remote.session import CommandSession

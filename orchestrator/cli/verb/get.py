@@ -7,8 +7,8 @@ import sys
 from collections.abc import Iterator, Sequence
 from typing import Any
 
-from orchestrator.apimachinery.errors import needs_new_list
 from orchestrator.apimachinery.field_selectors import escape_field_value
+from orchestrator.apimachinery.status_error import needs_new_list
 from orchestrator.cli.errors import CommandError
 from orchestrator.cli.remote import arguments as words
 from orchestrator.cli.remote import session as sessions
