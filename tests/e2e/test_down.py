@@ -67,6 +67,30 @@ def test_pods_end_with_their_hook_and_grace_period_and_run_again(own: Daemon) ->
     own.wait("the next start", lambda: read_database_log(own) == ["began", "hook", "flushed", "began"])
 
 
+@pytest.mark.parametrize("restores", [False, True], ids=["down", "restore"])
+def test_exits_and_logs_outlast_the_containers(own: Daemon, tmp_path_factory, restores: bool) -> None:
+    script = "trap 'exit 3' TERM; echo began; while :; do sleep 0.1; done"
+    for name, policy in (("once", "Never"), ("web", "Always")):
+        container = workloads.shell(own.runtime, script)
+        own.apply(json.dumps(workloads.pod(name, container, restartPolicy=policy, terminationGracePeriodSeconds=30)))
+    for name in ("once", "web"):
+        own.wait("the program", lambda name=name: own.kubectl("logs", name) == "began\n")
+    if restores:
+        archive = str(tmp_path_factory.mktemp("backups") / "backup.tar.gz")
+        own.podium("backup", "create", archive, "--data-dir", str(own.data_dir))
+        own.kill()
+        own.podium("backup", "restore", "--force", archive, "--data-dir", str(own.data_dir))
+    else:
+        own.down()
+    own.up()
+    own.kubectl("wait", "pod/once", "--for=jsonpath={.status.phase}=Failed")
+    own.kubectl("wait", "pod/web", "--for=jsonpath={.status.containerStatuses[0].restartCount}=1")
+    [once] = own.json("get", "pod", "once")["status"]["containerStatuses"]
+    assert (once["restartCount"], once["state"]["terminated"]["exitCode"]) == (0, 137 if restores else 3)
+    assert own.kubectl("logs", "once").startswith("began\n")
+    assert own.kubectl("logs", "web", "--previous").startswith("began\n")
+
+
 def test_the_grace_period_can_be_cut(own: Daemon) -> None:
     start_database(own)
     own.down("--grace-period", "0")
@@ -111,8 +135,7 @@ def test_a_start_without_options_has_the_same_nodes_and_down_ends_those_of_earli
     own.down()
     assert f":{own.port} · 2 nodes · {own.runtime} runtime" in own.podium("up", "-d", "--data-dir", str(own.data_dir))
     own.wait("the pod", lambda: own.kubectl("exec", "far", "--", "sh", "-c", "echo here"))
-    with pytest.raises(CommandFailed, match="is terminated, and the node has no log of it"):
-        own.kubectl("logs", "done")
+    assert own.kubectl("logs", "done") == "hello\n"
     own.kill()
     own.nodes = 1
     own.up()
