@@ -123,3 +123,4 @@ nav:
           - designs/0001-interfaces.md
           - designs/0002-what-mail-costs.md
           - designs/0003-expressions.md
+          - designs/0004-incarnations.md
