@@ -1,12 +1,17 @@
 """An actor that keeps crashing is a degradation until it has recovered."""
 
 import asyncio
+from contextlib import suppress
 
 import pytest
 
-from actors import Actor, System, Tell
+from actors import Actor, ActorError, System, Tell
 from orchestrator.cluster.crash_record import RECOVERY_SECONDS, CrashRecord
 from orchestrator.cluster.specs import RESTARTS, build_component_spec
+from orchestrator.store.log.memory_log import MemoryLog
+from orchestrator.store.protocol import Batch, Change
+from orchestrator.store.replication import replica
+from orchestrator.store.store import Store
 
 
 class Crash(Tell, wire_name="tests.crash_record.Crash"): ...
@@ -44,3 +49,21 @@ async def test_an_actor_that_cannot_start_again_is_listed_with_the_error_of_its_
         system.kill("fragile")
         await asyncio.sleep(300)
         assert list_causes(record) == ["fragile: IndexError: pop from empty list"]
+
+
+async def test_a_store_whose_snapshots_keep_failing_is_listed_with_the_error_of_the_disk(monkeypatch):
+    class FailingLog(MemoryLog):
+        async def save_snapshot(self, position, chunks):
+            raise OSError("Input/output error")
+
+    monkeypatch.setattr(replica, "SNAPSHOT_ENTRIES", 3)
+    log = FailingLog()
+    async with System(intensity=RESTARTS) as system:
+        record = CrashRecord(system)
+        store = await system.spawn(build_component_spec(lambda: Store(log), "store"))
+        for _ in range(10):
+            with suppress(ActorError):
+                await store.ask(Batch([Change("key", (b"value",))]))
+            await asyncio.sleep(1)
+        [cause] = list_causes(record)
+        assert cause.startswith("store: OSError: Input/output error")

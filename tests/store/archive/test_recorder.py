@@ -7,6 +7,7 @@ import random
 import sqlite3
 from collections.abc import AsyncIterator, Iterator
 from contextlib import asynccontextmanager, closing, suppress
+from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
@@ -14,6 +15,7 @@ import pytest
 
 from actors import Mailbox, Ref, Refused, System, child
 from orchestrator.store.archive import files
+from orchestrator.store.archive import recorder as recorder_module
 from orchestrator.store.archive.protocol import NOT_KEPT, FindHistoryPoint
 from orchestrator.store.archive.recorder import HistoryRecorder
 from orchestrator.store.archive.retention import ArchiveRetention
@@ -25,6 +27,7 @@ from orchestrator.store.raft.config import decode_config
 from orchestrator.store.raft.entry import HardState, LogEntry
 from orchestrator.store.store import Store
 from tests.degradations import read_causes
+from tests.polling import wait_until
 
 pytestmark = pytest.mark.real_loop
 
@@ -235,3 +238,20 @@ async def test_a_history_that_cannot_be_opened_is_a_degradation(tmp_path: Path) 
         store = await system.spawn(child(Store, MemoryLog(), name="store"))
         await system.spawn(child(HistoryRecorder, store, tmp_path / "history", ArchiveRetention()))
         assert str(tmp_path / "history") in read_causes(system)["history-disabled"]
+
+
+async def test_changes_that_cannot_be_recorded_are_a_degradation_until_they_are(tmp_path: Path, monkeypatch) -> None:
+    def refuse(*args: object) -> None:
+        raise OSError("No space left on device")
+
+    monkeypatch.setattr(recorder_module, "RECORDING", replace(recorder_module.RECORDING, min_seconds=0))
+    monkeypatch.setattr(recorder_module, "RETRY_SECONDS", 0.01)
+    monkeypatch.setattr(recorder_module, "MIN_CHANGES", 1)
+    async with System() as system:
+        store = await system.spawn(child(Store, MemoryLog(), name="store"))
+        await system.spawn(child(HistoryRecorder, store, tmp_path, ArchiveRetention()))
+        with monkeypatch.context() as full_disk:
+            full_disk.setattr(files.ArchiveFiles, "append", refuse)
+            await store.ask(Batch([Change("key", (b"value",))]))
+            assert await wait_until(lambda: read_causes(system)) == {"history": "No space left on device"}
+        await wait_until(lambda: not read_causes(system))
