@@ -27,7 +27,7 @@ class BackupPolicy:
     schedule: str = ""
     """A schedule as in a CronJob, in UTC. Empty: the daemon creates no backups."""
     keep: int = 7
-    """How many scheduled backups are kept."""
+    """How many scheduled backups are kept. 0, which is ``all`` in the setting, deletes no backup."""
     destination: str = ""
     """A directory or ``s3://BUCKET/PREFIX``. Empty: a directory in the data directory."""
     volumes: bool = False
@@ -35,7 +35,7 @@ class BackupPolicy:
     s3_endpoint: str = ""
 
     def to_document(self) -> dict[str, Any]:
-        values = (self.schedule, self.keep, self.destination, self.volumes, str(self.encryption_key or ""))
+        values = (self.schedule, self.keep or KEEP_ALL, self.destination, self.volumes, str(self.encryption_key or ""))
         return {name: value for name, value in zip(FIELD_TYPES, (*values, self.s3_endpoint), strict=True) if value}
 
 
@@ -44,14 +44,14 @@ def parse_backup_policy(section: dict[str, Any], folder: Path) -> BackupPolicy:
     for name, value in section.items():
         if name not in FIELD_TYPES:
             raise ConfigError(f"backup.{name}", f"no such setting; there are {', '.join(sorted(FIELD_TYPES))}")
-        if type(value) is not FIELD_TYPES[name]:
+        if type(value) is not FIELD_TYPES[name] and (name, value) != ("keep", KEEP_ALL):
             raise ConfigError(f"backup.{name}", f"expected {FIELD_TYPES[name].__name__}, found {value!r}")
     keep, key_file = section.get("keep", BackupPolicy().keep), section.get("encryptionKey")
-    if keep < 1:
-        raise ConfigError("backup.keep", f"expected at least 1, found {keep}")
+    if keep != KEEP_ALL and keep < 1:
+        raise ConfigError("backup.keep", f"expected at least 1, or {KEEP_ALL}, found {keep}")
     return BackupPolicy(
         _check_schedule(section.get("schedule", "")),
-        keep,
+        0 if keep == KEEP_ALL else keep,
         _resolve_destination(section.get("destination", ""), folder),
         section.get("volumes", False),
         (folder / Path(key_file).expanduser()).absolute() if key_file else None,

@@ -40,7 +40,7 @@ BACKUP = BackgroundWork(
 RETENTION = BackgroundWork(
     "backup-retention",
     RETENTION_WARNING,
-    "permit listing and deleting at the backups' destination, or delete older backups in another way",
+    "permit listing and deleting at the backups' destination, or set backup.keep to all",
     min_failures=1,
     min_seconds=0,
 )
@@ -136,7 +136,9 @@ def _report_retention(output: str) -> None:
 
 
 def build_backup_arguments(policy: BackupPolicy, data_dir: Path) -> list[str]:
-    arguments = ["backup", "create", f"--data-dir={data_dir}", f"--keep={policy.keep}"]
+    arguments = ["backup", "create", f"--data-dir={data_dir}"]
+    if policy.keep:
+        arguments.append(f"--keep={policy.keep}")
     if policy.destination:
         arguments.append(f"{policy.destination.rstrip('/')}/")
     if policy.volumes:

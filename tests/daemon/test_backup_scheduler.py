@@ -8,7 +8,7 @@ from actors import System, child
 from orchestrator.cluster.backup_policy import RETENTION_WARNING, BackupPolicy
 from orchestrator.cluster.config import ClusterConfig, document, settings
 from orchestrator.cluster.errors import ConfigError
-from orchestrator.daemon.backup_scheduler import CHECK_SECONDS, RETRY_SECONDS, BackupScheduler
+from orchestrator.daemon.backup_scheduler import CHECK_SECONDS, RETRY_SECONDS, BackupScheduler, build_backup_arguments
 from orchestrator.daemon.datadir import LAST_BACKUP_FILE
 from tests.degradations import read_causes
 
@@ -76,6 +76,12 @@ async def test_backups_do_not_overlap(system, tmp_path):
     await backups.start(system, tmp_path)
     await asyncio.sleep(3.5 * PERIOD)
     assert len(backups.runs) == 1
+
+
+def test_a_schedule_that_keeps_all_backups_deletes_none(tmp_path):
+    config = ClusterConfig(**settings({"backup": {"keep": "all"}}))
+    assert build_backup_arguments(config.backup, tmp_path) == ["backup", "create", f"--data-dir={tmp_path}"]
+    assert settings(document(config))["backup"] == config.backup
 
 
 def test_the_setting_reaches_the_daemon_unchanged(tmp_path):

@@ -3,7 +3,8 @@
 In reading order:
 
 - ``create`` and ``restore`` (the two procedures), ``manifest`` (what an archive contains), ``errors``
-- ``state`` (a snapshot of the store, whether the cluster runs or not), ``settings`` (the options and their files)
+- ``state`` (a snapshot of the store, whether the cluster runs or not), ``settings`` (the options and their files),
+  ``volumes`` (the local volumes of a machine)
 - ``packing`` and ``unpacking`` (the tar format), ``encryption`` (the age format)
 - ``folder`` (the interface of a destination), ``locations`` (directories, names and retention), ``s3``, ``locking``
 
@@ -43,6 +44,8 @@ def arguments(parser: argparse.ArgumentParser) -> None:
     restore.add_argument("location", help="a file or s3://BUCKET/KEY")
     restore.add_argument("--encryption-key", type=Path, metavar="FILE", help="the age key of an encrypted backup")
     restore.add_argument("--force", action="store_true", help="move the cluster in the data directory aside")
+    volumes_help = "restore only the local volumes; the machine keeps its place in its cluster"
+    restore.add_argument("--volumes-only", action="store_true", help=volumes_help)
     for action in (create, listing, restore):
         action.add_argument("--s3-endpoint", metavar="URL", help="the S3 server (default: $AWS_ENDPOINT_URL, or AWS)")
         add_data_dir_arguments(action, creates=action is restore)
@@ -64,7 +67,7 @@ def run_create(options: argparse.Namespace) -> None:
     if options.keep is not None and options.keep < 1:
         raise CommandError(f"podium backup create: expected --keep to be at least 1, found {options.keep}", code=2)
     policy = _load_policy(options.data_dir)
-    location, size = create_backup(
+    location, size, node = create_backup(
         options.data_dir,
         options.location or _get_destination(policy, options.data_dir),
         volumes=options.volumes,
@@ -73,6 +76,7 @@ def run_create(options: argparse.Namespace) -> None:
         s3_endpoint=options.s3_endpoint or policy.s3_endpoint,
     )
     contents = "state, keys, settings and local volumes" if options.volumes else "state, keys and settings"
+    contents = f"the local volumes of the node {node}" if node else contents
     print(f"{location}: {size:,} bytes with {contents}{'' if options.volumes else '; --volumes adds local volumes'}")
 
 
@@ -100,10 +104,14 @@ def run_restore(options: argparse.Namespace) -> None:
         options.data_dir,
         options.location,
         force=options.force,
+        volumes_only=options.volumes_only,
         key_file=options.encryption_key or policy.encryption_key,
         s3_endpoint=options.s3_endpoint or policy.s3_endpoint,
     )
-    print(*notes, f"next: {format_podium_command('up --detach', options.data_dir)}", sep="\n")
+    kind = datadir.inspect_data_dir(options.data_dir).kind
+    start = format_podium_command(f"{'join' if kind is datadir.DataDirKind.NODE else 'up'} --detach", options.data_dir)
+    join = "join the cluster with this data directory, under the node name that the machine had before"
+    print(*notes, f"next: {join if kind is datadir.DataDirKind.EMPTY else start}", sep="\n")
 
 
 def _load_policy(data_dir: Path) -> BackupPolicy:

@@ -7,7 +7,7 @@ import time
 from collections.abc import Iterator
 from dataclasses import replace
 from pathlib import Path
-from typing import IO
+from typing import IO, NamedTuple
 
 import msgspec
 
@@ -19,44 +19,63 @@ from orchestrator.cli.backup.manifest import CLUSTER_PATHS, KEYS_DIRECTORY, MANI
 from orchestrator.cli.backup.packing import compress_archive, pack_bytes, pack_open_file, pack_volume
 from orchestrator.cli.backup.settings import ClusterSettings, FileContents, load_settings, read_tree
 from orchestrator.cli.backup.state import list_member_nodes, save_state
+from orchestrator.cli.backup.volumes import list_uncovered_nodes, list_volumes
+from orchestrator.cluster.backup_policy import RETENTION_WARNING
 from orchestrator.cluster.membership import NODE_NAMES_FILE
 from orchestrator.daemon.datadir import DataDirContents, DataDirKind, inspect_data_dir
+from orchestrator.daemon.joining.membership_file import read_membership
 from orchestrator.kubelet.volumes.local import CLAIMS_DIRECTORY
 from orchestrator.pki.errors import PkiError
 from orchestrator.pki.key_directory import KeyDirectory
 from orchestrator.version import __version__
 
 
+class CreatedBackup(NamedTuple):
+    location: str
+    size: int
+    node: str
+    """The joined node whose volumes are all that the archive has; empty for the backup of a cluster."""
+
+
 def create_backup(
     data_dir: Path, location: str, *, volumes: bool, keep: int | None, key_file: Path | None, s3_endpoint: str
-) -> tuple[str, int]:
-    """Returns the location and the size of the new archive. Raises ``BackupError`` and ``OSError``."""
-    _inspect_cluster(data_dir)
+) -> CreatedBackup:
+    """Raises ``BackupError`` and ``OSError``, but only if no archive was stored."""
+    _inspect_cluster(data_dir, volumes=volumes)
     folder_location, name = split_location(location)
     if name and keep is not None:
         raise BackupError(f"--keep needs a directory, but {location} names a file; end it with a slash")
     folder = open_folder(folder_location, s3_endpoint)
     keys = load_or_create_keys(key_file) if key_file is not None else None
     with lock_data_dir(data_dir):
-        contents, now = _inspect_cluster(data_dir), time.time()
-        _check_keys(contents, deletes_archives=keep is not None)
-        name = name or format_archive_name(data_dir, now, rotated=keep is not None, encrypted=keys is not None)
+        contents, now = _inspect_cluster(data_dir, volumes=volumes), time.time()
+        node = membership.name if (membership := read_membership(data_dir)) else ""
+        if not node:
+            _check_keys(contents, deletes_archives=keep is not None)
+        name = name or format_archive_name(
+            data_dir, now, rotated=keep is not None, encrypted=keys is not None, node=node
+        )
         with folder.open_writer(name, data_dir) as file:
-            chunks = compress_archive(_pack_cluster(contents, now, volumes=volumes))
+            members = _pack_node(contents, now, node) if node else _pack_cluster(contents, now, volumes=volumes)
+            chunks = compress_archive(members)
             if keys is None:
                 file.writelines(chunks)
             else:
                 encrypt_chunks(chunks, file, keys)
             size = file.tell()
         if keep is not None:
-            delete_old_archives(folder, data_dir, name, keep)
-    return folder.format_location(name), size
+            try:
+                delete_old_archives(folder, data_dir, name, keep)
+            except (BackupError, OSError) as error:
+                print_warning(f"{RETENTION_WARNING}: {error}")
+    return CreatedBackup(folder.format_location(name), size, node)
 
 
-def _inspect_cluster(data_dir: Path) -> DataDirContents:
+def _inspect_cluster(data_dir: Path, *, volumes: bool) -> DataDirContents:
     contents = inspect_data_dir(data_dir)
-    if contents.kind is DataDirKind.NODE:
-        raise BackupError(f"{data_dir} holds {contents.kind.value}; back up the cluster on that machine")
+    if contents.kind is DataDirKind.NODE and not volumes:
+        remedy = "back up the cluster on that machine, and this node's volumes with --volumes"
+        raise BackupError(f"{data_dir} holds {contents.kind.value}; {remedy}")
     if contents.kind in (DataDirKind.EMPTY, DataDirKind.RESTORING):
         raise BackupError(f"{data_dir} holds {contents.kind.value}; --data-dir selects another directory")
     return contents
@@ -84,12 +103,21 @@ def _find_key_holder(contents: DataDirContents) -> Path | None:
     return next((folder for folder in contents.daemon_dirs if (folder / KEYS_DIRECTORY).is_dir()), None)
 
 
+def _pack_node(contents: DataDirContents, now: float, node: str) -> Iterator[bytes]:
+    manifest = Manifest(version=__version__, created=now, volumes=True, node=node)
+    yield from pack_bytes(MANIFEST_FILE, msgspec.json.encode(manifest))
+    yield from _pack_volumes(contents)
+
+
 def _pack_cluster(contents: DataDirContents, now: float, *, volumes: bool) -> Iterator[bytes]:
     settings = load_settings(contents)
     notes = _describe_differences(contents, settings)
     if settings.error:
         print_warning(f"the backup lacks the configuration file ({settings.error})")
-    snapshot, node_names = _open_snapshot(contents, settings)
+    snapshot, node_names, uncovered_nodes = _open_snapshot(contents, settings, volumes=volumes)
+    if uncovered_nodes:
+        notes.append(f"the backup lacks volumes of {', '.join(uncovered_nodes)}")
+        print_warning(f"{notes[-1]}; run `podium backup create --volumes` on each machine")
     with snapshot:
         manifest = Manifest(version=__version__, created=now, volumes=volumes, notes=notes)
         yield from pack_bytes(MANIFEST_FILE, msgspec.json.encode(manifest))
@@ -101,12 +129,18 @@ def _pack_cluster(contents: DataDirContents, now: float, *, volumes: bool) -> It
     for name, (data, mode) in sorted((files | settings.collect_files()).items()):
         yield from pack_bytes(name, data, mode)
     if volumes:
-        for name, directory in _list_volumes(contents).items():
-            yield from pack_volume(f"{CLAIMS_DIRECTORY}/{name}", directory)
+        yield from _pack_volumes(contents)
 
 
-def _open_snapshot(contents: DataDirContents, settings: ClusterSettings) -> tuple[IO[bytes], list[str]]:
-    """A snapshot of the store, and the nodes that members run on this machine.
+def _pack_volumes(contents: DataDirContents) -> Iterator[bytes]:
+    for name, directory in list_volumes(contents).items():
+        yield from pack_volume(f"{CLAIMS_DIRECTORY}/{name}", directory)
+
+
+def _open_snapshot(
+    contents: DataDirContents, settings: ClusterSettings, *, volumes: bool
+) -> tuple[IO[bytes], list[str], list[str]]:
+    """A snapshot of the store, the nodes that members run on this machine, and the nodes with volumes elsewhere.
 
     The file has no name any more, so that a crash during a long backup leaves no unencrypted Secrets behind.
     """
@@ -114,7 +148,8 @@ def _open_snapshot(contents: DataDirContents, settings: ClusterSettings) -> tupl
         path = Path(scratch, SNAPSHOT_FILE)
         save_state(contents, settings, path)
         node_names = list_member_nodes(contents, path)
-        return path.open("rb"), node_names
+        uncovered_nodes = list_uncovered_nodes(path, list_volumes(contents)) if volumes else []
+        return path.open("rb"), node_names, uncovered_nodes
 
 
 def _read_cluster_files(contents: DataDirContents) -> FileContents:
@@ -125,24 +160,6 @@ def _read_cluster_files(contents: DataDirContents) -> FileContents:
         return {}
     with KeyDirectory(folder / KEYS_DIRECTORY).lock():
         return {key: file for name in CLUSTER_PATHS for key, file in read_tree(name, folder / name).items()}
-
-
-def _list_volumes(contents: DataDirContents) -> dict[str, Path]:
-    """The directory of each volume on this machine, by its name in the archive.
-
-    Earlier releases could give a volume a directory at several members. A directory with files then gets the volume's
-    name, and the other directories get the name of their member as a suffix.
-    """
-    roots = [folder / CLAIMS_DIRECTORY for folder in dict.fromkeys((contents.path, *contents.daemon_dirs))]
-    directories = [path for root in roots if root.exists() for path in sorted(root.iterdir()) if _is_volume(path)]
-    volumes: dict[str, Path] = {}
-    for path in sorted(directories, key=lambda directory: not any(directory.glob("*"))):
-        volumes[f"{path.name}.{path.parent.parent.name}" if path.name in volumes else path.name] = path
-    return volumes
-
-
-def _is_volume(path: Path) -> bool:
-    return path.is_dir() and not path.name.startswith(".") and path.name != "lost+found"
 
 
 def _describe_differences(contents: DataDirContents, settings: ClusterSettings) -> list[str]:

@@ -20,6 +20,8 @@ from orchestrator.private_files import create_private_directory, open_private_fi
 SUFFIXES = (".tar.gz", ".tar.gz.age")
 ROTATED = "rotated"
 """The mark in the names of the archives that retention may delete."""
+MAX_NODE_CHARACTERS = 100
+"""How much of a node's name is in the name of its archives. A file name has at most 255 bytes."""
 MACHINE_ID_FILE = Path("/etc/machine-id")
 
 
@@ -56,7 +58,8 @@ class LocalFolder:
                 file.flush()
                 os.fsync(file.fileno())
             draft.replace(target)
-            sync_directory(self._path)
+            with suppress(PermissionError):  # The user may be allowed to add files, but not to read the directory.
+                sync_directory(self._path)
         finally:
             draft.unlink(missing_ok=True)
 
@@ -101,10 +104,10 @@ def compute_source_id(data_dir: Path) -> str:
     return hashlib.sha256(os.fsencode(f"{machine or socket.gethostname()}:{data_dir.resolve()}")).hexdigest()[:8]
 
 
-def format_archive_name(data_dir: Path, now: float, *, rotated: bool, encrypted: bool) -> str:
+def format_archive_name(data_dir: Path, now: float, *, rotated: bool, encrypted: bool, node: str = "") -> str:
     timestamp = f"{datetime.fromtimestamp(now, UTC):%Y%m%dT%H%M%S.%f}"[:-3]
     prefix = _format_rotation_prefix(data_dir) if rotated else f"podium-{compute_source_id(data_dir)}-"
-    return f"{prefix}{timestamp}Z{SUFFIXES[encrypted]}"
+    return f"{prefix}{timestamp}Z{f'-volumes-{node[:MAX_NODE_CHARACTERS]}' if node else ''}{SUFFIXES[encrypted]}"
 
 
 def list_archives(folder: Folder) -> list[StoredArchive]:
@@ -116,12 +119,18 @@ def delete_old_archives(folder: Folder, data_dir: Path, newest: str, keep: int) 
     """Reduce the rotated archives of ``data_dir`` to ``keep``. ``newest`` stays even if the clock has gone back.
 
     An archive with a later time than ``newest`` was made before the clock went back, so it counts as older than the
-    other archives.
+    other archives. If an archive cannot be deleted, the first such error is raised after all others were tried.
     """
     prefix = _format_rotation_prefix(data_dir)
     names = {archive.name for archive in list_archives(folder) if archive.name.startswith(prefix)} - {newest}
+    errors = []
     for name in sorted(names, key=lambda name: (name < newest, name), reverse=True)[keep - 1 :]:
-        folder.delete_file(name)
+        try:
+            folder.delete_file(name)
+        except (BackupError, OSError) as error:
+            errors.append(error)
+    if errors:
+        raise errors[0]
 
 
 def _format_rotation_prefix(data_dir: Path) -> str:

@@ -37,6 +37,8 @@ class Manifest(msgspec.Struct, frozen=True, kw_only=True, rename="camel"):
     """Whether the archive has the local volumes."""
     notes: list[str] = []
     """How the restored cluster differs from the original, for the user."""
+    node: str = ""
+    """The joined node that wrote the archive. Such an archive has only volumes."""
 
 
 class _FormatNumber(msgspec.Struct):

@@ -25,6 +25,7 @@ from orchestrator.cli.backup.locking import lock_data_dir
 from orchestrator.cli.backup.manifest import SNAPSHOT_FILE, Manifest
 from orchestrator.cli.backup.settings import load_settings
 from orchestrator.cli.backup.unpacking import unpack_archive
+from orchestrator.cli.backup.volumes import install_volumes, list_replaced_volumes
 from orchestrator.cli.hints import format_podium_command
 from orchestrator.cli.reset import CLUSTER_FILES
 from orchestrator.cli.store.gateway import is_store_running
@@ -77,17 +78,22 @@ The next start needs the old kubeconfig to recognize the merged copies, into whi
 """
 
 
-def restore_backup(data_dir: Path, location: str, *, force: bool, key_file: Path | None, s3_endpoint: str) -> list[str]:
+def restore_backup(
+    data_dir: Path, location: str, *, force: bool, key_file: Path | None, s3_endpoint: str, volumes_only: bool = False
+) -> list[str]:
     """Returns the lines that tell the user about the result. Raises ``BackupError`` and ``OSError``."""
     staging, is_new = data_dir / RESTORE_STAGING, not data_dir.exists()
     create_private_directory(data_dir)
     with lock_data_dir(data_dir):
         force = force or inspect_data_dir(data_dir).kind is DataDirKind.RESTORING
-        _check_target(data_dir, _list_obstacles(data_dir, []), force=force)
+        may_stay = volumes_only or inspect_data_dir(data_dir).kind is DataDirKind.NODE
+        _check_target(data_dir, _list_obstacles(data_dir, []) if not may_stay else [], force=force)
         _remove_staging(staging)
         staging.mkdir(0o700)
         try:
             manifest = _unpack_backup(location, staging, key_file, s3_endpoint)
+            if volumes_only or manifest.node:
+                return _restore_volumes(staging, data_dir, manifest, force=force)
             summary = _create_store(staging, manifest)
             _plan_restored_incarnation(data_dir, staging)
             obstacles = _list_obstacles(data_dir, os.listdir(staging))
@@ -106,6 +112,24 @@ def restore_backup(data_dir: Path, location: str, *, force: bool, key_file: Path
         *notes,
         REJOIN_NOTE,
     ]
+
+
+def _restore_volumes(staging: Path, data_dir: Path, manifest: Manifest, *, force: bool) -> list[str]:
+    """Install only the volumes of the extracted archive. Returns the lines that tell the user about the result."""
+    contents, replaced = inspect_data_dir(data_dir), list_replaced_volumes(staging, data_dir)
+    if not manifest.volumes:
+        raise BackupError("the backup has no volumes, because it was created without --volumes")
+    if contents.kind is DataDirKind.GROUP:
+        raise BackupError(f"{data_dir} holds {contents.kind.value}; select one directory member-N with --data-dir")
+    if replaced and not force:
+        raise BackupError(f"the volume {replaced[0]} exists; --force moves the volumes that the backup replaces aside")
+    _check_target(data_dir, replaced, force=True)
+    if replaced:
+        _remove_pods((data_dir,))
+    count, origin = len(list(staging.glob(f"{CLAIMS_DIRECTORY}/*"))), manifest.node and f" of the node {manifest.node}"
+    timestamp = f"{datetime.fromtimestamp(manifest.created, UTC):%Y-%m-%dT%H:%M:%SZ}"
+    summary = f"restored {count} volume{'s' * (count != 1)}{origin} from the backup of {timestamp} into {data_dir}"
+    return [summary, *install_volumes(staging, data_dir)]
 
 
 def compute_revision_bump(created: float, now: float) -> int:

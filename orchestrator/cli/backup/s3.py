@@ -2,14 +2,17 @@
 
 from __future__ import annotations
 
+import hashlib
 import tempfile
+from base64 import b64encode
 from collections.abc import Iterator
 from contextlib import contextmanager
 from pathlib import Path
-from typing import IO
+from typing import IO, Any
 
 import boto3
 from boto3.exceptions import Boto3Error
+from boto3.s3.transfer import TransferConfig
 from botocore.config import Config
 from botocore.exceptions import BotoCoreError, ClientError
 
@@ -20,10 +23,25 @@ from orchestrator.cluster.backup_policy import S3_SCHEME
 CLIENT_CONFIG = Config(
     connect_timeout=10,
     retries={"mode": "standard"},
-    # Many S3-compatible servers reject the optional checksums. An archive has a checksum of its own.
+    # Many S3-compatible servers reject the newer checksums, so uploads have Content-MD5 instead.
     request_checksum_calculation="when_required",
     response_checksum_validation="when_required",
 )
+UPLOAD_CONFIG = TransferConfig(preferred_transfer_client="classic")
+"""The SDK's other client does not call the handlers of events."""
+DIRECTORY_BUCKET_SUFFIX = "--x-s3"
+"""The directory buckets of AWS support neither Object Lock nor Content-MD5."""
+CHUNK_BYTES = 1 << 20
+
+
+def add_content_md5(params: dict[str, Any], **_: Any) -> None:
+    """Add the checksum without which a bucket with Object Lock refuses an object or a part of an object."""
+    body, digest = params["body"], hashlib.md5(usedforsecurity=False)
+    start = body.tell()
+    while chunk := body.read(CHUNK_BYTES):
+        digest.update(chunk)
+    body.seek(start)
+    params["headers"]["Content-MD5"] = b64encode(digest.digest()).decode()
 
 
 class S3Folder:
@@ -36,6 +54,9 @@ class S3Folder:
             self._client = boto3.Session().client("s3", endpoint_url=endpoint or None, config=CLIENT_CONFIG)
         except (ValueError, BotoCoreError) as error:
             raise BackupError(f"cannot use {url}: {error}") from error
+        if not self._bucket.endswith(DIRECTORY_BUCKET_SUFFIX):
+            for operation in ("PutObject", "UploadPart"):
+                self._client.meta.events.register(f"before-call.s3.{operation}", add_content_md5)
 
     def format_location(self, name: str) -> str:
         return f"{S3_SCHEME}{self._bucket}/{self._prefix}{name}"
@@ -63,7 +84,7 @@ class S3Folder:
             yield file
             file.seek(0)
             with self._translate_errors("upload", name):
-                self._client.upload_fileobj(file, self._bucket, self._prefix + name)
+                self._client.upload_fileobj(file, self._bucket, self._prefix + name, Config=UPLOAD_CONFIG)
 
     def delete_file(self, name: str) -> None:
         with self._translate_errors("delete", name):

@@ -18,7 +18,7 @@ from orchestrator.cluster.backup_policy import BackupPolicy, parse_backup_policy
 from orchestrator.cluster.config import expect_type, read_yaml_mapping
 from orchestrator.cluster.errors import ConfigError, StartError
 from orchestrator.cluster.members.state_file import FIXED_SETTINGS, read_member_state
-from orchestrator.daemon.datadir import RESTORED_SETTINGS, DataDirContents
+from orchestrator.daemon.datadir import RESTORED_SETTINGS, DataDirContents, DataDirKind
 
 CONFIG_FILE = f"{RESTORED_SETTINGS}/config.yaml"
 LOCAL_SETTINGS = ("dataDir", "store", "etcd", "member", "members", "joins", "nodePrefix", "name", "manifests")
@@ -108,6 +108,11 @@ def load_settings(contents: DataDirContents) -> ClusterSettings:
 
 def _load_own_settings(contents: DataDirContents) -> ClusterSettings:
     """The settings with which the cluster would start next; if their file is unusable, those with which it runs."""
+    if contents.kind is DataDirKind.NODE:
+        from orchestrator.daemon.joining.membership_file import read_membership
+
+        membership = read_membership(contents.path)
+        return ClusterSettings({}, membership.settings if membership else {}, contents.path, contents)
     options = last_start.load_absolute_options(contents.path)
     running_settings = next((record.settings for record in contents.find_running_daemons().values()), {})
     if "config" not in options:

@@ -7,6 +7,7 @@ import os
 import signal
 import time
 from dataclasses import replace
+from functools import partial
 from pathlib import Path
 
 from orchestrator.cluster.config import ClusterConfig, settings
@@ -97,6 +98,12 @@ async def serve_node(
     try:
         await node.system.spawn(build_component_spec(MemoryHousekeeper, "housekeeper"))
         await node.follow_addresses(control.request_restart)
+        if config.backup is not None and config.backup.schedule and config.backup.volumes:
+            from orchestrator.daemon.backup_scheduler import BackupScheduler, run_podium_process
+
+            recorder = node.components.get_recorder("kubelets")
+            scheduler = partial(BackupScheduler, config.backup, data_dir, recorder, run_podium_process)
+            await node.system.spawn(build_component_spec(scheduler, "backups"))
         await node.components.nodes.wait_for_statuses([node.system.ref(f"nodes/{membership.name}")])
         factory, seconds = node.components.nodes, time.monotonic() - start_time
         ticks = process_start_ticks(os.getpid())
