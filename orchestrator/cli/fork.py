@@ -92,6 +92,7 @@ def read_cluster_objects(session: CommandSession) -> tuple[list[Object], list[st
             if error.code not in (403, 404, 405):
                 raise
             forbidden.append(resource.plural_name)
+    session.connection.warnings.clear()  # They concern deprecated resources that the user has not asked for.
     if required := [name for name in REQUIRED_RESOURCES if name in forbidden]:
         raise CommandError(f"podium fork copies the whole cluster, but you may not list all {', '.join(required)}")
     if forbidden:

@@ -45,7 +45,8 @@ SECRET_NAME_PREFIX = "bootstrap-token-"
 DAY = 86400.0
 MEMBER_TOKEN_SECONDS = 7200.0
 """The default lifetime of a token that admits members. It is short, because such a token opens the whole cluster."""
-ENDPOINTS_PATH = "/api/v1/namespaces/default/endpoints/kubernetes"
+SLICES_PATH = "/apis/discovery.k8s.io/v1/namespaces/default/endpointslices"
+SERVER_SLICES = {"labelSelector": "kubernetes.io/service-name=kubernetes"}
 
 
 def arguments(parser: argparse.ArgumentParser) -> None:
@@ -64,7 +65,8 @@ def arguments(parser: argparse.ArgumentParser) -> None:
     create.add_argument("-q", "--quiet", action="store_true", help="print the token alone")
     listing = actions.add_parser("list", help="list the tokens, without their secret half")
     delete = actions.add_parser("delete", help="delete a token: machines that have joined stay")
-    delete.add_argument("ids", nargs="+", metavar="ID", help="a token or its first six characters")
+    delete.add_argument("ids", nargs="*", metavar="ID", help="a token or its first six characters")
+    delete.add_argument("--all", action="store_true", help="delete every token")
     for action in (create, listing, delete):
         session.add_cluster_arguments(action)
 
@@ -116,9 +118,13 @@ def list_server_urls(api_session: CommandSession, cluster: ClusterInfo) -> list[
     access = api_session.connection.access
     urls = [access.server, *access.others] if access.others else []
     with suppress(ApiError):
-        for subset in api_session.connection.get(ENDPOINTS_PATH).get("subsets") or ():
-            port = subset["ports"][0]["port"]
-            urls += [f"https://{format_url_host(entry['ip'])}:{port}" for entry in subset.get("addresses") or ()]
+        urls += [
+            f"https://{format_url_host(address)}:{port['port']}"
+            for endpoint_slice in api_session.connection.get(SLICES_PATH, SERVER_SLICES).get("items") or ()
+            for port in endpoint_slice.get("ports") or ()
+            for endpoint in endpoint_slice.get("endpoints") or ()
+            for address in endpoint["addresses"]
+        ]
     reachable = (url for url in urls if is_loopback_url(url) == is_loopback_url(cluster.url))
     return list(dict.fromkeys((cluster.url, *reachable)))
 
@@ -170,10 +176,12 @@ def create_if_absent(api_session: CommandSession, path: str, obj: Object) -> Non
             raise
 
 
+def fetch_token_secrets(api_session: CommandSession) -> list[Object]:
+    return api_session.connection.get(SECRETS_PATH, {"fieldSelector": f"type={SECRET_TYPE}"}).get("items") or []
+
+
 def list_tokens(api_session: CommandSession, options: argparse.Namespace) -> int:
-    token_secrets = (
-        api_session.connection.get(SECRETS_PATH, {"fieldSelector": f"type={SECRET_TYPE}"}).get("items") or []
-    )
+    token_secrets = fetch_token_secrets(api_session)
     if not token_secrets:
         print("there are no tokens; `podium token create` makes one")
         return 0
@@ -202,7 +210,13 @@ def format_expiry(data: dict[str, str], now: float) -> str:
 
 
 def delete_tokens(api_session: CommandSession, options: argparse.Namespace) -> int:
-    for token_id in options.ids:
+    if options.all == bool(options.ids):
+        raise CommandError("podium token delete: expected either the IDs of tokens or --all", code=2)
+    names = [secret["metadata"]["name"] for secret in fetch_token_secrets(api_session)] if options.all else []
+    ids = [name.removeprefix(SECRET_NAME_PREFIX) for name in names if name.startswith(SECRET_NAME_PREFIX)]
+    if options.all and not ids:
+        print("there are no tokens")
+    for token_id in options.ids or ids:
         name = token_id.partition(".")[0]
         try:
             api_session.connection.request("DELETE", f"{SECRETS_PATH}/{SECRET_NAME_PREFIX}{name}")

@@ -1,4 +1,7 @@
-"""A marker in a Secret reaches no output and no file of other users. A new command needs a line in ``SCRIPT``."""
+"""A marker in a Secret reaches no output and no file of other users, and no command uses a deprecated API.
+
+A new command needs a line in ``SCRIPT``.
+"""
 
 import gzip
 import json
@@ -155,6 +158,9 @@ SCRIPT = f"""
 ? doctor
 0 service install --print
 0 token create
+0 token delete --all => deleted
+0 token list => there are no tokens
+2 token delete
 1 join => Podium runs
 0 ui --print
 0 kubeconfig --merge
@@ -230,6 +236,15 @@ def fetch_first_revision():
         connection.close()
 
 
+def list_requested_deprecated_apis():
+    connection = connect_as_admin()
+    try:
+        with connection.open_stream("/metrics", None, accept="*/*") as response:
+            return re.findall(r"^apiserver_requested_deprecated_apis\{.*", response.read().decode(), re.MULTILINE)
+    finally:
+        connection.close()
+
+
 def iter_routes_with_marker():
     revision = fetch_first_revision()
     for route in ROUTES:
@@ -284,6 +299,7 @@ def test_a_secret_reaches_no_output_and_no_file_that_others_can_read(machine, ca
     leaks = set()
     for expected_code, command, expected_output in STEPS:
         if command == "down":
+            assert list_requested_deprecated_apis() == []
             leaks |= set(iter_routes_with_marker()) ^ READING_ROUTES
         if command in ("down", "reset --yes"):
             leaks |= find_leaking_files(machine)
@@ -291,6 +307,7 @@ def test_a_secret_reaches_no_output_and_no_file_that_others_can_read(machine, ca
         code, output = run_command(arguments, expected_output, capfd)
         assert expected_code in ("?", str(code)), (command, output)
         assert expected_output in output, command
+        assert not re.search("^warning: .*deprecated", output, re.MULTILINE), command
         if "--show-secrets" in arguments or command == "get secret/vault -o yaml":
             assert contains_marker(output.encode()), command
         elif contains_marker(output.encode()):

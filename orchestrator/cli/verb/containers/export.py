@@ -36,8 +36,8 @@ from orchestrator.version import __version__
 
 Object = dict[str, Any]
 ROOT = "podium-logs"
-OMITTED_RESOURCES = ("secrets", "events.events.k8s.io", "componentstatuses")
-"""Secrets must not leave the cluster. The other two resources repeat information of the archive."""
+OMITTED_RESOURCES = ("secrets", "events.events.k8s.io", "componentstatuses", "endpoints")
+"""Secrets must not leave the cluster. The other resources repeat information of the archive, and two are deprecated."""
 CONTAINER_STATUSES = ("initContainerStatuses", "containerStatuses", "ephemeralContainerStatuses")
 UNSUPPORTED_OPTIONS = ("what", "selector", "container", "follow", "previous", "daemon")
 
