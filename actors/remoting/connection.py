@@ -60,6 +60,8 @@ class NodeConnection(asyncio.Protocol):
         self._loop = owner.loop
         self._context = owner.context
         self._transport: asyncio.WriteTransport | None = None
+        self.peer_issuer: object = None
+        """The issuer of the other node's certificate, as ``ssl`` reports subjects; None without TLS."""
         self._session: ProtocolSession | None = None
         self._batch: list[bytes] = []
         self._batch_bytes = 0
@@ -89,6 +91,7 @@ class NodeConnection(asyncio.Protocol):
     def connection_made(self, transport: asyncio.BaseTransport) -> None:
         self._transport = cast(asyncio.WriteTransport, transport)
         self._transport.set_write_buffer_limits(high=SOCKET_BYTES)
+        self.peer_issuer = (transport.get_extra_info("peercert") or {}).get("issuer")
         self.remote = str(transport.get_extra_info("peername") or "") or "a local socket"
         self._session = self._owner.new_session(
             self._security, transport, dialer=self.dialer, handshake_timeout=self._handshake_timeout

@@ -20,6 +20,9 @@ class ReloadingContext(ssl.SSLContext):
     def __init__(self, get_context: Callable[[], ssl.SSLContext]) -> None:
         self._get_context = get_context
 
+    def get_ca_certs(self, binary_form: bool = False) -> Any:
+        return self._get_context().get_ca_certs(binary_form)
+
     def wrap_bio(self, *args: Any, **options: Any) -> ssl.SSLObject:
         return self._get_context().wrap_bio(*args, **options)
 

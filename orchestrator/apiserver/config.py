@@ -62,6 +62,8 @@ class ServerKeys(Protocol):
     """The Unix time at which each certificate expires, by its name."""
     retired_issuers: set[object]
     """The subjects of retired authorities, whose clients may still have open connections."""
+    retirement_listeners: list[Callable[[set[object]], None]]
+    """Called after a key was retired, with the subjects of the authorities that remain."""
 
 
 class ServerIdentity(NamedTuple):

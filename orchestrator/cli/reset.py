@@ -10,6 +10,8 @@ from contextlib import suppress
 from pathlib import Path
 
 from orchestrator.cli import last_start
+from orchestrator.cli.backup import DEFAULT_DIRECTORY
+from orchestrator.cli.backup.errors import BackupError
 from orchestrator.cli.clusters.arguments import add_data_dir_arguments
 from orchestrator.cli.container.commands import delete_container_and_volume, find_stopped_container
 from orchestrator.cli.container.detection import is_container_cluster
@@ -17,6 +19,7 @@ from orchestrator.cli.errors import CommandError
 from orchestrator.cli.hints import format_podium_command
 from orchestrator.cluster.incarnation.record import RECORD_FILE
 from orchestrator.cluster.membership import NODE_NAMES_FILE
+from orchestrator.cluster.owner_labels import CLUSTERS_DIRECTORY
 from orchestrator.daemon import datadir, encryption_key, named_clusters
 from orchestrator.daemon.api_port import PORT_FILE
 from orchestrator.daemon.log_file import LOG_FILES
@@ -44,6 +47,9 @@ TEMPORARY_FILES = (
     "container.json.part",
 )
 """The half-written files that a crash can leave."""
+REPLACED_PATTERN = f"replaced-{'[0-9]' * 8}T{'[0-9]' * 6}Z-*"
+"""The folders into which a restore moves the previous keys, state and volumes."""
+MAX_NAMED_ENTRIES = 10
 RESET_MARKER = "reset.incomplete"
 """The file that exists during a reset, so that a reset which has failed halfway can be repeated."""
 IDENTIFYING_FILES = (
@@ -73,29 +79,64 @@ def run(options: argparse.Namespace) -> int:
     container = find_stopped_container(directory, force=options.force) if is_container_cluster(directory) else None
     names = (*TEMPORARY_FILES, *CLUSTER_FILES, *CONTAINER_FILES)
     paths = [data_dir / name for data_dir in directories for name in names if (data_dir / name).exists()]
-    if not any((data_dir / name).exists() for data_dir in directories for name in IDENTIFYING_FILES):
+    replaced = [path for data_dir in directories for path in sorted(data_dir.glob(REPLACED_PATTERN))]
+    has_cluster = any((data_dir / name).exists() for data_dir in directories for name in IDENTIFYING_FILES)
+    if not has_cluster and not replaced:
         _remove_named_directory(directory, paths)
         print(f"there is no cluster in {directory}")
         return 0
-    if not options.yes and not _ask_for_confirmation(directory):
+    key_files = _list_key_files(directory, [*directories, *replaced])
+    if not options.yes and not _ask_for_confirmation(directory, key_files):
         return 1
     if container is not None:
         delete_container_and_volume(container)
     with suppress(OSError):  # A full disk must not prevent the reset.
         (directory / RESET_MARKER).touch()
-    _remove_kubeconfig_entries(directory)
-    paths = _expand_mount_points(paths)
+    for data_dir in directories:
+        _remove_kubeconfig_entries(data_dir)
+    paths = _expand_mount_points([*replaced, *paths] if has_cluster else replaced)
+    notes = [f"kept {path.resolve()}, to which {path} was a link" for path in paths if path.is_symlink()]
     containers = 0 if is_container_cluster(directory) else asyncio.run(_delete_pods_and_folders(directories, paths))
     for path in paths:
         path.unlink(missing_ok=True)
+    notes += filter(None, (_release_key_file(key_file, directories) for key_file in key_files))
     (directory / RESET_MARKER).unlink(missing_ok=True)
     for member in directories[:-1]:
         if not any(member.iterdir()):
             member.rmdir()
     _remove_named_directory(directory, [])
     containers_note = f" and {containers} containers that still existed" if containers else ""
-    print(f"deleted the cluster in {directory}{containers_note}")
+    print(f"deleted the cluster in {directory}{containers_note}", *notes, *_describe_kept_entries(directory), sep="\n")
     return 0
+
+
+def _list_key_files(directory: Path, folders: list[Path]) -> list[Path]:
+    """The encryption keys of the cluster, and of the clusters that restores have replaced."""
+    from orchestrator.cli.backup.settings import load_settings
+
+    paths = [Path(text) for text in map(encryption_key.read_key_record, folders) if text]
+    if not paths:
+        with suppress(BackupError, OSError, ValueError):  # A reset must also work on damaged files.
+            paths += filter(None, [load_settings(datadir.inspect_data_dir(directory)).store_key_file])
+    return [path for path in dict.fromkeys(paths) if os.path.exists(path)]
+
+
+def _release_key_file(key_file: Path, directories: list[Path]) -> str:
+    """Delete an encryption key that only this cluster has used. Returns a note if the key is kept."""
+    try:
+        reason = encryption_key.release_key_file(key_file, directories)
+    except OSError as error:
+        reason = f"it cannot be deleted ({error.strerror})"
+    return reason and f"kept the encryption key {key_file}, because {reason}"
+
+
+def _describe_kept_entries(directory: Path) -> list[str]:
+    names = sorted(path.name for path in directory.glob("*") if path.name not in (CLUSTERS_DIRECTORY, "lost+found"))
+    if not names:
+        return []
+    others = f" and {len(names) - MAX_NAMED_ENTRIES} more" if len(names) > MAX_NAMED_ENTRIES else ""
+    warning = "; backups contain the cluster's keys and Secrets" if DEFAULT_DIRECTORY in names else ""
+    return [f"kept in {directory}: {', '.join(names[:MAX_NAMED_ENTRIES])}{others}{warning}"]
 
 
 def _remove_kubeconfig_entries(directory: Path) -> None:
@@ -127,9 +168,10 @@ def _expand_mount_points(paths: list[Path]) -> list[Path]:
     ]
 
 
-def _ask_for_confirmation(directory: Path) -> bool:
+def _ask_for_confirmation(directory: Path, key_files: list[Path]) -> bool:
+    keys = ", and the encryption key if Podium has created it for this cluster alone" if key_files else ""
     try:
-        answer = input(f"delete all objects and volumes in {directory}? [y/N] ")
+        answer = input(f"delete all objects and volumes in {directory}{keys}? [y/N] ")
     except EOFError:
         print()
         raise CommandError("podium reset: found no answer in the input; --yes deletes without asking") from None

@@ -74,6 +74,8 @@ class Pki:
     expiries: dict[str, float] = field(default_factory=dict)
     retired_issuers: set[object] = field(default_factory=set)
     """The subjects of the authorities that were retired while this process ran, as ``ssl`` reports subjects."""
+    retirement_listeners: list[Callable[[set[object]], None]] = field(default_factory=list)
+    """Called after a key was retired, with the subjects of the authorities that remain."""
     feed: SigningKeyFeed = field(default_factory=SigningKeyFeed)
     snapshot: KeySnapshot | None = None
     """None if the keys do not come from a key directory."""
@@ -86,6 +88,7 @@ class Pki:
     def adopt_snapshot(self, snapshot: KeySnapshot) -> None:
         """Use the keys of ``snapshot`` from now on."""
         keyring, client = snapshot.keyring, snapshot.front_proxy_client
+        has_retired_keys = self.snapshot is not None and self.snapshot.keyring.retired != keyring.retired
         if self.snapshot is not None:
             self.retired_issuers |= _list_issuers(self.snapshot.tls)
             self.retired_issuers -= _list_issuers(snapshot.tls)
@@ -101,6 +104,8 @@ class Pki:
         self.kubeconfig = json.dumps(kubeconfig, indent=2) + "\n"
         token_key_id = self.tokens.key_id if keyring.entries[TOKENS][-1].generation else ""
         self.feed.publish(SigningKeys(self.ca_certificate, token_key_id))
+        for listener in self.retirement_listeners if has_retired_keys else ():
+            listener(_list_issuers(snapshot.tls))
 
 
 def list_certificate_specs(config: ClusterConfig) -> list[CertificateSpec]:

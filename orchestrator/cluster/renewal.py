@@ -10,6 +10,7 @@ from typing import Any, assert_never
 import msgspec
 
 from actors import Actor, ActorError, Ask, Ref, Tell
+from actors.remoting.errors import ConnectionViolation
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.errors import StatusError
 from orchestrator.apimachinery.timestamps import rfc3339
@@ -31,6 +32,8 @@ CHECK_SECONDS = 3.0
 OFFER_TIMEOUT_SECONDS = 5.0
 REOFFER_SECONDS = 300.0
 """How long a member is assumed to keep the keys that it has confirmed. It may have been restored from a backup."""
+RETIRED_PEER_SECONDS = 30.0
+"""How long a member that does not confirm the new keys may keep a connection with a retired certificate."""
 AUTH_CONFIG_MAP = "extension-apiserver-authentication"
 
 MemberLister = Callable[[], Awaitable[Sequence[int]]]
@@ -88,6 +91,7 @@ class KeyRenewer(Actor):
         self._published_auth_config = {} if self._keyring.was_rotated else self._build_auth_config()
         self._confirmations: dict[int, tuple[Keyring, float]] = {}
         """For each other member, the last keyring that it confirmed and the monotonic time of the confirmation."""
+        self._retired_peer_deadlines: dict[str, float] = {}
         self._members: Sequence[int] | None = None if config.member else ()
 
     @property
@@ -150,6 +154,7 @@ class KeyRenewer(Actor):
                 if self._list_members is not None and self._keyring.was_rotated:
                     self._members = [member for member in await self._list_members() if member != self._config.member]
                     problems = [problem for member in self._members if (problem := await self._offer_keyring(member))]
+                    self._disconnect_retired_peers(self._members)
                 await self._publish_auth_config(client)
             except (ActorError, StatusError, TransportError) as error:
                 self.context.log.info("rotated keys are not distributed yet", reason=str(error))
@@ -174,6 +179,26 @@ class KeyRenewer(Actor):
             return f"member {member}: {error}"
         self._confirmations[member] = keyring, now
         return ""
+
+    def _disconnect_retired_peers(self, members: Sequence[int]) -> None:
+        """Close the connections between members that were opened with a certificate of a retired authority.
+
+        The retirement reaches a member through such a connection, which therefore stays until the member confirms.
+        """
+        now, peers = self.context.clock.monotonic(), self.context.system.remoting.peers
+        unconfirmed = {
+            format_system_name(member)
+            for member in members
+            if self._confirmations.get(member, (None,))[0] != self._keyring
+        }
+        self._retired_peer_deadlines = {
+            name: self._retired_peer_deadlines.get(name, now + RETIRED_PEER_SECONDS)
+            for name, peer in peers.items()
+            if peer.connection.peer_issuer in self._pki.retired_issuers
+        }
+        for name, deadline in self._retired_peer_deadlines.items():
+            if name not in unconfirmed or now >= deadline:
+                peers[name].connection.close(ConnectionViolation("replaced", "its certificate authority is retired"))
 
     def _build_auth_config(self) -> dict[str, str]:
         return build_auth_config_data(self._pki.client_authorities, self._pki.front_proxy)

@@ -12,7 +12,9 @@ import pytest
 from orchestrator.cli.main import main
 from orchestrator.cli.reset import CLUSTER_FILES
 from orchestrator.daemon.datadir import DaemonRecord, process_start_ticks, write_record
+from orchestrator.daemon.encryption_key import record_key_file, register_key_user
 from orchestrator.kubelet.runtime.docker import tool
+from orchestrator.store.log.encryption import load_keys
 
 pytestmark = pytest.mark.real_loop
 
@@ -32,7 +34,42 @@ def test_only_what_a_cluster_creates_is_deleted(tmp_path: Path, capsys: pytest.C
     create_cluster_files(tmp_path)
     assert run_reset(tmp_path) == 0
     assert os.listdir(tmp_path) == ["podium.yaml"]
-    assert capsys.readouterr().out == f"deleted the cluster in {tmp_path}\n"
+    assert capsys.readouterr().out == f"deleted the cluster in {tmp_path}\nkept in {tmp_path}: podium.yaml\n"
+
+
+def test_the_keys_that_a_restore_has_moved_aside_are_deleted(tmp_path, capsys):
+    for name in ("replaced-20270115T030000Z-x1/pki", "replaced-by-me", "backups"):
+        (tmp_path / name).mkdir(parents=True)
+    assert run_reset(tmp_path) == 0
+    assert sorted(os.listdir(tmp_path)) == ["backups", "replaced-by-me"]
+    assert "backups, replaced-by-me; backups contain the cluster's keys" in capsys.readouterr().out
+
+
+def start_with_key(data_dir: Path, key_file: Path) -> None:
+    (data_dir / "store").mkdir(parents=True)
+    (data_dir / "store/log.sqlite").write_text("log")
+    register_key_user(key_file, data_dir)
+    load_keys(key_file)
+    record_key_file(data_dir, key_file)
+
+
+def test_a_created_encryption_key_is_deleted_with_its_last_cluster(tmp_path, capsys):
+    key_file = tmp_path / "etc/store.keys"
+    for name in ("first", "second"):
+        start_with_key(tmp_path / name, key_file)
+    assert run_reset(tmp_path / "first") == 0
+    assert key_file.exists()
+    assert f"because the cluster in {tmp_path}/second has used" in capsys.readouterr().out
+    assert run_reset(tmp_path / "second") == 0
+    assert os.listdir(key_file.parent) == []
+
+
+def test_an_encryption_key_of_the_user_is_kept_and_named(tmp_path, capsys):
+    load_keys(tmp_path / "store.keys")
+    start_with_key(tmp_path / "data", tmp_path / "store.keys")
+    assert run_reset(tmp_path / "data") == 0
+    assert (tmp_path / "store.keys").exists()
+    assert f"kept the encryption key {tmp_path}/store.keys" in capsys.readouterr().out
 
 
 def test_members_are_deleted_too(tmp_path: Path) -> None:

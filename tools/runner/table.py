@@ -62,7 +62,7 @@ STEPS = [
         Part("install", "full", "docs/test_installation.py"),
         Part("envtest", "full", "e2e/test_coming_from_envtest.py"),
         Part("confinement", "full", "e2e/test_confinement.py"),
-        Part("backup", "full", "e2e/test_backup.py e2e/test_backup_s3.py"),
+        Part("backup", "full", "e2e/test_backup.py e2e/test_backup_s3.py e2e/test_other_machines.py"),
         Part(
             "members",
             "full",

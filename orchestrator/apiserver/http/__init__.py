@@ -17,7 +17,7 @@ in one process the GET of an object needs none (``reads.local``).
 | ``watch_stream``, ``watching``, ``websocket_streams`` | watches; watches and logs over WebSocket |
 | ``nonresource``, ``server_documents``, ``metrics``, ``request_metrics``, ``cluster_info`` | the non-resource paths |
 | ``aggregated``, ``history`` | requests for aggregated APIs; reads at an earlier time |
-| ``streams``, ``session_requests`` | end long-running requests when the server stops or their web session ends |
+| ``streams``, ``session_requests`` | end long-running requests when the server stops or their session or node ends |
 
 The routes of logs, exec and proxies are in ``streaming.routes``. The routes of the web page are passed in.
 """

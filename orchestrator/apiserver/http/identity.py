@@ -86,6 +86,9 @@ class CallerAuthenticator:
         token = _read_bearer_token(request.headers)
         return None if not token or token.startswith(SESSION_TOKEN_PREFIX) else self._get_cached_identity(token)
 
+    def forget_tokens(self) -> None:
+        self._token_cache.clear()
+
     def _has_retired_certificate(self, request: web.BaseRequest) -> bool:
         """Whether the connection was opened before the authority of the client's certificate was retired."""
         certificate = request.get_extra_info("peercert")

@@ -197,6 +197,13 @@ class HttpServer(Actor):
             self.get_local_reader,
         )
         self._port = self._server.listen(await self._bind_sockets(), self._tls).port
+        if self._config.keys is not None:
+            self._config.keys.retirement_listeners.append(self._end_retired_access)
+
+    def _end_retired_access(self, issuers: set[object]) -> None:
+        """End the watches and terminals that a retired key may have opened. Clients with valid tokens reconnect."""
+        self._authenticator.forget_tokens()
+        self._server.abort_unverified_connections(issuers)
 
     async def _bind_sockets(self) -> list[socket.socket]:
         if self._listener is not None:
@@ -205,6 +212,8 @@ class HttpServer(Actor):
         return await bind_sockets(host=None if self._host == "::" else self._host, port=self._port)
 
     async def stop(self, exit: Exit) -> None:
+        if self._config.keys is not None and self._end_retired_access in self._config.keys.retirement_listeners:
+            self._config.keys.retirement_listeners.remove(self._end_retired_access)
         try:
             await self._server.stop_listening()
             await self._streams.end_all()

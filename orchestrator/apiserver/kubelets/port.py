@@ -26,6 +26,12 @@ from orchestrator.http.proxying import ignore_disconnects
 
 STOP_SECONDS = 1.0
 """How long open requests may still run when the actor stops."""
+CHECK_SECONDS = 3.0
+"""The interval at which the port looks for retired certificate authorities."""
+
+
+class _CheckAuthorities(Tell, wire_name="orchestrator.apiserver.kubelets.port._CheckAuthorities"):
+    """A timer message: end the connections of clients whose certificate authority was retired."""
 
 
 class _FirstConnection(Tell, wire_name="orchestrator.apiserver.kubelets.port._Called"):
@@ -52,6 +58,8 @@ class KubeletPort(Actor):
         self._listener = listener
         self._make_tls = make_tls
         self._server: LimitedWebServer | None = None
+        self._tls: ssl.SSLContext
+        self._issuers: set[object] = set()
 
     async def start(self) -> None:
         reference = self.context.ref
@@ -61,13 +69,24 @@ class KubeletPort(Actor):
         asyncio.get_running_loop().remove_reader(self._listener)
         reference.tell_nowait(_FirstConnection())
 
-    async def receive(self, message: _FirstConnection) -> Any:
-        await self._start_http_server()
+    async def receive(self, message: _FirstConnection | _CheckAuthorities) -> Any:
+        if isinstance(message, _FirstConnection):
+            await self._start_http_server()
+            return
+        assert self._server is not None
+        previous, self._issuers = self._issuers, self._list_issuers()
+        if previous - self._issuers:
+            self._server.abort_unverified_connections(self._issuers)
+
+    def _list_issuers(self) -> set[object]:
+        return {authority["subject"] for authority in self._tls.get_ca_certs()}
 
     async def _start_http_server(self) -> None:
-        tls = await self.context.blocking(self._make_tls)
+        self._tls = await self.context.blocking(self._make_tls)
+        self._issuers = self._list_issuers()
         self._server = LimitedWebServer(ignore_disconnects(self._handle_request))
-        self._server.listen([self._listener.dup()], tls)
+        self._server.listen([self._listener.dup()], self._tls)
+        self.context.send_every(CHECK_SECONDS, _CheckAuthorities())
 
     async def stop(self, exit: Exit) -> None:
         asyncio.get_running_loop().remove_reader(self._listener)

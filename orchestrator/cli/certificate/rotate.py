@@ -31,6 +31,8 @@ TOKEN_REFRESH_SECONDS = 3600.0
 """The time within which kubelets replace the default tokens of all pods."""
 ADOPTION_SECONDS = 30.0
 """How long the command waits for a daemon to adopt changed files, and for members and nodes to follow."""
+MEMBER_SECONDS = 15.0
+"""How long the command waits for the other members to finish a rotation too."""
 POLL_SECONDS = 0.2
 
 
@@ -51,8 +53,20 @@ def rotate_keys(contents: DataDirContents, options: argparse.Namespace) -> int:
         message = _begin_rotation(contents, directories, options, now)
     for daemon_dir in contents.find_running_daemons():
         _wait_for_adoption(daemon_dir)
+    if options.finish and (members := _wait_for_members(contents)):
+        message += f" It is still trusted by {', '.join(members)}, which the new keys have not reached."
     print(message)
     return 0
+
+
+def _wait_for_members(contents: DataDirContents) -> list[str]:
+    """Wait until the other members have the changed keys. Returns the members that still lack them."""
+    daemon_dir, deadline = next(iter(contents.find_running_daemons()), None), time.monotonic() + MEMBER_SECONDS
+    if daemon_dir is None:
+        return []
+    while (members := _list_laggards(daemon_dir, "")) and time.monotonic() < deadline:
+        time.sleep(POLL_SECONDS)
+    return members
 
 
 def _check_options(options: argparse.Namespace) -> None:

@@ -10,7 +10,7 @@ import asyncio
 import logging
 import socket
 import ssl
-from collections.abc import Coroutine, Sequence
+from collections.abc import Collection, Coroutine, Sequence
 from typing import Any, Protocol, cast
 
 from aiohttp import EMPTY_PAYLOAD, StreamReader, web
@@ -95,6 +95,13 @@ class LimitedWebServer(web.Server):
             if connection.transport is not None:
                 connection.transport.abort()
         self.connection_table.disconnect_all()
+
+    def abort_unverified_connections(self, issuers: Collection[object]) -> None:
+        """End every connection without a client certificate of one of ``issuers``, so that its client logs in again."""
+        for connection in self.connections:
+            transport = connection.transport
+            if transport is not None and (transport.get_extra_info("peercert") or {}).get("issuer") not in issuers:
+                transport.abort()
 
     def _create_request(
         self,
