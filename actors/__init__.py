@@ -6,13 +6,13 @@ The library is independent of ``orchestrator``, which is built on it. The number
 - The API: ``message`` (message types), ``actor`` (the base class), ``context`` (what an actor can do), ``ref``
   (addresses), ``system`` (starts and stops everything), ``errors``.
 - Message delivery: ``codec`` (frames), ``trace`` (what caused a message), ``mailbox`` (bounds and overflow policies),
-  ``dead_letters``, ``encoding/`` (pydantic models and registered types).
+  ``dead_letters``, ``encoding/`` (pydantic models, time zones, refusals and registered types).
 - Life cycle: ``supervision`` (child specs and strategies as data), ``exit`` (why an instance ended), ``timer``,
   ``clock``, ``clock_jumps``.
 - ``_core/``: the private implementation, which runs handlers, and starts, restarts and stops actors.
 - Other processes and machines: ``remoting/``. State that outlives the process: ``durable/``.
-- Observability: ``log``, ``statistics``, ``metrics`` (Prometheus), ``spans`` (OpenTelemetry), ``watchdog`` (blocked
-  event loop).
+- Observability: ``log``, ``statistics`` with ``report``, ``metrics`` (Prometheus), ``spans`` (OpenTelemetry),
+  ``watchdog`` (blocked event loop).
 - Built on the above: ``patterns/`` (groups, streams, topics, pools, state machines), ``router``, ``jobs`` with ``job``
   (stored jobs), ``blocking`` (threads and processes).
 - For tests of applications: ``testing/``. For compatibility with older releases: ``compiled``.

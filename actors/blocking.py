@@ -68,7 +68,7 @@ class BlockingPool(Actor):
         if workers < 1:
             raise ValueError(f"expected at least 1 worker, found {workers}")
         self._workers = workers
-        self._where = where
+        self._where = Where(where)
 
     async def start(self) -> None:
         self._processes = anyio.CapacityLimiter(self._workers)

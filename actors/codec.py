@@ -5,7 +5,7 @@ A frame is three consecutive MessagePack values: the *envelope* ``[type, sender]
 type and sender, and their meaning is looked up by their bytes. ``msgpack`` encodes and decodes envelopes; ``msgspec``
 does so for calls and bodies, the latter into the receiver's definition of the type. A ``Ref`` is an extension type.
 ``Ref.hand`` gives a ``Shared`` message a ``SplitBody`` body: it references the bytes of the last field, which many
-frames share.
+frames share. A body with a time zone or a pydantic model also has a supplement (``actors.encoding.supplement``).
 """
 
 from __future__ import annotations
@@ -18,13 +18,18 @@ import msgpack
 import msgspec
 
 from actors._core.call import read_call
+from actors.encoding.custom_types import Address as Address
 from actors.encoding.custom_types import decode_custom_value, encode_custom_value
+from actors.encoding.supplement import WRAPPED, split_extension
+from actors.encoding.typed import Formats, TypedCodec
 from actors.errors import Unpackable
 from actors.message import Ask, Message, Shared, Turn, find_type, register_type_table, reply_type, type_name
+from actors.report import Report
 from actors.trace import Trace
 
 Frame = tuple[bytes, bytes, bytes]
 """Envelope, call, body."""
+Encoder = Callable[[Any], bytes]
 REF = 1
 """MessagePack extension type of an ``Address``."""
 MAX_ENVELOPES = 65_536
@@ -35,17 +40,6 @@ class UrgentFrame(tuple[bytes, bytes, bytes]):
     """A frame sent with ``urgent=True``. It keeps its priority when it is forwarded."""
 
     __slots__ = ()
-
-
-class Address:
-    """Base class of ``Ref``: an object that messages contain as an address."""
-
-    __slots__ = ()
-
-    @property
-    def address(self) -> bytes:
-        """The address as UTF-8 bytes: the node's name, a slash and the actor's path."""
-        raise NotImplementedError
 
 
 class Route:
@@ -63,7 +57,7 @@ Routes = dict[bytes, Route]
 """Maps an encoded envelope to the ``Route`` that decodes its message type."""
 
 
-class Header(msgspec.Struct, frozen=True):
+class Header(Report, frozen=True):
     """The decoded header of a frame, as passed to ``System(tap=...)`` and dead-letter subscribers."""
 
     receiver: str
@@ -83,8 +77,12 @@ class Codec:
         self._create_ref = bind
         self._pack = msgpack.Packer().pack
         self.encode_raw = msgspec.msgpack.Encoder(enc_hook=_encode_extension).encode
+        self.formats = Formats(self.encode_raw, self._build_decoder, self._build_decoder(Any))
+        self.encoders: dict[type, Encoder] = {}
+        """By message type. Most entries are ``encode_raw``, and ``encode`` adds the missing ones."""
+        self.reply_encoders: dict[type, Encoder] = {}
+        self._typed_codecs: dict[tuple[Any, str], TypedCodec] = {}
         self._decoders: dict[type[Message], Callable[[bytes], Any]] = {}
-        self._value_decoders: dict[Any, Callable[[bytes], Any]] = {}
         self.reply_decoders: dict[type[Message], Callable[[bytes], Any]] = {}
         self._routes_by_type: dict[type[Message], Route] = {}
         self.routes: Routes = {}  # All envelopes of one message type share a ``Route``.
@@ -95,7 +93,7 @@ class Codec:
 
     def clear_caches(self) -> None:
         self._decoders.clear()
-        self._value_decoders.clear()
+        self._typed_codecs.clear()
         self.reply_decoders.clear()
         self._routes_by_type.clear()
         for routes in (self.routes, *self.tables.values()):
@@ -104,9 +102,57 @@ class Codec:
     def encode(self, message: Any) -> bytes:
         """Encode the body of a frame. Raises ``Unpackable``."""
         try:
-            return self.encode_raw(message)
+            return (self.encoders.get(type(message)) or self._add_encoder(type(message)))(message)
         except Exception as error:
             raise self.build_unpackable_error(message, error) from error
+
+    def encode_reply(self, cls: type[Message], reply: Any) -> bytes:
+        """Encode the reply to a message of type ``cls``. Raises ``Unpackable``."""
+        try:
+            return (self.reply_encoders.get(cls) or self._add_reply_encoder(cls))(reply)
+        except Exception as error:
+            raise self.build_unpackable_error(reply, error) from error
+
+    def find_message_type(self, frame: Frame) -> type[Message]:
+        """The type of a frame's message, or ``Ask`` if the type is unknown here."""
+        return find_type(self.resolve_route(frame[0]).type_name) or Ask
+
+    def get_typed_codec(self, annotation: Any, subject: str = "") -> TypedCodec:
+        """The codec for values of ``annotation``, which warnings call ``subject`` or else by their class."""
+        subject = subject or getattr(annotation, "__qualname__", "")
+        try:
+            typed = self._typed_codecs.get((annotation, subject))
+        except TypeError:  # The annotation has metadata that is not hashable.
+            return TypedCodec(self.formats, annotation, subject)
+        if typed is None:
+            typed = self._typed_codecs[annotation, subject] = TypedCodec(self.formats, annotation, subject)
+        return typed
+
+    def get_reply_codec(self, cls: type[Message]) -> TypedCodec:
+        return self.get_typed_codec(reply_type(cls), f"{cls.__qualname__} reply")
+
+    def _add_encoder(self, cls: type) -> Encoder:
+        typed = self.get_typed_codec(cls)
+        return self._register_encoder(self.encoders, cls, typed, typed.encode_embedded)
+
+    def _add_reply_encoder(self, cls: type[Message]) -> Encoder:
+        typed = self.get_reply_codec(cls)
+        return self._register_encoder(self.reply_encoders, cls, typed, typed.encode_wrapped)
+
+    def _register_encoder(self, table: dict[type, Encoder], cls: type, typed: TypedCodec, whole: Encoder) -> Encoder:
+        """Add an encoder that checks the first values, and then replaces itself with the encoder that it wraps."""
+        encode = whole if typed.needs_supplement else self.encode_raw
+
+        def encode_and_check(value: Any) -> bytes:
+            body = encode(value)
+            if typed.is_checked:
+                typed.check_sample(value, body)
+            else:
+                table[cls] = encode
+            return body
+
+        table[cls] = encode_and_check if typed.is_checked else encode
+        return table[cls]
 
     def encode_shared(self, message: Shared) -> SplitBody:
         """Encode a ``Shared`` message without copying its last field. Raises ``Unpackable``."""
@@ -116,7 +162,7 @@ class Codec:
         return body
 
     def encode_value(self, value: Any) -> bytes:
-        """Encode a value that is not a message: a reply or the detail of a ``Refused`` error. Raises ``Unpackable``."""
+        """Encode the library's own data, which needs no supplement. Raises ``Unpackable``."""
         try:
             return self.encode_raw(value)
         except Exception as error:
@@ -211,7 +257,10 @@ class Codec:
     def get_decoder(self, cls: type[Message]) -> Callable[[bytes], Any]:
         decode = self._decoders.get(cls)
         if decode is None:
-            decode = _raise_turn_reached if cls is Turn else self._build_decoder(cls)
+            typed = self.get_typed_codec(cls)
+            decode = _raise_turn_reached if cls is Turn else typed.get_plain_decoder()
+            if typed.needs_supplement:
+                decode = typed.decode_message
             if issubclass(cls, Shared):
                 decode = _build_shared_decoder(cls, self._build_decoder, decode)
             self._decoders[cls] = decode
@@ -220,7 +269,9 @@ class Codec:
     def get_reply_decoder(self, cls: type[Message]) -> Callable[[bytes], Any]:
         decode = self.reply_decoders.get(cls)
         if decode is None:
-            decode = self.reply_decoders[cls] = self._build_decoder(reply_type(cls))
+            typed = self.get_reply_codec(cls)
+            decode_plain = typed.get_plain_decoder()  # Raises if the type is not supported.
+            decode = self.reply_decoders[cls] = typed.decode_wrapped if typed.needs_supplement else decode_plain
         return decode
 
     def decode(self, frame: Frame) -> Any:
@@ -230,21 +281,11 @@ class Codec:
         return decode(frame[2])
 
     def decode_value(self, body: bytes) -> Any:
-        return self.get_value_decoder(Any)(body)
+        return self.formats.decode_untyped(body)
 
     def decode_as(self, type_: Any, body: bytes) -> Any:
         """Decode a value of any type that msgspec knows. Raises ``msgspec.MsgspecError``."""
-        return self.get_value_decoder(type_)(body)
-
-    def get_value_decoder(self, type_: Any) -> Callable[[bytes], Any]:
-        """The decoder for values of ``type_``. Raises ``TypeError`` if msgspec does not support the type."""
-        try:
-            decode = self._value_decoders.get(type_)
-        except TypeError:  # The annotation has metadata that is not hashable.
-            return self._build_decoder(type_)
-        if decode is None:
-            decode = self._value_decoders[type_] = self._build_decoder(type_)
-        return decode
+        return self.get_typed_codec(type_).get_plain_decoder()(body)
 
     def decode_header(self, receiver: str, frame: Frame) -> Header:
         route = self.resolve_route(frame[0])
@@ -257,6 +298,8 @@ class Codec:
         if code == REF:
             node, _, path = str(data, "utf-8").partition("/")
             return self._create_ref(path, node)
+        if code == WRAPPED:  # The reader has no annotation, and thus no use for the supplement.
+            return self.decode_value(split_extension(bytes(data))[0])
         raise ValueError(f"expected extension type {REF} (a ref), found {code}")
 
 

@@ -5,21 +5,20 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Callable
 
-import msgspec
-
 from actors._core.asks import DOWN, FULL, PendingAsks
 from actors._core.call import TickCall
 from actors.clock import Clock
 from actors.codec import Codec, Frame, Header, frame_size
 from actors.exit import MISSING, SYSTEM_STOPS
 from actors.log import log
+from actors.report import Report
 
 LOG_BURST = 10
 """The most dead letters logged per time window. Further ones are counted, and the next window logs their number."""
 LOG_WINDOW_SECONDS = 10.0
 
 
-class DeadLetter(msgspec.Struct, frozen=True):
+class DeadLetter(Report, frozen=True):
     """A message that was not handled.
 
     ``reason`` is "missing", "stopped", "dropped", "full" (the mailbox had no room), "undecodable", "unknown type",

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-import msgspec
+from actors.report import Report
 
 NORMAL = "normal"
 """The actor stopped itself."""
@@ -41,7 +41,7 @@ def describe_error(error: BaseException) -> str:
     return f"{type(error).__name__}: {text}"[:MAX_ERROR_CHARACTERS]
 
 
-class Exit(msgspec.Struct, frozen=True):
+class Exit(Report, frozen=True):
     """How an instance ended: ``reason`` is one of this module's constants, ``error`` describes the exception."""
 
     reason: str

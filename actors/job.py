@@ -3,17 +3,20 @@
 from __future__ import annotations
 
 from enum import Enum
-from typing import TYPE_CHECKING, Any, Generic, TypeVar
+from typing import TYPE_CHECKING, Any, Generic, TypeVar, cast
 
 import msgspec
 
+from actors.encoding.supplement import split_record, unwrap
 from actors.errors import Refused
-from actors.message import Ask, find_type, type_name
+from actors.message import Ask, AskOf, find_type, type_name
+from actors.report import Report
 from actors.supervision import Backoff
 
 if TYPE_CHECKING:
     from actors.ref import Ref
 
+P = TypeVar("P")
 R = TypeVar("R")
 
 RESULT_SECONDS = 60.0
@@ -56,7 +59,7 @@ class JobState(Enum):
         return self in (JobState.DONE, JobState.FAILED, JobState.CANCELLED)
 
 
-class JobStatus(msgspec.Struct, frozen=True):
+class JobStatus(Report, frozen=True):
     """The current status of a job."""
 
     state: JobState
@@ -86,6 +89,10 @@ class JobRecord(msgspec.Struct):
     result: bytes = b""
     refusal: tuple[str, str, Any] | None = None
     """Code, message and detail of the error of the last attempt."""
+    supplement: bytes = b""
+    """The supplement of the result, or of the refusal."""
+    exact: bool = False
+    """False if an earlier release stored the job, so that the models in ``body`` have no supplement."""
 
     def status(self, progress: Any) -> JobStatus:
         """The ``JobStatus`` that users see for this record."""
@@ -107,6 +114,8 @@ class Result(Ask[bytes], wire_name="actors.job.Result"):
     """To a ``Jobs`` actor: reply with the encoded result of a job as soon as there is one."""
 
     id: str
+    with_supplement: bool = False
+    """Earlier releases cannot read a wrapped result, and do not send this field."""
 
 
 class Inspect(Ask[JobStatus], wire_name="actors.job.Inspect"):
@@ -160,8 +169,8 @@ class Job(Generic[R]):
         Raises the worker's ``Refused``, or ``Refused`` with the code "crashed", "cancelled" or "unknown job". Raises
         ``AskTimeout`` if it has not ended in time, and ``Down``; neither affects the job.
         """
-        body = await self.ref.ask(Result(self.id), timeout)
-        result: R = self.ref._system.codec.get_reply_decoder(self.kind)(body)
+        body = await self.ref.ask(Result(self.id, with_supplement=True), timeout)
+        result: R = self.ref._system.codec.get_reply_codec(self.kind).decode_stored(*unwrap(body))
         return result
 
     async def status(self) -> JobStatus:
@@ -199,16 +208,19 @@ async def list_jobs(
 
 
 async def submit(
-    ref: Ref[Any], message: Ask[R], *, id: str | None = None, priority: int = 0, delay_seconds: float = 0.0
+    ref: Ref[P], message: AskOf[P, R], *, id: str | None = None, priority: int = 0, delay_seconds: float = 0.0
 ) -> Job[R]:
     """Give ``message`` as a job to the ``Jobs`` actor ``ref``. Returns when the job is stored, without waiting for it.
 
     Jobs of a higher ``priority`` begin first. If there is a job with this ``id`` already, that one is returned, so that
     a submission whose reply was lost can be repeated. Raises ``Refused("full")``.
     """
-    system = ref._system
-    system.codec.encode_envelope(type(message), None)  # Raises ``Unpackable`` if workers could not decode the message.
+    system, jobs = ref._system, cast("Ref[Any]", ref)
+    kind = cast("type[Ask[R]]", type(message))
+    system.codec.encode_envelope(kind, None)  # Raises ``Unpackable`` if workers could not decode the message.
     if id is None:
         id = f"{system.random.getrandbits(64):016x}{int(system.clock.time() * 1e6):x}"
-    await ref.ask(Submit(id, type_name(type(message)), system.codec.encode(message), priority, delay_seconds))
-    return Job(ref, id, type(message))
+    body = system.codec.encode(message)
+    system.codec.get_typed_codec(kind).check(message, *split_record(body))
+    await jobs.ask(Submit(id, type_name(kind), body, priority, delay_seconds))
+    return Job(jobs, id, kind)

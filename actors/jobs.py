@@ -12,17 +12,19 @@ import msgspec
 
 from actors._core import current
 from actors._core.abandon import Abandonable
-from actors._core.asks import OK
+from actors._core.asks import OK, REFUSED
 from actors._core.call import PLAIN, read_call
 from actors._core.cell import State
 from actors._core.owned import ELSEWHERE, call_when_asker_leaves
 from actors.durable.job_store import JobStore
 from actors.durable.journal import JournalEntry, wait_for_commit
 from actors.durable.schedule import Schedule, ScheduleTimer
+from actors.encoding.refusals import encode_refusal
+from actors.encoding.supplement import split_record, unwrap, wrap
 from actors.errors import ActorError, Refused
-from actors.exit import SHUTDOWN, Exit, describe_error
+from actors.exit import MOVED, SHUTDOWN, Exit, describe_error
 from actors.job import Cancel, Discard, Inspect, JobRecord, JobRules, JobState, ListJobs, Result, Retry, Submit
-from actors.message import Progress, Tell, find_type
+from actors.message import Ask, Progress, Tell, find_type
 from actors.patterns.pool import MIN_SECONDS, Pool, PoolSize, PoolStatistics, PoolStatus, Shrink
 from actors.ref import Down, Ref
 from actors.supervision import ChildSpec
@@ -61,7 +63,8 @@ class ActiveJob:
         self.worker: Ref[Any] | None = None
         self.reply_wait: Abandonable | None = None  # the ``async with`` block that waits for the worker's reply
         self.progress: Any = None
-        self.waiting_asks: dict[int, None] = {}  # the correlation IDs of the asks that wait for the result
+        self.waiting_asks: dict[int, bool] = {}
+        """For each ask that waits for the result, by its correlation ID: whether the asker reads supplements."""
 
 
 class Jobs(Pool):
@@ -93,9 +96,18 @@ class Jobs(Pool):
         journal = self.context.system.journal
         if journal is not None:
             self._store = JobStore(self.context._cell, journal)
+            self._forget_scheduled = True  # The oldest result is known only after all jobs are restored.
             for record in await self._store.load():
                 self._restore_job(record)
+            self._forget_scheduled = False
+            self._delete_expired_jobs()
+            await self._restore_rate_limit(self._store)
         self._start_ready_jobs()
+
+    async def _restore_rate_limit(self, store: JobStore) -> None:
+        per_second, clock = self._rules.per_second, self.context.clock
+        if per_second is not None and (last_start := await store.load_last_start()) is not None:
+            self._next_start_time = clock.monotonic() + 1.0 / per_second - max(0.0, clock.time() - last_start)
 
     async def stop(self, exit: Exit) -> None:
         while self._pending_claims:  # Fail the attempts that still wait for a worker.
@@ -110,6 +122,10 @@ class Jobs(Pool):
                 cell.system.answer_down(correlation, cell, exit)
             if not job.record.state.ended and (job.message is not None or cell.system.journal is None):
                 self._report_lost_job(job)
+        if self._store is not None and exit.reason != MOVED:
+            self._store.close()
+            if self._next_start_time and self._next_start_time <= self.context.clock.monotonic():
+                self._store.write_last_start(None)
 
     def _report_lost_job(self, job: ActiveJob) -> None:
         """Publish an unfinished job that is not stored as a dead letter."""
@@ -124,11 +140,11 @@ class Jobs(Pool):
         match message:
             case Submit():
                 return self._handle_submit(message)
-            case Result(id):
-                self._reply_when_finished(self._require_job(id))
+            case Result(id, with_supplement):
+                self._reply_when_finished(self._require_job(id), with_supplement)
                 return ELSEWHERE
             case Inspect(id):
-                return self._require_job(id).record.status(self._jobs[id].progress)
+                return self._inspect_job(self._require_job(id))
             case Cancel(id):
                 return self._cancel_job(self._require_job(id))
             case Retry(id):
@@ -136,7 +152,8 @@ class Jobs(Pool):
             case Discard(id):
                 return self._discard_job(self._require_job(id))
             case ListJobs():
-                return self._list_jobs(message)
+                pending = None if self._store is None else self._store.find_last_write()
+                return self._reply_after(pending, self._list_jobs(message))
             case Progress(worker, value):
                 if worker in self._jobs_by_worker:
                     self._jobs_by_worker[worker].progress = value
@@ -179,7 +196,8 @@ class Jobs(Pool):
             if find_type(message.type) is None:
                 raise Refused("unknown type", f"{self.context.path} does not know the type {message.type}")
             due = self.context.clock.time() + message.delay_seconds if message.delay_seconds > 0 else 0.0
-            job = self._register_job(JobRecord(message.id, 0, message.type, message.body, message.priority, due=due))
+            record = JobRecord(message.id, 0, message.type, message.body, message.priority, due=due, exact=True)
+            job = self._register_job(record)
             self._store_job(job)
             self._schedule_job(job.record)
             self._start_ready_jobs()
@@ -188,7 +206,7 @@ class Jobs(Pool):
     def _accept_direct_job(self, message: Any) -> None:
         """Accept a message whose asker waits. It is not stored, as nobody would get its result after a restart."""
         job = self._register_job(JobRecord(f"\0{self._last_number + 1}", 0, "", b""), message)
-        self._reply_when_finished(job)
+        self._reply_when_finished(job, with_supplement=True)
         self._make_ready(job.record)
         self._start_ready_jobs()
 
@@ -205,7 +223,7 @@ class Jobs(Pool):
         job = self._jobs[record.id] = ActiveJob(record)
         self._last_number = record.number
         if record.state.ended:
-            self._schedule_expiry(record)
+            heapq.heappush(self._ended, (record.ended, record.id))
         elif record.attempts >= self._rules.attempts:
             self._finish_job(job, JobState.FAILED, error=(CRASH, "the process ended during the last attempt", None))
         else:
@@ -258,6 +276,8 @@ class Jobs(Pool):
                     self.context.signal_after(max(MIN_SECONDS, self._next_start_time - now), Begin())
                     return
                 self._next_start_time = max(now, self._next_start_time) + 1.0 / self._rules.per_second
+                if self._store is not None:
+                    self._store.write_last_start(self.context.clock.time())
             heapq.heappop(self._ready)
             self._start_attempt(job)
 
@@ -279,12 +299,15 @@ class Jobs(Pool):
         record, codec = job.record, self.context.system.codec
         current.cause.set(job.trace)
         try:
-            result = codec.encode_value(await self._run_on_worker(job))
+            reply = await self._run_on_worker(job)
+            message_type = (find_type(record.type) or Ask) if job.message is None else type(job.message)
+            result, supplement = unwrap(codec.encode_reply(message_type, reply))
         except Refused as refused:
             if refused.code in (CRASH, AGAIN):
                 self._retry_or_fail_job(job, refused.message)
             else:
-                self._finish_job(job, JobState.FAILED, error=(refused.code, refused.message, refused.detail))
+                plain, supplement = encode_refusal(codec.formats, refused)
+                self._finish_job(job, JobState.FAILED, error=tuple(codec.decode_value(plain)), supplement=supplement)
         except ActorError as error:
             if isinstance(error, Down) and error.reason == SHUTDOWN:
                 self._requeue_interrupted_job(job)
@@ -292,7 +315,7 @@ class Jobs(Pool):
                 self._retry_or_fail_job(job, describe_error(error))
         else:
             if record.state is JobState.RUNNING:
-                self._finish_job(job, JobState.DONE, result)
+                self._finish_job(job, JobState.DONE, result, supplement=supplement)
 
     async def _run_on_worker(self, job: ActiveJob) -> Any:
         message = self._decode_job_message(job.record) if job.message is None else job.message
@@ -313,7 +336,8 @@ class Jobs(Pool):
         if message_type is None:
             raise Refused(CRASH, f"the type {record.type} is not known: import its module")
         try:
-            return self.context.system.codec.get_decoder(message_type)(record.body)
+            typed = self.context.system.codec.get_typed_codec(message_type)
+            return (typed.decode_parts if record.exact else typed.decode_stored)(*split_record(record.body))
         except (msgspec.MsgspecError, TypeError) as error:
             raise Refused("undecodable", f"{record.type}: {error}") from error
 
@@ -343,7 +367,7 @@ class Jobs(Pool):
 
     def _cancel_job(self, job: ActiveJob) -> Any:
         if job.record.state.ended:
-            return False
+            return self._reply_when_stored(job, False)
         worker = job.worker
         self._finish_job(job, JobState.CANCELLED, error=("cancelled", "", None))
         if worker is not None:
@@ -351,12 +375,18 @@ class Jobs(Pool):
         return self._reply_when_stored(job, True)
 
     def _finish_job(
-        self, job: ActiveJob, state: JobState, result: bytes = b"", error: tuple[str, str, Any] | None = None
+        self,
+        job: ActiveJob,
+        state: JobState,
+        result: bytes = b"",
+        *,
+        error: tuple[str, str, Any] | None = None,
+        supplement: bytes = b"",
     ) -> None:
         record = job.record
         if record.state.ended:
             return
-        record.state, record.result, record.refusal = state, result, error
+        record.state, record.result, record.refusal, record.supplement = state, result, error, supplement
         record.ended = self.context.clock.time()
         self._delayed.set(record.id, None)
         self._delay_timer.update()
@@ -372,13 +402,13 @@ class Jobs(Pool):
         else:
             del self._jobs[record.id]
 
-    def _reply_when_finished(self, job: ActiveJob) -> None:
+    def _reply_when_finished(self, job: ActiveJob, with_supplement: bool) -> None:
         """Answer the current message when the job has ended."""
         cell = self.context._cell
         assert cell.frame is not None, "a message is being handled"
         correlation = read_call(cell.frame[1])[0]
         if correlation:
-            job.waiting_asks[correlation] = None
+            job.waiting_asks[correlation] = with_supplement
             call_when_asker_leaves(cell, partial(self._on_asker_left, job, correlation))
         if job.record.state.ended and self._find_pending_write(job) is None:
             self._reply_to_waiting_asks(job)
@@ -393,13 +423,15 @@ class Jobs(Pool):
 
     def _reply_to_waiting_asks(self, job: ActiveJob) -> None:
         system, record = self.context.system, job.record
-        correlations, job.waiting_asks = job.waiting_asks, {}
-        body = record.result if job.message is not None else system.codec.encode_value(record.result)
-        for correlation in correlations:
+        asks, job.waiting_asks = job.waiting_asks, {}
+        for correlation, with_supplement in asks.items():
             if record.refusal is None:
+                result = wrap(record.result, record.supplement if with_supplement else b"")
+                body = result if job.message is not None else system.codec.encode_value(result)
                 system.asks.complete(correlation, OK, body)
             else:
-                system.refuse(correlation, Refused(*record.refusal))
+                body = wrap(system.codec.encode_value(record.refusal), record.supplement)
+                system.asks.complete(correlation, REFUSED, body)
 
     def _schedule_expiry(self, record: JobRecord) -> None:
         heapq.heappush(self._ended, (record.ended, record.id))
@@ -422,6 +454,9 @@ class Jobs(Pool):
 
     # Managing ended jobs
 
+    def _inspect_job(self, job: ActiveJob) -> Any:
+        return self._reply_when_stored(job, job.record.status(job.progress))
+
     def _list_jobs(self, request: ListJobs) -> list[tuple[str, str]]:
         records = (job.record for job in self._jobs.values() if job.message is None)
         matches = (
@@ -434,9 +469,9 @@ class Jobs(Pool):
     def _retry_ended_job(self, job: ActiveJob) -> Any:
         record = job.record
         if record.state not in (JobState.FAILED, JobState.CANCELLED):
-            return False
+            return self._reply_when_stored(job, False)
         del self._jobs[record.id]  # A new record keeps a cancelled attempt that is still ending from affecting the job.
-        job = self._register_job(JobRecord(record.id, 0, record.type, record.body, record.priority))
+        job = self._register_job(JobRecord(record.id, 0, record.type, record.body, record.priority, exact=record.exact))
         self._store_job(job)
         self._make_ready(job.record)
         self._start_ready_jobs()
@@ -464,7 +499,9 @@ class Jobs(Pool):
 
     def _reply_when_stored(self, job: ActiveJob, reply: Any) -> Any:
         """Reply when the changes of the job are stored."""
-        pending = self._find_pending_write(job)
+        return self._reply_after(self._find_pending_write(job), reply)
+
+    def _reply_after(self, pending: JournalEntry | None, reply: Any) -> Any:
         if pending is None:
             return reply
         stored = wait_for_commit(pending)

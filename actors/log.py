@@ -7,12 +7,15 @@ from __future__ import annotations
 
 import logging
 import sys
+from collections.abc import Hashable
 from typing import Any, Self
 
 from actors.errors import ActorError
 
 NAME = "actors"
 """The name of the logger."""
+MAX_WARNINGS = 4096
+"""How many different warnings ``warn_once`` remembers and logs."""
 LIBRARY_DIRECTORY = __file__.rpartition("/")[0] + "/"
 
 
@@ -111,3 +114,11 @@ def _format_field_value(value: Any) -> str:
 
 log = Log()
 """The logger of the library's modules."""
+_warned: set[tuple[str, Hashable]] = set()
+
+
+def warn_once(event: str, subject: Hashable, **fields: Any) -> None:
+    """Log a warning, unless this process has already logged ``event`` about ``subject``."""
+    if (event, subject) not in _warned and len(_warned) < MAX_WARNINGS:
+        _warned.add((event, subject))
+        log.warning(event, **fields)

@@ -36,6 +36,9 @@ class Overflow(msgspec.Struct, frozen=True):
     policy: Policy
     key: Callable[[Message], Any] | None = None
 
+    def __post_init__(self) -> None:
+        msgspec.structs.force_setattr(self, "policy", Policy(self.policy))
+
 
 wait: Final = Overflow(Policy.WAIT)
 fail: Final = Overflow(Policy.FAIL)

@@ -10,6 +10,8 @@ from actors._core import current
 from actors._core.asks import CYCLE, FULL, REFUSED, TIMEOUT, TOO_LARGE
 from actors._core.call import PLAIN, encode_call
 from actors.codec import Address
+from actors.encoding.refusals import decode_refusal
+from actors.encoding.supplement import unwrap
 from actors.errors import UNHANDLED, ActorError, AskCycle, AskTimeout, MailboxFull, Refused
 from actors.exit import IDLE, MISSING, Exit
 from actors.message import AskOf, TellOf
@@ -89,9 +91,9 @@ class Ref(Address, Generic[P]):
                     envelope = system.envelopes.get(cls)
                 if envelope is not None:
                     try:
-                        normal.append((envelope, PLAIN, system.encode(message)))
-                    except Exception as error:
-                        raise system.codec.build_unpackable_error(message, error) from error
+                        normal.append((envelope, PLAIN, system._encoders[cls](message)))
+                    except Exception:  # ``encode`` adds the encoder of a new type, or names the offending field.
+                        normal.append((envelope, PLAIN, system.codec.encode(message)))
                     if not cell.scheduled:
                         cell.schedule()
                     return
@@ -156,9 +158,9 @@ class Ref(Address, Generic[P]):
         if envelope is None:
             envelope = self._get_envelope(message, sender)
         try:
-            body = system.encode(message)
-        except Exception as error:
-            raise system.codec.build_unpackable_error(message, error) from error
+            body = system._encoders[cls](message)
+        except Exception:  # as in ``tell``
+            body = system.codec.encode(message)
         call = system.asks.open(timeout, trace)
         correlation, header, future, deadlines = call
         in_task = False
@@ -207,24 +209,25 @@ class Ref(Address, Generic[P]):
             cell = self._resolve_cell()
         sender = _get_current_actor()
         system = self._system
+        cls = type(message)
         if sender is None:
             if get_ident() != system.thread:
                 return self._send_tell_from_thread(message, urgent, may_wait)
-            envelope = system.envelopes.get(type(message))
+            envelope = system.envelopes.get(cls)
             trace = _get_current_cause()
             if trace is None and system.spans is not None:
                 trace = system.spans.current()
         else:
-            envelope = sender.envelopes.get(type(message))
+            envelope = sender.envelopes.get(cls)
             trace = _get_current_cause()
             if trace is None and sender.trace is not None:
                 trace = current.current_cause()
         if envelope is None:
             envelope = self._get_envelope(message, sender)
         try:
-            body = system.encode(message)
-        except Exception as error:
-            raise system.codec.build_unpackable_error(message, error) from error
+            body = system._encoders[cls](message)
+        except Exception:  # as in ``tell``
+            body = system.codec.encode(message)
         frame = (envelope, PLAIN if trace is None else encode_call((0, 0.0, trace)), body)
         if cell is None:
             cell = self._create_keyed_cell()
@@ -334,9 +337,9 @@ class Ref(Address, Generic[P]):
         """The exception to raise for the reply to an ask with a ``status`` other than OK."""
         if status == TIMEOUT:
             return AskTimeout(self.path, message, seconds)
-        value: Any = self._system.codec.decode_value(body)
         if status == REFUSED:
-            return Refused(*value)
+            return decode_refusal(self._system.codec.formats, *unwrap(body))
+        value: Any = self._system.codec.decode_value(body)
         if status == FULL:
             return MailboxFull(*value)
         if status == CYCLE:

@@ -2,10 +2,10 @@
 
 from __future__ import annotations
 
-import msgspec
+from actors.report import Report
 
 
-class Statistics(msgspec.Struct, frozen=True):
+class Statistics(Report, frozen=True):
     """Statistics of one actor, counted since it was spawned, across its restarts."""
 
     mailbox: int
@@ -22,7 +22,7 @@ class Statistics(msgspec.Struct, frozen=True):
     """Owned tasks that are running."""
 
 
-class Totals(msgspec.Struct, frozen=True):
+class Totals(Report, frozen=True):
     """The summed counters of all actors of one class since the system started. They never decrease."""
 
     handled: int
@@ -32,7 +32,7 @@ class Totals(msgspec.Struct, frozen=True):
     busy_seconds: float
 
 
-class Node(msgspec.Struct, frozen=True):
+class Node(Report, frozen=True):
     """One actor in the tree returned by ``System.tree``."""
 
     path: str
@@ -43,7 +43,7 @@ class Node(msgspec.Struct, frozen=True):
     children: tuple[Node, ...] = ()
 
 
-class SystemStatistics(msgspec.Struct, frozen=True):
+class SystemStatistics(Report, frozen=True):
     """Statistics of a system, counted since it started."""
 
     actors: int

@@ -168,6 +168,9 @@ class Supervisor(msgspec.Struct, frozen=True):
     children: Sequence[ChildSpec] = ()
     """The child specs. The supervisor reads them each time it starts, so its next start includes appended ones."""
 
+    def __post_init__(self) -> None:
+        msgspec.structs.force_setattr(self, "strategy", Strategy(self.strategy))
+
 
 class DynamicSupervisor(msgspec.Struct, frozen=True):
     """A supervisor whose children are spawned at run time (``system.spawn(..., parent=ref)``), each restarted alone."""
@@ -241,15 +244,16 @@ def child(  # type: ignore[misc]
         factory, nodes = msgspec.structs.replace(factory, actor=msgspec.structs.replace(actor, nodes=nodes)), ()
     if (keywords or nodes) and isinstance(factory, Supervisor | DynamicSupervisor | Keyed):
         raise TypeError(f"a {type(factory).__name__} has no option {next(iter(keywords), 'node')!r}")
+    if type(restart) is not Restart:
+        restart = Restart(restart)  # Accepts the name of a rule, and raises ``ValueError`` for anything else.
     mailbox, backoff = mailbox or Mailbox(), backoff or Backoff()
     return ChildSpec(factory, args, name, restart, mailbox, backoff, stop_seconds, later, keywords, nodes)
 
 
 def should_restart_after(restart: Restart, exit_: Exit) -> bool:
     """Whether a child with this restart rule is restarted after an exit that nobody ordered."""
-    if restart is permanent:
-        return True
-    return restart is transient and exit_.abnormal
+    restart = Restart(restart)  # A ``ChildSpec`` that was not made by ``child`` is unchecked.
+    return restart is permanent or (restart is transient and exit_.abnormal)
 
 
 def select_children_to_restart(strategy: Strategy, names: Sequence[str], failed: Sequence[str]) -> list[str]:

@@ -7,14 +7,13 @@ import math
 from collections.abc import Callable
 from typing import TYPE_CHECKING, Any
 
-import msgspec
-
 from actors._core import current
 from actors._core.call import PLAIN, TickCall, encode_call
 from actors._core.cell import OwnedTimer, State
 from actors.message import Tell
 from actors.ref import Ref
 from actors.remoting.errors import FrameTooLarge
+from actors.report import Report
 
 if TYPE_CHECKING:
     from actors._core.cell import Cell
@@ -22,13 +21,15 @@ if TYPE_CHECKING:
     from actors.codec import Frame
 
 RECHECK_SECONDS = 0.01
+STATE_TIMEOUT = "//state timeout"
+"""The name of the reminder that keeps the timeout of a durable state machine."""
 
 
 class ReceiveTimeout(Tell, wire_name="actors.timer.ReceiveTimeout"):
     """No message arrived for the time set by ``context.receive_timeout``."""
 
 
-class Reminder(msgspec.Struct, frozen=True):
+class Reminder(Report, frozen=True):
     """The status of a reminder, as ``context.reminders`` reports it."""
 
     due: float
@@ -169,6 +170,7 @@ class Timer:
     """
 
     __slots__ = (
+        "_body",
         "_cell",
         "_counts_as_work",
         "_due",
@@ -187,7 +189,7 @@ class Timer:
     ) -> None:
         if every is not None and every <= 0:
             raise ValueError(f"expected an interval above 0 seconds, found {every}")
-        cell.system.codec.encode(message)  # Raises ``Unpackable`` here instead of when the timer fires.
+        self._body = cell.system.codec.encode(message)  # Later changes to the message's lists or models have no effect.
         self._cell = cell
         self._to = to
         self._message = message
@@ -264,7 +266,7 @@ class Timer:
         return (
             self._cell.ref._get_envelope(self._message, self._cell),
             call,
-            self._to._system.codec.encode(self._message),
+            self._body,
         )
 
     def _send_message(self) -> None:

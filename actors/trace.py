@@ -2,10 +2,10 @@
 
 from __future__ import annotations
 
-import msgspec
+from actors.report import Report
 
 
-class Trace(msgspec.Struct, frozen=True, array_like=True):
+class Trace(Report, frozen=True, array_like=True):
     """Identifies a cause: ``id`` is the original request or timer; ``actor``, ``key`` and ``revision`` its latest step.
 
     The library copies the trace of the message being handled into all frames sent meanwhile. It interprets only

@@ -14,13 +14,13 @@ import traceback
 from collections import OrderedDict
 from typing import TYPE_CHECKING, Any
 
-import msgspec
-
 from actors.actor import Actor
+from actors.errors import UNHANDLED, Refused
 from actors.exit import Exit
 from actors.log import log
 from actors.message import Ask, Tell
 from actors.ref import Ref
+from actors.report import Report
 
 if TYPE_CHECKING:
     from actors.system import System
@@ -52,7 +52,7 @@ class Hold(Tell, wire_name="actors.watchdog.Hold"):
     stack: list[str]
 
 
-class HoldStatistics(msgspec.Struct, frozen=True):
+class HoldStatistics(Report, frozen=True):
     """Statistics of a watchdog."""
 
     holds: int
@@ -91,7 +91,8 @@ class Watchdog(Actor):
         match message:
             case Holds():
                 return HoldStatistics(0, 0, 0.0, False) if self._sampler is None else self._sampler.statistics()
-        return None
+            case _:
+                raise Refused(UNHANDLED, f"{self.context.path} has no case for {type(message).__qualname__}")
 
     async def stop(self, exit: Exit) -> None:
         if self._sampler is not None:

@@ -150,7 +150,8 @@ def _send_later_reply(cell: Cell, correlation: int, frame: Frame, task: asyncio.
     if error is None and task.result() is ELSEWHERE:
         return
     try:
-        body = b"" if error is not None else system.codec.encode_value(task.result())
+        codec = system.codec
+        body = b"" if error is not None else codec.encode_reply(codec.find_message_type(frame), task.result())
     except TypeError as unpackable:
         error = unpackable
     if isinstance(error, Refused):

@@ -23,6 +23,8 @@ from actors.clock import Clock, LoopClock
 from actors.clock_jumps import ClockJumpMonitor
 from actors.codec import Codec, Frame, Header, MessageNotAccepted, Route, TurnReached
 from actors.dead_letters import DeadLetters
+from actors.encoding.refusals import encode_refusal
+from actors.encoding.supplement import wrap
 from actors.errors import UNHANDLED, Refused
 from actors.exit import Exit
 from actors.log import log
@@ -63,7 +65,7 @@ def add_counts(totals: dict[str, list[Any]], cell: Cell) -> None:
 class Runtime(ABC):
     """The part of a ``System`` that the library's other modules use."""
 
-    __slots__ = ("__dict__", "__weakref__", "asks", "encode", "envelopes", "spans", "thread")
+    __slots__ = ("__dict__", "__weakref__", "_encoders", "asks", "encode", "envelopes", "spans", "thread")
     """The attributes that every message needs. As slots, they are read without a dict lookup."""
     workers: Scheduler
 
@@ -100,7 +102,8 @@ class Runtime(ABC):
         self._random_source_counts: dict[str, int] = {}  # random sources created per path, in seeded systems only
         self.random = self.random_for("")
         self.codec = Codec(self.ref)
-        self.encode = self.codec.encode_raw  # saves an attribute lookup each time a ``Ref`` sends a message
+        self.encode = self.codec.encode_raw
+        self._encoders = self.codec.encoders  # saves an attribute lookup each time a ``Ref`` sends a message
         self.asks = PendingAsks(self.clock, self.loop)
         self.dead_letters = DeadLetters(self.codec, self.asks, self.clock, self._get_mailbox_capacity)
 
@@ -225,11 +228,7 @@ class Runtime(ABC):
 
     def refuse(self, correlation: int, refusal: Refused) -> None:
         """Answer an ask with ``Refused``."""
-        try:
-            body = self.codec.encode_value((refusal.code, refusal.message, refusal.detail))
-        except TypeError:
-            body = self.codec.encode_value((refusal.code, refusal.message, repr(refusal.detail)))
-        self.asks.complete(correlation, REFUSED, body)
+        self.asks.complete(correlation, REFUSED, wrap(*encode_refusal(self.codec.formats, refusal)))
 
     def answer_down(self, correlation: int, cell: Cell, exit_: Exit) -> None:
         """Answer an ask with ``Down``, because the instance of ``cell`` ended."""

@@ -323,9 +323,9 @@ class Workers:
                 await wait_for_room(cell, result, frame)
         elif correlation and result is not ELSEWHERE:
             try:
-                body = system.encode(result)
-            except Exception as error:
-                raise system.codec.build_unpackable_error(result, error) from error
+                body = system.codec.reply_encoders[type(message)](result)
+            except Exception:  # ``encode_reply`` adds the encoder of a new type, or names the offending field.
+                body = system.codec.encode_reply(type(message), result)
             if not system.asks.complete(correlation, OK, body):
                 system.dead_letters.publish(cell.path, frame, "late")
 

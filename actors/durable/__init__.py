@@ -6,7 +6,8 @@ Modules in reading order:
   ``stop``), ``key`` (where the state is stored), ``saver`` (saves after each message and holds replies back),
   ``state`` (snapshots and events), ``snapshot`` (encodes the fields), ``read_back`` (refuses values that would not be
   read back).
-- Stored work: ``schedule`` (due times on the wall clock), ``reminders``, ``job_store`` (the records of ``Jobs``).
+- Stored work: ``schedule`` (due times on the wall clock), ``reminders``, ``job_store`` (the records of ``Jobs``),
+  ``stranded`` (warns about names under which the work would not be found again).
 - One system: ``journal`` (commits the changes of all actors together), ``claims`` (the keys that it holds in a shared
   database), ``wakeups`` (starts the keys whose stored work is due).
 - Databases: ``store`` (their interface), ``sqlite``, ``etcd`` with ``etcd_client``, ``postgres``, and ``parent`` (a

@@ -12,17 +12,21 @@ def state_key(cell: Cell) -> str:
     the system precedes the path, unless the actor belongs to a claimed key. In a worker process it is the path in the
     parent.
     """
-    assert cell.parent is not None, "the root stores nothing"
-    numbers = cell.parent.restart_manager.numbers if cell.parent.restart_manager else {}
-    kind, _, number = cell.name.rpartition("-")
-    named = not (number.isdecimal() and 0 < int(number) <= numbers.get(kind, 0))
     key = _find_parent_process_key(cell)
-    if not named or key == "":
+    if has_generated_name(cell) or key == "":
         raise ValueError(f"the state of {cell.path} is stored under its name: give it one")
     if key is not None:
         return key
     claims = cell.system.claims
     return cell.path if claims is None or claims.holds(cell) else f"/{cell.system.name}/{cell.path}"
+
+
+def has_generated_name(cell: Cell) -> bool:
+    """Whether the actor was spawned without a name, and got a number."""
+    assert cell.parent is not None, "the root stores nothing"
+    numbers = cell.parent.restart_manager.numbers if cell.parent.restart_manager else {}
+    kind, _, number = cell.name.rpartition("-")
+    return number.isdecimal() and 0 < int(number) <= numbers.get(kind, 0)
 
 
 def _find_parent_process_key(cell: Cell) -> str | None:

@@ -18,11 +18,12 @@ from actors.clock_jumps import MAX_SKEW_SECONDS
 from actors.durable.read_back import check_read_back
 from actors.durable.schedule import Schedule, ScheduleTimer
 from actors.durable.wakeups import Wakeup
+from actors.encoding.supplement import split_record
 from actors.errors import Refused, Unpackable
 from actors.log import log
 from actors.message import Tell, find_type, type_name
 from actors.supervision import Backoff
-from actors.timer import Reminder
+from actors.timer import STATE_TIMEOUT, Reminder
 
 RETRY_BACKOFF = Backoff(1.0, 300.0)
 """The delay before a reminder whose handler failed is delivered again."""
@@ -112,17 +113,18 @@ class Reminders:
             raise ValueError(f"expected a finite delay and a period above 0 seconds, found {seconds} and {every}")
         system, cls = self._cell.system, type(message)
         body = system.codec.encode(message)
+        plain, supplement = split_record(body)
         try:
-            check_read_back(system.codec, cls, message, body)
+            check_read_back(system.codec, system.codec.get_typed_codec(cls), message, plain, supplement)
         except ValueError as error:
             raise Unpackable(cls.__qualname__, "", str(error)) from error
         now = system.clock.time()
         record = ReminderRecord(type_name(cls), body, now + seconds, every, now)
         previous = self.records.get(name)
-        is_repeated = previous is not None and (previous.type, previous.body, previous.every) == (
-            record.type,
-            body,
-            every,
+        is_repeated = (
+            previous is not None
+            and (previous.type, previous.every) == (record.type, every)
+            and previous.body in (body, plain)  # Earlier releases stored no supplement.
         )
         if is_repeated and self._cell.state is State.STARTING:
             return  # Otherwise an actor that is started for a reminder would postpone that reminder every time.
@@ -138,9 +140,11 @@ class Reminders:
         return existed
 
     def describe(self) -> dict[str, Reminder]:
-        """All reminders by name."""
+        """The application's reminders by name."""
         return {
-            name: Reminder(record.next_time, record.every, record.failures) for name, record in self.records.items()
+            name: Reminder(record.next_time, record.every, record.failures)
+            for name, record in self.records.items()
+            if name != STATE_TIMEOUT
         }
 
     def find_wakeup(self) -> Wakeup | None:
@@ -201,7 +205,10 @@ class Reminders:
             if cls is None:
                 raise TypeError(f"the type {record.type} is not known: import its module")
             envelope = codec.encode_envelope(cls, cell.path)
-            codec.resolve_route_for_receiver(cell.routes, envelope, type(cell.actor)).decode(record.body)  # type: ignore[misc]
+            typed, body = codec.get_typed_codec(cls), record.body
+            if typed.needs_supplement:  # Earlier releases stored no supplement, so the handler would validate again.
+                body = codec.encode(typed.decode_stored(*split_record(body)))
+            codec.resolve_route_for_receiver(cell.routes, envelope, type(cell.actor)).decode(body)  # type: ignore[misc]
         except Exception as error:  # Another version of the program may be able to handle the message.
             cause = str(error) or f"the actor has no case for {record.type}"
             log.error("a reminder cannot be delivered yet", actor=cell.path, reminder=name, error=cause)
@@ -213,7 +220,7 @@ class Reminders:
         if cell.timers is None:
             cell.timers = {}
         cell.timers[delivery] = None
-        accepted = cell.put_tick((envelope, call, record.body))
+        accepted = cell.put_tick((envelope, call, body))
         if not isinstance(accepted, bool):
             delivery.room = accepted
 

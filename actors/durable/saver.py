@@ -21,6 +21,7 @@ from actors.durable.key import state_key
 from actors.durable.reminders import Delivery, Reminders
 from actors.durable.state import ActorState
 from actors.durable.store import Change
+from actors.durable.stranded import warn_about_unstable_key
 from actors.durable.wakeups import WakeupMark
 from actors.errors import MailboxFull, Refused, StateUnreadable, StoreFailed
 from actors.exit import CRASHED, MOVED, Exit, describe_error
@@ -40,6 +41,7 @@ class StateSaver:
             raise RuntimeError(f"{type(actor).__qualname__} has durable fields, which need System(store=...)")
         self._cell = cell
         self._key = state_key(cell)
+        warn_about_unstable_key(cell)
         self._actor = actor
         self._journal: Journal = cell.system.journal
         self._lease = self._journal.lease
@@ -224,11 +226,12 @@ class StateSaver:
             if entry is not None and len(entry.change.events) > MAX_PENDING_EVENTS:
                 await wait_for_commit(entry)
             return result
-        body = self._cell.system.codec.encode_value(result)
+        assert frame is not None, "a message with a correlation ID has a frame"
+        codec = self._cell.system.codec
+        body = codec.encode_reply(codec.find_message_type(frame), result)
         entry = self.save()
         if entry is None:
             return result
-        assert frame is not None, "a message with a correlation ID has a frame"
         self._release_asker(frame, correlation)
         entry.callbacks.append(lambda failure: self._send_committed_reply(frame, correlation, body, failure))
         return ELSEWHERE

@@ -1,6 +1,7 @@
 """Converts the durable fields of one instance to their stored form and back, without losing data in either direction.
 
-The stored form is a MessagePack map from the name of each field to its value.
+The stored form is a MessagePack map from the name of each field to its value. The supplement of a field has its own
+entry, which earlier releases treat as an unknown field.
 """
 
 from __future__ import annotations
@@ -12,21 +13,34 @@ import msgspec
 
 from actors.codec import Codec
 from actors.durable.read_back import check_read_back
+from actors.encoding.supplement import KEY, unwrap, wrap
 from actors.errors import Unpackable
 
 EncodedFields = dict[str, bytes]
+"""By name. A value with a supplement is wrapped."""
 
 _decode_map = msgspec.msgpack.Decoder(dict[str, msgspec.Raw]).decode
 
 
 def split_snapshot(snapshot: bytes) -> EncodedFields:
     """The encoded value of each field of a stored snapshot."""
-    return {name: bytes(raw) for name, raw in _decode_map(snapshot).items()}
+    entries = {name: bytes(raw) for name, raw in _decode_map(snapshot).items()}
+    return {
+        name: wrap(plain, entries.get(f"{KEY}/{name}", b""))
+        for name, plain in entries.items()
+        if not name.startswith(KEY)
+    }
 
 
 def join_snapshot(fields: EncodedFields) -> bytes:
     """The inverse of ``split_snapshot``."""
-    return msgspec.msgpack.encode({name: msgspec.Raw(body) for name, body in fields.items()})
+    entries = {}
+    for name, body in fields.items():
+        plain, supplement = unwrap(body)
+        entries[name] = msgspec.Raw(plain)
+        if supplement:
+            entries[f"{KEY}/{name}"] = msgspec.Raw(supplement)
+    return msgspec.msgpack.encode(entries)
 
 
 class FieldCodec:
@@ -35,12 +49,13 @@ class FieldCodec:
     def __init__(self, codec: Codec, actor: Any, types: dict[str, Any]) -> None:
         self._codec = codec
         self._actor = actor
-        self._types = types
+        owner = type(actor).__qualname__
+        self._types = {name: codec.get_typed_codec(annotation, f"{owner}.{name}") for name, annotation in types.items()}
         self._stored: EncodedFields = {}  # the stored form of each field, also of those that the class does not know
         self._checked: EncodedFields = {}  # the encoding of the value that each stored form is known to decode to
-        for name, annotation in types.items():
+        for name, typed in self._types.items():
             try:
-                codec.get_value_decoder(annotation)
+                typed.get_plain_decoder()
             except Exception as error:
                 raise Unpackable(type(actor).__qualname__, name, f"it could not be read back: {error}") from error
 
@@ -49,30 +64,33 @@ class FieldCodec:
         self._stored = self._migrate(stored) if hasattr(self._actor, "migrate") else stored
         for name in self._types.keys() & self._stored.keys():
             try:
-                value = self._codec.decode_as(self._types[name], self._stored[name])
+                value = self._types[name].decode_stored(*unwrap(self._stored[name]))
             except msgspec.MsgspecError as error:
                 raise ValueError(f"{name}: {error}") from error
             setattr(self._actor, name, value)
-            self._checked[name] = self._codec.encode_raw(value)
+            self._checked[name] = self._types[name].encode_wrapped(value)
 
     def _migrate(self, stored: EncodedFields) -> EncodedFields:
         original = {name: self._codec.decode_value(body) for name, body in stored.items()}
         migrated = self._actor.migrate({name: self._codec.decode_value(body) for name, body in stored.items()})
-        if self._codec.encode(migrated) == self._codec.encode(original):
+        if self._codec.encode_value(migrated) == self._codec.encode_value(original):
             return stored
         # The state is older than the class. Obsolete data is dropped, or else it would be migrated again.
-        fields = {name: self._codec.encode(value) for name, value in migrated.items() if name in self._types}
-        for name, body in fields.items():
+        fields = {name: self._codec.encode_value(value) for name, value in migrated.items() if name in self._types}
+        renamed = {unwrap(body)[0]: body for name, body in stored.items() if name not in self._types}
+        for name, plain in fields.items():
+            typed, (_, supplement) = self._types[name], unwrap(stored.get(name) or renamed.get(plain, b""))
             with suppress(msgspec.MsgspecError):  # ``restore`` reports the field.
-                fields[name] = self._codec.encode(self._codec.decode_as(self._types[name], body))
+                fields[name] = typed.encode_wrapped(typed.decode_stored(plain, supplement))
         return fields
 
     def encode(self) -> EncodedFields:
         """Encode the current values, to detect changes or to pass to ``prepare``. Raises ``Unpackable``."""
         fields = {}
-        for name in self._types:
+        for name, typed in self._types.items():
             try:
-                fields[name] = self._codec.encode_raw(getattr(self._actor, name))
+                encode = typed.encode_wrapped if typed.needs_supplement else self._codec.encode_raw
+                fields[name] = encode(getattr(self._actor, name))
             except Exception as error:
                 raise Unpackable(type(self._actor).__qualname__, name, str(error)) from error
         return fields
@@ -89,15 +107,17 @@ class FieldCodec:
         return self._stored
 
     def _prepare_field(self, name: str, body: bytes) -> bytes:
-        codec, annotation, value = self._codec, self._types[name], getattr(self._actor, name)
-        check_read_back(codec, annotation, value, body)
+        codec, typed, value = self._codec, self._types[name], getattr(self._actor, name)
+        plain, supplement = unwrap(body)
+        check_read_back(codec, typed, value, plain, supplement)
         if self._stored.get(name) == self._checked.get(name):
             return body
         with suppress(ValueError, TypeError):  # The merged value is used only if it also reads back equal.
             versions = map(codec.decode_value, (self._stored[name], self._checked[name], body))
             merged = codec.encode_raw(self._merge_unknown_data(*versions))
-            check_read_back(codec, annotation, value, merged)
-            return merged
+            supplement = typed.update_checksums(merged, supplement)
+            check_read_back(codec, typed, value, merged, supplement)
+            return wrap(merged, supplement)
         return body
 
     def _merge_unknown_data(self, stored: Any, known: Any, current: Any) -> Any:

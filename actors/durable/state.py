@@ -17,6 +17,7 @@ from actors.durable.read_back import check_read_back
 from actors.durable.reminders import ReminderRecord, Reminders
 from actors.durable.snapshot import EncodedFields, FieldCodec, join_snapshot, split_snapshot
 from actors.durable.store import Change, Stored
+from actors.encoding.supplement import split_any
 from actors.errors import Unpackable
 from actors.log import log
 
@@ -93,19 +94,20 @@ class ActorState:
         set_defaults(self._actor, self._fields.types)
 
     def _replay_event(self, name: str, body: bytes) -> None:
+        plain, supplement = split_any(body)
         if hasattr(self._actor, "migrate_event"):
-            migrated = self._actor.migrate_event(name, self._codec.decode_value(body))
+            migrated = self._actor.migrate_event(name, self._codec.decode_value(plain))
             if not isinstance(migrated, list):
                 raise ValueError(f"expected migrate_event to return a list of (name, data), found {migrated!r}")
-            events = [(new_name, self._codec.encode(data)) for new_name, data in migrated]
+            events = [(new_name, self._codec.encode_value(data)) for new_name, data in migrated]
         else:
-            events = [(name, body)]
+            events = [(name, plain)]
         event_types = self._fields.events or {}
         for current_name, current_body in events:
             if current_name not in event_types:
                 raise ValueError(f"expected an event among {', '.join(event_types) or 'none'}, found {current_name}")
             try:
-                event = self._codec.decode_as(event_types[current_name], current_body)
+                event = self._codec.get_typed_codec(event_types[current_name]).decode_stored(current_body, supplement)
             except msgspec.MsgspecError as error:
                 raise ValueError(f"{current_name}: {error}") from error
             self._actor.apply(event)
@@ -122,9 +124,13 @@ class ActorState:
         name = event_name(type(event))
         if type(event) is not (self._fields.events or {}).get(name):
             raise TypeError(f"{type(self._actor).__qualname__}.apply does not take {type(event).__qualname__}")
-        body = self._codec.encode_value(event)
+        typed = self._codec.get_typed_codec(type(event))
         try:
-            check_read_back(self._codec, type(event), event, body)
+            body = typed.encode_embedded(event)
+        except Exception as error:
+            raise self._codec.build_unpackable_error(event, error) from error
+        try:
+            check_read_back(self._codec, typed, event, *split_any(body))
         except ValueError as error:
             raise Unpackable(type(event).__qualname__, "", str(error)) from error
         if not self._needs_snapshot:

@@ -24,7 +24,7 @@ from actors.durable.key import _find_parent_process_key
 from actors.durable.schedule import Schedule
 from actors.durable.store import Change
 from actors.errors import StoreFailed
-from actors.log import log
+from actors.log import log, warn_once
 from actors.supervision import Keyed
 
 PREFIX = "//wake/"
@@ -37,6 +37,8 @@ FULL_SCAN_MARKS = 256
 """Up to this number of marks, reading all of them in one call is cheaper than a call for each prefix."""
 FULL_SCAN_SECONDS = 3600.0
 """The interval at which all marks are read even if there are more."""
+SPAWN_SECONDS = 60.0
+"""How long a program may take to spawn all its ``Keyed`` actors, before due marks without a ``Keyed`` are reported."""
 
 
 class Wakeup(NamedTuple):
@@ -81,6 +83,7 @@ class MarkScanner:
         self._task: asyncio.Task[None] | None = None
         self._rescan: asyncio.Future[None] = system.loop.create_future()
         self._next_full_scan = 0.0  # on the monotonic clock
+        self._grace_end = system.clock.monotonic() + SPAWN_SECONDS
 
     async def serve(self, keyed: Cell, wake: Callable[[str], object]) -> None:
         """Until cancelled, call ``wake`` with the name of each child of ``keyed`` with a due mark at or below it."""
@@ -151,11 +154,18 @@ class MarkScanner:
             if await wait_until_done(clock, seconds, [self._rescan]) or seconds == remaining:
                 return
 
-    def _wake_ancestors(self, key: str) -> None:
+    def _wake_ancestors(self, state_key: str) -> None:
+        key, is_served = state_key, False
         while key:
             key, _, name = key.rpartition("/")
             if key in self._wakers:
                 self._wakers[key](name)
+                is_served = True
+        # Other systems of a shared store, or other processes of one parent, may have the ``Keyed``.
+        is_alone = self._system.claims is None and not self._system.state_keys
+        if not is_served and is_alone and self._system.clock.monotonic() >= self._grace_end:
+            event = "stored work is due, but no Keyed is spawned under its name"
+            warn_once(event, state_key.partition("/")[0], actor=state_key.rstrip("/"))
 
 
 async def wake_marked_keys(keyed: Cell, journal: Journal, wake: Callable[[str], object]) -> None:

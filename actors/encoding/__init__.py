@@ -1,4 +1,6 @@
-"""Encodes the types that msgspec does not know, for ``actors.codec``. Imports nothing else of the library.
+"""Encodes what msgspec alone would reject or change, for ``actors.codec``. Imports only ``errors`` and ``log``.
 
-Modules in reading order: ``custom_types`` (registered types and the codec's hooks), ``pydantic_models``.
+Modules in reading order: ``custom_types`` (registered types and the codec's hooks), ``pydantic_models``, ``declared``
+(the classes that an annotation permits), ``exact`` (values with their classes), ``supplement`` (where exact values are
+kept in a body), ``difference`` (compares a value with its copy), ``typed`` (the codec of one annotation), ``refusals``.
 """

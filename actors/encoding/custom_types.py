@@ -2,14 +2,26 @@
 
 from __future__ import annotations
 
+import dataclasses
 import sys
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from typing import Any, TypeVar, get_origin
 
 T = TypeVar("T")
 
 _encoders: dict[type, Callable[[Any], Any]] = {}
 _decoders: dict[type, Callable[[Any], Any]] = {}
+
+
+class Address:
+    """Base class of ``Ref``: an object that messages contain as an address."""
+
+    __slots__ = ()
+
+    @property
+    def address(self) -> bytes:
+        """The address as UTF-8 bytes: the node's name, a slash and the actor's path."""
+        raise NotImplementedError
 
 
 def register_type(cls: type[T], encode: Callable[[T], Any], decode: Callable[[Any], T]) -> None:
@@ -25,9 +37,9 @@ def register_type(cls: type[T], encode: Callable[[T], Any], decode: Callable[[An
 
 def encode_custom_value(value: Any) -> Any:
     """Convert ``value`` to data that msgspec can encode. Raises ``TypeError`` if its type is not supported."""
-    for cls in type(value).__mro__:
-        if cls in _encoders:
-            return _encoders[cls](value)
+    registered = find_registered_base(type(value))
+    if registered is not None:
+        return _encoders[registered](value)
     if is_pydantic_model(type(value)):
         from actors.encoding.pydantic_models import dump_model  # pydantic is optional
 
@@ -45,6 +57,42 @@ def decode_custom_value(annotation: Any, data: Any) -> Any:
 
         return load_model(cls, data)
     return data
+
+
+def decode_stored_value(annotation: Any, data: Any) -> Any:
+    """Like ``decode_custom_value``, but a model's validators cannot reject values of the right types."""
+    cls = get_origin(annotation) or annotation
+    if cls not in _decoders and is_pydantic_model(cls):
+        from actors.encoding.pydantic_models import load_stored_model  # pydantic is optional
+
+        return load_stored_model(cls, data, decode_stored_value)
+    return decode_custom_value(annotation, data)
+
+
+def find_registered_base(cls: type) -> type | None:
+    """The registered class whose functions convert instances of ``cls``, if any."""
+    for base in cls.__mro__:
+        if base in _encoders:
+            return base
+    return None
+
+
+def list_registered_types() -> list[type]:
+    return list(_encoders)
+
+
+def list_record_fields(cls: type) -> Sequence[str] | None:
+    """The field names of a struct, dataclass, attrs class or named tuple; None for any other class."""
+    if dataclasses.is_dataclass(cls):
+        return [field.name for field in dataclasses.fields(cls)]
+    if hasattr(cls, "__attrs_attrs__"):
+        return [attribute.name for attribute in cls.__attrs_attrs__]
+    names: Sequence[str] | None = getattr(cls, "_fields" if issubclass(cls, tuple) else "__struct_fields__", None)
+    return names
+
+
+def is_record(cls: type) -> bool:
+    return list_record_fields(cls) is not None
 
 
 def is_pydantic_model(cls: Any) -> bool:

@@ -1,17 +1,39 @@
 """Converts pydantic models to plain data and back, for messages and for stored state.
 
-Models are dumped in pydantic's Python mode, because its JSON mode masks secrets and rejects arbitrary bytes.
+The *plain* form is the model's output format, which every release reads and validates. Models are dumped in pydantic's
+Python mode, because its JSON mode masks secrets and rejects arbitrary bytes. ``exact`` adds the values themselves.
 """
 
 from __future__ import annotations
 
+from collections.abc import Callable
+from copy import copy
+from datetime import date, datetime
+from functools import cache, cached_property, reduce
+from operator import or_
 from pathlib import PurePath
-from typing import Any
+from types import UnionType
+from typing import Any, Union, get_args, get_origin
 
-from pydantic import BaseModel, RootModel, TypeAdapter
+import msgspec
+from pydantic import (
+    BaseModel,
+    FutureDate,
+    FutureDatetime,
+    PydanticUserError,
+    RootModel,
+    Secret,
+    SecretBytes,
+    SecretStr,
+    TypeAdapter,
+    ValidationError,
+)
 
-UNSET_KEY = "//unset"
-"""The key under which an encoded model lists the fields that are not in its ``model_fields_set``."""
+from actors.encoding.supplement import UNSET_KEY
+
+VALIDATOR_ERRORS = ("value_error", "assertion_error", "datetime_future", "date_future")
+"""The kinds of pydantic's errors that the passing of time can cause."""
+SECRET_TYPES = (Secret, SecretStr, SecretBytes)
 
 _any_adapter: TypeAdapter[Any] = TypeAdapter(Any)
 
@@ -27,10 +49,93 @@ def dump_model(model: BaseModel, registered_types: tuple[type, ...]) -> Any:
 
 def load_model(cls: type[BaseModel], data: Any) -> BaseModel:
     """Validate the result of ``dump_model``. Raises pydantic's ``ValidationError``, which is a ``ValueError``."""
+    if isinstance(data, BaseModel):  # A supplement has restored the model.
+        return _parametrize_model(data, cls)
     unset_names = data.pop(UNSET_KEY, ()) if isinstance(data, dict) else ()
     model = cls.model_validate(data, strict=False, by_alias=False, by_name=True)
     model.model_fields_set.difference_update(unset_names)
     return model
+
+
+def load_stored_model(cls: type[BaseModel], data: Any, decode_custom: Callable[[Any, Any], Any]) -> BaseModel:
+    """Like ``load_model``, but if only validators object, convert each field by its type alone."""
+    try:
+        return load_model(cls, copy(data))
+    except ValidationError as error:
+        decorators = cls.__pydantic_decorators__
+        has_output_format = decorators.field_serializers or decorators.model_serializers
+        if has_output_format or any(item["type"] not in VALIDATOR_ERRORS for item in error.errors()):
+            raise
+    data = {"root": data} if cls.__pydantic_root_model__ else dict(data)
+    unset_names, fields = data.pop(UNSET_KEY, ()), cls.__pydantic_fields__
+    values = {name: _load_field(fields[name].annotation, data[name], decode_custom) for name in fields if name in data}
+    model = create_model(cls, values, set())
+    if model.__pydantic_extra__ is not None:
+        model.__pydantic_extra__.update({name: item for name, item in data.items() if name not in fields})
+    model.model_fields_set.update({*values, *(model.__pydantic_extra__ or ())}.difference(unset_names))
+    return model
+
+
+def _load_field(annotation: Any, data: Any, decode_custom: Callable[[Any, Any], Any]) -> Any:
+    annotation = _remove_time_limits(annotation)
+    try:
+        return TypeAdapter(annotation).validate_python(data, strict=False, by_alias=False, by_name=True)
+    except (ValidationError, PydanticUserError):  # A validator of a nested type objects.
+        return msgspec.convert(data, annotation, dec_hook=decode_custom)
+
+
+def _remove_time_limits(annotation: Any) -> Any:
+    if get_origin(annotation) in (Union, UnionType):
+        return reduce(or_, map(_remove_time_limits, get_args(annotation)))
+    return datetime if annotation is FutureDatetime else date if annotation is FutureDate else annotation
+
+
+def _parametrize_model(model: BaseModel, cls: type[BaseModel]) -> BaseModel:
+    """Make ``Page(...)`` fit the annotation ``Page[int]``. pydantic considers the two classes equal."""
+    if type(model) is cls.__pydantic_generic_metadata__["origin"]:
+        object.__setattr__(model, "__class__", cls)
+    return model
+
+
+def create_model(cls: type[BaseModel], values: dict[str, Any], private_names: set[str]) -> BaseModel:
+    """Create a model without validation. ``values`` has the required fields; the caller sets ``private_names``."""
+    model = cls.__new__(cls)
+    fields: dict[str, Any] = {}
+    for name, field in cls.__pydantic_fields__.items():
+        fields[name] = (
+            values[name] if name in values else field.get_default(call_default_factory=True, validated_data=fields)
+        )
+    object.__setattr__(model, "__dict__", fields)
+    object.__setattr__(model, "__pydantic_fields_set__", set())
+    if not cls.__pydantic_root_model__:
+        object.__setattr__(model, "__pydantic_extra__", {} if cls.model_config.get("extra") == "allow" else None)
+        object.__setattr__(model, "__pydantic_private__", None)
+    if not private_names.issuperset(cls.__private_attributes__):
+        model.model_post_init(None)  # sets the defaults of private attributes
+    elif cls.__private_attributes__:
+        object.__setattr__(model, "__pydantic_private__", {})
+    return model
+
+
+def has_undeclared_attributes(model: BaseModel) -> bool:
+    """Whether a validator or hook has added attributes to ``model``, which only validation would add again."""
+    cls = type(model)
+    names = vars(model).keys() - cls.__pydantic_fields__.keys() - {"__pydantic_private__"}
+    return any(not isinstance(getattr(cls, name, None), cached_property) for name in names)
+
+
+def converts_input(cls: type[BaseModel]) -> bool:
+    """Whether ``cls`` has a validator that can convert the data of another version of the class."""
+    return any(validator.info.mode != "after" for validator in cls.__pydantic_decorators__.model_validators.values())
+
+
+@cache
+def find_adapter(cls: type) -> TypeAdapter[Any] | None:
+    """The adapter of a class that pydantic can convert, such as a URL."""
+    try:
+        return TypeAdapter(cls)
+    except Exception:  # The class decides what its schema raises.
+        return None
 
 
 def _convert_values(value: Any, registered_types: tuple[type, ...]) -> Any:

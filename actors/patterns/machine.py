@@ -3,16 +3,19 @@
 from __future__ import annotations
 
 import inspect
+import math
 from collections.abc import Mapping, Sequence
 from typing import Any, ClassVar
 
 from actors.actor import Actor
 from actors.errors import ActorError
 from actors.message import Tell
-from actors.timer import Alarm
+from actors.timer import STATE_TIMEOUT, Alarm
 
 MAX_CHAIN = 100
 """Maximum number of consecutive transitions made by ``enter``, to stop endless loops."""
+STORED = 0
+"""The number of a timeout that was stored as a reminder. Such a timeout is current, or else it is not delivered."""
 
 
 class StateTimeout(Tell, wire_name="actors.machine.StateTimeout"):
@@ -43,7 +46,8 @@ class StateMachine(Actor):
     In a handler, ``self.to("open", timeout=5.0)`` changes the state after the handler has returned, and
     ``return self.postpone()`` sets the message aside until the next transition. After ``timeout`` seconds without a
     transition the machine receives ``StateTimeout``. The return value is the reply, as in any actor. An overridden
-    ``start`` must call the inherited one. With ``state: Durable[str]`` the machine continues in its stored state.
+    ``start`` must call the inherited one. With ``state: Durable[str]`` the machine continues in its stored state,
+    and its pending timeout is stored too.
     """
 
     initial: ClassVar[str]
@@ -68,13 +72,17 @@ class StateMachine(Actor):
         self.state = self.state or self.initial  # Keeps the stored state if the class has ``state: Durable[str]``.
         await self.enter("", self.state)
         await self._apply_pending_transitions()
+        if self._stores_state():
+            self._signal_overdue_timeout()
 
     async def enter(self, old: str, new: str) -> None:
         """Called after each transition, and at the start with ``old`` = "". It may call ``to`` again."""
 
     async def receive(self, message: Any) -> Any:
-        if isinstance(message, StateTimeout) and message.number != self._number:
-            return None
+        if isinstance(message, StateTimeout):
+            if message.number != self._number and not (message.number == STORED and self._stores_state()):
+                return None
+            self.timeout(None)  # Whichever of the alarm and the reminder comes first cancels the other.
         self._next = None
         result = await getattr(self, self.state)(message)
         await self._apply_pending_transitions()
@@ -95,6 +103,24 @@ class StateMachine(Actor):
         self._alarm = None
         if seconds is not None:
             self._alarm = self.context.signal_after(seconds, StateTimeout(self.state, self._number))
+        if self._stores_state():
+            if seconds is None or seconds == math.inf:
+                self.context.cancel_reminder(STATE_TIMEOUT)
+            else:
+                self.context.remind(STATE_TIMEOUT, seconds, StateTimeout(self.state, STORED))
+
+    def _stores_state(self) -> bool:
+        fields = getattr(type(self), "_durable", None)
+        return fields is not None and "state" in fields.types
+
+    def _signal_overdue_timeout(self) -> None:
+        """Handle a timeout that expired while no instance ran before the waiting messages, as an alarm would be."""
+        stored, cell = self.context._require_saver().reminders.records.get(STATE_TIMEOUT), self.context._cell
+        # After a crash, the reminder delivers the timeout, because the reminder backs off if the handler crashes again.
+        if stored is not None and stored.due <= self.context.clock.time() and not (stored.failures or cell.restarts):
+            self._number += 1
+            message = StateTimeout(self.state, self._number)
+            cell.signal(lambda cell: cell.receive(message))
 
     def postpone(self) -> Any:
         """Handle the message again after the next transition, before all newer messages: ``return self.postpone()``."""

@@ -22,6 +22,7 @@ from actors.errors import AskTimeout, Refused, StartFailed
 from actors.exit import Exit
 from actors.message import Ask, Message, Progress, Tell
 from actors.ref import Down, Ref
+from actors.report import Report
 from actors.supervision import ChildSpec, Intensity, Keyed, child, temporary
 
 MIN_SECONDS = 0.001
@@ -44,7 +45,7 @@ class PoolSize(msgspec.Struct, frozen=True):
             raise ValueError(f"expected 0 <= minimum <= maximum, found {self.minimum} and {self.maximum}")
 
 
-class PoolStatistics(msgspec.Struct, frozen=True):
+class PoolStatistics(Report, frozen=True):
     """Statistics of a pool."""
 
     workers: int

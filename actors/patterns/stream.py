@@ -13,8 +13,6 @@ import asyncio
 from collections import OrderedDict, deque
 from typing import TYPE_CHECKING, Any, cast
 
-import msgspec
-
 from actors._core import current
 from actors._core.call import PLAIN
 from actors._core.owned import start_background
@@ -24,6 +22,7 @@ from actors.mailbox import Overflow, Policy
 from actors.message import Ask, Message, Tell
 from actors.ref import Down, Ref
 from actors.remoting.errors import FrameTooLarge
+from actors.report import Report
 from actors.trace import Trace
 
 if TYPE_CHECKING:
@@ -40,7 +39,7 @@ CLOSED = "closed"
 """Reason of the ``Down`` that ``push`` raises after ``close``."""
 
 
-class StreamStatistics(msgspec.Struct, frozen=True):
+class StreamStatistics(Report, frozen=True):
     """Statistics of a stream."""
 
     queued: int

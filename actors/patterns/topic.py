@@ -20,6 +20,7 @@ from actors.mailbox import Overflow, Policy
 from actors.message import Ask, Message, Tell, Turn
 from actors.patterns.stream import CAPACITY, CREDIT, HANDLING_SECONDS, Stream
 from actors.ref import Down, Ref
+from actors.report import Report
 from actors.supervision import Keyed
 
 MAX_SUBSCRIBERS = 4096
@@ -53,7 +54,7 @@ class Unsubscribed(Tell, wire_name="actors.topic.Unsubscribed"):
     topic: Ref[Any]
 
 
-class Subscription(msgspec.Struct, frozen=True):
+class Subscription(Report, frozen=True):
     """The state of one subscription."""
 
     subscriber: Ref[Any]

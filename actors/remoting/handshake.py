@@ -24,8 +24,11 @@ from actors.remoting.security import Prover
 
 MAGIC = "podium-actors"
 LOWEST_VERSION = 1
-HIGHEST_VERSION = 3
-"""Version 2 adds chases, which detect cycles of asks. Version 3 adds the withdrawal of asks."""
+HIGHEST_VERSION = 4
+"""Version 2 adds chases, which detect cycles of asks. Version 3 adds the withdrawal of asks.
+
+Version 4 adds replies with a supplement.
+"""
 NONCE_BYTES = 32
 DIALER, ACCEPTOR = b"dialer", b"acceptor"
 

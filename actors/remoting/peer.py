@@ -12,6 +12,7 @@ import msgspec
 from actors._core.asks import CYCLE, DOWN, FULL, OK, REFUSED, TIMEOUT, TOO_LARGE, OpenAsk
 from actors._core.call import PLAIN, encode_call
 from actors.codec import Frame, Route, UrgentFrame
+from actors.encoding.supplement import unwrap
 from actors.errors import MailboxFull
 from actors.exit import MISSING, SYSTEM_STOPS
 from actors.mailbox import Policy
@@ -33,6 +34,8 @@ if TYPE_CHECKING:
     from actors.remoting.connection import NodeConnection
 
 STATUSES = (OK, REFUSED, DOWN, TIMEOUT, FULL, CYCLE)
+SUPPLEMENT_VERSION = 4
+"""The first protocol version whose replies may be wrapped with a supplement."""
 WITHDRAW_VERSION = 3
 UNHANDLED = [MISSING, SYSTEM_STOPS]
 _decode_trace = msgspec.msgpack.Decoder(Trace).decode
@@ -139,6 +142,8 @@ class Peer:
             self._send_reply(status, correlation, body)
 
     def _send_reply(self, status: int, correlation: int, body: bytes) -> None:
+        if self.version < SUPPLEMENT_VERSION:
+            body, _ = unwrap(body)
         if len(body) + wire.REPLY_HEAD.size > self.frame_bytes:
             status, body = self._build_too_large_reply(
                 f"the reply takes {len(body)} bytes, expected at most {self.frame_bytes}"

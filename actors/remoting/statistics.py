@@ -2,10 +2,10 @@
 
 from __future__ import annotations
 
-import msgspec
+from actors.report import Report
 
 
-class PeerStatistics(msgspec.Struct, frozen=True):
+class PeerStatistics(Report, frozen=True):
     node: str
     credit: int
     """Bytes of messages that may be sent now; at 0 or less, messages wait."""
@@ -24,7 +24,7 @@ class PeerStatistics(msgspec.Struct, frozen=True):
     """Local actors that the peer watches."""
 
 
-class RemotingStatistics(msgspec.Struct, frozen=True):
+class RemotingStatistics(Report, frozen=True):
     connections: int
     """Includes connections in their handshake and those being closed."""
     handshakes: int

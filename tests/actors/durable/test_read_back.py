@@ -179,7 +179,7 @@ async def test_a_field_that_can_never_be_read_back_is_refused_at_spawn(annotatio
     [
         (int | None, 2.5, "Expected `int | null`, got `float`"),
         (list[Base] | None, [Derived(1)], "Derived would be read back as Base"),
-        (Person | None, Employee(name="ann"), "Employee would be read back as Person"),
+        (Any, Employee(name="ann"), "Employee would be read back as dict"),
     ],
 )
 async def test_a_value_that_would_change_is_refused_with_its_cause(annotation: Any, value: Any, cause: str) -> None:
@@ -198,16 +198,16 @@ async def test_nan_is_stored() -> None:
 
 
 @pytest.mark.parametrize(("month", "day", "fold"), [(1, 10, 0), (10, 31, 0), (10, 31, 1), (3, 28, 0)])
-async def test_a_local_time_keeps_its_instant_even_when_the_clocks_change(month: int, day: int, fold: int) -> None:
+async def test_a_local_time_keeps_its_zone_even_when_the_clocks_change(month: int, day: int, fold: int) -> None:
     """SEMANTICS 22.11"""
     store, local_time = MemoryStore(), datetime(2027, month, day, 2, 30, fold=fold, tzinfo=ZoneInfo("Europe/Berlin"))
     await write_value(store, list[datetime], [local_time], [])
     (loaded,) = await read_value(store, list[datetime], [])
-    assert (loaded, loaded.tzinfo) == (local_time.astimezone(UTC), UTC)
+    assert repr(loaded) == repr(local_time)
     store = MemoryStore()
     await write_value(store, list[Person], [Person(name="ann", born=local_time)], [])
     (person,) = await read_value(store, list[Person], [])
-    assert person.born.timestamp() == local_time.timestamp()
+    assert repr(person.born) == repr(local_time)
 
 
 class Login(pydantic.BaseModel, strict=True):

@@ -129,3 +129,7 @@ async def spawned_with_keywords(system: System) -> None:
     assert_type(await system.spawn(child(Meter, room="hall"), name="meter"), Sums)
     assert_type(await system.spawn(Meter, kwargs={"room": "hall"}, name="meter"), Sums)
     assert_type(await system.spawn(Keyed(Meter), node=["one", "two"]), Sums)
+
+
+async def work_with_a_typed_ref(jobs: Sums) -> None:
+    assert_type(await submit(jobs, Total()), Job[int])

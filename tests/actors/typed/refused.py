@@ -5,7 +5,7 @@ This file is never run.
 
 from __future__ import annotations
 
-from actors import Actor, Ask, Context, Keyed, Ref, System, child
+from actors import Actor, Ask, Context, Keyed, Ref, System, child, submit
 from tests.actors.typed.accepted import Add, Counter, Meter, Names, Other, Sums, Total
 
 
@@ -13,6 +13,7 @@ async def another_message(counter: Sums) -> None:
     await counter.tell(Other())  # refused: arg-type
     counter.tell_nowait(Other())  # refused: arg-type
     await counter.ask(Names("a"))  # refused: arg-type
+    await submit(counter, Names("a"))  # refused: misc
 
 
 async def the_wrong_way_to_send(counter: Sums) -> None:

@@ -1,0 +1,75 @@
+"""Warns about names under which stored state, reminders or jobs would not be found after a restart."""
+
+from __future__ import annotations
+
+import os
+import re
+
+from actors._core.cell import Cell
+from actors.durable.journal import Journal
+from actors.durable.key import has_generated_name
+from actors.durable.store import Change
+from actors.log import log, warn_once
+from actors.supervision import Keyed
+
+LEFT_PREFIX = "//left/"
+"""``//left/<path>//<system>`` exists while a stopped system has unfinished jobs that only it can run."""
+REMEDY = "give the system a name that it keeps, or run the actor under a Keyed, whose keys any system takes over"
+
+_RANDOM_PART = re.compile(
+    r"(?<![0-9a-z])(?=[a-f]*\d)(?=\d*[a-f])[0-9a-f]{6,}(?![0-9a-z])"  # a token, a UUID or the ID of a container
+    r"|\d{6}"  # a random number or a time
+    r"|-[b-df-hj-np-tv-z2-9]{8,10}-[b-df-hj-np-tv-z2-9]{5}$"  # a pod of a Deployment
+)
+
+
+def warn_about_unstable_key(cell: Cell, *, is_queue: bool = False) -> None:
+    """Warn if the next run of the program will probably store the state of ``cell`` under another key."""
+    system = cell.system
+    if system.state_keys:  # In a worker process, the parent's names decide.
+        return
+    if belongs_to_one_system(cell) and _looks_random(system.name):
+        cause = f"it belongs to the system {system.name!r}, whose name looks random: {REMEDY}"
+        _warn(cell, cause)
+    ancestor = cell
+    while ancestor.parent is not None:
+        if isinstance(ancestor.parent.spec.factory, Keyed):
+            pass  # The application chooses its keys, and due work starts them.
+        elif has_generated_name(ancestor):
+            _warn(cell, f"the number in {ancestor.path!r} depends on the order of spawning: give that actor a name")
+        elif is_queue and _looks_random(ancestor.name):
+            _warn(cell, f"the name {ancestor.name!r} looks random: use the same name in each run")
+        ancestor = ancestor.parent
+
+
+def belongs_to_one_system(cell: Cell) -> bool:
+    """Whether the store is shared, but other systems never take over the state of ``cell``."""
+    return cell.system.claims is not None and not cell.system.claims.holds(cell)
+
+
+async def warn_about_left_jobs(cell: Cell, journal: Journal) -> None:
+    """Name the stopped systems that have unfinished jobs at the path of ``cell``."""
+    prefix = f"{LEFT_PREFIX}{cell.path}//"
+    for key, _ in await journal.scan(prefix):
+        name = key.removeprefix(prefix)
+        if name == cell.system.name:
+            journal.write(Change(key, b""))
+        else:
+            event = "stored jobs wait until a stopped system starts again under its name"
+            log.warning(event, actor=cell.path, system=name, remedy=REMEDY)
+
+
+def record_left_jobs(cell: Cell, journal: Journal) -> None:
+    """Tell the systems that start later that ``cell`` has stopped with unfinished jobs."""
+    journal.write(Change(f"{LEFT_PREFIX}{cell.path}//{cell.system.name}", b"\xc3"))
+
+
+def _looks_random(name: str) -> bool:
+    has_process_id = os.getpid() > 99 and str(os.getpid()) in re.findall(r"\d+", name)  # Replicas have small numbers.
+    return has_process_id or bool(_RANDOM_PART.search(name.lower()))
+
+
+def _warn(cell: Cell, cause: str) -> None:
+    warn_once(
+        "stored state and work may not be found after a restart", (cell.kind, cause), actor=cell.path, cause=cause
+    )

@@ -1,0 +1,139 @@
+"""The classes that an annotation permits. A decoder creates instances of no other classes that its data names."""
+
+from __future__ import annotations
+
+import dataclasses
+import types
+import zlib
+from collections.abc import Iterator
+from contextlib import suppress
+from datetime import datetime, time
+from functools import cache
+from typing import Annotated, Any, Literal, Union, get_args, get_origin, get_type_hints
+
+from actors.encoding.custom_types import Address, is_pydantic_model, is_record
+
+
+class DeclaredClasses:
+    """The classes in ``annotation`` and in the annotations of their fields, and the subclasses of these classes."""
+
+    def __init__(self, annotation: Any) -> None:
+        self._annotation = annotation
+        self._by_name: dict[str, type] = {}
+        self._undeclared: set[type] = set()
+        classes = list(_iter_classes(annotation, with_subclasses=False))
+        self.needs_supplement = any(cls in (datetime, time) or is_pydantic_model(cls) for cls in classes)
+        """Whether msgspec alone may lose a part of a value that fits the annotation."""
+        records = [cls for cls in classes if cls is not annotation and is_record(cls)]
+        self.has_subclassed_record = any(sub not in classes for cls in records for sub in iter_subclasses(cls))
+
+    def __contains__(self, cls: type) -> bool:
+        name = format_class_name(cls)
+        if self._by_name.get(name) is not cls and cls not in self._undeclared:
+            self._refresh()
+            if self._by_name.get(name) is not cls:
+                self._undeclared.add(cls)
+        return self._by_name.get(name) is cls
+
+    def find(self, name: str) -> type | None:
+        """The class called ``name``, or else the only class that has this name in another module."""
+        if name not in self._by_name:
+            self._refresh()
+        if name in self._by_name:
+            return self._by_name[name]
+        moved = [cls for cls in self._by_name.values() if cls.__qualname__ == name.partition(":")[2]]
+        return moved[0] if len(moved) == 1 else None
+
+    def _refresh(self) -> None:
+        """Include the subclasses that were defined meanwhile. Of two classes with one name, the annotated one wins."""
+        classes = [*_iter_classes(self._annotation, True), *_iter_classes(self._annotation, False)]
+        self._by_name = {format_class_name(cls): cls for cls in classes}
+
+
+def format_class_name(cls: type) -> str:
+    return f"{cls.__module__}:{cls.__qualname__}"
+
+
+def iter_subclasses(cls: type) -> Iterator[type]:
+    """All classes that derive from ``cls``, the older of two siblings first."""
+    subclasses: list[type] = type.__subclasses__(cls)
+    for subclass in subclasses:
+        yield subclass
+        yield from iter_subclasses(subclass)
+
+
+@cache
+def compute_field_signatures(cls: type) -> dict[str, int]:
+    """A checksum of the type of each field, which shows whether a writer and a reader agree on the type."""
+    return {name: zlib.crc32(_describe_type(hint).encode()) for name, hint in _read_field_types(cls).items()}
+
+
+def _describe_type(annotation: Any) -> str:
+    """A description that depends neither on modules nor on the way in which a union is written."""
+    origin, arguments = get_origin(annotation), get_args(annotation)
+    if origin is None:
+        return getattr(annotation, "__name__", None) or repr(annotation)
+    if origin is Annotated:
+        return _describe_type(arguments[0])
+    if origin in (Union, types.UnionType):
+        return "|".join(sorted(map(_describe_type, arguments)))
+    return f"{_describe_type(origin)}[{','.join(map(_describe_type, arguments))}]"
+
+
+def _iter_classes(annotation: Any, with_subclasses: bool) -> Iterator[type]:
+    pending, visited = [annotation], {}
+    for hint in pending:
+        if id(hint) in visited:
+            continue
+        visited[id(hint)] = hint
+        origin = get_origin(hint)
+        if origin is not None:
+            arguments = get_args(hint)
+            if origin is Annotated:
+                pending.append(arguments[0])
+            elif origin is Literal:
+                pending += map(type, arguments)
+            else:
+                pending += [origin, *arguments] if _holds_arguments(origin) else [origin]
+        elif isinstance(hint, type):
+            yield hint
+            pending += _list_member_types(hint)
+            if with_subclasses and hint.__module__ not in ("builtins", "typing", "abc", "collections.abc"):
+                pending += type.__subclasses__(hint)
+        else:  # a type variable, a ``NewType`` or a type alias
+            pending += [getattr(hint, name, None) for name in ("__bound__", "__supertype__", "__value__")]
+            pending += getattr(hint, "__constraints__", ())
+
+
+def _holds_arguments(origin: Any) -> bool:
+    """Whether the values of a generic type contain values of its arguments. A ``Ref`` contains no messages."""
+    return not (isinstance(origin, type) and issubclass(origin, Address | type))
+
+
+def _list_member_types(cls: type) -> list[Any]:
+    hints = list(_read_field_types(cls).values())
+    if is_pydantic_model(cls):
+        model: Any = cls
+        generic = model.__pydantic_generic_metadata__
+        hints += [generic["origin"], *generic["args"]]
+        if model.__private_attributes__ or model.model_config.get("extra") == "allow":
+            names = (*model.__private_attributes__, "__pydantic_extra__")
+            hints += [hint for name, hint in _read_hints(cls).items() if name in names]
+    elif issubclass(cls, BaseException):
+        hints += [hint for base in cls.__mro__ for hint in _read_hints(vars(base).get("__init__")).values()]
+    return hints
+
+
+def _read_field_types(cls: type) -> dict[str, Any]:
+    if is_pydantic_model(cls):
+        return {name: field.annotation for name, field in cls.model_fields.items()}  # type: ignore[attr-defined]
+    if dataclasses.is_dataclass(cls):
+        hints = _read_hints(cls)
+        return {field.name: hints.get(field.name, field.type) for field in dataclasses.fields(cls)}
+    return _read_hints(cls) if is_record(cls) or issubclass(cls, dict | BaseException) else {}
+
+
+def _read_hints(owner: Any) -> dict[str, Any]:
+    with suppress(NameError, TypeError, AttributeError):  # A name may be imported for type checkers only.
+        return get_type_hints(owner)
+    return dict(getattr(owner, "__annotations__", {}))

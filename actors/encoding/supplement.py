@@ -1,0 +1,95 @@
+"""Where a body keeps its *supplement*: the encoded parts of a value that its *plain* form loses.
+
+The plain form is what msgspec writes. Earlier releases read only that form, so a supplement goes where they ignore it:
+
+- in a struct or dataclass, under an additional first key;
+- in a pydantic model, as an additional name in its list of unset fields;
+- otherwise both parts are *wrapped* in an extension type, and are split before an earlier release can see them.
+"""
+
+from __future__ import annotations
+
+import msgspec
+
+WRAPPED = 2
+"""MessagePack extension type of a plain form with its supplement."""
+UNSET_KEY = "//unset"
+"""The key under which an encoded model lists the fields that are not in its ``model_fields_set``."""
+KEY = "//exact"
+
+_EXT_32 = b"\xc9"
+_FIXED_MAP, _MAP_16 = 0x80, 0xDE
+_encode = msgspec.msgpack.encode
+_ENCODED_KEY = _encode(KEY)
+_BIN_32 = b"\xc6"
+_decode_map = msgspec.msgpack.Decoder(dict[str, msgspec.Raw]).decode
+_decode_unset = msgspec.msgpack.Decoder(list).decode
+
+
+def wrap(plain: bytes, supplement: bytes) -> bytes:
+    """Join the two parts of a value of any type."""
+    if not supplement:
+        return plain
+    size = 4 + len(plain) + len(supplement)
+    return b"".join((_EXT_32, size.to_bytes(4), bytes([WRAPPED]), len(plain).to_bytes(4), plain, supplement))
+
+
+def unwrap(body: bytes) -> tuple[bytes, bytes]:
+    """The plain form and the supplement, which is empty if ``body`` is not wrapped."""
+    if body[:1] != _EXT_32 or body[5:6] != bytes([WRAPPED]):
+        return body, b""
+    return split_extension(body[6:])
+
+
+def split_extension(data: bytes) -> tuple[bytes, bytes]:
+    end = 4 + int.from_bytes(data[:4])
+    return data[4:end], data[end:]
+
+
+def add_to_record(plain: bytes, supplement: bytes) -> bytes:
+    """Add the supplement to a struct or dataclass that is encoded as a map."""
+    count, start = (int.from_bytes(plain[1:3]), 3) if plain[0] == _MAP_16 else (plain[0] - _FIXED_MAP, 1)
+    entry = (_ENCODED_KEY, _BIN_32, len(supplement).to_bytes(4), supplement)
+    return b"".join((bytes([_MAP_16]), (count + 1).to_bytes(2), *entry, plain[start:]))
+
+
+def split_record(body: bytes) -> tuple[bytes, bytes]:
+    """The inverse of ``add_to_record``. The supplement is empty if there is none."""
+    if body[3 : 3 + len(_ENCODED_KEY)] != _ENCODED_KEY or body[0] != _MAP_16:
+        return body, b""
+    start = 3 + len(_ENCODED_KEY) + len(_BIN_32) + 4
+    end, count = start + int.from_bytes(body[start - 4 : start]), max(0, int.from_bytes(body[1:3]) - 1)
+    head = bytes([_FIXED_MAP + count]) if count < 16 else bytes([_MAP_16]) + count.to_bytes(2)
+    return head + body[end:], body[start:end]
+
+
+def add_to_model(plain: bytes, supplement: bytes) -> bytes:
+    """Add the supplement to a pydantic model. Wraps a model whose output format is not a map of names."""
+    try:
+        fields = _decode_map(plain)
+    except msgspec.ValidationError:
+        return wrap(plain, supplement)
+    unset = _decode_unset(fields[UNSET_KEY]) if UNSET_KEY in fields else []
+    return _encode({**fields, UNSET_KEY: [*unset, supplement]})
+
+
+def split_any(body: bytes) -> tuple[bytes, bytes]:
+    """The plain form and the supplement of a value whose class is not known, whichever function has joined them."""
+    for split in (unwrap, split_record, _split_model):
+        plain, supplement = split(body)
+        if supplement:
+            return plain, supplement
+    return body, b""
+
+
+def _split_model(body: bytes) -> tuple[bytes, bytes]:
+    if UNSET_KEY.encode() not in body:
+        return body, b""
+    try:
+        fields = _decode_map(body)
+        *unset, supplement = _decode_unset(fields.pop(UNSET_KEY))
+    except (msgspec.ValidationError, KeyError, ValueError):
+        return body, b""
+    if not isinstance(supplement, bytes):
+        return body, b""
+    return _encode({**fields, UNSET_KEY: unset} if unset else fields), supplement

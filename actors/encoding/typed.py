@@ -1,0 +1,296 @@
+"""The codec for the values of one annotation: adds and applies supplements, and warns about what is still lost.
+
+A supplement is a list of *corrections*. Each has the position of a time or a model in the plain form, a checksum of the
+data at that position, and the exact form. If an earlier release or a migration changes the data, the checksum no longer
+matches, and the data is decoded as it is.
+"""
+
+from __future__ import annotations
+
+import dataclasses
+import zlib
+from collections.abc import Callable, Iterator
+from contextlib import suppress
+from datetime import UTC, datetime, time
+from functools import cached_property, lru_cache
+from typing import Any, NamedTuple
+
+import msgspec
+
+from actors.encoding import supplement as placement
+from actors.encoding.custom_types import (
+    decode_custom_value,
+    decode_stored_value,
+    find_registered_base,
+    is_pydantic_model,
+)
+from actors.encoding.declared import DeclaredClasses
+from actors.encoding.difference import Comparison, warn_about_change
+from actors.encoding.exact import ExactReader, ExactWriter, Inexact
+from actors.log import warn_once
+
+CHECKED_BYTES = 64 << 10
+"""The first values of each type, up to this total size in a process, are decoded again to look for changes."""
+MIN_CHECKED_BYTES = 512
+"""A smaller value counts as this size, so that at most 128 values of a type are checked."""
+
+Position = tuple[int, ...]
+"""The indexes that lead to a part of the plain form. The keys and values of a map are numbered alternately."""
+
+
+class Formats(NamedTuple):
+    """The functions of one system, which know its refs."""
+
+    encode: Callable[[Any], bytes]
+    build_decoder: Callable[[Any], Callable[[bytes], Any]]
+    decode_untyped: Callable[[bytes], Any]
+
+
+class TypeFacts:
+    """What all systems of a process know about an annotation."""
+
+    def __init__(self, annotation: Any) -> None:
+        self.declared = DeclaredClasses(annotation)
+        self.unchecked_bytes = CHECKED_BYTES
+
+
+@lru_cache(maxsize=4096)
+def _find_facts(annotation: Any, subject: str) -> TypeFacts:
+    return TypeFacts(annotation)
+
+
+class TypedCodec:
+    """Encodes and decodes values of ``annotation``. ``subject`` is their name in warnings."""
+
+    def __init__(self, formats: Formats, annotation: Any, subject: str) -> None:
+        self._formats = formats
+        self._annotation = annotation
+        self._subject = subject
+        self._decode_plain: Callable[[bytes], Any] | None = None
+        try:
+            self._facts = _find_facts(annotation, subject)
+        except TypeError:  # The annotation has metadata that is not hashable.
+            self._facts = TypeFacts(annotation)
+        self._declared = self._facts.declared
+        self.needs_supplement = self._declared.needs_supplement
+
+    def get_plain_decoder(self) -> Callable[[bytes], Any]:
+        """Raises ``TypeError`` if msgspec does not support the annotation."""
+        if self._decode_plain is None:
+            self._decode_plain = self._formats.build_decoder(self._annotation)
+        return self._decode_plain
+
+    # Encoding
+
+    def encode_parts(self, value: Any) -> tuple[bytes, bytes]:
+        """The plain form and the supplement, which is empty if the plain form loses nothing."""
+        plain = self._formats.encode(value)
+        if not self.needs_supplement or self._has_only_plain_times(value):
+            return plain, b""
+        writer = ExactWriter(self._declared)
+        try:
+            corrections = self._list_corrections(writer, value, plain)
+            supplement = self._formats.encode(corrections) if corrections else b""
+        except Exception:  # For example, a model is the key of a dictionary. The value is accepted all the same.
+            supplement, writer.complete = b"", False
+        if not writer.complete:
+            self.check(value, plain, supplement)
+        return plain, supplement
+
+    def encode_wrapped(self, value: Any) -> bytes:
+        """Encode a reply or a durable field."""
+        return placement.wrap(*self.encode_parts(value))
+
+    def encode_embedded(self, value: Any) -> bytes:
+        """Encode a message or an event, which earlier releases must be able to decode as a whole."""
+        plain, supplement = self.encode_parts(value)
+        if not supplement:
+            return plain
+        if is_pydantic_model(type(value)):
+            return placement.add_to_model(plain, supplement)
+        if _ignores_unknown_keys(type(value)):
+            return placement.add_to_record(plain, supplement)
+        self.check(value, plain, b"")
+        return plain
+
+    def _has_only_plain_times(self, value: Any) -> bool:
+        """A shortcut for the usual case: the times of a message are in its own fields, and are in UTC or naive."""
+        if self._supplemented_fields is None:
+            return False
+        for name in self._supplemented_fields:
+            item = getattr(value, name, value)
+            if item is not None and (type(item) is not datetime or _loses_zone(item)):
+                return False
+        return True
+
+    @cached_property
+    def _supplemented_fields(self) -> list[str] | None:
+        cls = self._annotation
+        with suppress(NameError):
+            if isinstance(cls, type) and issubclass(cls, msgspec.Struct):
+                fields = msgspec.structs.fields(cls)
+                return [field.name for field in fields if DeclaredClasses(field.type).needs_supplement]
+        return None
+
+    def _list_corrections(self, writer: ExactWriter, value: Any, plain: bytes) -> list[Any]:
+        tree = msgspec.to_builtins(value, builtin_types=_KEPT_TYPES, enc_hook=_Custom)
+        parts = list(_iter_lossy_parts(tree, ()))
+        if not parts:
+            return []
+        corrections, plain_parts = [], _find_parts(self._formats.decode_untyped(plain), [part[0] for part in parts])
+        for position, part in parts:
+            data = plain_parts[position]
+            try:
+                exact = writer.write(part) if isinstance(part, datetime | time) else writer.write_model(part, data)
+            except Inexact:
+                writer.complete = False
+            else:
+                corrections.append((position, zlib.crc32(self._formats.encode(data)), exact))
+        return corrections
+
+    def update_checksums(self, plain: bytes, supplement: bytes) -> bytes:
+        """Make ``supplement`` apply to its plain form again, after entries were appended to the maps of that form."""
+        if not supplement:
+            return b""
+        corrections = {tuple(position): exact for position, _, exact in self._formats.decode_untyped(supplement)}
+        parts = _find_parts(self._formats.decode_untyped(plain), list(corrections))
+        encode = self._formats.encode
+        return encode([(position, zlib.crc32(encode(data)), corrections[position]) for position, data in parts.items()])
+
+    # Looking for changes
+
+    @property
+    def is_checked(self) -> bool:
+        """Whether ``check_sample`` still looks at values."""
+        return self._facts.unchecked_bytes > 0
+
+    def check_sample(self, value: Any, body: bytes) -> None:
+        """Check one of the first values. All are checked if a field's class has subclasses, which would be lost."""
+        if not self._declared.has_subclassed_record:
+            self._facts.unchecked_bytes -= max(MIN_CHECKED_BYTES, len(body))
+        is_changed = len(body) <= CHECKED_BYTES and not self.check(value, *placement.split_any(body))
+        if is_changed and self._declared.has_subclassed_record:
+            self._facts.unchecked_bytes -= MIN_CHECKED_BYTES
+
+    def check(self, value: Any, plain: bytes, supplement: bytes) -> bool:
+        """Warn and return False if ``value`` would be decoded as another value."""
+        try:
+            decoded = self.decode_parts(plain, supplement)
+            difference = Comparison(self._formats.encode, for_warning=True).find_difference(value, decoded)
+        except Exception:  # The receiver reports a value that it cannot decode.
+            return True
+        if difference is not None:
+            warn_about_change(self._subject + difference.path, difference.cause)
+        return difference is None
+
+    # Decoding
+
+    def decode_wrapped(self, body: bytes) -> Any:
+        return self.decode_parts(*placement.unwrap(body))
+
+    def decode_message(self, body: bytes) -> Any:
+        return self.decode_parts(*placement.split_record(body))
+
+    def decode_parts(self, plain: bytes, supplement: bytes) -> Any:
+        """Raises ``msgspec.MsgspecError`` if the plain form does not fit the annotation."""
+        if supplement:
+            with suppress(msgspec.MsgspecError, ValueError, TypeError):  # The plain decoder names the cause.
+                tree = self._apply_corrections(self._formats.decode_untyped(plain), supplement)
+                return msgspec.convert(tree, self._annotation, dec_hook=decode_custom_value)
+        return self.get_plain_decoder()(plain)
+
+    def decode_stored(self, plain: bytes, supplement: bytes) -> Any:
+        """Like ``decode_parts``, but also accept a model without a supplement that was valid when it was stored."""
+        try:
+            return self.decode_parts(plain, supplement)
+        except msgspec.ValidationError as error:
+            if not self.needs_supplement:
+                raise
+            try:
+                tree = self._formats.decode_untyped(plain)
+                value = msgspec.convert(tree, self._annotation, dec_hook=decode_stored_value)
+            except (msgspec.MsgspecError, ValueError, TypeError):
+                raise error from None
+        warn_once("a stored value no longer passes validation, and is kept", self._subject, field=self._subject)
+        return value
+
+    def _apply_corrections(self, tree: Any, supplement: bytes) -> Any:
+        corrections = {tuple(position): rest for position, *rest in self._formats.decode_untyped(supplement)}
+        reader, replacements = ExactReader(self._declared), {}
+        for position, data in _find_parts(tree, list(corrections)).items():
+            checksum, exact = corrections[position]
+            if zlib.crc32(self._formats.encode(data)) == checksum:
+                try:
+                    replacements[position] = reader.read(exact, data)
+                except Inexact as error:
+                    warn_about_change(self._subject, str(error).partition("\n")[0])
+        return _replace_parts(tree, replacements) if replacements else tree
+
+
+class _Custom:
+    """Stands for a value that msgspec does not know, so that ``to_builtins`` leaves the value as it is."""
+
+    __slots__ = ("value",)
+
+    def __init__(self, value: Any) -> None:
+        self.value = value
+
+
+_KEPT_TYPES = (_Custom, datetime, time, bytes, bytearray, memoryview)
+
+
+def _loses_zone(value: datetime | time) -> bool:
+    return bool(value.fold) or (value.tzinfo is not None and value.tzinfo is not UTC)
+
+
+def _ignores_unknown_keys(cls: Any) -> bool:
+    config = getattr(cls, "__struct_config__", None)
+    if config is None:
+        return dataclasses.is_dataclass(cls) or hasattr(cls, "__attrs_attrs__")
+    return not (config.array_like or config.forbid_unknown_fields)
+
+
+def _list_children(node: Any) -> list[Any] | tuple[Any, ...]:
+    if isinstance(node, dict):
+        return [part for item in node.items() for part in item]
+    return node if isinstance(node, list | tuple) else ()
+
+
+def _iter_lossy_parts(node: Any, position: Position) -> Iterator[tuple[Position, Any]]:
+    if isinstance(node, _Custom):
+        if is_pydantic_model(type(node.value)) and find_registered_base(type(node.value)) is None:
+            yield position, node.value
+    elif isinstance(node, datetime | time):
+        if _loses_zone(node):
+            yield position, node
+    else:
+        for index, child in enumerate(_list_children(node)):
+            if not isinstance(child, str | int | float):
+                yield from _iter_lossy_parts(child, (*position, index))
+
+
+def _find_parts(tree: Any, positions: list[Position]) -> dict[Position, Any]:
+    """The data at those of ``positions`` that exist."""
+    children: dict[Position, Any] = {}
+    parts = {}
+    for position in positions:
+        node = tree
+        with suppress(IndexError):
+            for depth, index in enumerate(position):
+                if position[:depth] not in children:
+                    children[position[:depth]] = _list_children(node)
+                node = children[position[:depth]][index]
+            parts[position] = node
+    return parts
+
+
+def _replace_parts(node: Any, replacements: dict[Position, Any]) -> Any:
+    if () in replacements:
+        return replacements[()]
+    by_child: dict[int, dict[Position, Any]] = {}
+    for position, value in replacements.items():
+        by_child.setdefault(position[0], {})[position[1:]] = value
+    children = list(_list_children(node))
+    for index, inner in by_child.items():
+        children[index] = _replace_parts(children[index], inner)
+    return dict(zip(children[::2], children[1::2], strict=True)) if isinstance(node, dict) else type(node)(children)

@@ -1,0 +1,27 @@
+"""Fixtures for the tests of the actor library."""
+
+import pytest
+from structlog.testing import capture_logs
+
+
+@pytest.fixture
+def warnings():
+    """A live view of the warnings that the library logs during the test."""
+    with capture_logs() as entries:
+        yield WarningList(entries)
+
+
+class WarningList:
+    def __init__(self, entries):
+        self._entries = entries
+
+    def __iter__(self):
+        return (entry for entry in self._entries if entry["log_level"] == "warning")
+
+    def __eq__(self, other):
+        return list(self) == other
+
+    __hash__ = None
+
+    def __repr__(self):
+        return repr(list(self))

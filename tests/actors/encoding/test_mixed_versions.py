@@ -1,0 +1,56 @@
+"""This tree and the last release read each other's stores, and exchange messages."""
+
+import os
+import subprocess
+import sys
+import tempfile
+from pathlib import Path
+
+import pytest
+
+pytestmark = pytest.mark.slow
+
+RELEASE = "b3de7e72"
+CURRENT_TREE = Path(__file__).parents[3]
+PROGRAM = Path(__file__).with_name("mixed_versions.py")
+
+
+@pytest.fixture(scope="module")
+def trees(tmp_path_factory):
+    """The directories that contain the package ``actors``."""
+    archive = subprocess.run(["git", "-C", CURRENT_TREE, "archive", RELEASE, "actors"], capture_output=True)
+    if archive.returncode:
+        pytest.skip(f"the commit {RELEASE} is not in this clone; `git fetch --unshallow` gets it")
+    tree = tmp_path_factory.mktemp("release")
+    subprocess.run(["tar", "-x", "-C", tree], input=archive.stdout, check=True)
+    return {"release": tree, "current": CURRENT_TREE}
+
+
+def start(tree, *arguments, **variables):
+    environment = {**os.environ, "PYTHONPATH": str(tree), **variables}
+    command, pipe = [sys.executable, PROGRAM, *arguments], subprocess.PIPE
+    return subprocess.Popen(command, env=environment, stdin=pipe, stdout=pipe, stderr=pipe, text=True)
+
+
+def run(tree, *arguments, **variables):
+    with start(tree, *arguments, **variables) as process:
+        output, errors = process.communicate()
+    assert process.returncode == 0, errors
+    return output
+
+
+@pytest.mark.parametrize(
+    ("writer", "reader", "variables"), [("release", "current", {"OFFERS_EXPIRED": "1"}), ("current", "release", {})]
+)
+def test_state_events_reminders_and_jobs_of_the_other_version_open(trees, tmp_path, writer, reader, variables):
+    """SEMANTICS 22.9, 22.15"""
+    run(trees[writer], "write", tmp_path / "shop.db")
+    assert run(trees[reader], "read", tmp_path / "shop.db", **variables) == "['1', '2', '3'] True\n"
+
+
+@pytest.mark.parametrize(("server", "client"), [("release", "current"), ("current", "release")])
+def test_systems_of_both_versions_exchange_messages_replies_refusals_and_jobs(trees, server, client):
+    with tempfile.TemporaryDirectory() as folder, start(trees[server], "serve", f"{folder}/socket") as process:
+        assert process.stdout.readline() == "ready\n", process.stderr.read()
+        run(trees[client], "call", f"{folder}/socket")
+        process.communicate()
