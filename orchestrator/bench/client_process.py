@@ -15,6 +15,7 @@ import sys
 
 import aiohttp
 
+from actors.tasks import RequestTasks
 from orchestrator.apimachinery.status_error import StatusError
 from orchestrator.bench.cell import BenchmarkCell
 from orchestrator.bench.failure import BenchmarkError
@@ -30,21 +31,15 @@ from orchestrator.cluster.host.loop import create_event_loop
 async def run_client(kubeconfig: str, cell: BenchmarkCell) -> None:
     transport = HttpTransport(load_kubeconfig(kubeconfig))
     session = BenchmarkSession(cell, Client(transport), transport)
-    tasks: list[asyncio.Task[None]] = []
     try:
         await session.wait_for_cluster()
         monitors = (session.watch_pods(), session.probe_api_latency(), session.detect_unschedulable_pods())
-        tasks = [asyncio.create_task(monitor) for monitor in monitors]
-        rounds_task = asyncio.create_task(run_rounds(session))
-        tasks.append(rounds_task)
-        await asyncio.wait(tasks, return_when=asyncio.FIRST_COMPLETED)
-        for task in tasks:
-            if task.done():
-                task.result()
+        async with RequestTasks(Exception) as tasks:
+            for work in (*monitors, run_rounds(session)):
+                tasks.start(work, "benchmark client")
+            for ended in await tasks.wait_for_first():
+                ended.result()
     finally:
-        for task in tasks:
-            task.cancel()
-        await asyncio.gather(*tasks, return_exceptions=True)
         await transport.close()
 
 

@@ -15,6 +15,7 @@ from datetime import UTC, datetime
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
+from actors.tasks import RequestTasks
 from orchestrator.cli.errors import CommandError
 from orchestrator.cli.remote import session as sessions
 from orchestrator.cli.remote.connection import ApiError
@@ -178,9 +179,7 @@ async def _run_command(cluster: Cluster, command_line: list[str], namespace: str
             command = await asyncio.create_subprocess_exec(*command_line, env=environment)
         except OSError as error:
             raise CommandError(f"podium fork: cannot run {command_line[0]}: {error.strerror}", code=127) from error
-        clock_task = asyncio.create_task(advance_time_for_clients(cluster))
-        try:
+        async with RequestTasks() as tasks:
+            tasks.start(advance_time_for_clients(cluster), "time of the fork")
             code = await command.wait()
-        finally:
-            clock_task.cancel()
         return code if code >= 0 else 128 - code

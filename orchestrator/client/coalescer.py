@@ -12,6 +12,7 @@ from collections.abc import Iterator
 from itertools import chain, islice
 
 from actors import Ref
+from actors.tasks import RequestTasks
 from orchestrator.client.protocol import MAX_BATCH_REQUESTS, Batch, BatchReply, BatchRequest, Response
 
 _PendingBatch = tuple[Batch, "asyncio.Future[list[Response]]"]
@@ -30,7 +31,7 @@ class BatchCoalescer:
         self._api = api
         self._context = contextvars.copy_context()
         self._waiting: list[_PendingBatch] = []
-        self._send_tasks: set[asyncio.Task[None]] = set()
+        self._send_tasks = RequestTasks()
 
     def send(self, batch: Batch, timeout_seconds: float) -> asyncio.Future[list[Response]]:
         """Queue ``batch``. The future gets its responses in order, or the error of the ask to the API server.
@@ -47,9 +48,7 @@ class BatchCoalescer:
     def _flush_pending(self, timeout_seconds: float) -> None:
         waiting, self._waiting = self._waiting, []
         for group in _split_into_messages(waiting):
-            task = asyncio.get_running_loop().create_task(self._send_and_distribute(group, timeout_seconds))
-            self._send_tasks.add(task)
-            task.add_done_callback(self._send_tasks.discard)
+            self._send_tasks.start(self._send_and_distribute(group, timeout_seconds), "coalesced batches")
 
     async def _send_and_distribute(self, group: list[_PendingBatch], timeout_seconds: float) -> None:
         """Send one message, and give each caller its responses; skip callers that have stopped waiting."""

@@ -17,6 +17,7 @@ import orjson
 from yarl import URL
 
 from actors import Ref
+from actors.tasks import BackgroundTasks
 from orchestrator.apimachinery import errors
 from orchestrator.apimachinery.encoded import Object, decode_part, encode, encode_part
 from orchestrator.apimachinery.status_error import needs_new_list
@@ -81,7 +82,7 @@ class HttpTransport:
         self._access = access
         self._timeout = aiohttp.ClientTimeout(total=timeout_seconds)
         self._session: aiohttp.ClientSession | None = None
-        self._watches: dict[int, asyncio.Task[None]] = {}
+        self._watches = BackgroundTasks()
         self._streams: dict[aiohttp.ClientResponse, str] = {}
         """The server of each open watch."""
         self._last_watch_id = 0
@@ -184,12 +185,11 @@ class HttpTransport:
             raise errors.from_status(status)
         self._last_watch_id += 1
         number = self._last_watch_id
-        task = asyncio.create_task(
-            self._forward_watch_events(response, request.target, subscriber, number, tag), name=f"watch {number}"
+        task = self._watches.start(
+            self._forward_watch_events(response, request.target, subscriber, number, tag), f"watch {number}"
         )
-        self._watches[number], self._streams[response] = task, access.server
+        self._streams[response] = access.server
         task.add_done_callback(lambda _: self._streams.pop(response))
-        task.add_done_callback(lambda _: self._watches.pop(number, None))
         return HttpSubscription(number, task)
 
     async def _open_watch_stream(self, access: ClusterAccess, request: Request) -> aiohttp.ClientResponse:
@@ -209,10 +209,7 @@ class HttpTransport:
                 yield chunk_lines
 
     async def close(self) -> None:
-        tasks = list(self._watches.values())
-        for task in tasks:
-            task.cancel()
-        await asyncio.gather(*tasks, return_exceptions=True)
+        await self._watches.close()
         if self._session is not None:
             await self._session.close()
             self._session = None

@@ -226,7 +226,7 @@ class ClusterRuntime:
         await self._ensure_default_storage_class()
         await self._allocate_address_ranges()
         self.node_factory.update_shared_config(**self.node_overrides)
-        await self.network.prepare()
+        await self.network.prepare(system)
         await self.node_factory.prepare()
         self.network.check_pod_access(self.node_factory.runtime)
         self._bind_kubelet_ports()

@@ -13,6 +13,7 @@ from typing import Any
 import msgspec
 
 from actors import Actor, ActorError, Ask, Clock, Node, Ref, Refused, System
+from actors.tasks import RequestTasks
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.client.client import Client
 from orchestrator.client.kinds import NODES, PODS
@@ -217,12 +218,9 @@ async def add_worker_degradations(
 
 async def _record_profiles(system: System, workers: Sequence[str], seconds: float) -> list[ProcessProfile]:
     """Profile this process and ``workers`` at the same time. Raises ``Refused`` if this process cannot be sampled."""
-    tasks = [asyncio.create_task(_fetch_worker_profile(system, worker, seconds), name=worker) for worker in workers]
-    try:
-        return [await record_profile(system.name, seconds), *await asyncio.gather(*tasks)]
-    finally:
-        for task in tasks:
-            task.cancel()
+    async with RequestTasks(Exception) as tasks:
+        fetches = [tasks.start(_fetch_worker_profile(system, worker, seconds), worker) for worker in workers]
+        return [await record_profile(system.name, seconds), *await asyncio.gather(*fetches)]
 
 
 async def _fetch_worker_profile(system: System, worker: str, seconds: float) -> ProcessProfile:

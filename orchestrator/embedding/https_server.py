@@ -13,6 +13,7 @@ from typing import Any, Protocol
 from aiohttp import web
 
 from actors import Actor, Clock, LoopClock
+from actors.tasks import RequestTasks
 from orchestrator.api.schema import Resource
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.errors import StatusError
@@ -263,7 +264,7 @@ class EmbeddedServer(HttpServer):
     ) -> web.StreamResponse:
         """Serve a watch in a task of its own: once that is cancelled, the connection stays open and silent."""
         self.rest(REACTION_SECONDS)
-        serving = asyncio.create_task(call_next(exchange), name=f"watch of {call.user}")
+        serving = RequestTasks(Exception).start(call_next(exchange), f"watch of {call.user}")
         watch = HttpWatch(call, exchange.request, serving)
         self._links.register_watch(watch)
         self._request_log.add(self.context.clock.monotonic() - self._start_time, call, 200, None)

@@ -5,6 +5,8 @@ from __future__ import annotations
 import asyncio
 from typing import Any
 
+from actors.tasks import RequestTasks
+
 BUFFER_BYTES = 64 * 1024
 """Size of a read, and of the data buffered per direction before reading pauses."""
 
@@ -71,16 +73,12 @@ async def splice_connections(client: Any, backend: Any) -> None:
     )
     client_side.writer.write(bytes(from_backend.data))
     backend_side.writer.write(bytes(from_client.data))
-    copies = [
-        asyncio.create_task(_copy_stream(client_side.reader, backend_side.writer), name="proxy input"),
-        asyncio.create_task(_copy_stream(backend_side.reader, client_side.writer), name="proxy output"),
-    ]
     try:
-        await asyncio.wait(copies, return_when=asyncio.FIRST_COMPLETED)
+        async with RequestTasks(OSError) as copies:
+            copies.start(_copy_stream(client_side.reader, backend_side.writer), "proxy input")
+            copies.start(_copy_stream(backend_side.reader, client_side.writer), "proxy output")
+            await copies.wait_for_first()
     finally:
-        for copy in copies:
-            copy.cancel()
-        await asyncio.gather(*copies, return_exceptions=True)
         backend_side.restore_and_close()
         client_side.restore_and_close()
 

@@ -73,7 +73,7 @@ class AuditLog:
         while (line := self._lines.get()) is not None:
             try:
                 self._file.write(line())
-            except OSError as error:
+            except Exception as error:  # No supervisor would restart this thread.
                 error_log.add(f"audit events are lost: {error}")
                 self._report_loss(str(error))
             else:

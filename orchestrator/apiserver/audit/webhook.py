@@ -7,6 +7,7 @@ from collections import deque
 from collections.abc import AsyncIterator, Sequence
 
 from actors import Context
+from actors.tasks import RequestTasks
 from orchestrator.apiserver.audit.log import EventEncoder, RateLimitedErrorLog
 from orchestrator.apiserver.audit.settings import WebhookSettings
 from orchestrator.apiserver.outbound import CallError, OutboundClient
@@ -36,7 +37,8 @@ class AuditWebhook:
         self._waiting: deque[EventEncoder] = deque()
         self._batch: list[EventEncoder] = []
         """Events that were taken from ``_waiting`` and are not delivered yet."""
-        self._sending: asyncio.Future[None] | None = None
+        self._calls = RequestTasks(Exception)
+        """The running call of the webhook. It outlasts the actor's tasks, so that ``close`` sends no event twice."""
         self._due = asyncio.Event()
         """Set when a batch is full or its first event has waited long enough."""
         self._error_log = RateLimitedErrorLog()
@@ -59,16 +61,15 @@ class AuditWebhook:
         """Send the buffered events, once the task has ended. Each event gets one more try."""
         try:
             async with asyncio.timeout(LAST_SECONDS):
-                if self._sending is not None:
-                    await asyncio.wait([self._sending])
+                if self._calls:
+                    await asyncio.wait(self._calls)
                 self._batch += self._waiting
                 async for body, events in self._iter_request_bodies():
                     await self._post_events(body, events, LAST_SECONDS)
         except (CallError, TimeoutError) as error:
             self._error_log.add(f"audit events are lost: {error or 'the webhook is too slow'}", len(self._batch))
         finally:
-            if self._sending is not None:
-                self._sending.cancel()
+            self._calls.cancel()
 
     async def _send_batches_forever(self) -> None:
         waiting, size = self._waiting, self._settings.max_size
@@ -88,9 +89,9 @@ class AuditWebhook:
         """Send one request body, with backoff. After ``TRIES`` failures its events are dropped; no error is raised."""
         pause = self._settings.first_backoff_seconds
         for attempt in range(1, TRIES + 1):
-            self._sending = asyncio.ensure_future(self._post_events(body, events, TIMEOUT_SECONDS))
+            call = self._calls.start(self._post_events(body, events, TIMEOUT_SECONDS), "audit webhook call")
             try:
-                await asyncio.shield(self._sending)  # ``close`` awaits this call, so that no event is sent twice
+                await asyncio.shield(call)
                 DELIVERY.report_success()
                 return
             except CallError as error:

@@ -2,12 +2,13 @@
 
 from __future__ import annotations
 
-import asyncio
 import base64
-from collections.abc import Awaitable, Callable, Mapping, Sequence
+from collections.abc import Callable, Coroutine, Mapping, Sequence
+from typing import Any
 
 from aiohttp import WSMsgType, web
 
+from actors.tasks import RequestTasks
 from orchestrator.apiserver.http.limits.slow_readers import Stream
 from orchestrator.apiserver.streaming.headers import TOKEN_PROTOCOL
 
@@ -52,7 +53,7 @@ class WebSocketChunkWriter:
 
 
 async def serve_websocket_watch(
-    request: web.BaseRequest, run: Callable[[Stream], Awaitable[None]]
+    request: web.BaseRequest, run: Callable[[Stream], Coroutine[Any, Any, None]]
 ) -> web.WebSocketResponse:
     """Serve a watch. Like Kubernetes, accept any subprotocol that the client offers: browsers require a response."""
     return await _serve_websocket(
@@ -61,30 +62,29 @@ async def serve_websocket_watch(
 
 
 async def serve_websocket_log(
-    request: web.BaseRequest, run: Callable[[Stream], Awaitable[None]]
+    request: web.BaseRequest, run: Callable[[Stream], Coroutine[Any, Any, None]]
 ) -> web.WebSocketResponse:
     """Serve a log over a WebSocket."""
     return await _serve_websocket(request, (BYTES, BASE64), lambda socket: run(WebSocketChunkWriter(socket)))
 
 
 async def _serve_websocket(
-    request: web.BaseRequest, protocols: Sequence[str], run: Callable[[web.WebSocketResponse], Awaitable[None]]
+    request: web.BaseRequest,
+    protocols: Sequence[str],
+    run: Callable[[web.WebSocketResponse], Coroutine[Any, Any, None]],
 ) -> web.WebSocketResponse:
     """Accept the connection, and run until ``run`` ends or the client closes the socket."""
     socket = web.WebSocketResponse(protocols=protocols, max_msg_size=MAX_IGNORED_MESSAGE_BYTES, timeout=2.0)
     await socket.prepare(request)
-    work = asyncio.ensure_future(run(socket))
-    closed = asyncio.create_task(_wait_until_closed(socket))
     try:
-        await asyncio.wait((work, closed), return_when=asyncio.FIRST_COMPLETED)
-        if work.done():
-            work.result()
+        async with RequestTasks(Exception) as tasks:
+            tasks.start(run(socket), "WebSocket stream")
+            tasks.start(_wait_until_closed(socket), "WebSocket close")
+            for ended in await tasks.wait_for_first():
+                ended.result()
     except ConnectionError:
         pass  # the client left while a message was sent
     finally:
-        for task in (work, closed):
-            task.cancel()
-        await asyncio.gather(work, closed, return_exceptions=True)
         await socket.close()
         if (error := socket.exception()) is not None:
             # These references form a cycle, which would keep the unsent data until the garbage collector's next pass.

@@ -2,13 +2,12 @@
 
 from __future__ import annotations
 
-import asyncio
-
 import msgspec
 import orjson
 from aiohttp import web
 
 from actors import Actor, Ref, Refused
+from actors.tasks import RequestTasks
 from orchestrator.apimachinery import errors
 from orchestrator.apiserver.streaming.sink import KubeletSession, translate_kubelet_error
 from orchestrator.client.node_requests import NodeRequest
@@ -57,13 +56,11 @@ async def _load_image_archive(actor: Actor, request: web.BaseRequest, kubelet: R
                 await session.write(data)
             await session.end_input()
 
-        sending, output = asyncio.create_task(send_archive(), name="image archive"), b""
-        try:
+        output = b""
+        async with RequestTasks(OSError, errors.StatusError) as tasks:
+            tasks.start(send_archive(), "image archive")
             while not isinstance(frame := await session.next_frame(), SessionFinished):
                 output += frame.data
-        finally:
-            sending.cancel()
-            await asyncio.gather(sending, return_exceptions=True)
         if frame.error:
             raise errors.bad_request(frame.error)
         return output

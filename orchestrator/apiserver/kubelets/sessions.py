@@ -2,12 +2,11 @@
 
 from __future__ import annotations
 
-import asyncio
-
 import msgspec
 from aiohttp import WSMsgType, web
 
 from actors import Actor, Ref
+from actors.tasks import RequestTasks
 from orchestrator.apimachinery import errors
 from orchestrator.apiserver.streaming.sink import KubeletSession
 from orchestrator.client.node_requests import NodeRequest
@@ -56,14 +55,10 @@ async def serve_session(actor: Actor, request: web.BaseRequest, kubelet: Ref[Nod
 
 
 async def _relay_session(socket: web.WebSocketResponse, session: KubeletSession) -> None:
-    reader = asyncio.create_task(_forward_input(socket, session), name="session input")
-    writer = asyncio.create_task(_forward_output(socket, session), name="session output")
-    try:
-        await asyncio.wait((reader, writer), return_when=asyncio.FIRST_COMPLETED)
-    finally:
-        for task in (reader, writer):
-            task.cancel()
-        await asyncio.gather(reader, writer, return_exceptions=True)
+    async with RequestTasks(OSError, ValueError, errors.StatusError) as tasks:
+        tasks.start(_forward_input(socket, session), "session input")
+        tasks.start(_forward_output(socket, session), "session output")
+        await tasks.wait_for_first()
 
 
 async def _forward_input(socket: web.WebSocketResponse, session: KubeletSession) -> None:

@@ -9,6 +9,7 @@ from typing import Any, Protocol
 from aiohttp import WSMsgType, web
 
 from actors import Actor
+from actors.tasks import RequestTasks
 from orchestrator.apimachinery import errors
 from orchestrator.apiserver.frontend_messages import PodLocation
 from orchestrator.apiserver.streaming.sink import KubeletSession
@@ -99,15 +100,13 @@ class PortForwarder:
         self._actor = actor
         self._located = located
         self._socket = socket
-        self._tasks: set[asyncio.Task[None]] = set()
+        self._tasks = RequestTasks(OSError)
         self._inputs: dict[int, asyncio.Queue[bytes | None]] = {}
         self._pending_bytes = 0
         self._input_consumed = asyncio.Event()
 
     async def close(self) -> None:
-        for task in self._tasks:
-            task.cancel()
-        await asyncio.gather(*self._tasks, return_exceptions=True)
+        await self._tasks.close()
 
     def open_connection(self, channel: int, port: int) -> None:
         """Connect ``channel`` to ``port`` of the pod."""
@@ -119,9 +118,7 @@ class PortForwarder:
         self.track_task(self._run_connection(channel, port))
 
     def track_task(self, coroutine: Coroutine[Any, Any, None]) -> None:
-        task = asyncio.create_task(coroutine, name="port forward")
-        self._tasks.add(task)
-        task.add_done_callback(self._tasks.discard)
+        self._tasks.start(coroutine, "port forward")
 
     async def queue_input(self, channel: int, data: bytes | None) -> None:
         """Queue data for a connection; None marks the end of the client's data."""
@@ -145,13 +142,10 @@ class PortForwarder:
         try:
             async with KubeletSession(self._actor) as session:
                 await session.open(node, OpenPort(self._located.pod_uid, port, session.sink))
-                feeder = asyncio.create_task(self._feed_input(session, self._inputs[channel]), name="port input")
-                try:
+                async with RequestTasks(errors.StatusError) as tasks:
+                    tasks.start(self._feed_input(session, self._inputs[channel]), "port input")
                     while not isinstance(frame := await session.next_frame(), SessionFinished):
                         await self.send_output(channel, frame.data)
-                finally:
-                    feeder.cancel()
-                    await asyncio.gather(feeder, return_exceptions=True)
             await self.finish_connection(channel, frame.error)
         except errors.StatusError as refused:
             uid = self._located.pod_uid

@@ -6,7 +6,6 @@ stdin. The oldest protocols, ``channel.k8s.io`` and its base64 variant, send err
 
 from __future__ import annotations
 
-import asyncio
 import base64
 from collections.abc import Mapping
 from typing import Any
@@ -15,6 +14,7 @@ import orjson
 from aiohttp import WSMsgType, web
 
 from actors import Actor
+from actors.tasks import RequestTasks
 from orchestrator.apimachinery import errors
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apiserver.frontend_messages import PodLocation
@@ -50,14 +50,12 @@ async def stream_remote_command(
             await channels.send_status(refused.status)
             await socket.close()
             return socket
-        reader = asyncio.create_task(_forward_input(socket, channels, session), name="remote input")
-        writer = asyncio.create_task(_forward_output(channels, session), name="remote output")
         try:
-            await asyncio.wait((reader, writer), return_when=asyncio.FIRST_COMPLETED)
+            async with RequestTasks(OSError, ValueError, errors.StatusError) as tasks:
+                tasks.start(_forward_input(socket, channels, session), "remote input")
+                tasks.start(_forward_output(channels, session), "remote output")
+                await tasks.wait_for_first()
         finally:
-            for task in (reader, writer):
-                task.cancel()
-            await asyncio.gather(reader, writer, return_exceptions=True)
             await socket.close()
         return socket
 

@@ -12,6 +12,7 @@ import orjson
 from aiohttp import web
 
 from actors import Actor
+from actors.tasks import RequestTasks
 from orchestrator.apimachinery import errors
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apiserver.frontend_messages import PodLocation
@@ -148,18 +149,11 @@ class SpdyStreams:
 
 
 async def _relay_streams(streams: SpdyStreams, session: KubeletSession) -> None:
-    tasks = [
-        asyncio.create_task(_forward_input(streams, session), name="remote input"),
-        asyncio.create_task(_forward_output(streams, session), name="remote output"),
-    ]
-    try:
-        done, _ = await asyncio.wait(tasks, return_when=asyncio.FIRST_COMPLETED)
-    finally:
-        for task in tasks:
-            task.cancel()
-        await asyncio.gather(*tasks, return_exceptions=True)
-    for task in done:
-        task.result()
+    async with RequestTasks(Exception) as tasks:
+        tasks.start(_forward_input(streams, session), "remote input")
+        tasks.start(_forward_output(streams, session), "remote output")
+        for ended in await tasks.wait_for_first():
+            ended.result()
 
 
 async def _forward_input(streams: SpdyStreams, session: KubeletSession) -> None:

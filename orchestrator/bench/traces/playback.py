@@ -93,8 +93,8 @@ class TracePlayer:
 
     async def play(self, scheduler_name: str) -> None:
         revision = (await self._cluster.client.list(PODS, NAMESPACE)).revision
-        async with asyncio.TaskGroup() as tasks:
-            tasks.create_task(self._create_pods(scheduler_name), name="arrivals")
+        async with asyncio.TaskGroup() as group:
+            group.create_task(self._create_pods(scheduler_name), name="arrivals")
             try:
                 await self._follow_pods(revision)
             except TimeoutError:

@@ -17,6 +17,7 @@ from dataclasses import replace
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
+from actors import System
 from actors.log import Log
 from orchestrator.apimachinery.addresses import parse_networks
 from orchestrator.client.informers import Informers
@@ -136,7 +137,7 @@ class ClusterNetwork:
         """Use the address ranges that the cluster has allocated to this member. Call it before ``prepare``."""
         self._config, self._node_ranges = replace(self._config, pod_cidr=pod_cidr), node_ranges
 
-    async def prepare(self) -> None:
+    async def prepare(self, system: System) -> None:
         if self._marker is not None:
             await self._clean_orphans_and_mark(self._marker)
         try:
@@ -144,6 +145,8 @@ class ClusterNetwork:
         except OSError as error:
             self._reachable = False
             self._report_degradation(f"{NO_SERVICES}, because their route cannot be added ({error})", RESTART_REMEDY)
+        if self.contained is not None:
+            await self.contained.start_container(system)
         if self._is_routed and not self._config.node_address:
             await self._prepare_node_addresses()
         if self._has_real_nodes and self._config.service_ipv6 is not None:

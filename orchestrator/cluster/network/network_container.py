@@ -10,12 +10,14 @@ import ipaddress
 from contextlib import suppress
 from functools import cached_property
 
+from actors import System
 from orchestrator.cluster.config import ClusterConfig
 from orchestrator.cluster.errors import ConfigError
 from orchestrator.cluster.network.service_range import is_local_address
 from orchestrator.cluster.owner_labels import NETWORK_DIRECTORY, compute_owner_hash
+from orchestrator.cluster.specs import build_component_spec
 from orchestrator.kubelet.runtime.docker.engine import DockerEngine
-from orchestrator.kubelet.runtime.docker.network_container import NetworkContainer
+from orchestrator.kubelet.runtime.docker.network_container import NetworkContainer, NetworkContainerKeeper
 from orchestrator.kubelet.runtime.docker.pod_network import network_for_service_range
 from orchestrator.kubelet.runtime.errors import RuntimeFailure
 from orchestrator.network.routes.connection_redirect import ConnectionRedirector
@@ -44,13 +46,17 @@ class ContainerServiceAddresses:
         )
 
     async def prepare(self) -> None:
-        """Start the network container. Raises ``ConfigError`` if the engine cannot create the cluster's network."""
+        """Create the cluster's Docker network. Raises ``ConfigError`` if the engine cannot create it."""
         try:
-            await self._container.start()
+            await self._container.prepare()
         except RuntimeFailure as failure:
             text = f"Docker cannot create the cluster's network {self.network.range}: {failure.message}"
             raise ConfigError("runtime", text) from None
         self.enable_pod_access()
+
+    async def start_container(self, system: System) -> None:
+        """Start the actor that keeps the network container running. Call it after ``prepare``."""
+        await system.spawn(build_component_spec(lambda: NetworkContainerKeeper(self._container), "network-container"))
         if not self.gateway:  # Probes of running pods would fail without the container.
             with suppress(TimeoutError):
                 await asyncio.wait_for(self.sockets.wait_running(), START_SECONDS)
@@ -74,4 +80,4 @@ class ContainerServiceAddresses:
         if self._detour is not None:
             self._detour.close()
             self._detour = None
-        await self._container.stop()
+        await self._container.remove()

@@ -126,7 +126,7 @@ class JoinedNode:
             text = "Pods have IPv4 addresses only: the node joined before the cluster had IPv6, or its machine has none"
             involved = InvolvedObject("v1", "Node", "", name, uid=name)
             self.components.get_recorder("kubelets").event(involved, WARNING, "NoIPv6Address", text)
-        await network.prepare()
+        await network.prepare(system)
         await nodes.prepare()
         self._ports.prepare({name: self._membership.address})
         self.components.kubelet_ports = self._ports.ports_by_node

@@ -163,8 +163,11 @@ class VirtualClock:
             due = None if self._external_waits or self.resting else self._next_deadline()
             if due is None:
                 await asyncio.sleep(IDLE_POLL_SECONDS)
-            else:
+                continue
+            try:
                 self._fire_due_timers(due)
+            except Exception as error:  # As in an event loop, the other timers go on.
+                asyncio.get_running_loop().call_exception_handler({"message": "a timer failed", "exception": error})
 
     def _fire_due_timers(self, due: float) -> None:
         self.jumps += 1

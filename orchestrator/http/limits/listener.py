@@ -14,6 +14,7 @@ from collections.abc import Awaitable, Callable, Sequence
 from contextlib import suppress
 from typing import Any
 
+from actors.tasks import RequestTasks
 from orchestrator.http.limits.connections import AcceptedSocket, ConnectionTable
 from orchestrator.http.limits.refusal_log import RefusalLog
 from orchestrator.http.limits.timeouts import HEAD_SECONDS
@@ -60,7 +61,7 @@ class Listener:
         self._connections = connections
         self._tls = tls
         self._loop = asyncio.get_running_loop()
-        self._handshakes: set[asyncio.Task[None]] = set()
+        self._handshakes = RequestTasks()
         self._waiting_sockets: set[socket.socket] = set()
         """The accepted sockets that no transport owns yet."""
         self._retry_timer: asyncio.TimerHandle | None = None
@@ -81,9 +82,7 @@ class Listener:
         for unused_socket in (*self._sockets, *self._waiting_sockets):
             unused_socket.close()
         self._sockets = ()
-        for handshake in self._handshakes:
-            handshake.cancel()
-        await asyncio.gather(*self._handshakes, return_exceptions=True)
+        await self._handshakes.close()
 
     def _resume_accepting(self) -> None:
         for listening in self._sockets:
@@ -114,9 +113,7 @@ class Listener:
     def _start_handshake(self, connection: AcceptedSocket) -> None:
         connection.setblocking(False)
         self._waiting_sockets.add(connection)
-        handshake = self._loop.create_task(self._create_transport(connection), name="accept")
-        self._handshakes.add(handshake)
-        handshake.add_done_callback(self._handshakes.discard)
+        self._handshakes.start(self._create_transport(connection), "accept")
 
     async def _create_transport(self, connection: AcceptedSocket) -> None:
         self._waiting_sockets.discard(connection)

@@ -6,11 +6,15 @@ Nothing runs until a pod or an earlier start has created that directory.
 from __future__ import annotations
 
 import asyncio
+import os
+import stat
+from contextlib import suppress
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 from actors import Clock
 from actors.log import Log
+from actors.tasks import BackgroundTasks
 from orchestrator.apimachinery.errors import StatusError
 from orchestrator.client.errors import TransportError
 from orchestrator.kubelet.csi.csi_node import CsiNodeWriter
@@ -43,8 +47,9 @@ class CsiDriverRegistry:
         self._drivers: dict[str, CsiDriver] = {}
         self._sockets: dict[Path, tuple[SocketIdentity, str]] = {}
         """The registered sockets, with the names of their drivers."""
-        self._watch: asyncio.Task[None] | None = None
-        self._registering: dict[Path, asyncio.Task[None]] = {}
+        self._tasks = BackgroundTasks()
+        self._is_open = False
+        self._registering: set[Path] = set()
         self._limit_checks: dict[str, float] = {}
         """For each driver, the time at which its update period is read next."""
         self._limit_updates: dict[str, float] = {}
@@ -58,17 +63,15 @@ class CsiDriverRegistry:
 
     def open(self) -> None:
         """Begin to look for drivers, if there is a directory for them."""
-        if self._watch is None and (self._root.real / "plugins_registry").is_dir():
-            self._watch = asyncio.create_task(self._scan_periodically(), name="CSI drivers")
+        if not self._is_open and (self._root.real / "plugins_registry").is_dir():
+            self._is_open = True
+            self._tasks.start(self._scan_periodically(), "CSI drivers")
 
     async def close(self) -> None:
-        tasks = [*self._registering.values(), *([self._watch] if self._watch is not None else [])]
-        for task in tasks:
-            task.cancel()
-        await asyncio.gather(*tasks, return_exceptions=True)
+        await self._tasks.close()
         for driver in self._drivers.values():
             driver.close()
-        self._drivers, self._sockets, self._registering, self._watch = {}, {}, {}, None
+        self._drivers, self._sockets, self._registering, self._is_open = {}, {}, set(), False
 
     async def _scan_periodically(self) -> None:
         while True:
@@ -86,9 +89,8 @@ class CsiDriverRegistry:
                     await self._unregister_driver(name)
         for path, identity in sockets.items():
             if path not in self._sockets and path not in self._registering:
-                self._registering[path] = asyncio.create_task(
-                    self._try_register(path, identity), name=f"CSI driver {path.name}"
-                )
+                self._registering.add(path)
+                self._tasks.start(self._try_register(path, identity), f"CSI driver {path.name}")
 
     async def refresh_volume_limits(self, now: float) -> None:
         """Ask the drivers whose update period has passed how many volumes they can attach."""
@@ -123,7 +125,7 @@ class CsiDriverRegistry:
             log.warning("a plugin could not register", socket=path.name, reason=str(failure))
             await self._clock.sleep(SCAN_SECONDS)
         finally:
-            del self._registering[path]
+            self._registering.discard(path)
 
     async def _register_plugin(self, path: Path) -> str:
         from orchestrator.kubelet.csi import api_pb2 as api
@@ -179,11 +181,14 @@ class CsiDriverRegistry:
 
 
 def _find_sockets(folder: Path) -> dict[Path, SocketIdentity]:
+    """The sockets below ``folder``. Drivers may remove their sockets and directories at any time."""
     identities = {}
-    for path in folder.rglob("*"):
-        if path.is_socket() and not path.name.startswith("."):
-            stat = path.stat()
-            identities[path] = (stat.st_ino, stat.st_ctime_ns)
+    for directory, _, names in os.walk(folder):
+        for path in (Path(directory, name) for name in names if not name.startswith(".")):
+            with suppress(OSError):
+                status = path.stat()
+                if stat.S_ISSOCK(status.st_mode):
+                    identities[path] = (status.st_ino, status.st_ctime_ns)
     return identities
 
 

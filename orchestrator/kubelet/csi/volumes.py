@@ -15,6 +15,7 @@ from typing import Any
 
 from actors import Clock
 from actors.log import Log
+from actors.tasks import BackgroundTasks
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.errors import StatusError
 from orchestrator.client.client import Client
@@ -90,25 +91,18 @@ class CsiVolumes:
         self._reported_in_use: list[str] = []
         """The list that was last written to the Node's ``volumesInUse``."""
         self._releases: dict[str, asyncio.Task[None]] = {}
-        self._refresh_tasks: dict[PodVolumeKey, asyncio.Task[None]] = {}
-        self._orphan_cleanup: asyncio.Task[None] | None = None
+        self._refreshing: set[PodVolumeKey] = set()
+        self._tasks = BackgroundTasks()
 
     async def open(self) -> None:
         self.drivers.open()
         if self._ledger.pods:
-            self._orphan_cleanup = asyncio.create_task(self._release_orphans(), name="CSI volumes of former pods")
+            self._tasks.start(self._release_orphans(), "CSI volumes of former pods")
 
     async def close(self) -> None:
         """Cancel the background tasks and disconnect from the drivers. Mounts stay; the next kubelet finds them in the
         ledger."""
-        tasks = [
-            *self._releases.values(),
-            *self._refresh_tasks.values(),
-            *([self._orphan_cleanup] if self._orphan_cleanup is not None else []),
-        ]
-        for task in tasks:
-            task.cancel()
-        await asyncio.gather(*tasks, return_exceptions=True)
+        await self._tasks.close()
         await self.drivers.close()
 
     async def _release_orphans(self) -> None:
@@ -291,12 +285,12 @@ class CsiVolumes:
         At most one such task runs for each volume of a pod.
         """
         key = (pod.uid, name)
-        if key not in self._refresh_tasks:
-            task = asyncio.create_task(
-                self._refresh_volume(pod, name, volume, volume_access, claim), name=f"CSI {volume.name}"
+        if key not in self._refreshing:
+            self._refreshing.add(key)
+            task = self._tasks.start(
+                self._refresh_volume(pod, name, volume, volume_access, claim), f"CSI {volume.name}"
             )
-            self._refresh_tasks[key] = task
-            task.add_done_callback(lambda _: self._refresh_tasks.pop(key, None))
+            task.add_done_callback(lambda _: self._refreshing.discard(key))
 
     async def _refresh_volume(
         self, pod: Pod, name: str, volume: CsiVolumeSpec, volume_access: VolumeAccess, claim: str
@@ -313,8 +307,8 @@ class CsiVolumes:
                 )
             if claim and await self._expander.needs_expansion(pod, claim, volume):
                 await self._expander.expand(pod, claim, self.drivers.get(volume.driver), volume, mounted.staging)
-        except RuntimeFailure as failure:
-            log.warning("a CSI volume was not updated", pod=pod.title, volume=name, reason=failure.message)
+        except (RuntimeFailure, OSError) as failure:
+            log.warning("a CSI volume was not updated", pod=pod.title, volume=name, reason=str(failure))
 
     async def mount_path(self, uid: str, volume: CsiVolumeSpec) -> Path:
         """Where the volume is mounted. Raises ``RuntimeFailure`` if its file system does not answer."""
@@ -349,7 +343,7 @@ class CsiVolumes:
             return
         if uid not in self._releases:
             self._ready -= {key for key in self._ready if key[0] == uid}
-            task = asyncio.create_task(self._unmount_with_retries(uid), name=f"CSI volumes of {uid}")
+            task = self._tasks.start(self._unmount_with_retries(uid), f"CSI volumes of {uid}")
             self._releases[uid] = task
             task.add_done_callback(lambda _: self._releases.pop(uid, None))
         await asyncio.wait({self._releases[uid]}, timeout=RELEASE_TIMEOUT_SECONDS)

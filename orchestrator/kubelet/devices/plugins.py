@@ -15,6 +15,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 from actors.log import Log
+from actors.tasks import BackgroundTasks
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.kubelet.devices.ledger import DeviceAllocation, DeviceLedger
 from orchestrator.kubelet.runtime.errors import RuntimeFailure
@@ -53,7 +54,9 @@ class DevicePlugins:
         """By resource and ID: whether the device is healthy."""
         self._plugins: dict[str, tuple[Channel, Any]] = {}
         """By resource: the connection to its plugin, and the plugin's options."""
-        self._tasks: dict[str, asyncio.Task[None]] = {}
+        self._tasks = BackgroundTasks()
+        self._watches: dict[str, asyncio.Task[None]] = {}
+        """By resource: the task that follows its plugin's devices."""
         self._lock = asyncio.Lock()
         self._server: Server | None = None
         self._listener: socket.socket | None = None
@@ -94,7 +97,7 @@ class DevicePlugins:
         """Start the gRPC server when the first plugin connects."""
         assert self._listener is not None
         asyncio.get_running_loop().remove_reader(self._listener)
-        self._tasks[""] = asyncio.create_task(self._start_grpc_server(self._listener), name="device plugins")
+        self._tasks.start(self._start_grpc_server(self._listener), "device plugins")
 
     async def _start_grpc_server(self, listener: socket.socket) -> None:
         from grpclib.server import Server
@@ -115,18 +118,16 @@ class DevicePlugins:
         if self._listener is None:
             return
         asyncio.get_running_loop().remove_reader(self._listener)
-        tasks = list(self._tasks.values())
-        for task in tasks:
-            task.cancel()
-        await asyncio.gather(*tasks, return_exceptions=True)
+        await self._tasks.close()
         if self._server is not None:
             self._server.close()
             await self._server.wait_closed()
+            await self._tasks.close()  # A plugin may have registered while the server was closing.
         for channel, _ in self._plugins.values():
             channel.close()
         self._listener.close()
         os.close(self._folder_fd)
-        self._tasks, self._plugins, self._server, self._listener = {}, {}, None, None
+        self._watches, self._plugins, self._server, self._listener = {}, {}, None, None
 
     async def _handle_register(self, stream: Stream[Any, Any]) -> None:
         from grpclib.const import Status
@@ -141,9 +142,9 @@ class DevicePlugins:
         await stream.send_message(api.Empty())
         resource = request.resource_name
         log.info("a device plugin registered", resource=resource)
-        if (former := self._tasks.pop(resource, None)) is not None:
+        if (former := self._watches.pop(resource, None)) is not None:
             former.cancel()
-        self._tasks[resource] = asyncio.create_task(self._watch_devices(request), name=f"devices {resource}")
+        self._watches[resource] = self._tasks.start(self._watch_devices(request), f"devices {resource}")
 
     async def _watch_devices(self, registration: Any) -> None:
         """Keep the plugin's devices current until it ends. Then they are unhealthy."""
@@ -153,11 +154,11 @@ class DevicePlugins:
 
         resource, channel = registration.resource_name, Channel(path=self._socket_path(registration.endpoint))
         self._plugins[resource] = (channel, registration.options)
-        if resource not in self._ledger.resources:
-            self._ledger.resources.append(resource)
-            save_state(self._ledger, self._file)
         method = UnaryStreamMethod(channel, f"/{VERSION}.DevicePlugin/ListAndWatch", api.Empty, api.DeviceList)
         try:
+            if resource not in self._ledger.resources:
+                self._ledger.resources.append(resource)
+                save_state(self._ledger, self._file)
             async with method.open() as stream:
                 await stream.send_message(api.Empty(), end=True)
                 async for device_list in stream:
@@ -279,9 +280,10 @@ class DevicePlugins:
 
 def grpc_errors() -> tuple[type[Exception], ...]:
     """The exceptions that a call of a plugin can raise."""
+    from google.protobuf.message import DecodeError
     from grpclib.exceptions import GRPCError, ProtocolError, StreamTerminatedError
 
-    return GRPCError, ProtocolError, StreamTerminatedError, OSError
+    return GRPCError, ProtocolError, StreamTerminatedError, DecodeError, OSError
 
 
 def validate_registration(request: Any) -> str:

@@ -12,6 +12,7 @@ from sys import intern
 from typing import Any, Protocol
 
 from actors import Clock, Handle
+from actors.tasks import BackgroundTasks
 from orchestrator.kubelet.runtime.behaviour import Behaviours
 from orchestrator.kubelet.runtime.runtime import ContainerRole, MachineInfo
 from orchestrator.kubelet.runtime.stage import Stage
@@ -59,7 +60,7 @@ class SimulatedWorld:
         self._sequence = 0
         self._armed_for: float | None = None
         self._timer: Handle | None = None
-        self._plays: dict[asyncio.Task[None], None] = {}
+        self._plays = BackgroundTasks()
         """The running coroutines that simulate containers."""
         self.labels: dict[str, dict[str, str]] = {}
         """Labels of the pods of all nodes, by pod uid.
@@ -89,19 +90,12 @@ class SimulatedWorld:
             runtime.notify_all_pods()
 
     def start_coroutine(self, coroutine: Coroutine[Any, Any, None], name: str) -> asyncio.Task[None]:
-        """Run the coroutine of a container as a task that belongs to no actor."""
-        loop = asyncio.get_running_loop()
-        task = loop.create_task(coroutine, name=f"container {name}", context=contextvars.Context())
-        self._plays[task] = None
-        task.add_done_callback(lambda done: self._plays.pop(done, None))
-        return task
+        """Run the coroutine of a container as a task of no actor, because containers outlive their kubelet."""
+        return contextvars.Context().run(self._plays.start, coroutine, f"container {name}")
 
     async def cancel_coroutines(self) -> None:
         """Cancel all coroutines that simulate containers."""
-        plays = list(self._plays)
-        for task in plays:
-            task.cancel()
-        await asyncio.gather(*plays, return_exceptions=True)
+        await self._plays.close()
 
     def allocate_pod_range(self) -> IPv4Network:
         """The addresses for the pods of one more node. They repeat after 16,384 nodes."""
@@ -141,7 +135,9 @@ class SimulatedWorld:
     def _fire_due_timers(self) -> None:
         now = self.clock.monotonic()
         self._armed_for = None
-        while self._timers and self._timers[0][0] <= now:
-            heapq.heappop(self._timers)[2]()
-        if self._timers:
-            self._arm_timer(self._timers[0][0])
+        try:
+            while self._timers and self._timers[0][0] <= now:
+                heapq.heappop(self._timers)[2]()
+        finally:  # An exception of one container's behaviour must not stop the other containers.
+            if self._timers:
+                self._arm_timer(self._timers[0][0])

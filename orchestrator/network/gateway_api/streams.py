@@ -7,6 +7,7 @@ import ssl
 from collections.abc import Awaitable, Callable, Sequence
 from functools import lru_cache
 
+from actors.tasks import RequestTasks
 from orchestrator.http.limits.connections import ConnectionTable
 from orchestrator.http.limits.listener import Listener, bind_sockets, make_stream_factory
 from orchestrator.network.ingress.certificates import get_sni_host, record_sni_host
@@ -34,7 +35,7 @@ class StreamProxyServer:
         self._tls = tls
         self._listeners: list[Listener] = []
         self._connection_table = ConnectionTable()
-        self._connections: set[asyncio.Task[None]] = set()
+        self._connections = RequestTasks()
 
     async def open(self, address: str) -> int:
         """Listen on a free port of ``address`` too, and return the port."""
@@ -47,14 +48,10 @@ class StreamProxyServer:
     async def close(self) -> None:
         for listener in self._listeners:
             await listener.close()
-        for connection in self._connections:
-            connection.cancel()
-        await asyncio.gather(*self._connections, return_exceptions=True)
+        await self._connections.close()
 
     def _on_connection(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
-        task = asyncio.get_running_loop().create_task(self._proxy_connection(reader, writer), name="gateway-stream")
-        self._connections.add(task)
-        task.add_done_callback(self._connections.discard)
+        self._connections.start(self._proxy_connection(reader, writer), "gateway-stream")
 
     async def _proxy_connection(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
         try:

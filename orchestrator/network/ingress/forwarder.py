@@ -14,6 +14,7 @@ from aiohttp import web
 from multidict import CIMultiDict
 from yarl import URL
 
+from actors.tasks import RequestTasks
 from orchestrator.apimachinery.addresses import format_url_host
 from orchestrator.http.grpc import error_response
 from orchestrator.http.headers import add_upgrade_headers, extend_forwarded_for, get_upgrade_protocol, strip_hop_by_hop
@@ -72,12 +73,10 @@ class Forwarder:
         """The session for requests that must not be repeated. It opens a new connection for each, because the server
         may close a pooled one at any moment."""
         self._http2: Http2Client | None = None
-        self._mirror_tasks: set[asyncio.Task[None]] = set()
+        self._mirror_tasks = RequestTasks()
 
     async def close(self) -> None:
-        for task in self._mirror_tasks:
-            task.cancel()
-        await asyncio.gather(*self._mirror_tasks, return_exceptions=True)
+        await self._mirror_tasks.close()
         await self._pooled_session.close()
         await self._one_shot_session.close()
         if self._http2 is not None:
@@ -129,9 +128,7 @@ class Forwarder:
             send = (self._make_http2_sender if mirror.http2 else self._make_http1_sender)(
                 request, target, headers.copy(), body
             )
-            task = asyncio.get_running_loop().create_task(_send_and_discard(send, mirror.endpoint), name="mirror")
-            self._mirror_tasks.add(task)
-            task.add_done_callback(self._mirror_tasks.discard)
+            self._mirror_tasks.start(_send_and_discard(send, mirror.endpoint), "mirror")
         return tee_body(request.content.iter_any(), copies) if copies else None
 
     def _make_http1_sender(

@@ -7,6 +7,7 @@ import socket
 import struct
 from collections.abc import Callable
 
+from actors.tasks import RequestTasks
 from orchestrator.network.proxy.balancer import EndpointBalancer
 from orchestrator.network.proxy.listening import build_listen_arguments
 from orchestrator.network.proxy.service_ports import Endpoint, ServicePort
@@ -34,7 +35,7 @@ class TcpForwarder:
         self.refused = 0
         self._now = now
         self._server: asyncio.Server | None = None
-        self._connections: set[asyncio.Task[None]] = set()
+        self._connections = RequestTasks()
 
     @property
     def connections(self) -> int:
@@ -65,8 +66,7 @@ class TcpForwarder:
     async def abort(self) -> None:
         """Stop accepting and end open connections."""
         self.close()
-        for connection in self._connections:
-            connection.cancel()
+        self._connections.cancel()
         if self._connections:
             await asyncio.wait(self._connections, timeout=CLOSE_SECONDS)
 
@@ -76,9 +76,7 @@ class TcpForwarder:
             reset_connection(writer)
             return
         self.accepted += 1
-        task = asyncio.get_running_loop().create_task(self._forward_connection(reader, writer), name="proxy-connection")
-        self._connections.add(task)
-        task.add_done_callback(self._connections.discard)
+        self._connections.start(self._forward_connection(reader, writer), "proxy-connection")
 
     async def _forward_connection(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
         try:
@@ -117,17 +115,10 @@ async def copy_both_directions(
     upstream_writer: asyncio.StreamWriter,
 ) -> None:
     """Copy until both directions have ended. An error in one direction ends the other."""
-    loop = asyncio.get_running_loop()
-    tasks = {
-        loop.create_task(_copy_stream(reader, upstream_writer), name="proxy-up"),
-        loop.create_task(_copy_stream(upstream_reader, writer), name="proxy-down"),
-    }
-    try:
-        await asyncio.wait(tasks, return_when=asyncio.FIRST_EXCEPTION)
-    finally:
-        for task in tasks:
-            task.cancel()
-        await asyncio.gather(*tasks, return_exceptions=True)
+    async with RequestTasks(OSError, RuntimeError) as copies:  # uvloop raises RuntimeError on a closed transport.
+        copies.start(_copy_stream(reader, upstream_writer), "proxy-up")
+        copies.start(_copy_stream(upstream_reader, writer), "proxy-down")
+        await asyncio.wait(copies, return_when=asyncio.FIRST_EXCEPTION)
 
 
 async def _copy_stream(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:

@@ -11,6 +11,7 @@ from collections import OrderedDict
 from collections.abc import Callable
 from typing import Any, cast
 
+from actors.tasks import RequestTasks
 from orchestrator.network.proxy.balancer import EndpointBalancer
 from orchestrator.network.proxy.listening import bind_ipv6_socket
 from orchestrator.network.proxy.service_ports import Endpoint, ServicePort
@@ -38,7 +39,7 @@ class UdpForwarder(asyncio.DatagramProtocol):
         self._now = now
         self._transport: asyncio.DatagramTransport | None = None
         self._sessions: OrderedDict[ClientAddress, _UdpSession] = OrderedDict()
-        self._tasks: set[asyncio.Task[None]] = set()
+        self._tasks = RequestTasks()
 
     @property
     def connections(self) -> int:
@@ -71,9 +72,7 @@ class UdpForwarder(asyncio.DatagramProtocol):
 
     async def abort(self) -> None:
         self.close()
-        for task in self._tasks:
-            task.cancel()
-        await asyncio.gather(*self._tasks, return_exceptions=True)
+        await self._tasks.close()
 
     def connection_made(self, transport: asyncio.BaseTransport) -> None:
         self._transport = cast(asyncio.DatagramTransport, transport)
@@ -100,9 +99,7 @@ class UdpForwarder(asyncio.DatagramProtocol):
         while len(self._sessions) >= MAX_SESSIONS:
             self._close_session(next(iter(self._sessions)))
         session = self._sessions[client] = _UdpSession(endpoint, lambda data: self._send_reply(client, data))
-        task = asyncio.get_running_loop().create_task(session.open(), name="proxy-udp")
-        self._tasks.add(task)
-        task.add_done_callback(self._tasks.discard)
+        self._tasks.start(session.open(), "proxy-udp")
         return session
 
     def _send_reply(self, client: ClientAddress, data: bytes) -> None:

@@ -165,10 +165,11 @@ class EtcdGateway(Actor):
         return connection
 
     def _check_for_stalls(self) -> None:
+        loop = asyncio.get_running_loop()
+        # The next check is scheduled first, so that an exception does not end the checks.
+        self._stall_timer = loop.call_later(STALL_CHECK_SECONDS, self._check_for_stalls) if self._connections else None
         for connection in list(self._connections):
             connection.count_elapsed_time(STALL_CHECK_SECONDS)
-        loop = asyncio.get_running_loop()
-        self._stall_timer = loop.call_later(STALL_CHECK_SECONDS, self._check_for_stalls) if self._connections else None
 
     # One request
 

@@ -12,12 +12,13 @@ from __future__ import annotations
 import asyncio
 import os
 from collections import deque
-from collections.abc import AsyncIterator, Awaitable, Iterable
+from collections.abc import AsyncIterator, Coroutine, Iterable
 from contextlib import suppress
 from pathlib import Path
 from typing import Any, TypeVar
 from zlib import crc32
 
+from actors.tasks import RequestTasks
 from orchestrator.private_files import create_private_directory, open_private_file
 from orchestrator.store.errors import LogCorrupt, LogFailed
 from orchestrator.store.log.batch import AppendBatch, BatchDamaged, decode_batch, encode_batch
@@ -81,7 +82,7 @@ class SqliteLog:
         self._lock = FileLock(self.path + ".lock")
         self._watermark = Watermark(self.path + ".mark")
         self._connection: SqliteConnection | None = None
-        self._running: set[asyncio.Future[Any]] = set()
+        self._running = RequestTasks(Exception)
         self._failed: LogFailed | None = None
         self._reset_state()
 
@@ -304,17 +305,9 @@ class SqliteLog:
         connection.execute_inline(sql, parameters)
         return True
 
-    async def _await_shielded(self, call: Awaitable[T]) -> T:
+    async def _await_shielded(self, call: Coroutine[Any, Any, T]) -> T:
         """Lets a call on the thread finish even if the caller is cancelled. ``close`` waits for it."""
-        running = asyncio.ensure_future(call)
-        self._running.add(running)
-        running.add_done_callback(self._on_call_done)
-        return await asyncio.shield(running)
-
-    def _on_call_done(self, running: asyncio.Future[Any]) -> None:
-        self._running.discard(running)
-        if not running.cancelled():
-            running.exception()
+        return await asyncio.shield(self._running.start(call, "call of the log"))
 
 
 def _splice_batch(path: str, row: int, entries: list[LogEntry], batch: AppendBatch, position: LogPosition) -> None:

@@ -8,6 +8,7 @@ import socket
 import sys
 from pathlib import Path
 
+from actors.tasks import RequestTasks
 from orchestrator.apiserver.flags import FlagError, read_features
 from orchestrator.cluster.host.loop import create_event_loop
 from orchestrator.store.log.memory_log import MemoryLog
@@ -39,13 +40,11 @@ def warm_up_caches() -> None:
 
 async def _serve_until_exit(request: RelayRequest, parent_socket: socket.socket, defaults: EnvtestDefaults) -> None:
     asyncio.get_running_loop().add_reader(parent_socket, os._exit, 1)
-    ended = asyncio.create_task(request.wait_for_exit(), name="end")
-    servers = asyncio.create_task(_serve_api_servers(request.listener, defaults), name="API servers")
-    await asyncio.wait([ended, servers], return_when=asyncio.FIRST_COMPLETED)
-    if servers.done():
-        servers.result()  # Re-raise the task's error, which ends this process and its relays.
-    servers.cancel()
-    await asyncio.wait([servers])
+    async with RequestTasks(Exception) as tasks:
+        tasks.start(request.wait_for_exit(), "end")
+        servers = tasks.start(_serve_api_servers(request.listener, defaults), "API servers")
+        if servers in await tasks.wait_for_first():
+            servers.result()  # Re-raise the task's error, which ends this process and its relays.
 
 
 async def _serve_api_servers(listener: socket.socket, defaults: EnvtestDefaults) -> None:

@@ -9,6 +9,7 @@ from actors import Clock
 from actors.clock import LoopClock
 from actors.remoting.security import Secret
 from actors.system import Tap
+from actors.tasks import RequestTasks
 from actors.testing.network import MemoryNetwork
 from orchestrator.cluster.membership import PeerTransportConfig, format_system_name
 from orchestrator.embedding import faults
@@ -51,7 +52,7 @@ class SwarmCluster:
         self._network = MemoryNetwork(scenario.seed)
         self._disks = {number: SimulatedDisk() for number in self._numbers}
         self._starts = Counter[int]()
-        self._starting: set[asyncio.Task[None]] = set()
+        self._starting = RequestTasks()
         self._isolated = 0
         self._contact = 0
         self._past_counts: Counter[str] = Counter()
@@ -63,9 +64,7 @@ class SwarmCluster:
         return self
 
     async def __aexit__(self, *error: object) -> None:
-        for task in self._starting:
-            task.cancel()
-        await asyncio.gather(*self._starting, return_exceptions=True)
+        await self._starting.close()
         await asyncio.gather(*map(self._stop_member, list(self.members)))
 
     # The member that the user calls
@@ -147,10 +146,7 @@ class SwarmCluster:
         starting = {task.get_name() for task in self._starting}
         for number in self._numbers:
             if number not in self.members and str(number) not in starting:
-                task = asyncio.ensure_future(self._start_member(number))
-                task.set_name(str(number))
-                self._starting.add(task)
-                task.add_done_callback(self._starting.discard)
+                self._starting.start(self._start_member(number), str(number))
 
     async def wait_until_started(self) -> None:
         """Wait until all restarted members run."""

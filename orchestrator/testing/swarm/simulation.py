@@ -8,6 +8,7 @@ from collections import defaultdict
 import msgspec
 
 from actors.system import Tap
+from actors.tasks import RequestTasks
 from actors.testing.loop import DeterministicLoop
 from orchestrator.client.reflector import SILENCE_SECONDS
 from orchestrator.testing.swarm.cluster import SwarmCluster
@@ -89,15 +90,12 @@ async def run_scenario(scenario: Scenario, *, tap: Tap | None = None) -> SeedRes
     """Run one scenario. ``tap`` gets every message."""
     cluster = SwarmCluster(scenario, tap)
     violations: list[str] = []
-    async with cluster:
-        watching = asyncio.ensure_future(_watch_for_duplicates(cluster, violations))
+    async with cluster, RequestTasks() as tasks:
+        tasks.start(_watch_for_duplicates(cluster, violations), "duplicates")
         runner = ScenarioRunner(cluster, scenario)
-        try:
-            await runner.run()
-            violations += runner.violations
-            violations += await _await_convergence(cluster, scenario, runner)
-        finally:
-            watching.cancel()
+        await runner.run()
+        violations += runner.violations
+        violations += await _await_convergence(cluster, scenario, runner)
     logs = [await read_changes(disk) for disk in cluster.logs()]
     violations += check_logs_agree(logs)
     by_revision: dict[int, list[LoggedChange]] = defaultdict(list)

@@ -4,6 +4,8 @@ from __future__ import annotations
 
 import asyncio
 import json
+import os
+import stat
 import tempfile
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
@@ -307,3 +309,21 @@ async def test_the_volume_limit_is_refreshed_if_the_driver_has_an_update_period(
         await machine.csi.drivers.refresh_volume_limits(machine.clock.monotonic() + 61)
         [refreshed] = (await machine.client.get(CSINODES, NODE))["spec"]["drivers"]
         assert refreshed == entry | {"allocatable": {"count": expected_count}}
+
+
+async def test_a_socket_that_disappears_during_a_scan_does_not_end_the_scan(monkeypatch) -> None:
+    async with start_node() as machine:
+        leaving, read_status = machine.root.real / "plugins_registry/leaving.sock", Path.stat
+
+        def read_status_and_remove(path, **options):
+            status = read_status(path, **options)
+            if path == leaving:
+                leaving.unlink()
+            return status
+
+        monkeypatch.setattr(Path, "stat", read_status_and_remove)
+        os.mknod(leaving, stat.S_IFSOCK | 0o600)
+        (leaving.parent / "gone.sock").symlink_to("missing")
+        await machine.csi.drivers.scan()
+        assert not leaving.exists()
+        assert machine.csi.drivers.get(NAME).name == NAME

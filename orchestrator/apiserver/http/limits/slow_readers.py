@@ -163,6 +163,8 @@ class SlowReaderMonitor:
         return sliced
 
     def _check_connections(self) -> None:
+        # The next check is scheduled first, so that an exception does not end the checks.
+        self._timer = self._loop.call_later(CHECK_SECONDS, self._check_connections) if self._blocked else None
         now, stalled_bytes = self._loop.time(), {}
         for connection, blocked in list(self._blocked.items()):
             stream = self.writing_streams.get(blocked.transport)
@@ -174,7 +176,6 @@ class SlowReaderMonitor:
                 waiting_bytes = RELAY_BYTES if stream is None else stream.count_unread_bytes()
                 stalled_bytes[connection] = CONNECTION_BYTES + blocked.transport.get_write_buffer_size() + waiting_bytes
         self._enforce_budgets(stalled_bytes)
-        self._timer = self._loop.call_later(CHECK_SECONDS, self._check_connections) if self._blocked else None
 
     def _enforce_budgets(self, stalled_bytes: dict[AcceptedSocket, int]) -> None:
         """Keep the most recently stalled connections that fit the budgets, and disconnect the others."""

@@ -14,6 +14,7 @@ from collections.abc import AsyncIterator, Iterator
 from contextlib import contextmanager
 from typing import IO, Any
 
+from actors.tasks import RequestTasks
 from orchestrator.cli.errors import CommandError
 from orchestrator.cli.remote import arguments as words
 from orchestrator.cli.remote import pods as of_pods
@@ -74,16 +75,12 @@ async def stream_program_io(
     """Exchange the streams of a program with these files until it ends. Returns its exit code."""
     from orchestrator.cli.remote.sockets import V4, V5, open_websocket
 
-    async with open_websocket(session.connection, path, query, (V5, V4)) as socket:
-        tasks = [] if source is None else [asyncio.create_task(send_input(socket, source), name="stdin")]
+    async with open_websocket(session.connection, path, query, (V5, V4)) as socket, RequestTasks(OSError) as tasks:
+        if source is not None:
+            tasks.start(send_input(socket, source), "stdin")
         if tty:
-            forward_terminal_size(socket)
-        try:
-            return await receive_output(socket, output, errors)
-        finally:
-            for task in tasks:
-                task.cancel()
-            await asyncio.gather(*tasks, return_exceptions=True)
+            forward_terminal_size(socket, tasks)
+        return await receive_output(socket, output, errors)
 
 
 async def receive_output(socket: Any, output: IO[bytes], errors: IO[bytes]) -> int:
@@ -135,17 +132,14 @@ async def read_input(source: IO[bytes]) -> AsyncIterator[bytes]:
         yield chunk
 
 
-def forward_terminal_size(socket: Any) -> None:
+def forward_terminal_size(socket: Any, tasks: RequestTasks) -> None:
     """Send the terminal's size now and after each change."""
     loop = asyncio.get_running_loop()
-    pending: set[asyncio.Task[None]] = set()
 
     def send_size() -> None:
         columns, rows = shutil.get_terminal_size()
         size = json.dumps({"Width": columns, "Height": rows}).encode()
-        task = asyncio.ensure_future(socket.send_bytes(bytes((RESIZE,)) + size))
-        pending.add(task)
-        task.add_done_callback(pending.discard)
+        tasks.start(socket.send_bytes(bytes((RESIZE,)) + size), "terminal size")
 
     send_size()
     loop.add_signal_handler(signal.SIGWINCH, send_size)

@@ -7,6 +7,7 @@ import asyncio
 import sys
 from typing import Any, NamedTuple
 
+from actors.tasks import RequestTasks
 from orchestrator.apimachinery.addresses import format_url_host
 from orchestrator.cli.errors import CommandError
 from orchestrator.cli.remote import arguments as words
@@ -116,13 +117,10 @@ async def forward_connection(
     """Forward one connection until the pod closes it."""
     from orchestrator.cli.remote.sockets import V4, open_websocket
 
-    async with open_websocket(session.connection, path, [("ports", str(port))], (V4,)) as socket:
-        sending = asyncio.create_task(send_to_pod(socket, reader), name=f"to {port}")
-        try:
-            await receive_from_pod(socket, writer, port)
-        finally:
-            sending.cancel()
-            await asyncio.gather(sending, return_exceptions=True)
+    query = [("ports", str(port))]
+    async with open_websocket(session.connection, path, query, (V4,)) as socket, RequestTasks(OSError) as tasks:
+        tasks.start(send_to_pod(socket, reader), f"to {port}")
+        await receive_from_pod(socket, writer, port)
 
 
 async def send_to_pod(socket: Any, reader: asyncio.StreamReader) -> None:

@@ -9,12 +9,13 @@ from __future__ import annotations
 import asyncio
 import contextlib
 import shutil
-from collections.abc import AsyncIterator, Coroutine
+from collections.abc import AsyncIterator
 from ipaddress import IPv6Network
 from pathlib import Path
 from typing import Any
 
 from actors.log import Log
+from actors.tasks import BackgroundTasks, RequestTasks
 from orchestrator.client.nodes.images import NodeImage
 from orchestrator.client.nodes.usage import MachineUsage
 from orchestrator.kubelet.runtime import pod_cgroup
@@ -115,7 +116,7 @@ class CriRuntime:
         self._has_cgroup_v2 = False
         self._connection: tuple[CriClient, RuntimeView] | None = None
         self._watcher: RuntimeWatcher | None = None
-        self._tasks: set[asyncio.Task[None]] = set()
+        self._tasks = BackgroundTasks()
 
     @property
     def _connected_client(self) -> CriClient:
@@ -221,9 +222,7 @@ class CriRuntime:
         watcher, self._watcher = self._watcher, None
         if watcher is not None:
             await watcher.close()
-        for task in self._tasks:
-            task.cancel()
-        await asyncio.gather(*self._tasks, return_exceptions=True)
+        await self._tasks.close()
         opened, self._connection = self._connection, None
         if opened is not None:
             opened[0].close()
@@ -406,12 +405,7 @@ class CriRuntime:
             if not stop_signal or not await asyncio.to_thread(
                 exec_processes.send_signal, pid, container_id, stop_signal
             ):
-                self._spawn_task(self._request_stop(container_id), f"cri stop {container_id[:12]}")
-
-    def _spawn_task(self, work: Coroutine[Any, Any, None], name: str) -> None:
-        task = asyncio.create_task(work, name=name)
-        self._tasks.add(task)
-        task.add_done_callback(self._tasks.discard)
+                self._tasks.start(self._request_stop(container_id), f"cri stop {container_id[:12]}")
 
     async def _request_stop(self, container_id: str) -> None:
         """Send the stop signal. The call lasts until the container has ended."""
@@ -453,17 +447,14 @@ class CriRuntime:
         exec_start = exec_processes.seconds_since_boot()
         request = api.ExecSync(container_id=container_id, cmd=command)
         call = self._connected_client.call("ExecSync", request, api.ExecSyncReply, reason="ExecFailed", seconds=None)
-        task = asyncio.create_task(call, name=f"cri exec {container_id[:12]}")
-        try:
+        async with RequestTasks(Exception) as tasks:
+            task = tasks.start(call, f"cri exec {container_id[:12]}")
             if not (await asyncio.wait((task,), timeout=timeout))[0]:
                 # Kill the program and its children before the call is cancelled: the runtime would kill the program
                 # only.
                 await self._kill_exec_process(container_id, command, exec_start)
                 raise ExecTimeout(command, timeout)
             reply = task.result()
-        finally:
-            task.cancel()
-            await asyncio.gather(task, return_exceptions=True)
         return ExecResult(reply.exit_code, (reply.stdout + reply.stderr)[:MAX_EXEC_OUTPUT])
 
     async def _kill_exec_process(self, container_id: str, command: list[str], exec_start: float) -> None:

@@ -6,6 +6,7 @@ import asyncio
 from collections.abc import Awaitable, Callable
 
 from actors.log import Log
+from actors.tasks import BackgroundTasks
 from orchestrator.kubelet.runtime.cri import api_pb2 as api
 from orchestrator.kubelet.runtime.cri.client import CallFailure, CriClient
 from orchestrator.kubelet.runtime.cri.containerd import watch_task_events
@@ -46,19 +47,16 @@ class RuntimeWatcher:
         self._interval = CHECK_SECONDS
         self._states: dict[str, tuple[str, int]] = {}
         """The pod uid and the last known state of each container and sandbox, by its id."""
-        self._tasks = {
-            asyncio.create_task(self._follow_events(), name="cri events"),
-            asyncio.create_task(self._compare_periodically(), name="cri health"),
-        }
+        self._tasks = BackgroundTasks()
+        self._tasks.start(self._follow_events(), "cri events")
+        self._tasks.start(self._compare_periodically(), "cri health")
 
     def add(self, identifier: str, pod_uid: str) -> None:
         """Report the changes of a new container or sandbox, whose state is not known yet."""
         self._states[identifier] = (pod_uid, NEW)
 
     async def close(self) -> None:
-        for task in self._tasks:
-            task.cancel()
-        await asyncio.gather(*self._tasks, return_exceptions=True)
+        await self._tasks.close()
 
     async def _follow_events(self) -> None:
         is_logged = False
@@ -69,11 +67,8 @@ class RuntimeWatcher:
                     if identifier in self._states and not ended:
                         self._notify(self._states[identifier][0])
                     elif identifier in self._states:
-                        task = asyncio.create_task(
-                            self._await_exit_and_notify(identifier), name=f"cri change {identifier[:12]}"
-                        )
-                        self._tasks.add(task)
-                        task.add_done_callback(self._tasks.discard)
+                        waiting = self._await_exit_and_notify(identifier, self._states[identifier][0])
+                        self._tasks.start(waiting, f"cri change {identifier[:12]}")
             except CallFailure as failure:
                 if failure.is_unknown_method:
                     self._interval = POLL_SECONDS
@@ -85,9 +80,8 @@ class RuntimeWatcher:
             await self._check_health()
             await self._notify_changed_pods()
 
-    async def _await_exit_and_notify(self, identifier: str) -> None:
+    async def _await_exit_and_notify(self, identifier: str, pod_uid: str) -> None:
         """Poll a container or sandbox that has exited, and report its pod as soon as CRI shows the exit."""
-        pod_uid, _ = self._states[identifier]
         for delay in SETTLE_SECONDS:
             await asyncio.sleep(delay)
             try:

@@ -14,7 +14,9 @@ from importlib.resources import files
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
+from actors import Actor
 from actors.log import Log
+from actors.tasks import RequestTasks
 from orchestrator.kubelet.runtime.docker.engine import DockerEngine, disconnect, translate_engine_errors
 from orchestrator.kubelet.runtime.docker.images import create_pause_container
 from orchestrator.kubelet.runtime.docker.pause import PAUSE_IMAGE
@@ -25,7 +27,6 @@ from orchestrator.kubelet.runtime.errors import RuntimeFailure
 
 if TYPE_CHECKING:
     import aiodocker
-    from aiodocker.containers import DockerContainer
 
 FIRST_DELAY_SECONDS, LAST_DELAY_SECONDS = 0.5, 16.0
 """The delay before the container is started again doubles while it keeps ending at once."""
@@ -36,7 +37,7 @@ log = Log(name="orchestrator.network")
 
 
 class NetworkContainer:
-    """Keeps the container running between ``start`` and ``stop``. ``path`` is its Unix socket on this machine."""
+    """The container, which a ``NetworkContainerKeeper`` runs. ``path`` is its Unix socket on this machine."""
 
     def __init__(
         self,
@@ -53,28 +54,26 @@ class NetworkContainer:
         self._services = services
         self._path = path
         self._name = f"{network.name}-network"
-        self._task: asyncio.Task[None] | None = None
-        self._replacing = asyncio.Lock()
-        """Held while a container is created. If that were cancelled, the engine would still create it and leak it."""
+        self._is_prepared = False
+        self._replacements = RequestTasks(Exception)
+        """The creation of a container. If that were cancelled, the engine would still create it and leak it."""
 
-    async def start(self) -> None:
-        """Create the network. The container follows in the background. Raises ``RuntimeFailure``."""
+    async def prepare(self) -> None:
+        """Create the network. Raises ``RuntimeFailure``."""
         docker = self._engine.connect()
         try:
             await ensure_network(docker, self._network)
         finally:
             await disconnect(docker)
         self._path.unlink(missing_ok=True)
-        self._task = asyncio.create_task(self._keep_running(), name="network container")
+        self._is_prepared = True
 
-    async def stop(self) -> None:
-        """Remove the container; the network stays."""
-        if self._task is None:
+    async def remove(self) -> None:
+        """Remove the container; the network stays. Call it after ``keep_running`` has ended."""
+        if not self._is_prepared:
             return
-        async with self._replacing:
-            self._task.cancel()
-            await asyncio.gather(self._task, return_exceptions=True)
-        self._task = None
+        self._is_prepared = False
+        await asyncio.gather(*self._replacements, return_exceptions=True)
         docker = self._engine.connect()
         try:
             await self._remove_container(docker)
@@ -83,7 +82,8 @@ class NetworkContainer:
         finally:
             await disconnect(docker)
 
-    async def _keep_running(self) -> None:
+    async def keep_running(self) -> None:
+        """Start the container, and replace it whenever it ends."""
         delay, now = FIRST_DELAY_SECONDS, asyncio.get_running_loop().time
         while True:
             start_time, docker = now(), self._engine.connect()
@@ -91,8 +91,6 @@ class NetworkContainer:
                 reason = await self._run_until_exit(docker)
             except RuntimeFailure as failure:
                 reason = failure.message
-            except Exception as failure:  # No supervisor would report the exception or restart this task.
-                reason = repr(failure)
             finally:
                 await disconnect(docker)
             log.warning("Services and DNS do not answer until the network container runs again", reason=reason)
@@ -104,24 +102,41 @@ class NetworkContainer:
     async def _run_until_exit(self, docker: aiodocker.Docker) -> str:
         """Run a new container to its end, and say how it ended. Raises ``RuntimeFailure``."""
         with translate_engine_errors("NetworkFailed"):
-            async with self._replacing:
-                container = await self._replace_container(docker)
+            if self._replacements:
+                await asyncio.wait(self._replacements)
+            replacement = self._replacements.start(self._replace_container(), "new network container")
+            container = docker.containers.container(await asyncio.shield(replacement))
             code = (await container.wait(timeout=None))["StatusCode"]
             last_line = "".join(await container.log(stderr=True, tail=1)).strip()
         return f"it ended with {code}: {last_line}" if last_line else f"it ended with {code}"
 
-    async def _replace_container(self, docker: aiodocker.Docker) -> DockerContainer:
-        await self._remove_container(docker)
-        await ensure_network(docker, self._network)
-        spec = network_container_spec(self._owner, self._network, self._services, self._path)
-        container = await create_pause_container(docker, spec, self._name)
-        async with self._engine.joining_network():
-            await container.start()
-        return container
+    async def _replace_container(self) -> str:
+        """Returns the ID of the new container."""
+        docker = self._engine.connect()
+        try:
+            await self._remove_container(docker)
+            await ensure_network(docker, self._network)
+            spec = network_container_spec(self._owner, self._network, self._services, self._path)
+            container = await create_pause_container(docker, spec, self._name)
+            async with self._engine.joining_network():
+                await container.start()
+            return str(container.id)
+        finally:
+            await disconnect(docker)
 
     async def _remove_container(self, docker: aiodocker.Docker) -> None:
         await self._engine.remove_sandbox(docker, self._name, ())
         self._path.unlink(missing_ok=True)
+
+
+class NetworkContainerKeeper(Actor):
+    """Keeps the network container running. The container stays when the actor stops."""
+
+    def __init__(self, container: NetworkContainer) -> None:
+        self._container = container
+
+    async def start(self) -> None:
+        self.context.task(self._container.keep_running(), "network container")
 
 
 def network_container_spec(

@@ -17,6 +17,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 from actors.log import Log
+from actors.tasks import BackgroundTasks
 from orchestrator.client.nodes.images import NodeImage
 from orchestrator.client.nodes.usage import MachineUsage
 from orchestrator.kubelet.runtime import pod_cgroup
@@ -120,7 +121,7 @@ class DockerRuntime:
         self._root = root
         self._client: aiodocker.Docker | None = None
         self._notify: Notify | None = None
-        self._tasks: list[asyncio.Task[None]] = []
+        self._tasks = BackgroundTasks()
         self._engine_up = asyncio.Event()
         self._engine_up.set()
         # This event is set while the engine answers.
@@ -144,15 +145,17 @@ class DockerRuntime:
 
     async def start(self, notify: Notify) -> None:
         self._notify = notify
+        if self.problem and not await self._engine.check_health(self._ensure_connected()):
+            self._clear_problem()  # The health checks ended with the previous kubelet.
         await self.machine()  # The kind of engine determines how containers are created and removed.
         await images.ensure_pause_image(self._docker_client)
         await self._remove_unstarted_containers()
         if not self._tasks:
             own_containers = {"type": ["container"], "label": [f"{OWNER_LABEL}={self._owner}"]}
-            self._tasks.append(asyncio.create_task(self._follow_events(own_containers), name="docker events"))
+            self._tasks.start(self._follow_events(own_containers), "docker events")
             if not self._is_podman:
-                self._tasks.append(asyncio.create_task(self._follow_events(DISCONNECTS), name="docker disconnects"))
-            self._tasks.append(asyncio.create_task(self._monitor_health(), name="docker health"))
+                self._tasks.start(self._follow_events(DISCONNECTS), "docker disconnects")
+            self._tasks.start(self._monitor_health(), "docker health")
 
     async def _monitor_health(self) -> None:
         """Check the engine's health regularly and update ``problem``. When the engine is lost, requests that wait for
@@ -168,9 +171,12 @@ class DockerRuntime:
                 self._engine_up.clear()
                 await self._close_client()
             elif not error and self.problem:
-                log.info("the engine answers again")
-                self.problem = ""
-                self._engine_up.set()
+                self._clear_problem()
+
+    def _clear_problem(self) -> None:
+        log.info("the engine answers again")
+        self.problem = ""
+        self._engine_up.set()
 
     async def _close_client(self) -> None:
         client, self._client = self._client, None
@@ -226,10 +232,7 @@ class DockerRuntime:
 
     async def close(self) -> None:
         self._notify = None
-        tasks, self._tasks = self._tasks, []
-        for task in tasks:
-            task.cancel()
-        await asyncio.gather(*tasks, return_exceptions=True)
+        await self._tasks.close()
         await self._close_client()
 
     async def machine(self) -> MachineInfo:

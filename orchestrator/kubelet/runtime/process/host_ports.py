@@ -6,6 +6,7 @@ import asyncio
 import contextlib
 from collections.abc import Sequence
 
+from actors.tasks import BackgroundTasks
 from orchestrator.apimachinery.addresses import format_url_host
 from orchestrator.kubelet.runtime.errors import RuntimeFailure
 from orchestrator.kubelet.runtime.process.relay import TcpRelay, UdpRelay
@@ -28,7 +29,8 @@ class HostPortForwarder:
     def __init__(self, *, shared: bool) -> None:
         self._shared = shared
         self._relays: dict[str, list[Relay]] = {}
-        self._tasks: dict[str, asyncio.Task[None]] = {}
+        self._tasks = BackgroundTasks()
+        self._opening: dict[str, asyncio.Task[None]] = {}
 
     async def open(self, pod_uid: str, addresses: Sequence[str], ports: tuple[HostPort, ...]) -> None:
         """Forward the host ports of a pod. ``addresses`` are those of the pod, of one or both IP families.
@@ -39,10 +41,8 @@ class HostPortForwarder:
             return
         self._relays[pod_uid] = []
         if self._shared:
-            task = asyncio.create_task(
-                self._open_when_listening(pod_uid, addresses, ports), name=f"host ports {pod_uid}"
-            )
-            self._tasks[pod_uid] = task
+            opening = self._open_when_listening(pod_uid, addresses, ports)
+            self._opening[pod_uid] = self._tasks.start(opening, f"host ports {pod_uid}")
             return
         try:
             for port in ports:
@@ -77,7 +77,7 @@ class HostPortForwarder:
                 await self._open_relay(pod_uid, addresses, port)
 
     def close(self, pod_uid: str) -> None:
-        task = self._tasks.pop(pod_uid, None)
+        task = self._opening.pop(pod_uid, None)
         if task is not None:
             task.cancel()
         for relay in self._relays.pop(pod_uid, ()):

@@ -8,6 +8,8 @@ import socket
 from collections import OrderedDict
 from typing import Any, cast
 
+from actors.tasks import RequestTasks
+
 CONNECT_SECONDS = 10.0
 COPY_BYTES = 64 * 1024
 MAX_CONNECTIONS = 4096
@@ -31,7 +33,7 @@ class TcpRelay:
         self._frontend = frontend
         self._backends = backends
         self._server: asyncio.Server | None = None
-        self._connections: set[asyncio.Task[None]] = set()
+        self._connections = RequestTasks()
 
     async def open(self) -> None:
         """Start listening. Raises ``OSError`` if the port is in use."""
@@ -40,16 +42,13 @@ class TcpRelay:
     def close(self) -> None:
         if self._server is not None:
             self._server.close()
-        for connection in self._connections:
-            connection.cancel()
+        self._connections.cancel()
 
     def _on_connection(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
         if len(self._connections) >= MAX_CONNECTIONS:
             writer.transport.abort()
             return
-        task = asyncio.get_running_loop().create_task(self._relay_connection(reader, writer), name="host port")
-        self._connections.add(task)
-        task.add_done_callback(self._connections.discard)
+        self._connections.start(self._relay_connection(reader, writer), "host port")
 
     async def _relay_connection(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
         try:
@@ -93,7 +92,7 @@ class UdpRelay(asyncio.DatagramProtocol):
         self._backend = backends[0]
         self._transport: asyncio.DatagramTransport | None = None
         self._clients: OrderedDict[Any, _UdpClientSocket] = OrderedDict()
-        self._opening: set[asyncio.Task[None]] = set()
+        self._opening = RequestTasks()
 
     async def open(self) -> None:
         """Start listening. Raises ``OSError`` if the port is in use."""
@@ -116,9 +115,7 @@ class UdpRelay(asyncio.DatagramProtocol):
             if len(self._clients) >= MAX_CLIENTS:
                 self._clients.popitem(last=False)[1].close()
             client = self._clients[addr] = _UdpClientSocket(self, addr)
-            task = asyncio.get_running_loop().create_task(client.open(self._backend), name="host port")
-            self._opening.add(task)
-            task.add_done_callback(self._opening.discard)
+            self._opening.start(client.open(self._backend), "host port")
         self._clients.move_to_end(addr)
         client.send(data)
 

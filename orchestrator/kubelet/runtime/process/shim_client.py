@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import asyncio
-import contextlib
 import marshal
 import os
 import socket
@@ -13,6 +12,7 @@ from collections.abc import Callable
 from pathlib import Path
 from typing import Any
 
+from actors.tasks import BackgroundTasks
 from orchestrator.kubelet.runtime.errors import RuntimeFailure
 
 PACKAGE_ROOT = Path(__file__).parents[4]
@@ -83,12 +83,12 @@ class ShimClient:
         self._on_lost = on_lost
         self._pending_calls: deque[asyncio.Future[list[ShimContainerState]]] = deque()
         self._writer: asyncio.StreamWriter | None = None
-        self._task: asyncio.Task[None] | None = None
+        self._tasks = BackgroundTasks()
 
     async def open(self) -> None:
         """Connect and subscribe to state changes. Raises ``OSError`` if no shim answers."""
         reader, self._writer = await connect_to_shim(self._folder)
-        self._task = asyncio.create_task(self._read_frames(reader), name=f"shim {self._folder.name}")
+        self._tasks.start(self._read_frames(reader), f"shim {self._folder.name}")
         await self.call("watch")
 
     async def call(self, *frame: Any) -> list[ShimContainerState]:
@@ -137,8 +137,5 @@ class ShimClient:
 
     async def close(self) -> None:
         """Close the connection. The shim keeps running."""
-        if self._task is not None:
-            self._task.cancel()
-            with contextlib.suppress(asyncio.CancelledError):
-                await self._task
+        await self._tasks.close()
         self._close_and_fail_calls()
