@@ -62,4 +62,6 @@ class IncarnationFence:
 def load_fence(data_dir: Path, member: int) -> IncarnationFence | None:
     """None if the member does not know its incarnation yet, because a member of an earlier release has admitted it."""
     record = read_incarnation_record(data_dir)
-    return record and IncarnationFence(data_dir, member, record.incarnation, is_rolled_back(data_dir, record))
+    if record is None:
+        return None
+    return IncarnationFence(data_dir, member, record.incarnation, is_rolled_back(data_dir, record))
