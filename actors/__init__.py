@@ -8,11 +8,11 @@ The library is independent of ``orchestrator``, which is built on it. The number
 - Message delivery: ``codec`` (frames), ``trace`` (what caused a message), ``mailbox`` (bounds and overflow policies),
   ``dead_letters``, ``encoding/`` (pydantic models, time zones, refusals and registered types).
 - Life cycle: ``supervision`` (child specs and strategies as data), ``exit`` (why an instance ended), ``timer``,
-  ``clock``, ``clock_jumps``, ``tasks`` (the tasks of objects that are not actors).
+  ``clock``, ``clock_jumps``.
 - ``_core/``: the private implementation, which runs handlers, and starts, restarts and stops actors.
 - Other processes and machines: ``remoting/``. State that outlives the process: ``durable/``.
-- Observability: ``log``, ``statistics`` with ``report``, ``metrics`` (Prometheus), ``spans`` (OpenTelemetry),
-  ``watchdog`` (blocked event loop).
+- Observability: ``log``, ``statistics``, ``metrics`` (Prometheus), ``spans`` (OpenTelemetry), ``watchdog`` (blocked
+  event loop).
 - Built on the above: ``patterns/`` (groups, streams, topics, pools, state machines), ``router``, ``jobs`` with ``job``
   (stored jobs), ``blocking`` (threads and processes).
 - For tests of applications: ``testing/``. For compatibility with older releases: ``compiled``.

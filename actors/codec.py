@@ -20,11 +20,11 @@ import msgspec
 from actors._core.call import read_call
 from actors.encoding.custom_types import Address as Address
 from actors.encoding.custom_types import decode_custom_value, encode_custom_value
+from actors.encoding.report import Report
 from actors.encoding.supplement import WRAPPED, split_extension
 from actors.encoding.typed import Formats, TypedCodec
 from actors.errors import Unpackable
 from actors.message import Ask, Message, Shared, Turn, find_type, register_type_table, reply_type, type_name
-from actors.report import Report
 from actors.trace import Trace
 
 Frame = tuple[bytes, bytes, bytes]

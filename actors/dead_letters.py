@@ -9,9 +9,9 @@ from actors._core.asks import DOWN, FULL, PendingAsks
 from actors._core.call import TickCall
 from actors.clock import Clock
 from actors.codec import Codec, Frame, Header, frame_size
+from actors.encoding.report import Report
 from actors.exit import MISSING, SYSTEM_STOPS
 from actors.log import log
-from actors.report import Report
 
 LOG_BURST = 10
 """The most dead letters logged per time window. Further ones are counted, and the next window logs their number."""

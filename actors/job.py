@@ -7,10 +7,10 @@ from typing import TYPE_CHECKING, Any, Generic, TypeVar, cast
 
 import msgspec
 
+from actors.encoding.report import Report
 from actors.encoding.supplement import split_record, unwrap
 from actors.errors import Refused
 from actors.message import Ask, AskOf, find_type, type_name
-from actors.report import Report
 from actors.supervision import Backoff
 
 if TYPE_CHECKING:

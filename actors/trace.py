@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from actors.report import Report
+from actors.encoding.report import Report
 
 
 class Trace(Report, frozen=True, array_like=True):

@@ -15,12 +15,12 @@ from collections import OrderedDict
 from typing import TYPE_CHECKING, Any
 
 from actors.actor import Actor
+from actors.encoding.report import Report
 from actors.errors import UNHANDLED, Refused
 from actors.exit import Exit
 from actors.log import log
 from actors.message import Ask, Tell
 from actors.ref import Ref
-from actors.report import Report
 
 if TYPE_CHECKING:
     from actors.system import System

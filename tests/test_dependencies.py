@@ -11,7 +11,7 @@ import pytest
 ROOT = Path(__file__).parents[1]
 IMPORT = re.compile(r"^[ \t]*(?:from (\w+)[\w.]* import [\w(]|import (\w+)[\w.]*(?: as \w+)?(?:  #.*)?$)", re.MULTILINE)
 """An import statement, with the top-level module in one of two groups."""
-PROVIDED_BY_CALLER = {"kopf", "opentelemetry", "pytest", "pytest_asyncio"}
+PROVIDED_BY_CALLER = {"kopf", "opentelemetry", "pydantic_core", "pytest", "pytest_asyncio"}
 """Packages that Podium integrates with. Only a program that already uses such a package reaches the import."""
 TYPE_CHECKING_ONLY = {"typing_extensions"}
 

@@ -18,11 +18,11 @@ from actors._core.owned import ELSEWHERE, call_when_asker_leaves
 from actors._core.restart_manager import RestartManager
 from actors.actor import Actor
 from actors.codec import Frame
+from actors.encoding.report import Report
 from actors.errors import AskTimeout, Refused, StartFailed
 from actors.exit import Exit
 from actors.message import Ask, Message, Progress, Tell
 from actors.ref import Down, Ref
-from actors.report import Report
 from actors.supervision import ChildSpec, Intensity, Keyed, child, temporary
 
 MIN_SECONDS = 0.001

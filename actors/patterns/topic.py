@@ -14,13 +14,13 @@ import msgspec
 
 from actors._core.cell import State
 from actors.actor import Actor
+from actors.encoding.report import Report
 from actors.errors import ActorError, Refused
 from actors.exit import IDLE, MOVED
 from actors.mailbox import Overflow, Policy
 from actors.message import Ask, Message, Tell, Turn
 from actors.patterns.stream import CAPACITY, CREDIT, HANDLING_SECONDS, Stream
 from actors.ref import Down, Ref
-from actors.report import Report
 from actors.supervision import Keyed
 
 MAX_SUBSCRIBERS = 4096

@@ -15,7 +15,7 @@ import sys
 
 import aiohttp
 
-from actors.tasks import RequestTasks
+from actors.patterns.tasks import RequestTasks
 from orchestrator.apimachinery.status_error import StatusError
 from orchestrator.bench.cell import BenchmarkCell
 from orchestrator.bench.failure import BenchmarkError

@@ -15,7 +15,7 @@ from datetime import UTC, datetime
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
-from actors.tasks import RequestTasks
+from actors.patterns.tasks import RequestTasks
 from orchestrator.cli.errors import CommandError
 from orchestrator.cli.remote import session as sessions
 from orchestrator.cli.remote.connection import ApiError

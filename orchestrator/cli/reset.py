@@ -9,32 +9,17 @@ import sys
 from contextlib import suppress
 from pathlib import Path
 
-from orchestrator.cli import last_start
 from orchestrator.cli.backup import DEFAULT_DIRECTORY
 from orchestrator.cli.backup.errors import BackupError
 from orchestrator.cli.clusters.arguments import add_data_dir_arguments
+from orchestrator.cli.clusters.files import CLUSTER_FILES
 from orchestrator.cli.container.commands import delete_container_and_volume, find_stopped_container
 from orchestrator.cli.container.detection import is_container_cluster
 from orchestrator.cli.errors import CommandError
 from orchestrator.cli.hints import format_podium_command
-from orchestrator.cluster.incarnation.record import RECORD_FILE
-from orchestrator.cluster.membership import NODE_NAMES_FILE
 from orchestrator.cluster.owner_labels import CLUSTERS_DIRECTORY
 from orchestrator.daemon import datadir, encryption_key, named_clusters
-from orchestrator.daemon.api_port import PORT_FILE
-from orchestrator.daemon.log_file import LOG_FILES
 
-CLUSTER_FILES = (
-    *("nftables", "joined"),
-    *("store", "pki", "pods", "volumes", "claims", "nodes", "kubeconfig", "daemon.json", "identity"),
-    *(*LOG_FILES, "kubeconfig-copies", "runtime", "shutdown", datadir.ADMIN_KUBECONFIG, PORT_FILE),
-    *("service-range", "history", datadir.FOUNDERS_FILE, datadir.JOIN_FILE, last_start.FILE),
-    *(datadir.RESTORE_STAGING, datadir.RESTORE_MARKER, datadir.RESTORED_SETTINGS, datadir.LAST_BACKUP_FILE),
-    *(NODE_NAMES_FILE, "misplaced-objects", encryption_key.RECORD_FILE),
-    *(datadir.MEMBER_FILE, datadir.PROCESS_FILE, datadir.REMOVED_STORE, RECORD_FILE),
-    "network",  # Deleted last: after a failed reset, this entry tells the next one that Docker can delete the rest.
-)
-"""The files and folders that a cluster creates in its data directory."""
 CONTAINER_FILES = (datadir.CONTAINER_LOCK_FILE, datadir.CONTAINER_FILE)
 """The further files of a cluster whose daemon runs in a container."""
 TEMPORARY_FILES = (

@@ -12,7 +12,7 @@ from collections.abc import Iterator
 from itertools import chain, islice
 
 from actors import Ref
-from actors.tasks import RequestTasks
+from actors.patterns.tasks import RequestTasks
 from orchestrator.client.protocol import MAX_BATCH_REQUESTS, Batch, BatchReply, BatchRequest, Response
 
 _PendingBatch = tuple[Batch, "asyncio.Future[list[Response]]"]

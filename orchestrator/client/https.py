@@ -17,7 +17,7 @@ import orjson
 from yarl import URL
 
 from actors import Ref
-from actors.tasks import BackgroundTasks
+from actors.patterns.tasks import BackgroundTasks
 from orchestrator.apimachinery import errors
 from orchestrator.apimachinery.encoded import Object, decode_part, encode, encode_part
 from orchestrator.apimachinery.status_error import needs_new_list

@@ -13,7 +13,7 @@ from typing import Any
 import msgspec
 
 from actors import Actor, ActorError, Ask, Clock, Node, Ref, Refused, System
-from actors.tasks import RequestTasks
+from actors.patterns.tasks import RequestTasks
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.client.client import Client
 from orchestrator.client.kinds import NODES, PODS

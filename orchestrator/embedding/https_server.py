@@ -13,7 +13,7 @@ from typing import Any, Protocol
 from aiohttp import web
 
 from actors import Actor, Clock, LoopClock
-from actors.tasks import RequestTasks
+from actors.patterns.tasks import RequestTasks
 from orchestrator.api.schema import Resource
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.errors import StatusError

@@ -5,7 +5,7 @@ from __future__ import annotations
 import asyncio
 from typing import Any
 
-from actors.tasks import RequestTasks
+from actors.patterns.tasks import RequestTasks
 
 BUFFER_BYTES = 64 * 1024
 """Size of a read, and of the data buffered per direction before reading pauses."""

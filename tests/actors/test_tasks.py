@@ -6,7 +6,7 @@ import pytest
 from structlog.testing import capture_logs
 
 from actors import Actor, System
-from actors.tasks import BackgroundTasks, RequestTasks
+from actors.patterns.tasks import BackgroundTasks, RequestTasks
 
 
 async def fail_after(seconds, error):

@@ -9,8 +9,8 @@ from pathlib import Path
 
 import pytest
 
+from orchestrator.cli.clusters.files import CLUSTER_FILES
 from orchestrator.cli.main import main
-from orchestrator.cli.reset import CLUSTER_FILES
 from orchestrator.daemon.datadir import DaemonRecord, process_start_ticks, write_record
 from orchestrator.daemon.encryption_key import record_key_file, register_key_user
 from orchestrator.kubelet.runtime.docker import tool

@@ -7,7 +7,7 @@ from collections import deque
 from collections.abc import AsyncIterator, Sequence
 
 from actors import Context
-from actors.tasks import RequestTasks
+from actors.patterns.tasks import RequestTasks
 from orchestrator.apiserver.audit.log import EventEncoder, RateLimitedErrorLog
 from orchestrator.apiserver.audit.settings import WebhookSettings
 from orchestrator.apiserver.outbound import CallError, OutboundClient

@@ -8,7 +8,7 @@ from typing import Any
 
 from aiohttp import WSMsgType, web
 
-from actors.tasks import RequestTasks
+from actors.patterns.tasks import RequestTasks
 from orchestrator.apiserver.http.limits.slow_readers import Stream
 from orchestrator.apiserver.streaming.headers import TOKEN_PROTOCOL
 

@@ -7,7 +7,7 @@ import orjson
 from aiohttp import web
 
 from actors import Actor, Ref, Refused
-from actors.tasks import RequestTasks
+from actors.patterns.tasks import RequestTasks
 from orchestrator.apimachinery import errors
 from orchestrator.apiserver.streaming.sink import KubeletSession, translate_kubelet_error
 from orchestrator.client.node_requests import NodeRequest

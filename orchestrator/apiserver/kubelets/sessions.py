@@ -6,7 +6,7 @@ import msgspec
 from aiohttp import WSMsgType, web
 
 from actors import Actor, Ref
-from actors.tasks import RequestTasks
+from actors.patterns.tasks import RequestTasks
 from orchestrator.apimachinery import errors
 from orchestrator.apiserver.streaming.sink import KubeletSession
 from orchestrator.client.node_requests import NodeRequest

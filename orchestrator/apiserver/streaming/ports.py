@@ -9,7 +9,7 @@ from typing import Any, Protocol
 from aiohttp import WSMsgType, web
 
 from actors import Actor
-from actors.tasks import RequestTasks
+from actors.patterns.tasks import RequestTasks
 from orchestrator.apimachinery import errors
 from orchestrator.apiserver.frontend_messages import PodLocation
 from orchestrator.apiserver.streaming.sink import KubeletSession

@@ -12,7 +12,7 @@ import orjson
 from aiohttp import web
 
 from actors import Actor
-from actors.tasks import RequestTasks
+from actors.patterns.tasks import RequestTasks
 from orchestrator.apimachinery import errors
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apiserver.frontend_messages import PodLocation

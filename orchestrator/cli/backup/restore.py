@@ -26,8 +26,8 @@ from orchestrator.cli.backup.manifest import SNAPSHOT_FILE, Manifest
 from orchestrator.cli.backup.settings import load_settings
 from orchestrator.cli.backup.unpacking import unpack_archive
 from orchestrator.cli.backup.volumes import install_volumes, list_replaced_volumes
+from orchestrator.cli.clusters.files import CLUSTER_FILES
 from orchestrator.cli.hints import format_podium_command
-from orchestrator.cli.reset import CLUSTER_FILES
 from orchestrator.cli.store.gateway import is_store_running
 from orchestrator.client.nodes.incarnation import RESTORE
 from orchestrator.cluster.cleanup import remove_orphaned_pods

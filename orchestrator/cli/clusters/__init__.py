@@ -3,4 +3,5 @@
 In reading order: ``arguments`` (the options by which every command selects a cluster), ``contexts`` (adds a named
 cluster to the user's kubeconfig when it starts), ``listing`` (``podium list``).
 ``feature_options`` has the options for the Kubernetes version, feature gates and APIs of a cluster.
+``files`` lists what a cluster creates in its data directory.
 """

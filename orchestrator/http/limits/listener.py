@@ -14,7 +14,7 @@ from collections.abc import Awaitable, Callable, Sequence
 from contextlib import suppress
 from typing import Any
 
-from actors.tasks import RequestTasks
+from actors.patterns.tasks import RequestTasks
 from orchestrator.http.limits.connections import AcceptedSocket, ConnectionTable
 from orchestrator.http.limits.refusal_log import RefusalLog
 from orchestrator.http.limits.timeouts import HEAD_SECONDS

@@ -14,7 +14,7 @@ from typing import TYPE_CHECKING, Any
 
 from actors import Clock
 from actors.log import Log
-from actors.tasks import BackgroundTasks
+from actors.patterns.tasks import BackgroundTasks
 from orchestrator.apimachinery.errors import StatusError
 from orchestrator.client.errors import TransportError
 from orchestrator.kubelet.csi.csi_node import CsiNodeWriter

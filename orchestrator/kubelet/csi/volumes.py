@@ -15,7 +15,7 @@ from typing import Any
 
 from actors import Clock
 from actors.log import Log
-from actors.tasks import BackgroundTasks
+from actors.patterns.tasks import BackgroundTasks
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.errors import StatusError
 from orchestrator.client.client import Client

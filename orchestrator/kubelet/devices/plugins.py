@@ -15,7 +15,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 from actors.log import Log
-from actors.tasks import BackgroundTasks
+from actors.patterns.tasks import BackgroundTasks
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.kubelet.devices.ledger import DeviceAllocation, DeviceLedger
 from orchestrator.kubelet.runtime.errors import RuntimeFailure

@@ -12,7 +12,7 @@ from sys import intern
 from typing import Any, Protocol
 
 from actors import Clock, Handle
-from actors.tasks import BackgroundTasks
+from actors.patterns.tasks import BackgroundTasks
 from orchestrator.kubelet.runtime.behaviour import Behaviours
 from orchestrator.kubelet.runtime.runtime import ContainerRole, MachineInfo
 from orchestrator.kubelet.runtime.stage import Stage

@@ -7,7 +7,7 @@ import ssl
 from collections.abc import Awaitable, Callable, Sequence
 from functools import lru_cache
 
-from actors.tasks import RequestTasks
+from actors.patterns.tasks import RequestTasks
 from orchestrator.http.limits.connections import ConnectionTable
 from orchestrator.http.limits.listener import Listener, bind_sockets, make_stream_factory
 from orchestrator.network.ingress.certificates import get_sni_host, record_sni_host

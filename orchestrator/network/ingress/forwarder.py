@@ -14,7 +14,7 @@ from aiohttp import web
 from multidict import CIMultiDict
 from yarl import URL
 
-from actors.tasks import RequestTasks
+from actors.patterns.tasks import RequestTasks
 from orchestrator.apimachinery.addresses import format_url_host
 from orchestrator.http.grpc import error_response
 from orchestrator.http.headers import add_upgrade_headers, extend_forwarded_for, get_upgrade_protocol, strip_hop_by_hop

@@ -7,7 +7,7 @@ import socket
 import struct
 from collections.abc import Callable
 
-from actors.tasks import RequestTasks
+from actors.patterns.tasks import RequestTasks
 from orchestrator.network.proxy.balancer import EndpointBalancer
 from orchestrator.network.proxy.listening import build_listen_arguments
 from orchestrator.network.proxy.service_ports import Endpoint, ServicePort

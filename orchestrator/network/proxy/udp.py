@@ -11,7 +11,7 @@ from collections import OrderedDict
 from collections.abc import Callable
 from typing import Any, cast
 
-from actors.tasks import RequestTasks
+from actors.patterns.tasks import RequestTasks
 from orchestrator.network.proxy.balancer import EndpointBalancer
 from orchestrator.network.proxy.listening import bind_ipv6_socket
 from orchestrator.network.proxy.service_ports import Endpoint, ServicePort

@@ -18,7 +18,7 @@ from pathlib import Path
 from typing import Any, TypeVar
 from zlib import crc32
 
-from actors.tasks import RequestTasks
+from actors.patterns.tasks import RequestTasks
 from orchestrator.private_files import create_private_directory, open_private_file
 from orchestrator.store.errors import LogCorrupt, LogFailed
 from orchestrator.store.log.batch import AppendBatch, BatchDamaged, decode_batch, encode_batch

@@ -8,7 +8,7 @@ import socket
 import sys
 from pathlib import Path
 
-from actors.tasks import RequestTasks
+from actors.patterns.tasks import RequestTasks
 from orchestrator.apiserver.flags import FlagError, read_features
 from orchestrator.cluster.host.loop import create_event_loop
 from orchestrator.store.log.memory_log import MemoryLog

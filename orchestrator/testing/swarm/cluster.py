@@ -7,9 +7,9 @@ from collections import Counter
 
 from actors import Clock
 from actors.clock import LoopClock
+from actors.patterns.tasks import RequestTasks
 from actors.remoting.security import Secret
 from actors.system import Tap
-from actors.tasks import RequestTasks
 from actors.testing.network import MemoryNetwork
 from orchestrator.cluster.membership import PeerTransportConfig, format_system_name
 from orchestrator.embedding import faults

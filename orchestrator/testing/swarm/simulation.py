@@ -7,8 +7,8 @@ from collections import defaultdict
 
 import msgspec
 
+from actors.patterns.tasks import RequestTasks
 from actors.system import Tap
-from actors.tasks import RequestTasks
 from actors.testing.loop import DeterministicLoop
 from orchestrator.client.reflector import SILENCE_SECONDS
 from orchestrator.testing.swarm.cluster import SwarmCluster

@@ -14,7 +14,7 @@ from collections.abc import AsyncIterator, Iterator
 from contextlib import contextmanager
 from typing import IO, Any
 
-from actors.tasks import RequestTasks
+from actors.patterns.tasks import RequestTasks
 from orchestrator.cli.errors import CommandError
 from orchestrator.cli.remote import arguments as words
 from orchestrator.cli.remote import pods as of_pods

@@ -7,7 +7,7 @@ import asyncio
 import sys
 from typing import Any, NamedTuple
 
-from actors.tasks import RequestTasks
+from actors.patterns.tasks import RequestTasks
 from orchestrator.apimachinery.addresses import format_url_host
 from orchestrator.cli.errors import CommandError
 from orchestrator.cli.remote import arguments as words

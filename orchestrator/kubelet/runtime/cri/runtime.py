@@ -15,7 +15,7 @@ from pathlib import Path
 from typing import Any
 
 from actors.log import Log
-from actors.tasks import BackgroundTasks, RequestTasks
+from actors.patterns.tasks import BackgroundTasks, RequestTasks
 from orchestrator.client.nodes.images import NodeImage
 from orchestrator.client.nodes.usage import MachineUsage
 from orchestrator.kubelet.runtime import pod_cgroup

@@ -6,7 +6,7 @@ import asyncio
 from collections.abc import Awaitable, Callable
 
 from actors.log import Log
-from actors.tasks import BackgroundTasks
+from actors.patterns.tasks import BackgroundTasks
 from orchestrator.kubelet.runtime.cri import api_pb2 as api
 from orchestrator.kubelet.runtime.cri.client import CallFailure, CriClient
 from orchestrator.kubelet.runtime.cri.containerd import watch_task_events

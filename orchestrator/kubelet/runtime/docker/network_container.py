@@ -16,7 +16,7 @@ from typing import TYPE_CHECKING, Any
 
 from actors import Actor
 from actors.log import Log
-from actors.tasks import RequestTasks
+from actors.patterns.tasks import RequestTasks
 from orchestrator.kubelet.runtime.docker.engine import DockerEngine, disconnect, translate_engine_errors
 from orchestrator.kubelet.runtime.docker.images import create_pause_container
 from orchestrator.kubelet.runtime.docker.pause import PAUSE_IMAGE

@@ -17,7 +17,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 from actors.log import Log
-from actors.tasks import BackgroundTasks
+from actors.patterns.tasks import BackgroundTasks
 from orchestrator.client.nodes.images import NodeImage
 from orchestrator.client.nodes.usage import MachineUsage
 from orchestrator.kubelet.runtime import pod_cgroup

@@ -6,7 +6,7 @@ import asyncio
 import contextlib
 from collections.abc import Sequence
 
-from actors.tasks import BackgroundTasks
+from actors.patterns.tasks import BackgroundTasks
 from orchestrator.apimachinery.addresses import format_url_host
 from orchestrator.kubelet.runtime.errors import RuntimeFailure
 from orchestrator.kubelet.runtime.process.relay import TcpRelay, UdpRelay

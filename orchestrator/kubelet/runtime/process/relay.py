@@ -8,7 +8,7 @@ import socket
 from collections import OrderedDict
 from typing import Any, cast
 
-from actors.tasks import RequestTasks
+from actors.patterns.tasks import RequestTasks
 
 CONNECT_SECONDS = 10.0
 COPY_BYTES = 64 * 1024

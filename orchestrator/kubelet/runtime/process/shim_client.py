@@ -12,7 +12,7 @@ from collections.abc import Callable
 from pathlib import Path
 from typing import Any
 
-from actors.tasks import BackgroundTasks
+from actors.patterns.tasks import BackgroundTasks
 from orchestrator.kubelet.runtime.errors import RuntimeFailure
 
 PACKAGE_ROOT = Path(__file__).parents[4]

@@ -1,0 +1,22 @@
+"""The entries of a data directory that ``podium reset`` deletes and a restore moves aside."""
+
+from __future__ import annotations
+
+from orchestrator.cli import last_start
+from orchestrator.cluster.incarnation.record import RECORD_FILE
+from orchestrator.cluster.membership import NODE_NAMES_FILE
+from orchestrator.daemon import datadir, encryption_key
+from orchestrator.daemon.api_port import PORT_FILE
+from orchestrator.daemon.log_file import LOG_FILES
+
+CLUSTER_FILES = (
+    *("nftables", "joined"),
+    *("store", "pki", "pods", "volumes", "claims", "nodes", "kubeconfig", "daemon.json", "identity"),
+    *(*LOG_FILES, "kubeconfig-copies", "runtime", "shutdown", datadir.ADMIN_KUBECONFIG, PORT_FILE),
+    *("service-range", "history", datadir.FOUNDERS_FILE, datadir.JOIN_FILE, last_start.FILE),
+    *(datadir.RESTORE_STAGING, datadir.RESTORE_MARKER, datadir.RESTORED_SETTINGS, datadir.LAST_BACKUP_FILE),
+    *(NODE_NAMES_FILE, "misplaced-objects", encryption_key.RECORD_FILE),
+    *(datadir.MEMBER_FILE, datadir.PROCESS_FILE, datadir.REMOVED_STORE, RECORD_FILE),
+    "network",  # Deleted last: after a failed reset, this entry tells the next one that Docker can delete the rest.
+)
+"""The files and folders that a cluster creates in its data directory."""
