@@ -4,6 +4,8 @@ from __future__ import annotations
 
 from pathlib import Path
 
+import msgspec
+
 from orchestrator.cli.hints import format_podium_command
 from orchestrator.cluster.errors import StartError
 from orchestrator.cluster.incarnation.record import is_rolled_back, read_incarnation_record, read_refusal
@@ -41,7 +43,10 @@ def find_reason_to_rejoin(contents: DataDirContents) -> str:
     from orchestrator.daemon.member import check_may_start
 
     if contents.kind in (DataDirKind.NODE, DataDirKind.EMPTY):
-        membership = read_last_membership(contents.path)
+        try:
+            membership = read_last_membership(contents.path)
+        except (OSError, msgspec.DecodeError):
+            return ""  # An unreadable file has no reason.
         if membership is None or contents.kind is DataDirKind.NODE:
             return membership.refusal if membership else ""
         return f"node {membership.name} was removed from its cluster; {format_rejoin_hint(membership.url)}"

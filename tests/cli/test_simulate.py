@@ -30,7 +30,7 @@ def trace_file(tmp_path, monkeypatch):
         (f"--trace t.csv {NODES} --max-wait 1m", "expected one --nodes without a count, found 0"),
         (f"--trace t.csv {NODES} --percentile 95", "--percentile needs --max-wait"),
         (f"--trace t.csv {NODES} {NODES},price=1", "for all pools or for none"),
-        (f"--trace t.csv {NODES} --scheduler no.yaml", "cannot read no.yaml"),
+        (f"--trace t.csv {NODES} --scheduler no.yaml", "no.yaml: No such file"),
         (f"--trace t.csv {NODES} --report no/r.html", "existing folder"),
     ],
 )
