@@ -19,6 +19,7 @@ from actors.clock import LoopClock
 from orchestrator.apimachinery.errors import StatusError
 from orchestrator.cli.main import main
 from orchestrator.client.client import Client
+from orchestrator.client.errors import TransportError
 from orchestrator.client.https import HttpTransport
 from orchestrator.client.kinds import CERTIFICATESIGNINGREQUESTS, CONFIGMAPS, NODES, SECRETS
 from orchestrator.client.kubeconfig import ClusterAccess
@@ -182,8 +183,8 @@ async def test_a_rotation_reaches_the_node_the_pods_and_token_secrets(tmp_path: 
             await setup.rotate("authority", "--finish", "--force")
             assert is_issued_by(setup.load_node_certificate(), pki.ca_certificate)
             assert await client.get(NODES, "other")
-            with pytest.raises(StatusError, match="Unauthorized"):
-                await old_client.get(NODES, "other")  # The connection is still open.
+            with pytest.raises(TransportError):
+                await old_client.get(NODES, "other")  # The server has closed the connection, and has a new authority.
             await wait_until(has_current_keys)
 
 
