@@ -7,6 +7,7 @@ from typing import Any
 
 import pytest
 
+from actors.encoding.typed import TypedCodec
 from orchestrator import Cluster
 
 FEW, MANY = 50, 250
@@ -43,7 +44,9 @@ async def count_calls_until_ready(replicas: int) -> int:
 
 
 @pytest.mark.slow
-async def test_a_ready_pod_costs_few_function_calls() -> None:
+async def test_a_ready_pod_costs_few_function_calls(monkeypatch) -> None:
+    # A process checks only the first values of each message type, which is no cost of a further pod.
+    monkeypatch.setattr(TypedCodec, "is_checked", False)
     await count_calls_until_ready(FEW)  # fills caches
     calls_per_pod = (await count_calls_until_ready(MANY) - await count_calls_until_ready(FEW)) / (MANY - FEW)
     assert 500 < calls_per_pod < 1_700
