@@ -45,8 +45,8 @@ async def count_calls_until_ready(replicas: int) -> int:
 
 @pytest.mark.slow
 async def test_a_ready_pod_costs_few_function_calls(monkeypatch) -> None:
-    # A process checks only the first values of each message type, which is no cost of a further pod.
-    monkeypatch.setattr(TypedCodec, "is_checked", False)
+    # The checks of each type's first values are a fixed cost of the process. Checks that never end still count.
+    monkeypatch.setattr(TypedCodec, "is_checked", property(lambda codec: codec._declared.has_subclassed_record))
     await count_calls_until_ready(FEW)  # fills caches
     calls_per_pod = (await count_calls_until_ready(MANY) - await count_calls_until_ready(FEW)) / (MANY - FEW)
     assert 500 < calls_per_pod < 1_700

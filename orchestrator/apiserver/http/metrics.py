@@ -25,6 +25,7 @@ ACTOR_METRICS = (
     ("podium_restarts_total", "Number of restarts of the current actors."),
 )
 REPORT_PATH = "/podium/v1/status"
+"""Serves the output of ``podium status``, to callers with access to this path. Not part of the Kubernetes API."""
 COUNT_DESCRIPTION = "Number of things that do not work, by their source. podium status shows the causes and remedies."
 INFO_DESCRIPTION = "The problem and the remedy with which a source of degradations was first seen."
 

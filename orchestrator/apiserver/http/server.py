@@ -105,7 +105,6 @@ from orchestrator.http.proxying import ignore_disconnects
 from orchestrator.http.repeat_server import RepeatWebServer, Responder
 from orchestrator.store.local_access import LocalAccess
 
-"""Serves the output of ``podium status``, to callers with access to this path. Not part of the Kubernetes API."""
 OPENID_PATH = "/.well-known/openid-configuration"
 STOP_SECONDS = 2.0
 """How long open requests may still run when the actor stops."""

@@ -172,7 +172,8 @@ async def test_a_rotation_reaches_the_node_the_pods_and_token_secrets(tmp_path: 
         old_token = ""
         await wait_until(has_new_token)
         old_token = await read_secret("token")
-        async with setup.start_node(setup.issue(1)) as (_, old_client), setup.start_node(setup.issue(1)) as node:
+        old_pair = setup.issue(1)
+        async with setup.start_node(old_pair) as (_, old_client), setup.start_node(setup.issue(1)) as node:
             credentials, client = node
             await setup.rotate("authority")
             await setup.rotate("service-account")
@@ -183,9 +184,14 @@ async def test_a_rotation_reaches_the_node_the_pods_and_token_secrets(tmp_path: 
             await setup.rotate("authority", "--finish", "--force")
             assert is_issued_by(setup.load_node_certificate(), pki.ca_certificate)
             assert await client.get(NODES, "other")
-            with pytest.raises(TransportError):
+            with pytest.raises(TransportError, match="CERTIFICATE_VERIFY_FAILED"):
                 await old_client.get(NODES, "other")  # The server has closed the connection, and has a new authority.
             await wait_until(has_current_keys)
+        async with setup.start_node(old_pair) as (_, retired_client):  # This client trusts the new authority.
+            with pytest.raises((TransportError, StatusError)) as refusal:
+                await retired_client.get(NODES, "other")
+            assert "CERTIFICATE_VERIFY_FAILED" not in str(refusal.value)
+            assert isinstance(refusal.value, TransportError) or refusal.value.code == 401
 
 
 async def test_a_renewal_that_keeps_failing_is_a_degradation_until_it_succeeds(tmp_path: Path, monkeypatch) -> None:
