@@ -6,11 +6,12 @@ from collections.abc import Callable, Mapping
 
 from actors import Context
 from actors.log import Log
+from orchestrator.health import BackgroundWork
 from orchestrator.kubelet.eviction.disk_limits import check_storage_limits
 from orchestrator.kubelet.eviction.evictor import Evictor
 from orchestrator.kubelet.eviction.pressure import EVICTED, GRACE_SECONDS
 from orchestrator.kubelet.garbage.cleanup import clean_up_ended_pods
-from orchestrator.kubelet.garbage.collector import ImageCollector
+from orchestrator.kubelet.garbage.collector import IMAGE_REMOVAL, ImageCollector
 from orchestrator.kubelet.node.reporter import NodeReporter
 from orchestrator.kubelet.pods.observed import TerminationVerdict
 from orchestrator.kubelet.pods.state import PodState
@@ -21,6 +22,17 @@ from orchestrator.kubelet.volumes.volume_manager import LocalVolumeManager, Volu
 
 IMAGES_SECONDS = 60.0
 """Interval for looking for images to delete."""
+
+VOLUME_REFRESH = BackgroundWork(
+    "volume-refresh",
+    "the files and tokens in a pod's volumes are not updated",
+    "restore the object that the cause names, or delete the pod",
+    expiry_seconds=60,
+)
+
+MEASUREMENT = BackgroundWork(
+    "eviction", "a node cannot measure its machine, so it evicts no pods", "check the container engine and its log"
+)
 
 log = Log(name="orchestrator.kubelet")
 
@@ -80,8 +92,15 @@ class Housekeeping:
                     await self._refresh_volumes(pod_state)
                 if is_terminal(pod_state.pod()) and not observed.has_running_container():
                     await self._remove_secrets(pod_state)
+            await self._retry_volume_removals()
         finally:
             self._busy = False
+
+    async def _retry_volume_removals(self) -> None:
+        if isinstance(self._volume_manager, LocalVolumeManager):
+            for uid in self._volume_manager.list_failed_removals():
+                if uid not in self._pod_states:  # A static pod or a restored pod may have come back.
+                    await self._volume_manager.remove_volumes(uid)
 
     async def _remove_secrets(self, pod_state: PodState) -> None:
         if isinstance(self._volume_manager, LocalVolumeManager) and not pod_state.finished:
@@ -100,7 +119,9 @@ class Housekeeping:
             )
         except RuntimeFailure as failure:
             log.warning("volumes were not refreshed", pod=pod_state.title, reason=failure.message)
+            VOLUME_REFRESH.report_failure(failure.message, subject=pod_state.title)
             return
+        VOLUME_REFRESH.report_success(subject=pod_state.title)
         if eviction_reason and not pod_state.static:  # A static pod is not evicted, because nothing would replace it.
             self._evict(pod_state, TerminationVerdict(EVICTED, eviction_reason, GRACE_SECONDS))
 
@@ -109,7 +130,9 @@ class Housekeeping:
             eviction = await self._evictor.choose_eviction(pod_states)
         except (RuntimeFailure, OSError) as failure:
             log.warning("the machine was not measured", node=self._node.config.name, reason=str(failure))
+            MEASUREMENT.report_failure(failure, subject=self._node.config.name)
             return
+        MEASUREMENT.report_success(subject=self._node.config.name)
         if eviction is not None:
             self._evict(*eviction)
         if self._evictor.pressure != self._node.pressure:
@@ -122,5 +145,8 @@ class Housekeeping:
             await images.collect()
         except (RuntimeFailure, OSError) as failure:
             log.warning("images were not collected", node=self._node.config.name, reason=str(failure))
+            IMAGE_REMOVAL.report_failure(failure, subject=self._node.config.name)
+        else:
+            IMAGE_REMOVAL.report_success(subject=self._node.config.name)
         finally:
             self._collected_at = self._context.clock.monotonic()

@@ -26,6 +26,7 @@ from orchestrator.client.reflector import OpenWatch, Reflector, ReflectorMessage
 from orchestrator.keepalive import get_keep_alives
 from orchestrator.kubelet.admission import check_admission
 from orchestrator.kubelet.eviction.pressure import find_pressure_rejection
+from orchestrator.kubelet.garbage.cleanup import POD_REMOVAL
 from orchestrator.kubelet.garbage.collector import ImageCollector, create_image_provider
 from orchestrator.kubelet.messages import (
     CheckWatch,
@@ -473,7 +474,10 @@ class Kubelet(Reflector):
             await self._remove_orphans(lambda uid: uid not in listed_uids)
         except RuntimeFailure as failure:
             log.warning("orphans were not removed", node=self._config.name, reason=failure.message)
+            POD_REMOVAL.report_failure(failure.message, subject=self._config.name)
             self.context.send_after(REFRESH_SECONDS, FindOrphans())
+        else:
+            POD_REMOVAL.report_success(subject=self._config.name)
 
     async def _remove_orphans(self, is_orphan: Callable[[str], bool]) -> None:
         """Remove pods from the runtime that neither the API server nor a manifest has."""

@@ -7,9 +7,19 @@ from typing import TypeVar
 
 import msgspec
 
+from orchestrator.health import BackgroundWork
 from orchestrator.private_files import write_private_file
 
 T = TypeVar("T", bound=msgspec.Struct)
+
+STATE_WRITING = BackgroundWork(
+    "node-records",
+    "a node cannot save a record that it needs after a restart",
+    "check the space and the permissions of the data directory",
+    min_failures=1,
+    min_seconds=0,
+    expiry_seconds=3600,
+)
 
 
 def save_state(record: msgspec.Struct, file: Path) -> None:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import os
+import shutil
 from collections.abc import AsyncIterator
 from pathlib import Path
 from typing import Any
@@ -16,6 +17,7 @@ from orchestrator.client.kinds import CONFIGMAPS, PODS, SECRETS
 from orchestrator.client.mailbox import MailboxTransport
 from orchestrator.client.protocol import Identity
 from orchestrator.client.recorder import EventRecorder
+from orchestrator.kubelet import kubelet
 from orchestrator.kubelet.kubelet import Kubelet
 from orchestrator.kubelet.node.heartbeats import HeartbeatScheduler
 from orchestrator.kubelet.node.objects import NodeConfig
@@ -114,3 +116,30 @@ async def test_a_container_waits_for_a_missing_config_map(node: Node) -> None:
     assert state["waiting"]["message"] == 'configmap "c" not found'
     await client.create(CONFIGMAPS, {"metadata": {"name": "c", "namespace": "default"}, "data": {}})
     await wait_for_phase(client, "Succeeded")
+
+
+@pytest.fixture
+def quick_housekeeping(monkeypatch) -> None:
+    monkeypatch.setattr(kubelet, "REFRESH_SECONDS", 0.05)
+
+
+async def test_volumes_that_could_not_be_removed_are_removed_later(
+    quick_housekeeping, node: Node, tmp_path: Path, monkeypatch
+) -> None:
+    client, _ = node
+    refusals, remove_tree = [], shutil.rmtree
+
+    def refuse_volumes(folder, *arguments):
+        if folder.parent != tmp_path / "volumes":
+            return remove_tree(folder, *arguments)
+        refusals.append(folder)
+        raise PermissionError("not now")
+
+    app = container(image="podium/sh", command=["true"], volumeMounts=[{"name": "data", "mountPath": "/data"}])
+    await client.create(PODS, manifest(app, volumes=[{"name": "data", "emptyDir": {}}], restartPolicy="Never"))
+    await wait_for_phase(client, "Succeeded")
+    with monkeypatch.context() as patch:
+        patch.setattr(shutil, "rmtree", refuse_volumes)
+        await client.delete(PODS, "web", "default")
+        await wait_until(lambda: len(refusals) >= 5)
+    await wait_until(lambda: not refusals[0].exists())

@@ -17,6 +17,7 @@ from actors.log import Log
 from actors.patterns.tasks import BackgroundTasks
 from orchestrator.apimachinery.errors import StatusError
 from orchestrator.client.errors import TransportError
+from orchestrator.health import BackgroundWork
 from orchestrator.kubelet.csi.csi_node import CsiNodeWriter
 from orchestrator.kubelet.csi.driver import QUICK_CALL_SECONDS, CsiDriver, GrpcSocket
 from orchestrator.kubelet.csi.root import KubeletRoot
@@ -30,6 +31,20 @@ LIMIT_CHECK_SECONDS = 60
 """The longest time until a change of a driver's ``nodeAllocatableUpdatePeriodSeconds`` is noticed."""
 PLUGIN_TYPE = "CSIPlugin"
 REGISTRATION_SERVICE = "/pluginregistration.Registration"
+
+REGISTRATION = BackgroundWork(
+    "csi-registration",
+    "a CSI driver cannot register",
+    "check the pods of the CSI driver and their logs, or delete the socket of a driver that was removed",
+    expiry_seconds=60,
+)
+
+CSI_NODE_UPDATE = BackgroundWork(
+    "csi-node",
+    "the CSINode object of a node is out of date",
+    "check the pods of the CSI driver and their logs",
+    expiry_seconds=3 * LIMIT_CHECK_SECONDS,
+)
 
 log = Log(name="orchestrator.kubelet")
 
@@ -50,6 +65,8 @@ class CsiDriverRegistry:
         self._tasks = BackgroundTasks()
         self._is_open = False
         self._registering: set[Path] = set()
+        self._departed: set[str] = set()
+        """The drivers that are gone and still in the CSINode."""
         self._limit_checks: dict[str, float] = {}
         """For each driver, the time at which its update period is read next."""
         self._limit_updates: dict[str, float] = {}
@@ -86,7 +103,9 @@ class CsiDriverRegistry:
             if sockets.get(path) != identity:
                 del self._sockets[path]
                 if all(name != other for _, other in self._sockets.values()):
-                    await self._unregister_driver(name)
+                    self._unregister_driver(name)
+        for name in sorted(self._departed):
+            await self._remove_from_csi_node(name)
         for path, identity in sockets.items():
             if path not in self._sockets and path not in self._registering:
                 self._registering.add(path)
@@ -102,6 +121,9 @@ class CsiDriverRegistry:
                 await self._refresh_volume_limit(name, driver, now)
             except (RuntimeFailure, StatusError, TransportError) as failure:
                 log.warning("the volume limit of a CSI driver was not refreshed", driver=name, reason=str(failure))
+                CSI_NODE_UPDATE.report_failure(failure, subject=name)
+            else:
+                CSI_NODE_UPDATE.report_success(subject=name)
 
     async def _refresh_volume_limit(self, name: str, driver: CsiDriver, now: float) -> None:
         from orchestrator.kubelet.csi import api_pb2 as api
@@ -121,8 +143,10 @@ class CsiDriverRegistry:
             name = await self._register_plugin(path)
             if name:
                 self._sockets[path] = (identity, name)
+            REGISTRATION.report_success(subject=str(path))
         except (RuntimeFailure, StatusError, TransportError, OSError) as failure:
             log.warning("a plugin could not register", socket=path.name, reason=str(failure))
+            REGISTRATION.report_failure(failure, subject=str(path))
             await self._clock.sleep(SCAN_SECONDS)
         finally:
             self._registering.discard(path)
@@ -159,6 +183,7 @@ class CsiDriverRegistry:
             )
             driver = CsiDriver(info.name, socket, [capability.rpc.type for capability in reply.capabilities])
             node_info = await driver.call_node_service("NodeGetInfo", api.Empty(), api.NodeInfo, QUICK_CALL_SECONDS)
+            self._departed.discard(info.name)
             topology = dict(node_info.accessible_topology.segments)
             await self._node_writer.add_driver(info.name, node_info.node_id, topology, node_info.max_volumes_per_node)
         except BaseException:
@@ -169,15 +194,22 @@ class CsiDriverRegistry:
             former.close()
         self._drivers[info.name] = driver
 
-    async def _unregister_driver(self, name: str) -> None:
+    def _unregister_driver(self, name: str) -> None:
         log.info("a CSI driver is gone", driver=name)
         driver = self._drivers.pop(name, None)
         if driver is not None:
             driver.close()
+        self._departed.add(name)
+
+    async def _remove_from_csi_node(self, name: str) -> None:
         try:
             await self._node_writer.remove_driver(name)
         except (StatusError, TransportError) as failure:
             log.warning("a CSI driver remains in CSINode", driver=name, reason=str(failure))
+            CSI_NODE_UPDATE.report_failure(failure, subject=name, remedy="check that the API server is reachable")
+        else:
+            self._departed.discard(name)
+            CSI_NODE_UPDATE.report_success(subject=name)
 
 
 def _find_sockets(folder: Path) -> dict[Path, SocketIdentity]:

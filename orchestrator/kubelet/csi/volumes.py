@@ -22,6 +22,7 @@ from orchestrator.client.client import Client
 from orchestrator.client.errors import TransportError
 from orchestrator.client.kinds import PODS
 from orchestrator.client.nodes.usage import FilesystemStats
+from orchestrator.health import BackgroundWork
 from orchestrator.kubelet.csi.csi_node import CsiNodeWriter
 from orchestrator.kubelet.csi.driver import (
     CAP_MOUNT_GROUP,
@@ -63,6 +64,17 @@ CHOWN_TIMEOUT_SECONDS = 600.0
 BYTES, INODES = 1, 2
 """The units of a volume's usage, by their numbers in CSI."""
 
+REFRESH = BackgroundWork(
+    "csi-refresh",
+    "a CSI volume is not published again or expanded",
+    "check the pods of the CSI driver and their logs",
+    expiry_seconds=60,
+)
+
+UNMOUNTING = BackgroundWork(
+    "csi-unmount", "a CSI volume of an ended pod is not released", "check the pods of the CSI driver and their logs"
+)
+
 log = Log(name="orchestrator.kubelet")
 
 PodVolumeKey = tuple[str, str]
@@ -90,12 +102,16 @@ class CsiVolumes:
         self._locks: dict[tuple[str, str], asyncio.Lock] = {}
         self._reported_in_use: list[str] = []
         """The list that was last written to the Node's ``volumesInUse``."""
+        self._is_report_pending = False
+        """Whether that list has to be written again, because a write failed."""
         self._releases: dict[str, asyncio.Task[None]] = {}
         self._refreshing: set[PodVolumeKey] = set()
         self._tasks = BackgroundTasks()
 
     async def open(self) -> None:
         self.drivers.open()
+        if self._is_report_pending:
+            self._tasks.start(self._retry_volumes_in_use(), "CSI volumes in use")
         if self._ledger.pods:
             self._tasks.start(self._release_orphans(), "CSI volumes of former pods")
 
@@ -309,6 +325,9 @@ class CsiVolumes:
                 await self._expander.expand(pod, claim, self.drivers.get(volume.driver), volume, mounted.staging)
         except (RuntimeFailure, OSError) as failure:
             log.warning("a CSI volume was not updated", pod=pod.title, volume=name, reason=str(failure))
+            REFRESH.report_failure(failure, subject=f"volume {name} of {pod.title}")
+        else:
+            REFRESH.report_success(subject=f"volume {name} of {pod.title}")
 
     async def mount_path(self, uid: str, volume: CsiVolumeSpec) -> Path:
         """Where the volume is mounted. Raises ``RuntimeFailure`` if its file system does not answer."""
@@ -357,11 +376,31 @@ class CsiVolumes:
                         await self._unmount_volume(uid, name, mounted)
                 except (RuntimeFailure, OSError) as failure:
                     log.warning("a CSI volume is still mounted", uid=uid, volume=name, reason=str(failure))
+                    UNMOUNTING.report_failure(failure, subject=mounted.target)
+                else:
+                    UNMOUNTING.report_success(subject=mounted.target)
             if uid in self._ledger.pods:
                 await self._clock.sleep(delay)
                 delay = min(2 * delay, MAX_RETRY_SECONDS)
-        with suppress(RuntimeFailure):  # The next mount or unmount reports the volumes in use again.
+        if not await self._try_report_volumes_in_use() and not self._is_report_pending:
+            self._is_report_pending = True
+            self._tasks.start(self._retry_volumes_in_use(), "CSI volumes in use")
+
+    async def _retry_volumes_in_use(self) -> None:
+        while self._is_report_pending:
+            await self._clock.sleep(MAX_RETRY_SECONDS)
+            self._is_report_pending = not await self._try_report_volumes_in_use()
+
+    async def _try_report_volumes_in_use(self) -> bool:
+        try:
             await self._report_volumes_in_use()
+        except RuntimeFailure as failure:
+            UNMOUNTING.report_failure(
+                failure.message, subject=self._node, remedy="check that the API server is reachable"
+            )
+            return False
+        UNMOUNTING.report_success(subject=self._node)
+        return True
 
     async def _unmount_volume(self, uid: str, name: str, mounted: MountRecord) -> None:
         from orchestrator.kubelet.csi import api_pb2 as api

@@ -10,17 +10,17 @@ import asyncio
 import os
 import socket
 from collections.abc import Mapping
-from contextlib import suppress
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 from actors.log import Log
 from actors.patterns.tasks import BackgroundTasks
 from orchestrator.apimachinery.encoded import Object
+from orchestrator.health import BackgroundWork
 from orchestrator.kubelet.devices.ledger import DeviceAllocation, DeviceLedger
 from orchestrator.kubelet.runtime.errors import RuntimeFailure
 from orchestrator.kubelet.runtime.runtime import Device, Mount, Notify
-from orchestrator.kubelet.state_file import load_state, save_state
+from orchestrator.kubelet.state_file import STATE_WRITING, load_state, save_state
 
 if TYPE_CHECKING:
     from grpclib.client import Channel
@@ -32,6 +32,14 @@ DEFAULT_PLUGIN_FOLDER = Path("/var/lib/kubelet/device-plugins")
 """Where plugins look for the socket. A pod that mounts this path gets its own node's plugin directory instead."""
 REQUEST_SECONDS = 30.0
 ADMISSION_ERROR = "UnexpectedAdmissionError"
+
+LISTENING = BackgroundWork(
+    "device-plugins",
+    "device plugins cannot register",
+    "put the data directory on a file system that has Unix sockets, and restart the cluster",
+    min_failures=1,
+    min_seconds=0,
+)
 
 log = Log(name="orchestrator.kubelet")
 
@@ -71,6 +79,9 @@ class DevicePlugins:
             self._open_listener()
         except OSError as failure:
             log.warning("device plugins cannot register", folder=str(self.folder), reason=str(failure))
+            LISTENING.report_failure(failure, subject=str(self.folder))
+        else:
+            LISTENING.report_success(subject=str(self.folder))
 
     def _open_listener(self) -> None:
         self.folder.mkdir(parents=True, exist_ok=True)
@@ -274,8 +285,12 @@ class DevicePlugins:
     async def release(self, uid: str) -> None:
         """Free the devices of a pod that has ended."""
         if self._ledger.grants.pop(uid, None) is not None:
-            with suppress(OSError):
+            try:
                 await asyncio.to_thread(save_state, self._ledger, self._file)
+            except OSError as failure:
+                STATE_WRITING.report_failure(failure, subject=str(self._file))
+            else:
+                STATE_WRITING.report_success(subject=str(self._file))
 
 
 def grpc_errors() -> tuple[type[Exception], ...]:

@@ -5,11 +5,19 @@ from __future__ import annotations
 from collections.abc import Iterable
 
 from actors.log import Log
+from orchestrator.health import BackgroundWork
 from orchestrator.kubelet.pods.state import PodState
 from orchestrator.kubelet.runtime.errors import RuntimeFailure
 from orchestrator.kubelet.runtime.runtime import Runtime
 from orchestrator.kubelet.status.phase import is_terminal
 from orchestrator.kubelet.volumes.volume_manager import VolumeManager
+
+POD_REMOVAL = BackgroundWork(
+    "container-removal",
+    "the containers of ended or deleted pods are not removed",
+    "check the container engine and its log",
+    expiry_seconds=60,
+)
 
 log = Log(name="orchestrator.kubelet")
 
@@ -38,7 +46,9 @@ async def clean_up_ended_pods(pod_states: Iterable[PodState], runtime: Runtime, 
             await volume_manager.remove_volumes(pod_state.uid)
         except RuntimeFailure as failure:
             log.warning("what an ended pod left was not removed", pod=pod_state.title, reason=failure.message)
+            POD_REMOVAL.report_failure(failure.message, subject=pod_state.title)
         else:
+            POD_REMOVAL.report_success(subject=pod_state.title)
             observed.lost_containers = observed.archived_containers = ()
             observed.update_from_runtime(None)
             removed = True

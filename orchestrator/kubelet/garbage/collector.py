@@ -12,16 +12,21 @@ from actors import Clock
 from actors.log import Log
 from orchestrator.client.nodes.images import NodeImage
 from orchestrator.client.nodes.usage import FilesystemStats
+from orchestrator.health import BackgroundWork
 from orchestrator.kubelet.garbage.pulled import PulledImage, PulledImages
 from orchestrator.kubelet.images.manager import ImageStore
 from orchestrator.kubelet.images.provider import ImageProvider
 from orchestrator.kubelet.pods.state import PodState
-from orchestrator.kubelet.runtime.errors import RuntimeFailure
+from orchestrator.kubelet.runtime.errors import ImageInUse, RuntimeFailure
 from orchestrator.kubelet.runtime.runtime import FindLogins, Logins, Runtime
 from orchestrator.kubelet.settings import ImagePolicy
 
 RECENT_SECONDS = 30.0
 """The time after its last use during which an image is not deleted: its container may be about to be created."""
+
+IMAGE_REMOVAL = BackgroundWork(
+    "image-removal", "unused images are not removed", "check the container engine and its log", expiry_seconds=180
+)
 
 log = Log(name="orchestrator.kubelet")
 
@@ -163,7 +168,10 @@ class ImageCollector:
                 await self._store.remove_image(name)
         except RuntimeFailure as failure:
             log.info("an image stays", image=image.names[0], reason=failure.message)
+            if not isinstance(failure, ImageInUse):
+                IMAGE_REMOVAL.report_failure(failure.message, subject=image.names[0])
             return False
+        IMAGE_REMOVAL.report_success(subject=image.names[0])
         self.pulled.records.forget_image(image.id)
         log.info("unused image deleted", image=image.names[0], bytes=image.size_bytes)
         return True

@@ -14,6 +14,7 @@ from orchestrator.client.nodes.images import NodeImage
 from orchestrator.kubelet.images.pull_records import PullRecords
 from orchestrator.kubelet.runtime.docker.mirrors import qualify_image_name
 from orchestrator.kubelet.runtime.pulling import get_repository
+from orchestrator.kubelet.state_file import STATE_WRITING
 
 PULL_RECORDS_FILE = "image_pull_records.json"
 
@@ -71,10 +72,13 @@ class PulledImages:
                 self.save()
 
     def save(self) -> None:
-        """Write the file. A failure is only logged, because image deletion must continue when the disk is full."""
+        """Write the file. A failure is only reported, because image deletion must continue when the disk is full."""
         temp_path = self._file.with_suffix(".tmp")
         try:
             temp_path.write_bytes(msgspec.json.encode(self.entries))
             temp_path.replace(self._file)
         except OSError as failure:
             log.warning("the list of pulled images was not saved", file=str(self._file), reason=str(failure))
+            STATE_WRITING.report_failure(failure, subject=str(self._file))
+        else:
+            STATE_WRITING.report_success(subject=str(self._file))

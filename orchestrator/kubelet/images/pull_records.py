@@ -19,6 +19,7 @@ from orchestrator.kubelet.runtime.docker.mirrors import qualify_image_name
 from orchestrator.kubelet.runtime.errors import ImageFailure, pull_error
 from orchestrator.kubelet.runtime.pulling import get_repository
 from orchestrator.kubelet.runtime.runtime import FindLogins, Login
+from orchestrator.kubelet.state_file import STATE_WRITING
 from orchestrator.private_files import write_private_file
 
 MAX_GRANTS = 100
@@ -128,7 +129,9 @@ class PullRecords:
             write_private_file(self._file, msgspec.json.encode(self._stored))
         except OSError as failure:
             log.warning("the records of image pulls were not saved", file=str(self._file), reason=str(failure))
+            STATE_WRITING.report_failure(failure, subject=str(self._file))
             return str(failure)
+        STATE_WRITING.report_success(subject=str(self._file))
         return ""
 
 

@@ -15,6 +15,7 @@ from orchestrator.client.client import Client
 from orchestrator.client.errors import TransportError
 from orchestrator.client.kinds import LEASES, NODES
 from orchestrator.client.protocol import ResponseDetail
+from orchestrator.health import BackgroundWork
 from orchestrator.kubelet.devices.plugins import DevicePlugins
 from orchestrator.kubelet.node.objects import (
     HEARTBEAT_SECONDS,
@@ -28,6 +29,24 @@ from orchestrator.kubelet.node.objects import (
 )
 from orchestrator.kubelet.runtime.errors import RuntimeFailure
 from orchestrator.kubelet.runtime.runtime import Runtime
+
+REGISTRATION = BackgroundWork(
+    "node-registration",
+    "a node cannot register",
+    "check that the API server is reachable, and that no admission policy or webhook refuses the write",
+)
+
+LEASE_RENEWAL = BackgroundWork(
+    "node-lease",
+    "a node cannot renew its Lease",
+    "check that the API server is reachable, and that no admission policy or webhook refuses the write",
+)
+
+STATUS_WRITING = BackgroundWork(
+    "node-status",
+    "a node cannot write its status",
+    "check that the API server is reachable, and that no admission policy or webhook refuses the write",
+)
 
 log = Log(name="orchestrator.kubelet")
 
@@ -44,6 +63,7 @@ class NodeReporter:
         *(
             "_client",
             "_clock",
+            "_has_status_failed",
             "has_lease",
             "_reported_runtime_error",
             "_renewed_at",
@@ -73,6 +93,7 @@ class NodeReporter:
         self._reported_pressure = self.pressure
         # The pressure conditions that were last written to the node's status.
         self.shutting_down = False
+        self._has_status_failed = False
         self._reported_device_version = 0
         # The version of the devices in the node's status.
         self.uid = ""
@@ -80,6 +101,14 @@ class NodeReporter:
 
     async def register(self) -> None:
         """Create the Node, or update the labels and status of an existing one. Raises the client's errors."""
+        try:
+            await self._write_node()
+        except (StatusError, TransportError, RuntimeFailure) as failure:
+            REGISTRATION.report_failure(failure, subject=self.config.name)
+            raise
+        REGISTRATION.report_success(subject=self.config.name)
+
+    async def _write_node(self) -> None:
         machine = await self._runtime.machine()
         node = build_node(self.config, machine, self._clock.time())
         created = None if self.config.adopted else await self._create_node(node)
@@ -125,10 +154,12 @@ class NodeReporter:
         status = build_node_status(config, machine, before, self._clock.time(), not_ready_reason, self.pressure)
         self._reported_pressure = self.pressure
         await self._client.patch(NODES, self.config.name, document={"status": status}, subresource="status")
+        self._has_status_failed = False
+        STATUS_WRITING.report_success(subject=self.config.name)
 
     async def heartbeat(self) -> bool:
-        """Renew or create the lease. Write the status too after ``SILENCE_SECONDS`` without a lease, or if the runtime
-        broke down or recovered.
+        """Renew or create the lease. Write the status too after ``SILENCE_SECONDS`` without a lease, if the runtime
+        broke down or recovered, or if the last write of the status failed.
 
         Returns True if the API server answers again after an outage."""
         try:
@@ -141,11 +172,12 @@ class NodeReporter:
             self.silent = isinstance(failure, TransportError)
             self._had_outage |= self.silent
             log.warning("heartbeat failed", node=self.config.name, reason=str(failure))
+            LEASE_RENEWAL.report_failure(failure, subject=self.config.name)
             return False
         regained, self._had_outage, self.silent = self._had_outage, False, False
         now = self._clock.monotonic()
         silence, self._renewed_at = now - self._renewed_at, now
-        changed = self.pressure != self._reported_pressure
+        changed = self._has_status_failed or self.pressure != self._reported_pressure
         changed = changed or (self.devices is not None and self.devices.version != self._reported_device_version)
         if silence > SILENCE_SECONDS or self._runtime.problem != self._reported_runtime_error or changed:
             await self.report_status()
@@ -171,6 +203,7 @@ class NodeReporter:
                 raise
             await self._renew_lease()
         self.has_lease = True
+        LEASE_RENEWAL.report_success(subject=self.config.name)
 
     async def report_status(self) -> None:
         """Write the node's status."""
@@ -182,3 +215,5 @@ class NodeReporter:
             if isinstance(failure, StatusError) and failure.code == 404:
                 self.uid = ""
                 self.has_lease = False
+            self._has_status_failed = bool(self.uid)
+            STATUS_WRITING.report_failure(failure, subject=self.config.name)

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from actors import Clock
 from actors.log import Log
+from orchestrator.health import BackgroundWork
 from orchestrator.kubelet.pods.archive import ContainerArchive, select_latest_attempts
 from orchestrator.kubelet.pods.executor import ActionExecutor
 from orchestrator.kubelet.pods.plan import plan_pod
@@ -15,6 +16,7 @@ from orchestrator.kubelet.probes.manager import ProbeManager
 from orchestrator.kubelet.probes.schedule import has_exec_probes, has_probes
 from orchestrator.kubelet.runtime.errors import RuntimeFailure
 from orchestrator.kubelet.runtime.runtime import Runtime
+from orchestrator.kubelet.state_file import STATE_WRITING
 from orchestrator.kubelet.status.container_status import PULL_ERROR_SECONDS
 from orchestrator.kubelet.status.phase import is_terminal
 from orchestrator.kubelet.status.writer import StatusWriter
@@ -27,6 +29,13 @@ The pod then waits ``PAUSE_SECONDS``, so that a pod that never settles cannot bl
 PAUSE_SECONDS = 1.0
 RETRY_SECONDS = 5.0
 """The delay before a pod is observed again after the runtime failed to report its state."""
+
+POD_SYNC = BackgroundWork(
+    "pod-sync",
+    "the container runtime does not tell the state of a pod",
+    "check the container engine and its log",
+    expiry_seconds=60,
+)
 
 log = Log(name="orchestrator.kubelet")
 
@@ -66,6 +75,8 @@ class PodWorker:
                     break
             except RuntimeFailure as failure:
                 log.warning("the runtime did not answer", pod=pod_state.title, reason=failure.message)
+                if not self._runtime.problem:  # The node's Ready condition shows that problem.
+                    POD_SYNC.report_failure(failure.message, subject=pod_state.title)
                 pod_state.wake_at = self._clock.time() + RETRY_SECONDS
                 break
         else:
@@ -95,6 +106,8 @@ class PodWorker:
         pod, observed, now = pod_state.pod(), pod_state.observed, self._clock.time()
         before = observed.containers
         runtime_pod = await self._runtime.observe(pod_state.uid)
+        if self._runtime.does_io:
+            POD_SYNC.report_success(subject=pod_state.title)
         is_first = observed.lost_containers is None
         if is_first:
             if self._archive is not None:
@@ -150,6 +163,9 @@ class PodWorker:
             observed.archived_containers = containers
         except OSError as failure:  # The pod must go on, also to free a full disk. The next plan tries again.
             log.warning("containers were not recorded", pod=pod_state.title, reason=str(failure))
+            STATE_WRITING.report_failure(failure, subject=pod_state.title)
+        else:
+            STATE_WRITING.report_success(subject=pod_state.title)
 
     def _publish_status(self, pod_state: PodState) -> None:
         self._writer.mark_dirty(pod_state)

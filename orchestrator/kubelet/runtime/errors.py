@@ -32,6 +32,13 @@ def never_pull_error(image: str) -> ImageFailure:
     return ImageFailure("ErrImageNeverPull", f'Container image "{image}" is not present with pull policy of Never')
 
 
+class ImageInUse(RuntimeFailure):
+    """An image was not removed, because a container or another image uses it."""
+
+    def __init__(self, message: str) -> None:
+        super().__init__("RemoveFailed", message)
+
+
 class ExecTimeout(RuntimeFailure):
     """A command exceeded its timeout."""
 

@@ -58,7 +58,7 @@ class ManifestReader:
 
     def __init__(self, path: Path, node: str, find_reference: FindReference) -> None:
         self._path = path
-        self._node = node
+        self.node = node
         self._find_reference = find_reference
         self._files: dict[Path, _ManifestFile] = {}
 
@@ -114,7 +114,7 @@ class ManifestReader:
         checked = check_and_prune(document, load_schema().type("", "v1", "Pod"))
         if checked.errors or checked.unknown:
             raise ValueError([*checked.errors, *checked.unknown][0])
-        pod, pod_rules = _bind_to_node(checked.obj, self._node), find_rules("", "Pod")
+        pod, pod_rules = _bind_to_node(checked.obj, self.node), find_rules("", "Pod")
         pod_rules.default(pod)
         pod_rules.prepare_create(pod)
         if errors := pod_rules.validate(pod):
@@ -122,7 +122,7 @@ class ManifestReader:
         if resource := self._find_reference(pod):
             raise ValueError(f"static pods may not reference {resource}")
         # The uid hashes the parsed manifest without defaults, so neither a comment nor a new default restarts the pod.
-        text = msgspec.json.encode([self._node, document], order="sorted")
+        text = msgspec.json.encode([self.node, document], order="sorted")
         uid = pod["metadata"]["uid"] = hashlib.sha256(text).hexdigest()[:UID_DIGITS]
         pod["metadata"]["annotations"] |= {CONFIG_HASH: uid, CONFIG_SOURCE: "file"}
         return pod

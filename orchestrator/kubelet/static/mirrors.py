@@ -16,6 +16,7 @@ from orchestrator.client.errors import TransportError
 from orchestrator.client.kinds import PODS
 from orchestrator.client.nodes.usage import PodUsage
 from orchestrator.client.recorder import WARNING, EventRecorder, InvolvedObject
+from orchestrator.health import BackgroundWork
 from orchestrator.kubelet.node.reporter import NodeReporter
 from orchestrator.kubelet.pods.pod import CONFIG_MIRROR
 from orchestrator.kubelet.pods.state import PodState
@@ -27,6 +28,13 @@ RETRY_SECONDS = 2.0
 """The delay before a failed write is tried again."""
 
 replace = msgspec.structs.replace
+MIRROR_WRITING = BackgroundWork(
+    "mirror-pods",
+    "a static pod is missing or out of date in the API",
+    "create the pod's namespace, or change what else refuses the pod",
+    expiry_seconds=60,
+)
+
 log = Log(name="orchestrator.kubelet")
 
 
@@ -140,7 +148,10 @@ class MirrorPodManager:
                 log.warning("a mirror pod was not written", pod=title, reason=error.message)
                 involved = InvolvedObject("v1", "Node", "", self._node.config.name, uid=self._node.config.name)
                 self._recorder.event(involved, WARNING, "FailedMirrorPod", f"{title}: {error.message}")
+            if error.code != 409:
+                MIRROR_WRITING.report_failure(error.message, subject=title)
             return False
+        MIRROR_WRITING.report_success(subject=title)
         self._last_errors.pop(title, None)
         return True
 

@@ -13,6 +13,7 @@ from actors import Clock, Context
 from actors.log import Log
 from orchestrator.apimachinery.encoded import Object, decode_part, encode, encode_part
 from orchestrator.apimachinery.timestamps import rfc3339
+from orchestrator.health import BackgroundWork
 from orchestrator.kubelet.admission import host_ports
 from orchestrator.kubelet.messages import ManifestsChanged
 from orchestrator.kubelet.pods.pod import CONFIG_SEEN
@@ -24,6 +25,10 @@ from orchestrator.kubelet.status.pod_status import HostInfo, build_pod_status
 
 SCAN_SECONDS = 1.0
 """Interval for reading the manifests."""
+
+MANIFEST_READING = BackgroundWork(
+    "static-pods", "a manifest of a static pod is ignored", "correct or remove the file", min_seconds=0
+)
 
 log = Log(name="orchestrator.kubelet")
 
@@ -82,6 +87,10 @@ class StaticPodManager:
         for error in sorted(scan.errors - self._errors):
             log.warning("a manifest of a static pod is ignored", reason=error)
             self._warn("InvalidStaticPod", error)
+        if scan.errors:
+            MANIFEST_READING.report_failure("; ".join(sorted(scan.errors)), subject=manifests.node)
+        else:
+            MANIFEST_READING.report_success(subject=manifests.node)
         changed = scan.pods.keys() != self._wanted.keys()
         self._wanted, self._errors = scan.pods, scan.errors
         return changed

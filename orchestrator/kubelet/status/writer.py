@@ -13,6 +13,7 @@ from orchestrator.client.errors import TransportError
 from orchestrator.client.kinds import PODS
 from orchestrator.client.protocol import MAX_BATCH_REQUESTS, Cause, PatchType, Request, Response, ResponseDetail, Verb
 from orchestrator.client.requests import attach_cause
+from orchestrator.health import BackgroundWork
 from orchestrator.kubelet.devices.plugins import DevicePlugins
 from orchestrator.kubelet.pods.state import PodState, StatusUpdate
 from orchestrator.kubelet.status.pod_status import HostInfo, build_pod_status
@@ -23,6 +24,13 @@ REFUSED_SECONDS = 5.0
 """The delay before a write that the server refused is tried again."""
 MAX_RECORDS_PER_BATCH = MAX_BATCH_REQUESTS // 2
 """The most pods in one batch. Each takes at most two writes: its last status and its deletion."""
+
+STATUS_WRITING = BackgroundWork(
+    "pod-status",
+    "the API server refuses the status or the deletion of a pod",
+    "change the admission policy, webhook or permission that the cause names",
+    expiry_seconds=60,
+)
 
 log = Log(name="orchestrator.kubelet")
 
@@ -42,7 +50,18 @@ class _PendingWrite:
 class StatusWriter:
     """Owns the set of pods whose status may differ from what was written: bounded by the pods of the node."""
 
-    __slots__ = ("_client", "_clock", "_devices", "_dirty", "_flushing", "_forget", "_host", "_spawn", "_store_static")
+    __slots__ = (
+        "_client",
+        "_clock",
+        "_devices",
+        "_dirty",
+        "_flushing",
+        "_forget",
+        "_has_refusals",
+        "_host",
+        "_spawn",
+        "_store_static",
+    )
 
     def __init__(
         self,
@@ -66,6 +85,8 @@ class StatusWriter:
         self._forget = forget
         self._dirty: dict[str, PodState] = {}
         self._flushing = False
+        self._has_refusals = False
+        """Whether a write was ever refused. Until then, no success has to be reported."""
 
     def mark_dirty(self, pod_state: PodState) -> None:
         """This pod's status may have changed, or the pod is to be deleted."""
@@ -149,6 +170,9 @@ class StatusWriter:
 
     def _handle_response(self, write: _PendingWrite, response: Response) -> None:
         pod_state = write.record
+        is_last_write = write.part is None or not pod_state.finished
+        if self._has_refusals and is_last_write and (response.code < 400 or response.code == 404):
+            STATUS_WRITING.report_success(subject=pod_state.title)
         if write.part is None:
             self._handle_delete_response(pod_state, response)
             return
@@ -173,6 +197,8 @@ class StatusWriter:
     def _log_and_retry_later(self, pod_state: PodState, response: Response) -> None:
         message = decode_status(response).get("message", "")
         log.warning("a write was refused", pod=pod_state.title, code=response.code, reason=message)
+        STATUS_WRITING.report_failure(message or f"code {response.code}", subject=pod_state.title)
+        self._has_refusals = True
         self._clock.call_later(REFUSED_SECONDS, lambda: self._retry_write(pod_state))
 
     def _retry_write(self, pod_state: PodState) -> None:

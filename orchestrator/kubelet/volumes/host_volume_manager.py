@@ -52,6 +52,7 @@ from orchestrator.kubelet.runtime.runtime import (
     SandboxConfig,
 )
 from orchestrator.kubelet.volumes.limits import check_size_limits, measure_disk_usage
+from orchestrator.kubelet.volumes.removal import VOLUME_REMOVAL
 from orchestrator.kubelet.volumes.sources import VolumeSources
 from orchestrator.kubelet.volumes.sub_path import create_nested_mount_points, resolve_sub_path
 from orchestrator.kubelet.volumes.volumes import FILE_VOLUME_TYPES, PodVolumes
@@ -348,9 +349,16 @@ class HostVolumeManager:
 
     async def remove_secrets(self, pod_state: PodState) -> None:
         if pod_state.uid not in self._ended_pods:
-            self._ended_pods.add(pod_state.uid)
-            with suppress(OSError):  # What remains is removed with the pod.
+            try:
                 await self._volumes.remove_secret_volumes(pod_state.uid, pod_state.object()["spec"])
+            except OSError as failure:
+                VOLUME_REMOVAL.report_failure(failure, subject=pod_state.title)
+            else:
+                VOLUME_REMOVAL.report_success(subject=pod_state.title)
+                self._ended_pods.add(pod_state.uid)
+
+    def list_failed_removals(self) -> list[str]:
+        return sorted(self._volumes.failed_removals)
 
     async def remove_volumes(self, pod_uid: str) -> None:
         self._ended_pods.discard(pod_uid)

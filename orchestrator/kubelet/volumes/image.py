@@ -64,15 +64,18 @@ class ImageVolumes:
         draft.rename(files)
 
     async def remove_unused_images(self) -> None:
-        """Delete the images that no pod uses."""
+        """Delete the images that no pod uses. Raises the last failure, after trying every image."""
         if not self._folder.exists():
             return
+        failures = []
         async with self._lock:
             for files in await asyncio.to_thread(self._list_unused_images):
                 try:
                     await self._remove(files)
                 except (RuntimeFailure, OSError) as failure:
-                    log.warning("the files of an image were not deleted", path=str(files), reason=str(failure))
+                    failures.append(failure)
+        if failures:
+            raise failures[-1]
 
     def _list_unused_images(self) -> list[Path]:
         used = {link.readlink() for link in self._volumes.glob("*/volumes/*") if link.is_symlink()}

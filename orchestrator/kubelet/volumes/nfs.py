@@ -13,6 +13,7 @@ import msgspec
 
 from actors.log import Log
 from orchestrator.apimachinery.encoded import Object
+from orchestrator.health import BackgroundWork
 from orchestrator.kubelet.csi.root import KubeletRoot
 from orchestrator.kubelet.mountinfo import is_mounted, mount_points_below, read_mounts
 from orchestrator.kubelet.runtime.errors import RuntimeFailure
@@ -23,6 +24,15 @@ MOUNT_HELPER = "mount.nfs"
 MOUNT_SECONDS = 60.0
 UNMOUNT_SECONDS = 5.0
 KILL_SECONDS = 1.0
+
+UNMOUNTING = BackgroundWork(
+    "nfs-unmount",
+    "an NFS volume of an ended pod is still mounted",
+    "unmount it with `umount --force --lazy`",
+    min_failures=1,
+    min_seconds=0,
+    expiry_seconds=3600,
+)
 
 log = Log(name="orchestrator.kubelet")
 
@@ -92,6 +102,9 @@ class NfsVolumes:
                 code, output = await self._run("umount", "--force", "--lazy", mount_point, seconds=UNMOUNT_SECONDS)
             if code:
                 log.warning("an NFS volume is still mounted", path=mount_point, reason=output)
+                UNMOUNTING.report_failure(output, subject=str(mount_point))
+            else:
+                UNMOUNTING.report_success(subject=str(mount_point))
         await asyncio.to_thread(_remove_mount_points, parent)
 
 

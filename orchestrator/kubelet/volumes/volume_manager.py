@@ -65,6 +65,10 @@ class LocalVolumeManager(Protocol):
     async def manage_volume_directory(self, request: ManageVolumeDirectory) -> VolumeDirectory:
         """Inspect, create or remove the directory of a local volume. Raises ``Refused``."""
 
+    def list_failed_removals(self) -> list[str]:
+        """The UIDs of the pods whose volumes ``remove_volumes`` could not remove."""
+        ...
+
     async def list_pod_uids(self) -> list[str]:
         """The pods that have volumes, including those of which the runtime knows nothing."""
 

@@ -24,7 +24,7 @@ from orchestrator.kubelet.volumes.memory import create_memory_volume, memory_vol
 from orchestrator.kubelet.volumes.mounts import VolumeMounter
 from orchestrator.kubelet.volumes.ownership import ApplyFsGroup, apply_fs_group
 from orchestrator.kubelet.volumes.payload import build_volume_payload
-from orchestrator.kubelet.volumes.removal import RemoveDirectory, remove_directory
+from orchestrator.kubelet.volumes.removal import VOLUME_REMOVAL, RemoveDirectory, remove_directory
 from orchestrator.kubelet.volumes.secret import create_secret_volume, holds_secrets, remove_secret_volume
 from orchestrator.kubelet.volumes.sources import VolumeSources
 
@@ -73,6 +73,8 @@ class PodVolumes:
         self.mounts = mounts
         self._plugins = plugins
         self._root = root
+        self.failed_removals: set[str] = set()
+        """The UIDs of the pods whose volumes could not be removed."""
         self._remove = remove
         self._sources = sources
         self.local = local
@@ -220,6 +222,11 @@ class PodVolumes:
                 await self._images.remove_unused_images()
         except (RuntimeFailure, OSError) as failure:
             log.warning("the volumes of a pod were not deleted", uid=pod_uid, reason=str(failure))
+            VOLUME_REMOVAL.report_failure(failure, subject=str(self._root / pod_uid))
+            self.failed_removals.add(pod_uid)
+        else:
+            VOLUME_REMOVAL.report_success(subject=str(self._root / pod_uid))
+            self.failed_removals.discard(pod_uid)
 
     def _volume_path(self, uid: str, name: str) -> Path:
         return self._root / uid / "volumes" / name

@@ -9,6 +9,7 @@ import stat
 import tempfile
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
+from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
@@ -30,6 +31,7 @@ from orchestrator.client.kinds import (
     SECRETS,
     VOLUMEATTACHMENTS,
 )
+from orchestrator.kubelet.csi import drivers, volumes
 from orchestrator.kubelet.csi.root import KubeletRoot
 from orchestrator.kubelet.csi.volume_spec import attachment_name
 from orchestrator.kubelet.csi.volumes import CsiVolumes
@@ -40,6 +42,7 @@ from orchestrator.kubelet.volumes.mounts import VolumeMounter
 from orchestrator.kubelet.volumes.sources import VolumeSources
 from tests.controllers.harness import ControllerHarness
 from tests.csi.driver import NAME, TOPOLOGY, DirectoryDriver, fake_mount
+from tests.degradations import read_causes, run_in_actor
 from tests.polling import wait_until
 
 pytestmark = pytest.mark.real_loop
@@ -53,6 +56,7 @@ class CsiNodeHarness:
 
     def __init__(self, harness: ControllerHarness, folder: Path) -> None:
         self.client: Client = harness.client
+        self.system = harness.system
         self.folder = folder
         self.clock = harness.system.clock
         self.root = KubeletRoot(folder, folder.resolve() / "kubelet")
@@ -327,3 +331,28 @@ async def test_a_socket_that_disappears_during_a_scan_does_not_end_the_scan(monk
         await machine.csi.drivers.scan()
         assert not leaving.exists()
         assert machine.csi.drivers.get(NAME).name == NAME
+
+
+async def test_an_unmount_that_keeps_failing_is_reported_until_it_succeeds(monkeypatch) -> None:
+    monkeypatch.setattr(volumes, "UNMOUNTING", replace(volumes.UNMOUNTING, min_seconds=0))
+    monkeypatch.setattr(volumes, "RELEASE_TIMEOUT_SECONDS", 0)
+    async with start_node() as machine:
+        await create_bound_claim(machine.client)
+        await machine.mounts.prepare(pod(), VOLUME, VolumeAccess())
+        machine.driver.failing.add("NodeUnpublishVolume")
+        await run_in_actor(machine.system, machine.mounts.release("u1"))
+        assert "NodeUnpublishVolume fails" in (await wait_until(lambda: read_causes(machine.system)))["csi-unmount"]
+        machine.driver.failing.clear()
+        await wait_until(lambda: not read_causes(machine.system))
+
+
+async def test_a_driver_that_cannot_register_is_reported_until_it_registers(monkeypatch) -> None:
+    monkeypatch.setattr(drivers, "REGISTRATION", replace(drivers.REGISTRATION, min_seconds=0))
+    monkeypatch.setattr(drivers, "SCAN_SECONDS", 0.01)
+    async with start_node() as machine:
+        await machine.csi.close()
+        machine.driver.failing.add("NodeGetInfo")
+        await run_in_actor(machine.system, machine.csi.open())
+        assert "NodeGetInfo fails" in (await wait_until(lambda: read_causes(machine.system)))["csi-registration"]
+        machine.driver.failing.clear()
+        await wait_until(lambda: not read_causes(machine.system))

@@ -296,3 +296,13 @@ async def test_the_kernel_has_the_limits_of_a_container(kit: RuntimeKit) -> None
     # Some kernels do not count swap.
     assert values in (cgroup_v1, cgroup_v2) or values[:3] == cgroup_v1[:3] or values[:4] == cgroup_v2[:4]
     await kit.runtime.remove_pod(UID)
+
+
+async def test_a_restarted_kubelet_uses_an_engine_that_was_lost_before_the_restart(tmp_path: Path, image: str) -> None:
+    runtime = DockerRuntime(f"test-{tmp_path.name}/node-1", tmp_path)
+    runtime.problem = "the engine does not answer"
+    try:
+        await runtime.start(lambda uid: None)
+        assert (runtime.problem, await runtime.pods()) == ("", [])
+    finally:
+        await runtime.close()

@@ -13,7 +13,7 @@ from orchestrator.kubelet.runtime.cri import containerd, images
 from orchestrator.kubelet.runtime.cri.client import CallFailure, CriClient
 from orchestrator.kubelet.runtime.cri.oci import OciImage, decompress_archive, read_archive_images
 from orchestrator.kubelet.runtime.docker.mirrors import add_default_tag, qualify_image_name
-from orchestrator.kubelet.runtime.errors import RuntimeFailure
+from orchestrator.kubelet.runtime.errors import ImageInUse, RuntimeFailure
 
 LOAD_FAILED, REMOVE_FAILED = "LoadFailed", "RemoveFailed"
 
@@ -66,6 +66,6 @@ async def remove_image(client: CriClient, name: str) -> None:
         container.metadata.name for container in containers if container.image_ref in (image.id, *image.repo_digests)
     ]
     if holders:
-        raise RuntimeFailure(REMOVE_FAILED, f"image {name} is used by the container {holders[0]}")
+        raise ImageInUse(f"image {name} is used by the container {holders[0]}")
     request = api.ImageRequest(image=api.Image(image=image.id))
     await client.call("RemoveImage", request, api.Empty, reason=REMOVE_FAILED)

@@ -18,6 +18,7 @@ from actors.log import Log
 from actors.patterns.tasks import BackgroundTasks, RequestTasks
 from orchestrator.client.nodes.images import NodeImage
 from orchestrator.client.nodes.usage import MachineUsage
+from orchestrator.health import BackgroundWork
 from orchestrator.kubelet.runtime import pod_cgroup
 from orchestrator.kubelet.runtime.cri import api_pb2 as api
 from orchestrator.kubelet.runtime.cri import (
@@ -84,6 +85,13 @@ REQUIRED_CONDITIONS = ("RuntimeReady", "NetworkReady")
 POLL_SECONDS = 0.05
 GRACE_SECONDS = 365 * 24 * 3600
 """The stop timeout passed to the runtime. It is practically infinite, because the kubelet enforces grace periods."""
+
+LOG_ROTATION = BackgroundWork(
+    "log-rotation",
+    "the log of a container is not rotated",
+    "check the space and the permissions of the data directory",
+    expiry_seconds=60,
+)
 
 log = Log(name="orchestrator.kubelet")
 
@@ -213,7 +221,13 @@ class CriRuntime:
             file = self._pod_folder(listed.labels) / specification.log_name(
                 listed.metadata.name, listed.metadata.attempt
             )
-            if listed.state == api.RUNNING and await asyncio.to_thread(files.rotate_log_if_full, file):
+            try:
+                is_rotated = listed.state == api.RUNNING and await asyncio.to_thread(files.rotate_log_if_full, file)
+            except OSError as failure:
+                LOG_ROTATION.report_failure(failure, subject=str(file))
+                continue
+            LOG_ROTATION.report_success(subject=str(file))
+            if is_rotated:
                 await self._call_ignoring_missing(
                     "ReopenContainerLog", api.ContainerId(container_id=listed.id), reason="LogFailed"
                 )

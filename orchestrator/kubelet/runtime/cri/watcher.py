@@ -7,6 +7,7 @@ from collections.abc import Awaitable, Callable
 
 from actors.log import Log
 from actors.patterns.tasks import BackgroundTasks
+from orchestrator.health import BackgroundWork
 from orchestrator.kubelet.runtime.cri import api_pb2 as api
 from orchestrator.kubelet.runtime.cri.client import CallFailure, CriClient
 from orchestrator.kubelet.runtime.cri.containerd import watch_task_events
@@ -27,6 +28,13 @@ LIVE = int(api.RUNNING)
 """The state of a container that runs, also used for sandboxes."""
 NEW, MISSED = -1, -2
 """Placeholder states of a container or sandbox: added since the last comparison, or absent from one comparison."""
+
+EVENT_STREAM = BackgroundWork(
+    "cri-events",
+    "the container runtime sends no events, so exits of containers are noticed late",
+    "check the container engine and its log",
+    expiry_seconds=15,
+)
 
 log = Log(name="orchestrator.kubelet")
 
@@ -64,6 +72,7 @@ class RuntimeWatcher:
             try:
                 async for identifier, ended in watch_task_events(self._client):
                     is_logged = False
+                    EVENT_STREAM.report_success()
                     if identifier in self._states and not ended:
                         self._notify(self._states[identifier][0])
                     elif identifier in self._states:
@@ -76,6 +85,7 @@ class RuntimeWatcher:
                 if not is_logged:
                     log.warning("the runtime's events broke off", reason=failure.message)
                 is_logged = True
+                EVENT_STREAM.report_failure(failure.message)
             await asyncio.sleep(REOPEN_SECONDS)
             await self._check_health()
             await self._notify_changed_pods()

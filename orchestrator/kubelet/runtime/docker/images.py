@@ -9,7 +9,7 @@ from orchestrator.client.nodes.images import NodeImage
 from orchestrator.kubelet.runtime.docker.engine import open_request, translate_engine_errors
 from orchestrator.kubelet.runtime.docker.mirrors import Mirrors, qualify_image_name
 from orchestrator.kubelet.runtime.docker.pause import PAUSE_IMAGE, build_pause_archive
-from orchestrator.kubelet.runtime.errors import ImageFailure, RuntimeFailure
+from orchestrator.kubelet.runtime.errors import ImageFailure, ImageInUse, RuntimeFailure
 from orchestrator.kubelet.runtime.pulling import apply_pull_policy, get_repository
 from orchestrator.kubelet.runtime.runtime import FindLogins, Login
 
@@ -148,8 +148,15 @@ async def load_images(docker: aiodocker.Docker, archive: AsyncIterator[bytes]) -
 
 
 async def remove_image(docker: aiodocker.Docker, name: str) -> None:
+    import aiodocker
+
     with translate_engine_errors("RemoveFailed"):
-        await docker.images.delete(name)
+        try:
+            await docker.images.delete(name)
+        except aiodocker.DockerError as error:
+            if error.status == 409:
+                raise ImageInUse(str(error.message)) from error
+            raise
 
 
 async def create_pause_container(

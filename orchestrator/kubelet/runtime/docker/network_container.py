@@ -17,6 +17,7 @@ from typing import TYPE_CHECKING, Any
 from actors import Actor
 from actors.log import Log
 from actors.patterns.tasks import RequestTasks
+from orchestrator.health import BackgroundWork
 from orchestrator.kubelet.runtime.docker.engine import DockerEngine, disconnect, translate_engine_errors
 from orchestrator.kubelet.runtime.docker.images import create_pause_container
 from orchestrator.kubelet.runtime.docker.pause import PAUSE_IMAGE
@@ -30,8 +31,18 @@ if TYPE_CHECKING:
 
 FIRST_DELAY_SECONDS, LAST_DELAY_SECONDS = 0.5, 16.0
 """The delay before the container is started again doubles while it keeps ending at once."""
+STABLE_SECONDS = 3.0
+"""A container that has run this long counts as working."""
 SOCKET_FOLDER = "/run/podium"
 """Where the container sees the directory of its Unix socket."""
+
+RUNNING = BackgroundWork(
+    "network-container",
+    "Services and DNS do not answer, because the network container does not run",
+    "check the container engine and its log",
+    min_failures=3,
+    min_seconds=0,
+)
 
 log = Log(name="orchestrator.network")
 
@@ -94,6 +105,7 @@ class NetworkContainer:
             finally:
                 await disconnect(docker)
             log.warning("Services and DNS do not answer until the network container runs again", reason=reason)
+            RUNNING.report_failure(reason)
             delay = (
                 FIRST_DELAY_SECONDS if now() - start_time > LAST_DELAY_SECONDS else min(2 * delay, LAST_DELAY_SECONDS)
             )
@@ -106,7 +118,11 @@ class NetworkContainer:
                 await asyncio.wait(self._replacements)
             replacement = self._replacements.start(self._replace_container(), "new network container")
             container = docker.containers.container(await asyncio.shield(replacement))
-            code = (await container.wait(timeout=None))["StatusCode"]
+            recovery = asyncio.get_running_loop().call_later(STABLE_SECONDS, RUNNING.report_success)
+            try:
+                code = (await container.wait(timeout=None))["StatusCode"]
+            finally:
+                recovery.cancel()
             last_line = "".join(await container.log(stderr=True, tail=1)).strip()
         return f"it ended with {code}: {last_line}" if last_line else f"it ended with {code}"
 

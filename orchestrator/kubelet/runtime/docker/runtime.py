@@ -20,6 +20,7 @@ from actors.log import Log
 from actors.patterns.tasks import BackgroundTasks
 from orchestrator.client.nodes.images import NodeImage
 from orchestrator.client.nodes.usage import MachineUsage
+from orchestrator.health import BackgroundWork
 from orchestrator.kubelet.runtime import pod_cgroup
 from orchestrator.kubelet.runtime.docker import images, parsing, specification
 from orchestrator.kubelet.runtime.docker.engine import (
@@ -85,6 +86,22 @@ CHECK_SECONDS = 10.0
 """Interval of the engine's health checks."""
 MAX_FAILED_CHECKS = 2
 """The number of consecutive failed health checks after which the engine counts as down."""
+
+EVENT_STREAM = BackgroundWork(
+    "docker-events",
+    "the Docker engine sends no events, so exits of containers are noticed late",
+    "check the container engine and its log",
+    expiry_seconds=60,
+)
+
+REGROUPING = BackgroundWork(
+    "fs-group",
+    "a volume did not get its fsGroup",
+    "check the container engine and its log, then create the pod again",
+    min_failures=1,
+    min_seconds=0,
+    expiry_seconds=3600,
+)
 
 log = Log(name="orchestrator.kubelet")
 
@@ -196,10 +213,14 @@ class DockerRuntime:
                 await self._read_event_stream(filters)
             except (RuntimeFailure, OSError, ValueError) as failure:
                 log.warning("the engine's events broke off", reason=str(failure))
+                EVENT_STREAM.report_failure(failure, subject=self._name_event_stream(filters))
             await asyncio.sleep(REOPEN_SECONDS)
             await self._engine_up.wait()
             for pod in await self._pods_or_empty():
                 self._notify_pod_changed(pod.uid)
+
+    def _name_event_stream(self, filters: dict[str, list[str]]) -> str:
+        return f"{filters['type'][0]} events of {self._owner}"
 
     async def _read_event_stream(self, filters: dict[str, list[str]]) -> None:
         cache_scope = contextlib.nullcontext if filters is DISCONNECTS else self._inspect_cache.while_receiving_events
@@ -207,6 +228,7 @@ class DockerRuntime:
             # aiodocker does not close the response itself.
             query = open_request(self._docker_client, "events", params={"filters": json.dumps(filters)}, timeout=None)
             async with query as response, contextlib.aclosing(ResponseCloser(response)):
+                EVENT_STREAM.report_success(subject=self._name_event_stream(filters))
                 with cache_scope():
                     async for line in response.content:
                         self._handle_engine_event(json.loads(line))
@@ -394,6 +416,9 @@ class DockerRuntime:
                 await apply_fs_group(self._docker_client, folder, group, read_only=read_only)
             except RuntimeFailure as failure:
                 log.warning("a volume did not get its fsGroup", folder=str(folder), reason=failure.message)
+                REGROUPING.report_failure(failure.message, subject=str(folder))
+            else:
+                REGROUPING.report_success(subject=str(folder))
 
     async def _delete_container(self, container_id: str) -> None:
         self._messages.pop(container_id, None)
