@@ -208,6 +208,8 @@ class ComponentFactory:
                 return self.network.create_dns_factory(self.informers)
             case "policies":
                 return self.network.create_enforcer_factory(self.informers, self.get_recorder("proxy"))
+            case "restorer":
+                return self.network.create_restorer_factory(self.nodes.list_restore_steps)
             case "ingress":
                 client = self.client_for(build_component_identity(INGRESS_USER))
                 return self.network.create_ingress_factory(

@@ -231,6 +231,7 @@ class ClusterRuntime:
         self.network.check_pod_access(self.node_factory.runtime)
         self._bind_kubelet_ports()
         self.network.pod_interfaces = self.node_factory.runtime != "process" or not self.node_factory.pod_network.shared
+        self.network.pod_ranges = self.node_factory.pod_ranges
         await system.spawn(self._build_workers_supervisor(), name="workers")
         await self._start_http_server(placed=True)
         self.components.started.clear()
@@ -468,9 +469,11 @@ class ClusterRuntime:
         return [build_component_spec(lambda: AddonStarter(self.informers, self.system.spawn, waiting), "addons")]
 
     def _build_network_supervisor(self) -> Supervisor:
-        """The proxy, DNS, the Ingress router and the enforcer of policies, where pods have reachable addresses."""
+        """Proxy, DNS, Ingress router, policy enforcer and kernel restorer, where pods have reachable addresses."""
         parts = [
-            part for part in ("proxy", "dns", "ingress", "policies") if self.components.get_factory(part) is not None
+            part
+            for part in ("proxy", "dns", "ingress", "policies", "restorer")
+            if self.components.get_factory(part) is not None
         ]
         return build_supervisor(one_for_one, *(self._build_component_spec(part, part) for part in parts))
 
@@ -532,6 +535,8 @@ class ClusterRuntime:
             "pod_interfaces": self.network.pod_interfaces,
             "url": f"https://{listen[0]}:{listen[1]}" if listen and self.pki else "",
             "kubelets": "kubelets" in placed,
+            "proxy": "proxy" in placed,
+            "pod_ranges": list(self.network.pod_ranges),
             "ports": self.components.kubelet_ports,
         }
         settings = document(replace(self.config, runtime=self.node_factory.runtime))

@@ -64,6 +64,9 @@ async def set_up(system: System, home: str, document: dict[str, Any], daemon_inf
         daemon_info["pod_interfaces"],
         daemon_info["node_ipv6_network"],
     )
+    components.network.pod_ranges = daemon_info["pod_ranges"]
+    if daemon_info["proxy"] and (restorer := components.network.create_restorer_factory(None)):
+        await system.spawn(build_component_spec(restorer, "restorer"))
     if daemon_info["kubelets"]:
         await components.nodes.prepare()
     return components

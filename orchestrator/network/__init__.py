@@ -1,6 +1,7 @@
 """The network components: they carry traffic to Services and between pods.
 
 In reading order: ``proxy/`` (Service addresses and NetworkPolicies), ``dns/`` (cluster DNS), ``ingress/`` and
-``gateway_api/`` (traffic from outside), ``routes/`` (between machines). They use the API server only through
-``client``. ``orchestrator.cluster.network`` creates them.
+``gateway_api/`` (traffic from outside), ``routes/`` (between machines). ``restorer`` with ``kernel_changes`` puts
+back what other programs remove from the kernel. The components use the API server only through ``client``.
+``orchestrator.cluster.network`` creates them.
 """

@@ -5,7 +5,7 @@ from __future__ import annotations
 import os
 import shutil
 import subprocess
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from contextlib import contextmanager
 from dataclasses import dataclass
 
@@ -22,10 +22,26 @@ class Machine:
     name: str
     address: str
     router: str
+    docker_host: str = ""
+
+    @property
+    def ipv6_address(self) -> str:
+        """The address that ``add_ipv6_addresses`` gives to the machine."""
+        return _convert_to_ipv6(self.address)
 
     def run(self, *command: str, timeout: float = 120, environment: dict[str, str] | None = None) -> str:
         """Run a program on this machine. Raises ``CommandFailed``."""
-        return run_command(["ip", "netns", "exec", self.name, *command], {**os.environ, **(environment or {})}, timeout)
+        variables = {**os.environ, **({"DOCKER_HOST": self.docker_host} if self.docker_host else {})}
+        return run_command(["ip", "netns", "exec", self.name, *command], variables | (environment or {}), timeout)
+
+    @contextmanager
+    def start(self, *command: str) -> Iterator[None]:
+        """Run a program on this machine in the background."""
+        with subprocess.Popen(["ip", "netns", "exec", self.name, *command]) as process:
+            try:
+                yield
+            finally:
+                process.kill()
 
     def podium(self, *arguments: str, kubeconfig: str = "", timeout: float = 120) -> str:
         return self.run(*COMMAND, *arguments, timeout=timeout, environment={"KUBECONFIG": kubeconfig})
@@ -68,6 +84,22 @@ def create_machines(near: int, far: int = 0) -> Iterator[Sequence[Machine]]:
     finally:
         for name in (*(machine.name for machine in machines), router):
             subprocess.run(["ip", "netns", "del", name], capture_output=True, timeout=10)
+
+
+def add_ipv6_addresses(machines: Iterable[Machine]) -> None:
+    """Let the machines also reach each other by IPv6."""
+    for machine in machines:
+        network = machine.address.rpartition(".")[0]
+        gateway, switch = _convert_to_ipv6(f"{network}.1"), "near" if network == NEAR else "far"
+        _run_ip("netns", "exec", machine.router, "sysctl", "-qw", "net.ipv6.conf.all.forwarding=1")
+        _run_ip("-n", machine.router, "addr", "replace", f"{gateway}/64", "dev", switch, "nodad")
+        _run_ip("-n", machine.name, "addr", "add", f"{machine.ipv6_address}/64", "dev", "eth0", "nodad")
+        _run_ip("-n", machine.name, "route", "add", "::/0", "via", gateway)
+
+
+def _convert_to_ipv6(address: str) -> str:
+    _, network, _, host = address.split(".")
+    return f"fd00:{network}::{host}"
 
 
 def _add_machine(machine: Machine, network: str, switch: str) -> None:

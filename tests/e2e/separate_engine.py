@@ -86,7 +86,7 @@ class SeparateEngine:
             pid = self._server.pid
             os.kill(int(Path(f"/proc/{pid}/task/{pid}/children").read_text()), signal_number)
             self._server.wait(180)
-        block_until(_remove_cgroups, retry_on=(OSError,))
+        block_until(remove_cgroups, retry_on=(OSError,))
 
     def remove_containers_and_volumes(self) -> None:
         for container in self.docker("ps", "--all", "--quiet").split():
@@ -118,10 +118,10 @@ def start_separate_engine() -> Iterator[SeparateEngine]:
         yield engine
 
 
-def _remove_cgroups() -> bool:
+def remove_cgroups(parent: str = CGROUP) -> bool:
     """Remove the control groups of the engine's containers, as a restart of the engine's machine does."""
     root = Path("/sys/fs/cgroup")
-    for top in (root / CGROUP, *root.glob(f"*/{CGROUP}")):
+    for top in (root / parent, *root.glob(f"*/{parent}")):
         for folder, _, _ in os.walk(top, topdown=False):
             os.rmdir(folder)
     return True

@@ -154,6 +154,7 @@ STEPS = [
         "prove",
         f"{PYTEST} -m 'prove and not e2e'",
         Part("machines", "full", "e2e/test_machines.py", serial=True),
+        Part("services", "full", "e2e/test_service_matrix.py", serial=True),
         Part("members", "full", "e2e/test_high_availability.py", serial=True),
         Part("traffic", "full", "e2e/test_traffic.py e2e/test_neighbours.py", serial=True),
         Part("faults", "full", "e2e/test_faults.py e2e/test_docker_faults.py", serial=True),

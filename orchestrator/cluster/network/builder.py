@@ -11,9 +11,10 @@ import ipaddress
 import os
 import shutil
 import time
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from contextlib import suppress
 from dataclasses import replace
+from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
@@ -30,6 +31,8 @@ from orchestrator.cluster.membership import list_node_names
 from orchestrator.cluster.network.cleanup import DaemonMarker, remove_orphaned_networks
 from orchestrator.cluster.network.degradations import (
     CONTAINER_DOWN,
+    LOCAL_ADDRESSES,
+    NFTABLES_TABLES,
     NO_SERVICES,
     RESTART_REMEDY,
     describe_shared_range,
@@ -46,13 +49,15 @@ from orchestrator.cluster.network.nftables_rules import (
     RulesWriter,
     has_service_rules,
     release_rules,
-    restore_tables,
+    restore_table,
 )
 from orchestrator.cluster.network.service_range import reserve_range, uses_network_container
 from orchestrator.cluster.owner_labels import compute_owner_hash
 from orchestrator.kubelet.runtime.docker.address import find_address
 from orchestrator.network.dns.resolv import MachineNameservers
+from orchestrator.network.kernel_changes import KernelChanges
 from orchestrator.network.proxy.addresses import LoopbackAddresses, RoutedAddresses, ServiceAddresses
+from orchestrator.network.restorer import KernelRestorer, RestoreStep
 
 if TYPE_CHECKING:
     from orchestrator.client.client import Client
@@ -63,6 +68,7 @@ if TYPE_CHECKING:
     from orchestrator.network.ingress.router import IngressRouter
     from orchestrator.network.proxy.actor import ServiceProxy
     from orchestrator.network.proxy.dnat_installer import NftablesDnatInstaller
+    from orchestrator.network.proxy.nftables.bridges import BridgeNetfilter
     from orchestrator.network.proxy.nftables.kernel import NftablesTable
     from orchestrator.network.proxy.policy.enforcer import NetworkPolicyEnforcer
     from orchestrator.network.proxy.policy.filter import PodFilter
@@ -120,7 +126,11 @@ class ClusterNetwork:
         self.pod_interfaces = True
         """Whether each pod has a network interface of its own. Known once the nodes are prepared."""
         self._degradations: list[Degradation] = []
-        self._tables: dict[str, NftablesTable] = {}
+        self.pod_ranges: Sequence[str] = ()
+        """The networks of this machine's pods, if they are known. Known once the nodes are prepared."""
+        self.router_step: RestoreStep | None = None
+        """Restores the routes to other machines, once there is a router."""
+        self._table_steps: dict[str, RestoreStep] = {}
 
     @property
     def nameservers(self) -> tuple[str, ...]:
@@ -163,20 +173,23 @@ class ClusterNetwork:
             log.warning("after a crash the routes of this cluster may remain", reason=str(error))
 
     async def _prepare_node_addresses(self) -> None:
-        from orchestrator.cluster.network.node_addresses import NodeAddresses
-
         try:
-            node_addresses = NodeAddresses(str(self._config.data_dir), self._node_ranges)
-            self.node_network = await node_addresses.prepare()
-            if self._config.service_ipv6 is not None:
-                ipv6_range = node_addresses.ipv6
-                await node_addresses.prepare_ipv6(
-                    [str(ipv6_range[index + 1]) for index in range(len(list_node_names(self._config)))]
-                )
-                self.node_ipv6_network = ipv6_range
+            await self._add_node_addresses(self._node_ranges)
         except OSError as error:
             problem = f"all nodes share a loopback address, because their route cannot be added ({error})"
             self._report_degradation(problem, RESTART_REMEDY)
+
+    async def _add_node_addresses(self, ranges: Sequence[str]) -> None:
+        from orchestrator.cluster.network.node_addresses import NodeAddresses
+
+        node_addresses = NodeAddresses(str(self._config.data_dir), ranges)
+        self.node_network = await node_addresses.prepare()
+        if self._config.service_ipv6 is not None:
+            ipv6_range = node_addresses.ipv6
+            await node_addresses.prepare_ipv6(
+                [str(ipv6_range[index + 1]) for index in range(len(list_node_names(self._config)))]
+            )
+            self.node_ipv6_network = ipv6_range
 
     def check_pod_access(self, runtime: str) -> None:
         """Record what keeps the pods of a daemon from Services. Call it after ``prepare``, with the runtime in use."""
@@ -279,7 +292,9 @@ class ClusterNetwork:
         if self._config.service_ipv6 is not None:
             nodes += [(name, self.get_node_ipv6(name)) for name in names]
         place = ProxyLocation(
-            node_addresses=self.list_external_addresses() + self.list_external_ipv6(), nodes=tuple(nodes)
+            node_addresses=self.list_external_addresses() + self.list_external_ipv6(),
+            nodes=tuple(nodes),
+            pod_ranges=tuple(self.pod_ranges),
         )
 
         def create_proxy() -> ServiceProxy:
@@ -288,7 +303,7 @@ class ClusterNetwork:
                 recorder,
                 place,
                 lambda random, clock: UserspaceDataplane(random, clock.monotonic, self._sockets),
-                self._create_rules_writer(SERVICE_RULES, _create_pod_translator),
+                self._create_rules_writer(SERVICE_RULES, partial(_create_pod_translator, place.pod_ranges)),
                 self._addresses,
                 self._config.balancer_pool,
                 self._sockets,
@@ -297,7 +312,9 @@ class ClusterNetwork:
 
         return create_proxy
 
-    def _create_rules_writer(self, name: str, make: Callable[[NftablesTable], RulesWriter]) -> LazyRulesWriter | None:
+    def _create_rules_writer(
+        self, name: str, make: Callable[[NftablesTable, BridgeNetfilter], RulesWriter]
+    ) -> LazyRulesWriter | None:
         """A lazily created writer for an nftables table; None if nftables cannot be used, or pods have no interface."""
         data_dir = self._config.data_dir
         allowed = self._has_real_nodes and self._config.kernel and self.pod_interfaces
@@ -305,10 +322,12 @@ class ClusterNetwork:
             return None
 
         def create_writer() -> Any:
+            from orchestrator.network.proxy.nftables.bridges import BridgeNetfilter
             from orchestrator.network.proxy.nftables.kernel import NftablesTable
 
-            self._tables[name] = NftablesTable(f"{name}{compute_owner_hash(data_dir)}", data_dir)
-            return make(self._tables[name])
+            table, bridges = NftablesTable(f"{name}{compute_owner_hash(data_dir)}", data_dir), BridgeNetfilter()
+            self._table_steps[name] = RestoreStep(NFTABLES_TABLES, partial(restore_table, table, bridges), table.name)
+            return make(table, bridges)
 
         return LazyRulesWriter(data_dir, create_writer)
 
@@ -323,11 +342,36 @@ class ClusterNetwork:
         def create_enforcer() -> NetworkPolicyEnforcer:
             from orchestrator.network.proxy.policy.enforcer import NetworkPolicyEnforcer
 
-            return NetworkPolicyEnforcer(
-                informers, recorder, filter_, lambda: restore_tables(list(self._tables.values()))
-            )
+            return NetworkPolicyEnforcer(informers, recorder, filter_)
 
         return create_enforcer
+
+    def create_restorer_factory(
+        self, list_pod_steps: Callable[[], Iterable[RestoreStep]] | None
+    ) -> Callable[[], KernelRestorer] | None:
+        """The factory of the actor that puts back what other programs remove from the kernel.
+
+        A worker process passes no ``list_pod_steps``, and restores only what its proxy has added.
+        """
+        if not self._has_real_nodes or not self._config.kernel:
+            return None
+
+        def list_steps() -> Iterator[RestoreStep]:
+            yield from list(self._table_steps.values())
+            if isinstance(self._addresses, RoutedAddresses) and self._reachable:
+                yield RestoreStep(LOCAL_ADDRESSES, self._addresses.restore, "Services")
+            if list_pod_steps is not None:
+                yield RestoreStep(LOCAL_ADDRESSES, self._restore_node_settings, "nodes")
+                yield from list_pod_steps()
+                yield from filter(None, [self.router_step])
+
+        return lambda: KernelRestorer(list_steps, KernelChanges())
+
+    async def _restore_node_settings(self) -> None:
+        if self.node_network is not None:
+            await self._add_node_addresses([str(self.node_network), *self._node_ranges[1:]])
+        if self._config.service_ipv6 is not None:
+            await asyncio.to_thread(enable_ipv6_forwarding)
 
     def create_ingress_factory(
         self,
@@ -387,7 +431,8 @@ class ClusterNetwork:
         """The IPv6 counterpart of ``list_external_addresses``, for dual-stack clusters."""
         if self._config.service_ipv6 is None:
             return ()
-        machine_address = addresses.find_external_ipv6_address() if listens_on_all_addresses(self._config) else ""
+        is_exposed = listens_on_all_addresses(self._config) or self._config.node_name
+        machine_address = addresses.find_external_ipv6_address() if is_exposed else ""
         nodes = (self.get_node_ipv6(name) for name in list_node_names(self._config))
         return tuple(dict.fromkeys(filter(None, (IPV6_LOOPBACK, machine_address, *nodes))))
 
@@ -445,15 +490,15 @@ def listens_on_all_addresses(config: ClusterConfig) -> bool:
     return False
 
 
-def _create_pod_filter(table: NftablesTable) -> PodFilter:
-    from orchestrator.network.proxy.nftables.bridges import BridgeNetfilter
+def _create_pod_filter(table: NftablesTable, bridges: BridgeNetfilter) -> PodFilter:
     from orchestrator.network.proxy.policy.filter import PodFilter
 
-    return PodFilter(table, BridgeNetfilter())
+    return PodFilter(table, bridges)
 
 
-def _create_pod_translator(table: NftablesTable) -> NftablesDnatInstaller:
+def _create_pod_translator(
+    pod_ranges: Sequence[str], table: NftablesTable, bridges: BridgeNetfilter
+) -> NftablesDnatInstaller:
     from orchestrator.network.proxy.dnat_installer import NftablesDnatInstaller
-    from orchestrator.network.proxy.nftables.bridges import BridgeNetfilter
 
-    return NftablesDnatInstaller(table, BridgeNetfilter())
+    return NftablesDnatInstaller(table, bridges, pod_ranges=pod_ranges)

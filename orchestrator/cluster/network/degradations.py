@@ -6,6 +6,7 @@ from orchestrator.apimachinery.addresses import parse_networks
 from orchestrator.cluster.config import ClusterConfig
 from orchestrator.cluster.degradation import Degradation
 from orchestrator.cluster.network.service_range import uses_network_container
+from orchestrator.health import BackgroundWork
 
 NO_SERVICES = "pods reach neither Services nor DNS"
 RESTART_REMEDY = "correct that, then restart the cluster"
@@ -13,6 +14,18 @@ NEW_CLUSTER = "create another cluster with `podium up NAME`"
 CONTAINER_DOWN = Degradation(
     f"{NO_SERVICES}, because the cluster's network container does not run",
     "check that Docker runs, and read `podium logs --daemon`, which says why the container ended",
+)
+NFTABLES_TABLES = BackgroundWork(
+    "nftables-tables",
+    "the rules of Services or NetworkPolicies were removed from the kernel and cannot be restored",
+    "check that `nft list ruleset` works",
+    min_seconds=0,
+)
+LOCAL_ADDRESSES = BackgroundWork(
+    "local-addresses",
+    "addresses of the cluster were removed from this machine and cannot be restored",
+    "check that the interface lo is up and that IPv6 is enabled if the cluster uses it",
+    min_seconds=0,
 )
 
 

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable
+from collections.abc import Callable
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Protocol, cast
 
@@ -10,6 +10,7 @@ from actors.log import Log
 
 if TYPE_CHECKING:
     from orchestrator.network.proxy.actor import DnatInstaller
+    from orchestrator.network.proxy.nftables.bridges import BridgeNetfilter
     from orchestrator.network.proxy.nftables.kernel import NftablesTable
 
 RULES_DIRECTORY = "nftables"
@@ -53,16 +54,11 @@ def has_service_rules(data_dir: Path) -> bool:
     return any((data_dir / RULES_DIRECTORY).glob(f"{SERVICE_RULES}*"))
 
 
-async def restore_tables(tables: Iterable[NftablesTable]) -> None:
-    """Load the tables again that another program has removed from the kernel."""
-    from orchestrator.network.proxy.errors import RulesError
-
-    for table in tables:
-        try:
-            if await table.restore_if_removed():
-                log.warning("restored an nftables table that another program removed", table=table.name)
-        except RulesError as error:
-            log.warning("cannot restore an nftables table", table=table.name, reason=str(error))
+async def restore_table(table: NftablesTable, bridges: BridgeNetfilter) -> None:
+    """Put back a table, and the settings of bridges that its rules need. Raises ``RulesError``."""
+    if await table.restore_if_removed():
+        log.warning("restored an nftables table that another program changed", table=table.name)
+    bridges.restore()
 
 
 async def release_rules(data_dir: Path) -> None:

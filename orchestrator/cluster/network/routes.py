@@ -10,8 +10,10 @@ from actors import ChildSpec
 from orchestrator.cluster.components import ComponentFactory
 from orchestrator.cluster.config import ClusterConfig
 from orchestrator.cluster.specs import build_component_spec
-from orchestrator.network.routes.actor import NodeRouter
+from orchestrator.network.restorer import RestoreStep
+from orchestrator.network.routes.actor import MACHINE_ROUTES, NodeRouter
 from orchestrator.network.routes.kernel import KernelRoutes
+from orchestrator.network.routes.plan import Routes
 
 
 def build_router_specs(
@@ -24,9 +26,15 @@ def build_router_specs(
     kernel = _create_kernel_routes(components, config)
     if kernel is None:
         return []
+
+    async def replace(wanted: Routes) -> None:
+        await asyncio.to_thread(kernel.replace, wanted)
+
+    restore = partial(asyncio.to_thread, kernel.restore)
+    components.network.router_step = RestoreStep(MACHINE_ROUTES, restore, "after a change of the network")
     return [
         build_component_spec(
-            partial(NodeRouter, components.informers, own_nodes, server, kernel.replace, config.machine_address),
+            partial(NodeRouter, components.informers, own_nodes, server, replace, config.machine_address),
             "routes",
         )
     ]

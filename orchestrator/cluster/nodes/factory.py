@@ -6,7 +6,7 @@ import asyncio
 import hashlib
 import ipaddress
 import random
-from collections.abc import Awaitable, Callable, Sequence
+from collections.abc import Awaitable, Callable, Iterator, Sequence
 from dataclasses import replace
 from functools import partial
 from pathlib import Path
@@ -64,8 +64,10 @@ if TYPE_CHECKING:
     from orchestrator.kubelet.garbage.pulled import PulledImages
     from orchestrator.kubelet.pods.pod import Pod
     from orchestrator.kubelet.runtime.docker.engine import DockerEngine
+    from orchestrator.kubelet.runtime.docker.engine_rules import EngineRules
     from orchestrator.kubelet.runtime.docker.pod_network import DockerNetwork
     from orchestrator.kubelet.runtime.process.isolation.policy import IsolationPolicy
+    from orchestrator.network.restorer import RestoreStep
 
 KubeletFactory = Callable[[], Kubelet]
 
@@ -126,6 +128,9 @@ class NodeFactory:
         """The Docker engine of all nodes."""
         self._docker_network: DockerNetwork | None = None
         """The network of the pods; None for Docker's default network."""
+        self._engine_rules: EngineRules | None = None
+        self._firewall_degradation: Degradation | None = None
+        """A failure at the start, which is shown until the ``KernelRestorer`` takes over."""
         self._remove_tree: RemoveDirectory = remove_directory
         self._clocks: dict[str, SkewedClock] = {}
         self._pulled_images: PulledImages | None = None
@@ -143,6 +148,11 @@ class NodeFactory:
         if self._docker_network is not None:
             return self._docker_network.ipv6
         return self.pod_network.ipv6 if isinstance(self.pod_network, BridgedNetwork) else None
+
+    @property
+    def pod_ranges(self) -> tuple[str, ...]:
+        """``pod_networks`` and ``pod_ipv6_network`` as text."""
+        return tuple(str(network) for network in (*self.pod_networks, self.pod_ipv6_network) if network is not None)
 
     @property
     def pod_bridge(self) -> str:
@@ -175,6 +185,21 @@ class NodeFactory:
         if self._config.kernel and self._pod_interface:
             await self._allow_services_in_firewall()
 
+    def list_restore_steps(self) -> Iterator[RestoreStep]:
+        """The steps that put back the bridge and the firewall rules of the pods. Call it after ``prepare``."""
+        from orchestrator.cluster.network import pod_rules
+        from orchestrator.kubelet.runtime.process.bridge import BridgeNetwork
+
+        if isinstance(self.pod_network, BridgeNetwork):
+            yield from pod_rules.list_bridge_steps(self.pod_network)
+        elif self._engine_rules is not None:
+            yield from pod_rules.list_docker_steps(self._engine_rules, self._docker_network)
+        elif self.runtime == "cri":
+            yield from pod_rules.list_cri_steps(runtime for runtime, _ in self._runtimes)
+        if self._pod_interface:
+            self._firewall_degradation = None
+            yield pod_rules.build_service_input_step(self._pod_interface, self._service_ranges)
+
     async def _prepare_docker(self) -> None:
         from orchestrator.kubelet.runtime.docker.engine import EngineSettings
 
@@ -184,6 +209,11 @@ class NodeFactory:
             settings = EngineSettings()
         if self._config.kernel and (self._needs_docker_network() or not settings.default_network_connects_pods):
             self._docker_network = await self._open_docker_network()
+        if self._config.kernel and self._get_docker_engine().address.socket is not None:
+            from orchestrator.kubelet.runtime.docker.engine_rules import EngineRules
+
+            self._engine_rules = EngineRules(self._pod_interface)
+            await asyncio.to_thread(self._engine_rules.restore_egress)  # Learns which rules Docker has.
         if self._docker_network is None and not settings.default_network_connects_pods:
             remedy = 'remove "icc": false and "bridge": "none" from the daemon.json of Docker'
             self._report_degradation("Docker's default network does not connect pods", remedy)
@@ -197,9 +227,10 @@ class NodeFactory:
 
     def list_degradations(self) -> list[Degradation]:
         """The features of the nodes that do not work now. Call it after ``prepare``."""
+        degradations = [*self._degradations, *filter(None, [self._firewall_degradation])]
         if self.runtime == "docker" and (problem := check_docker(allow_remote=True)):
-            return [*self._degradations, Degradation(f"no pod can start ({problem.reason})", problem.remedy)]
-        return self._degradations
+            degradations.append(Degradation(f"no pod can start ({problem.reason})", problem.remedy))
+        return degradations
 
     async def _prepare_isolation(self) -> None:
         from orchestrator.cluster.nodes.pod_isolation import build_isolation_policy
@@ -222,7 +253,7 @@ class NodeFactory:
         error = await asyncio.to_thread(allow_services, self._pod_interface, self._service_ranges)
         if error:
             remedy = f"let the firewall accept packets from {self._pod_interface} to {self._config.service_cidr}"
-            self._report_degradation(f"a firewall may keep pods from Services ({error})", remedy)
+            self._firewall_degradation = Degradation(f"a firewall may keep pods from Services ({error})", remedy)
 
     async def _disallow_services_in_firewall(self) -> None:
         from orchestrator.kubelet.runtime.process.firewall import disallow_services

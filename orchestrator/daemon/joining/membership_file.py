@@ -121,5 +121,5 @@ def apply_membership(config: ClusterConfig, membership: Membership) -> ClusterCo
         service_cidr=services,
         cluster_domain=membership.cluster.domain,
         pod_cidr=pods,
-        load_balancer_addresses="",  # only the API server's machine serves load balancer addresses
+        load_balancer_addresses="",  # A node answers only for the Local load balancers of its own pods.
     )

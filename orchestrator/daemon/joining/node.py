@@ -45,7 +45,7 @@ from orchestrator.pki.tls import TransientCertificate, build_renewing_context
 
 REQUEST_SECONDS = 15.0
 """The timeout of API requests. It is shorter than the node's Lease, so a lost server does not block heartbeats."""
-NETWORK_COMPONENTS = ("proxy", "dns", "policies")
+NETWORK_COMPONENTS = ("proxy", "dns", "policies", "restorer")
 
 
 class JoinedNode:
@@ -132,6 +132,7 @@ class JoinedNode:
         self.components.kubelet_ports = self._ports.ports_by_node
         network.check_pod_access(nodes.runtime)
         network.pod_interfaces = nodes.runtime != "process" or not nodes.pod_network.shared
+        network.pod_ranges = nodes.pod_ranges
         parts = [part for part in NETWORK_COMPONENTS if self.components.get_factory(part) is not None]
         await system.spawn(build_supervisor(one_for_one, *map(self._build_component_spec, parts)), name="network")
         await system.spawn(

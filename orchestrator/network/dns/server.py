@@ -22,6 +22,7 @@ from orchestrator.client.informers import Informers
 from orchestrator.client.kinds import ENDPOINTSLICES, SERVICES
 from orchestrator.client.messages import Enqueue
 from orchestrator.client.view import View
+from orchestrator.health import BackgroundWork
 from orchestrator.http.limits.connections import ConnectionTable
 from orchestrator.http.limits.listener import Listener, bind_sockets, make_stream_factory
 from orchestrator.network.dns.aliases import follow_cnames, unresolved_cname
@@ -40,6 +41,11 @@ MAX_QUERY_BYTES = 4_096
 MAX_QUERY_RECORDS = 8
 """The most questions and records in a query. Parsing each of them can follow hundreds of compression pointers."""
 RETRY_SECONDS = 5.0
+DNS_LISTENER = BackgroundWork(
+    "dns-listener",
+    "cluster DNS does not answer",
+    "stop the program that uses the port, or make it listen only at its own addresses (dnsmasq: bind-interfaces)",
+)
 """Delay between attempts to listen on an address that is in use."""
 
 
@@ -125,9 +131,11 @@ class DnsServer(Actor):
             if not self._listen_failed:
                 self.context.log.warning("DNS cannot listen", address=f"{self._host}:{self._port}", reason=str(error))
             self._listen_failed = True
+            DNS_LISTENER.report_failure(f"port {self._port} of {self._host}: {error.strerror or error}")
             self.context.send_after(RETRY_SECONDS, Listen())
         else:
             self._listen_failed = False
+            DNS_LISTENER.report_success()
 
     async def _container_socket_option(self, kind: socket.SocketKind) -> dict[str, Any]:
         """The ``sock`` keyword argument with a socket in the network container; empty if there is no such container."""

@@ -22,6 +22,7 @@ from orchestrator.client.kinds import CUSTOMRESOURCEDEFINITIONS, ENDPOINTSLICES,
 from orchestrator.client.messages import Enqueue
 from orchestrator.client.served_kinds import list_custom_kinds
 from orchestrator.client.view import View
+from orchestrator.health import BackgroundWork
 from orchestrator.http.grpc import error_response
 from orchestrator.network.gateway_api.attachment import (
     RouteAttachment,
@@ -66,6 +67,7 @@ from orchestrator.network.ingress.forwarder import Forwarder, ForwardingChanges,
 from orchestrator.network.ingress.guard import Network
 from orchestrator.network.ingress.mirroring import MirrorTarget
 from orchestrator.network.ingress.table import parse_host_header
+from orchestrator.network.ingress.write_retries import WriteRetries
 from orchestrator.network.proxy.service_ports import Endpoint
 
 GATEWAY_CLASS = "podium"
@@ -75,6 +77,11 @@ OPTIONAL_ROUTE_RESOURCES = ("grpcroutes", "tcproutes", "tlsroutes")
 """Optional resources, which are served as soon as they are defined."""
 UPDATE_ALL = ("all",)
 """The single work queue key for every change, because all routes are computed together."""
+GATEWAY_OBJECTS = BackgroundWork(
+    "gateway-objects",
+    "the Service or the status of a Gateway or a route is not current",
+    "rename the Gateway if its Service's name is taken, or check the quotas and admission policies of its namespace",
+)
 
 
 class GatewayRouter(Actor):
@@ -108,6 +115,7 @@ class GatewayRouter(Actor):
         self._contexts: dict[tuple[str, int], ssl.SSLContext | ValueError] = {}
         """The TLS context of each certificate, by the Secret's key and revision."""
         self._round_robin = count()
+        self._writes = WriteRetries(GATEWAY_OBJECTS)
 
     async def start(self) -> None:
         subscribe, ref = self._informers.subscribe, self.context.ref
@@ -130,7 +138,8 @@ class GatewayRouter(Actor):
         await self._forwarder.close()
 
     async def receive(self, message: Enqueue) -> Any:
-        await self._sync_gateways()
+        with self._writes.track_update(self.context):
+            await self._sync_gateways()
 
     async def _create_gateway_class(self) -> None:
         gateway_class: Object = {"metadata": {"name": GATEWAY_CLASS}, "spec": {"controllerName": CONTROLLER}}
@@ -266,9 +275,7 @@ class GatewayRouter(Actor):
         if existing is not None and view.uid not in [
             reference["uid"] for reference in existing.metadata.get("ownerReferences") or ()
         ]:
-            self.context.log.warning(
-                "a Service has the name of a Gateway's own", service=existing.key, gateway=view.key
-            )
+            self._writes.record_failure(view.key, f"the Service {name} exists and does not belong to the Gateway")
             return ()
         wanted = build_service_and_slices(view.object, self._addresses, ports)
         if existing is None or self._applied.get(view.key) != wanted:
@@ -280,6 +287,7 @@ class GatewayRouter(Actor):
                 self.context.log.warning(
                     "the Service of a Gateway was not written", gateway=view.key, reason=str(error)
                 )
+                self._writes.record_failure(view.key, error)
                 return ()
             self._applied[view.key] = wanted
             return gateway_addresses(service)
@@ -294,6 +302,7 @@ class GatewayRouter(Actor):
             )
         except (StatusError, TransportError) as error:
             self.context.log.warning("a status was not written", object=f"{resource}/{view.key}", reason=str(error))
+            self._writes.record_failure(f"{resource}/{view.key}", error)
 
     # Certificates
 

@@ -20,6 +20,7 @@ from orchestrator.client.kinds import INGRESSCLASSES, INGRESSES, SECRETS
 from orchestrator.client.messages import Enqueue
 from orchestrator.client.recorder import NORMAL, WARNING, EventRecorder, build_involved_object
 from orchestrator.client.view import View
+from orchestrator.health import BackgroundWork
 from orchestrator.http.grpc import error_response
 from orchestrator.network.ingress.backends import BackendResolver
 from orchestrator.network.ingress.certificates import CertificateSelector, context_from_secret, make_server_context
@@ -27,6 +28,7 @@ from orchestrator.network.ingress.forwarder import Forwarder, round_robin
 from orchestrator.network.ingress.guard import Network
 from orchestrator.network.ingress.listener import IngressListener
 from orchestrator.network.ingress.table import IngressTable, build_table, parse_host_header
+from orchestrator.network.ingress.write_retries import WriteRetries
 
 CONTROLLER = "podium.dev/ingress"
 INGRESS_CLASS = "podium"
@@ -37,6 +39,9 @@ UPDATE_ALL = ("all",)
 """The single work queue key for every change, because the table is built as a whole."""
 
 KeyPairFactory = Callable[[], tuple[bytes, bytes]]
+INGRESS_STATUS = BackgroundWork(
+    "ingress-status", "Ingresses do not show their address", "check the admission webhooks and policies for Ingresses"
+)
 
 
 class IngressRouter(Actor):
@@ -74,6 +79,7 @@ class IngressRouter(Actor):
         self._reported: set[tuple[str, str]] = set()
         """The Ingress and the text of each warning that has already been recorded."""
         self._round_robin = count()
+        self._writes = WriteRetries(INGRESS_STATUS)
 
     async def start(self) -> None:
         ref = self.context.ref
@@ -90,7 +96,8 @@ class IngressRouter(Actor):
             await self._forwarder.close()
 
     async def receive(self, message: Enqueue) -> Any:
-        await self._sync_ingresses()
+        with self._writes.track_update(self.context):
+            await self._sync_ingresses()
 
     async def _create_ingress_class(self) -> None:
         """Create Podium's IngressClass, and mark it as the default unless another class is.
@@ -189,6 +196,7 @@ class IngressRouter(Actor):
             await self._client.patch(INGRESSES, view.name, view.namespace, change, subresource="status")
         except (StatusError, TransportError) as error:
             self.context.log.warning("the status of an Ingress was not written", ingress=view.key, reason=str(error))
+            self._writes.record_failure(view.key, error)
             return
         port = "" if ports[0] == 80 else f":{ports[0]}"
         text = f"served at {' and '.join(f'http://{format_url_host(address)}{port}' for address in published)}"

@@ -9,11 +9,12 @@ One ``ServiceProxy`` actor per node or daemon owns the listeners; ``orchestrator
 | ``topology`` | pure: which of them serve the clients of which node |
 | ``source_ranges`` | pure: which clients a load balancer's addresses are open to |
 | ``service_ports`` | pure: the service ports of a Service: addresses and ports to connect to, each with its endpoints |
+| ``balancer_addresses`` | pure: which machines answer for the address of a load balancer |
 | ``plan`` | pure: which service ports to open, close and update |
 | ``balancer`` | chooses the endpoint for a new connection |
 | ``dataplane`` | the interface that executes a plan, with a simulated implementation |
 | ``userspace``, ``tcp``, ``udp``, ``listening`` | the implementation with asyncio forwarders |
-| ``dnat_rules``, ``dnat_installer`` | the kernel's rules that take pods from a Service address to an endpoint |
+| ``dnat_rules``, ``dnat_installer`` | the kernel's rules that forward from a Service address to an endpoint |
 | ``addresses`` | makes ClusterIPs reachable on this machine |
 | ``health`` | serves the health checks of load balancers |
 | ``status`` | serves the health and the mode of the proxy itself |

@@ -10,6 +10,7 @@ import errno
 import random
 from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from dataclasses import replace
+from functools import cache
 from ipaddress import IPv4Address, IPv4Network
 from typing import TYPE_CHECKING, Any, Protocol, assert_never
 
@@ -23,10 +24,13 @@ from orchestrator.client.kinds import ENDPOINTSLICES, NODES, PODS, SERVICES
 from orchestrator.client.messages import Enqueue
 from orchestrator.client.recorder import WARNING, EventRecorder, build_involved_object
 from orchestrator.client.view import View
+from orchestrator.health import BackgroundWork
 from orchestrator.network.proxy.addresses import LoopbackAddresses, ServiceAddresses, is_outside_range
+from orchestrator.network.proxy.balancer_addresses import BalancerRole, choose_balancer_role
 from orchestrator.network.proxy.dataplane import Dataplane, DataplaneStatistics, ListenFailure
 from orchestrator.network.proxy.errors import RulesError
 from orchestrator.network.proxy.health import HealthCheck, HealthCheckServer, ListenAddress, build_health_checks
+from orchestrator.network.proxy.nftables.bridges import find_interface, read_routes
 from orchestrator.network.proxy.plan import DataplanePlan, plan_dataplane
 from orchestrator.network.proxy.policy.pod import TERMINAL_PHASES
 from orchestrator.network.proxy.service_ports import (
@@ -36,6 +40,7 @@ from orchestrator.network.proxy.service_ports import (
     ProxyLocation,
     ServicePort,
     build_service_ports,
+    list_own_balancer_addresses,
     supports_dnat,
 )
 from orchestrator.network.proxy.source_ranges import load_balancer_addresses
@@ -46,6 +51,31 @@ if TYPE_CHECKING:
 
 RETRY_SECONDS = 5.0
 """Delay before service ports that could not be opened, because the port is in use, are tried again."""
+SERVICE_RULES = BackgroundWork(
+    "service-rules",
+    "the daemon forwards the traffic of Services itself, so NetworkPolicies do not hold for Service addresses",
+    "check that `nft list ruleset` works, and that the kernel has the modules of nftables and br_netfilter",
+)
+HOST_RULES = BackgroundWork(
+    "service-host-rules",
+    "programs of this machine may not reach Services while the daemon restarts",
+    "check that `nft list ruleset` works",
+)
+SERVICE_ROUTES = BackgroundWork(
+    "service-routes",
+    "this machine does not answer at the addresses of some Services",
+    "give the daemon the capability CAP_NET_ADMIN",
+)
+LISTENERS = BackgroundWork(
+    "service-listeners",
+    "some ports of Services are not served on this machine",
+    "stop the program that uses the port, or give the Service another port",
+)
+HEALTH_CHECKS = BackgroundWork(
+    "service-health-checks",
+    "load balancers get no answer to their health checks",
+    "stop the program that uses the port, or recreate the Service with another healthCheckNodePort",
+)
 BY_SERVICE = "service"
 ZONE_LABEL = "topology.kubernetes.io/zone"
 
@@ -114,7 +144,12 @@ class ServiceProxy(Actor):
         self._dual_stack = "," in self._addresses.cidr
         self._pool = pool
         self._extra_addresses: dict[str, tuple[str, ...]] = {}
-        """The addresses of each Service that are outside of the cluster's range."""
+        """The ClusterIPs of each Service that are outside of the cluster's range."""
+        self._balancer_ports: dict[str, dict[str, list[ServicePort]]] = {}
+        """For each Service, the service ports at each address that Podium's load balancer has given to it."""
+        self._reported_hiding: set[str] = set()
+        """The Services that have got an Event because their load balancer hides the addresses of clients."""
+        self._hiding: set[str] = set()
         self._routed_addresses: set[str] = set()
         self._last_rules_error = ""
         """The last error from installing the DNAT rules, kept so that it is logged only once."""
@@ -159,6 +194,7 @@ class ServiceProxy(Actor):
             case RetryListeners():
                 self._retrying = False
                 await self._sync_dataplane()
+                self._record_hidden_clients()  # Not earlier, because the routes to other machines follow the start.
             case ReopenListeners():
                 if self._sockets is not None:
                     stale_frontends = (
@@ -186,6 +222,7 @@ class ServiceProxy(Actor):
         service = self._services.get_key(key)
         self._health_checks.pop(key, None)
         self._extra_addresses.pop(key, None)
+        self._balancer_ports.pop(key, None)
         if service is None:
             self._desired_ports.pop(key, None)
             return
@@ -204,31 +241,21 @@ class ServiceProxy(Actor):
             self._desired_ports[key] = served_ports
             if extra_addresses := self._find_extra_addresses(service.object):
                 self._extra_addresses[key] = extra_addresses
+            for address in list_own_balancer_addresses(service.object):
+                if ports := [port for frontend, port in served_ports.items() if frontend.address == address]:
+                    self._balancer_ports.setdefault(key, {})[address] = ports
         else:
             self._desired_ports.pop(key, None)
 
     def _find_extra_addresses(self, service: Object) -> tuple[str, ...]:
-        """The addresses of a Service that this machine must make local.
-
-        These are its ClusterIPs outside the cluster's range, and its load balancer addresses from ``pool``.
-        """
-        cluster_ips = (
-            address
-            for address in service["spec"].get("clusterIPs") or ()
-            if is_outside_range(address, self._addresses.cidr)
-        )
-        if not self._pool:
-            return tuple(cluster_ips)
-        balancer_ips = (
-            address
-            for address in load_balancer_addresses(service)
-            if any(_is_in_network(address, network) for network in self._pool)
-        )
-        return (*cluster_ips, *balancer_ips)
+        """The ClusterIPs of a Service that this machine must make local, because they are outside its range."""
+        cluster_ips = service["spec"].get("clusterIPs") or ()
+        return tuple(address for address in cluster_ips if is_outside_range(address, self._addresses.cidr))
 
     def _is_served(self, service_port: ServicePort) -> bool:
         """Whether to serve a service port: it needs endpoints, and an IPv6 address also needs a dual-stack machine."""
-        return bool(service_port.endpoints) and (self._dual_stack or ":" not in service_port.frontend.address)
+        has_endpoints = service_port.endpoints or (service_port.external and service_port.external.inside_endpoints)
+        return bool(has_endpoints) and (self._dual_stack or ":" not in service_port.frontend.address)
 
     def _mark_for_dnat(self, service_port: ServicePort) -> ServicePort:
         use_dnat = self._dnat_installer is not None and supports_dnat(service_port)
@@ -259,8 +286,7 @@ class ServiceProxy(Actor):
             for frontend, service_port in desired.items()
             if frontend.protocol in FORWARDED_PROTOCOLS
         }
-        if change := plan_dataplane(forwarded, self._dataplane.list_open_ports()):
-            await self._apply_plan(change)
+        await self._apply_plan(plan_dataplane(forwarded, self._dataplane.list_open_ports()))
         await self._set_listening(True)
         if self._status is not None:
             self._status.finish_sync(uses_nftables=self._dnat_installer is not None and not self._last_rules_error)
@@ -270,25 +296,59 @@ class ServiceProxy(Actor):
             try:
                 await self._dnat_installer.set_listening(is_listening)
             except RulesError as error:
-                log.warning("the rules for programs of this machine were not changed", reason=str(error))
+                HOST_RULES.report_failure(error)
+                if is_listening:
+                    self._schedule_retry()
+            else:
+                HOST_RULES.report_success()
 
     async def _apply_plan(self, change: DataplanePlan) -> None:
-        failures = await self._dataplane.apply(change)
+        failures = await self._dataplane.apply(change) if change else []
         for failure in failures:
             self._record_failure(failure)
         self._reported_failures = {failure.service_port.frontend: failure.reason for failure in failures}
         if failures:
             self._schedule_retry()
+        # An external address may be that of another machine.
+        if blocked := [failure for failure in failures if failure.errno == errno.EADDRINUSE]:
+            LISTENERS.report_failure(f"{blocked[0].service_port.service}: {_describe_failure(blocked[0])}")
+        else:
+            LISTENERS.report_success()
 
     async def _route_extra_addresses(self) -> None:
         desired = {address for addresses in self._extra_addresses.values() for address in addresses}
-        if desired == self._routed_addresses:
-            return
+        desired |= self._choose_balancer_addresses()
         try:
-            await self._addresses.set_extra_addresses(desired)
+            if desired != self._routed_addresses:
+                await self._addresses.set_extra_addresses(desired)
         except OSError as error:
-            log.warning("addresses of Services are not reachable from this machine", reason=str(error))
-        self._routed_addresses = desired
+            SERVICE_ROUTES.report_failure(error)
+            self._schedule_retry()
+        else:
+            self._routed_addresses = desired
+            SERVICE_ROUTES.report_success()
+
+    def _choose_balancer_addresses(self) -> set[str]:
+        """The addresses of load balancers for which this machine answers. Updates ``_hiding``."""
+        get_routes, chosen, self._hiding = cache(read_routes), set(), set()
+        for key, ports_by_address in self._balancer_ports.items():
+            for address, ports in ports_by_address.items():
+                is_in_pool = any(_is_in_network(address, network) for network in self._pool)
+                role = choose_balancer_role(ports, lambda ip: find_interface(ip, get_routes()), is_in_pool=is_in_pool)
+                if role is not BalancerRole.SILENT:
+                    chosen.add(address)
+                if role is BalancerRole.HIDES_CLIENTS:
+                    self._hiding.add(key)
+                    self._schedule_retry()
+        return chosen
+
+    def _record_hidden_clients(self) -> None:
+        text = "pods do not see the addresses of clients, because none runs in the network of the load balancer"
+        for key in self._hiding - self._reported_hiding:
+            if (view := self._services.get_key(key)) is not None:
+                involved = build_involved_object(SERVICES, view)
+                self._recorder.event(involved, WARNING, "ClientAddressHidden", text, action="Forwarding")
+        self._reported_hiding = self._hiding
 
     async def _sync_health_checks(self) -> None:
         if self._health_server is None:
@@ -298,8 +358,12 @@ class ServiceProxy(Actor):
         desired = {
             site: check for service_checks in self._health_checks.values() for site, check in service_checks.items()
         }
-        for (address, port), reason in (await self._health_server.set_checks(desired)).items():
-            log.warning("cannot answer health checks", address=address, port=port, reason=reason)
+        if failures := await self._health_server.set_checks(desired):
+            (address, port), reason = min(failures.items())
+            HEALTH_CHECKS.report_failure(f"{desired[address, port].service}, port {port} of {address}: {reason}")
+            self._schedule_retry()
+        else:
+            HEALTH_CHECKS.report_success()
 
     async def _install_dnat_rules(
         self, dnat_installer: DnatInstaller, desired: dict[Frontend, ServicePort]
@@ -312,9 +376,11 @@ class ServiceProxy(Actor):
             if self._last_rules_error != str(error):
                 self._last_rules_error = str(error)
                 log.error("NetworkPolicies do not hold for Service addresses", reason=self._last_rules_error)
+            SERVICE_RULES.report_failure(error)
             self._schedule_retry()
             return {frontend: replace(service_port, uses_dnat=False) for frontend, service_port in desired.items()}
         self._last_rules_error = ""
+        SERVICE_RULES.report_success()
         return desired
 
     async def _list_pod_ips_by_node(self, service_ports: Iterable[ServicePort]) -> dict[str, list[str]]:
@@ -344,13 +410,13 @@ class ServiceProxy(Actor):
         if failure.errno == errno.ENOTCONN:
             return  # The network container is starting. If that fails, the log says why.
         if self._reported_failures.get(frontend) != failure.reason:
-            text = (
-                f"cannot listen on {frontend.protocol} {format_url_host(frontend.address)}:{frontend.port}: "
-                f"{failure.reason}"
-            )
-            self._recorder.event(
-                build_involved_object(SERVICES, view), WARNING, "ListenFailed", text, action="Listening"
-            )
+            involved = build_involved_object(SERVICES, view)
+            self._recorder.event(involved, WARNING, "ListenFailed", _describe_failure(failure), action="Listening")
+
+
+def _describe_failure(failure: ListenFailure) -> str:
+    frontend = failure.service_port.frontend
+    return f"cannot listen on {frontend.protocol} {format_url_host(frontend.address)}:{frontend.port}: {failure.reason}"
 
 
 def _is_in_network(address: str, network: IPv4Network) -> bool:

@@ -69,14 +69,22 @@ class RoutedAddresses:
     def __init__(self, cidr: str = ROUTED_RANGE, owner: str = "") -> None:
         self.cidr = cidr
         self._metric = int.from_bytes(hashlib.sha256(owner.encode()).digest()[:4], "big")
+        self._extra_routes: list[str] = []
+        self._lock = asyncio.Lock()
 
     async def prepare(self) -> None:
         await asyncio.to_thread(self._replace_routes, *self._list_ranges())
 
     async def set_extra_addresses(self, addresses: Collection[str]) -> None:
         # Each address gets its own route, because the range of a ServiceCIDR may include addresses of other machines.
-        host_routes = (str(ipaddress.ip_network(address)) for address in addresses)
-        await asyncio.to_thread(self._replace_routes, *self._list_ranges(), *host_routes)
+        async with self._lock:
+            self._extra_routes = [str(ipaddress.ip_network(address)) for address in addresses]
+            await asyncio.to_thread(self._replace_routes, *self._list_ranges(), *self._extra_routes)
+
+    async def restore(self) -> None:
+        """Add the routes that are missing. Other routes stay: a proxy in a worker process may have added them."""
+        async with self._lock:
+            await asyncio.to_thread(self._replace_routes, *self._list_ranges(), *self._extra_routes, keep_others=True)
 
     def _list_ranges(self) -> list[str]:
         return [str(network) for network in parse_networks(self.cidr)]
@@ -84,14 +92,14 @@ class RoutedAddresses:
     async def release(self) -> None:
         await asyncio.to_thread(self._replace_routes)
 
-    def _replace_routes(self, *destinations: str) -> None:
+    def _replace_routes(self, *destinations: str, keep_others: bool = False) -> None:
         """Replace the local routes. Call it in a thread, because pyroute2 runs its own event loop."""
         from pyroute2 import IPRoute
         from pyroute2.netlink.exceptions import NetlinkError
 
         try:
             with IPRoute() as netlink:
-                replace_routes(netlink, ROUTE_PROTOCOL, self._metric, *destinations)
+                replace_routes(netlink, ROUTE_PROTOCOL, self._metric, *destinations, keep_others=keep_others)
         except NetlinkError as error:
             raise OSError(error.code, f"route of {self.cidr}: {error}") from error
 
@@ -104,11 +112,11 @@ def is_outside_range(address: str, cidr: str) -> bool:
     return bool(family_networks) and ipaddress.ip_address(address) not in family_networks[0]
 
 
-def replace_routes(netlink: Any, protocol: int, metric: int, *destinations: str) -> None:
-    """Make these the only local routes with this protocol and metric."""
+def replace_routes(netlink: Any, protocol: int, metric: int, *destinations: str, keep_others: bool = False) -> None:
+    """Add these local routes, and remove the others with this protocol and metric unless ``keep_others``."""
     existing = list_own_routes(netlink, protocol, metric)
     for verb, changed in (
-        ("del", set(existing).difference(destinations)),
+        ("del", set() if keep_others else set(existing).difference(destinations)),
         ("add", set(destinations).difference(existing)),
     ):
         for destination in sorted(changed):

@@ -25,14 +25,10 @@ class EndpointBalancer:
         """The next endpoint that is not in ``tried``; None if there is none, or none for this client."""
         if not is_client_allowed(self.service_port.source_ranges, client):
             return None
-        seconds = self.service_port.affinity_seconds
+        seconds, endpoints = self.service_port.affinity_seconds, self.list_endpoints(client)
         if self.service_port.uses_dnat:
             hairpin_endpoint = next(
-                (
-                    endpoint
-                    for endpoint in self.service_port.endpoints
-                    if endpoint.address == client and endpoint not in tried
-                ),
+                (endpoint for endpoint in endpoints if endpoint.address == client and endpoint not in tried),
                 None,
             )
             if hairpin_endpoint is not None:
@@ -43,15 +39,25 @@ class EndpointBalancer:
                 affinity is not None
                 and now - affinity[1] < seconds
                 and affinity[0] not in tried
-                and affinity[0] in self.service_port.endpoints
+                and affinity[0] in endpoints
             ):
                 return self._record_affinity(client, affinity[0], now)
-        untried = [endpoint for endpoint in self.service_port.endpoints if endpoint not in tried]
+        untried = [endpoint for endpoint in endpoints if endpoint not in tried]
         if not untried:
             return None
         self._next_index += 1
         chosen = untried[self._next_index % len(untried)]
         return self._record_affinity(client, chosen, now) if seconds else chosen
+
+    def list_endpoints(self, client: str) -> tuple[Endpoint, ...]:
+        """The endpoints that the client with this address may use."""
+        service_port, policy = self.service_port, self.service_port.external
+        if policy is None or not policy.host_is_inside:
+            return service_port.endpoints
+        # With DNAT, the kernel has taken the clients of other machines. A program of this machine usually sends from
+        # the address to which it connects.
+        is_host = service_port.uses_dnat or client == service_port.frontend.address or client.startswith("127.")
+        return policy.inside_endpoints if is_host else service_port.endpoints
 
     def _record_affinity(self, client: str, endpoint: Endpoint, now: float) -> Endpoint:
         self._clients[client] = (endpoint, now)

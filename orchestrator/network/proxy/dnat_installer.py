@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Awaitable, Callable, Collection, Mapping, Sequence
 
-from actors.log import Log
+from orchestrator.health import BackgroundWork
 from orchestrator.network.proxy.dnat_rules import build_dnat_ruleset
 from orchestrator.network.proxy.nftables.bridges import BridgeNetfilter
 from orchestrator.network.proxy.nftables.flows import AllowedDestinations, end_stale_flows, find_allowed_destinations
@@ -16,7 +16,11 @@ from orchestrator.network.proxy.nftables.kernel import NftablesTable
 from orchestrator.network.proxy.nftables.ruleset import ChainHook, Ruleset
 from orchestrator.network.proxy.service_ports import Frontend, ServicePort
 
-log = Log(name="orchestrator.proxy")
+FLOW_REMOVAL = BackgroundWork(
+    "udp-flows",
+    "UDP clients may go on sending to endpoints that are gone",
+    "load the kernel module nf_conntrack_netlink",
+)
 
 LOCAL_CHAIN, LOCAL_HOOK = "local", ChainHook("nat", "output", -100)
 
@@ -24,7 +28,14 @@ EndFlows = Callable[[Mapping[Frontend, AllowedDestinations]], Awaitable[None]]
 
 
 class NftablesDnatInstaller:
-    def __init__(self, table: NftablesTable, bridges: BridgeNetfilter, end_flows: EndFlows = end_stale_flows) -> None:
+    def __init__(
+        self,
+        table: NftablesTable,
+        bridges: BridgeNetfilter,
+        end_flows: EndFlows = end_stale_flows,
+        pod_ranges: Sequence[str] = (),
+    ) -> None:
+        self._pod_ranges = pod_ranges
         self._table = table
         self._bridges = bridges
         self._end_flows = end_flows
@@ -59,14 +70,14 @@ class NftablesDnatInstaller:
         self._bridges.enable_for_pods(
             endpoint.address for service_port in service_ports for endpoint in service_port.endpoints if endpoint.pod
         )
-        self._ruleset = build_dnat_ruleset(service_ports, pods)
+        self._ruleset = build_dnat_ruleset(service_ports, pods, self._pod_ranges)
         await self._load_ruleset()
         await self._end_stale_flows(service_ports, pods)
 
     async def _end_stale_flows(self, service_ports: Sequence[ServicePort], pods: Mapping[str, Collection[str]]) -> None:
         """Check the flows of each UDP frontend that is new, has changed or is gone."""
         allowed = {
-            service_port.frontend: find_allowed_destinations(service_port, pods)
+            service_port.frontend: find_allowed_destinations(service_port, pods, self._pod_ranges)
             for service_port in service_ports
             if service_port.frontend.protocol == "UDP"
         }
@@ -75,9 +86,11 @@ class NftablesDnatInstaller:
             for frontend in self._allowed.keys() | allowed.keys()
             if self._allowed.get(frontend) != allowed.get(frontend)
         }
-        self._allowed = allowed
-        if changed:
-            try:
+        try:
+            if changed:
                 await self._end_flows(changed)
-            except OSError as error:
-                log.warning("clients may go on sending to endpoints that are gone", reason=str(error))
+        except OSError as error:
+            FLOW_REMOVAL.report_failure(error)
+        else:
+            self._allowed = allowed
+            FLOW_REMOVAL.report_success()

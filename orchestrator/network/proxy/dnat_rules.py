@@ -1,7 +1,13 @@
-"""The nftables rules (DNAT) that send traffic from pods to a Service address on to an endpoint. Pure.
+"""The nftables rules (DNAT) that send traffic for a Service address on to an endpoint. Pure.
 
-The endpoint then sees the pod's own address, and so do the rules of NetworkPolicies. Programs of this machine connect
-to the listeners of the userspace dataplane, as pods do for service ports without such rules.
+They serve pods and other machines. Programs of this machine connect to the listeners of the userspace dataplane, as
+all clients do for service ports without such rules. The endpoint sees the same source address as with kube-proxy:
+
+| destination | a pod of this machine | any other client |
+|---|---|---|
+| ClusterIP | preserved | masqueraded |
+| external address, policy Cluster | masqueraded | masqueraded |
+| external address, policy Local | preserved; endpoints of all nodes | preserved; endpoints of this node, else dropped |
 
 | name | kind | contents |
 |---|---|---|
@@ -9,6 +15,9 @@ to the listeners of the userspace dataplane, as pods do for service ports withou
 | ``choose/N`` | chain | one of N endpoints, at random |
 | ``at/I`` | chain, map | the endpoint with the number I of each address and port |
 | ``own/I`` | set | detects a client pod that is itself endpoint I |
+| ``hairpin`` | chain, map | sends such a pod to the listener at the ClusterIP, which is local on every machine |
+| ``external`` | set | the addresses and ports at which pods are masqueraded too |
+| ``masquerading`` | chain | masquerades the connections that the other chains have marked |
 | ``service/...`` | chain | a Service with session affinity, or whose endpoints or admission depend on the client |
 | ``pods/NODE`` | set | the addresses of a node's pods, where they matter |
 
@@ -22,11 +31,15 @@ from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from functools import lru_cache
 from typing import NamedTuple
 
+from orchestrator.kubelet.runtime.process.firewall import MASQUERADE_MARK
 from orchestrator.network.proxy.nftables.ruleset import ChainHook, NftLookup, Ruleset
 from orchestrator.network.proxy.service_ports import Endpoint, ServicePort
 
-HOOKS = {"services": ChainHook("nat", "prerouting", -100)}
-"""The base chains, at nftables' standard priority for destination NAT."""
+HOOKS = {"services": ChainHook("nat", "prerouting", -100), "masquerading": ChainHook("nat", "postrouting", 100)}
+"""The base chains, at nftables' standard priorities for destination NAT and source NAT."""
+SET_MARK = f"ct mark set ct mark | {MASQUERADE_MARK:#x}"
+MASQUERADE_RULE = f"ct mark & {MASQUERADE_MARK:#x} != 0 masquerade fully-random"
+"""Random source ports keep simultaneous connections from racing for the same port."""
 CACHE_SIZE = 16_384
 
 
@@ -55,73 +68,102 @@ EndpointElements = tuple[tuple[str, str], ...]
 
 
 def build_dnat_ruleset(
-    service_ports: Iterable[ServicePort], pods: Mapping[str, Collection[str]] | None = None
+    service_ports: Iterable[ServicePort],
+    pods: Mapping[str, Collection[str]] | None = None,
+    pod_ranges: Sequence[str] = (),
 ) -> Ruleset:
     """Build the DNAT rule set for the service ports; without any it is empty.
 
-    ``pods`` holds the addresses of each node's pods.
+    ``pods`` holds the addresses of each node's pods, and ``pod_ranges`` the networks of this machine's pods. Without
+    ``pod_ranges``, no client of a ClusterIP is masqueraded.
     """
-    all_ports = list(service_ports)
-    ipv6_ports = [port for port in all_ports if ":" in port.frontend.address]
-    if not ipv6_ports:
-        return _build_family_ruleset(all_ports, pods or {}, IPV4)
-    ipv4_rules = _build_family_ruleset(
-        [port for port in all_ports if ":" not in port.frontend.address], pods or {}, IPV4
-    )
-    ipv6_rules = _build_family_ruleset(ipv6_ports, pods or {}, IPV6)
-    entry = (*ipv4_rules.chains.get("services", ()), *ipv6_rules.chains["services"])
-    return Ruleset(
-        HOOKS,
-        {**ipv4_rules.chains, **ipv6_rules.chains, "services": entry},
-        {**ipv4_rules.lookups, **ipv6_rules.lookups},
-    )
-
-
-def _build_family_ruleset(
-    service_ports: Iterable[ServicePort], pods: Mapping[str, Collection[str]], family: IpFamily
-) -> Ruleset:
-    """The rules for service ports of one IP family."""
-    prefix = family.prefix
-    frontends: dict[str, str] = {}
-    targets: list[dict[str, str]] = []
-    owners: list[dict[str, str]] = []
-    chains: dict[str, tuple[str, ...]] = {}
-    lookups: dict[str, NftLookup] = {}
+    builders = {family: _FamilyRulesBuilder(family, pods or {}, pod_ranges) for family in (IPV4, IPV6)}
     for service_port in service_ports:
-        key, endpoint_elements = _build_map_elements(service_port)
-        if service_port.affinity_seconds or service_port.endpoints_by_node or service_port.source_ranges:
-            frontends[key] = f"goto {_service_chain_name(service_port)}"
-            chains.update(_build_service_chains(service_port))
-            lookups.update(_build_affinity_sets(service_port))
-            for node, _ in service_port.endpoints_by_node:
-                pod_ips = [address for address in pods.get(node, ()) if (":" in address) == (family is IPV6)]
-                lookups[f"{prefix}pods/{node}"] = NftLookup(family.address, dict.fromkeys(pod_ips, ""))
-            continue
-        frontends[key] = f"goto {prefix}choose/{len(endpoint_elements)}"
-        while len(targets) < len(endpoint_elements):
-            targets.append({})
-            owners.append({})
-        for index, (target, owner) in enumerate(endpoint_elements):
-            targets[index][key] = target
-            owners[index][owner] = ""
-    if not frontends:
+        builders[_ip_family(service_port)].add_service_port(service_port)
+    rulesets = [ruleset for builder in builders.values() if (ruleset := builder.build_ruleset())]
+    if not rulesets:
         return Ruleset()
-    chains["services"] = (f"{family.key} vmap @{prefix}fronts",)
-    choose = f"goto {prefix}choose/"
-    for count in {int(verdict.removeprefix(choose)) for verdict in frontends.values() if verdict.startswith(choose)}:
-        chains[f"{prefix}choose/{count}"] = _build_random_choice([f"{prefix}at/{index}" for index in range(count)])
-    for index, target_map in enumerate(targets):
-        chains[f"{prefix}at/{index}"] = (
-            f"{family.keyword} saddr . {family.key} @{prefix}own/{index} return",
-            f"meta l4proto {{ tcp, udp, sctp }} dnat {family.keyword} to {family.key} map @{prefix}at/{index}",
-        )
-        lookups[f"{prefix}at/{index}"] = NftLookup(
-            f"{family.frontend_type} : {family.address} . inet_service", target_map
-        )
-        lookups[f"{prefix}own/{index}"] = NftLookup(f"{family.address} . {family.frontend_type}", owners[index])
-    return Ruleset(
-        HOOKS, chains, {f"{prefix}fronts": NftLookup(f"{family.frontend_type} : verdict", frontends), **lookups}
-    )
+    chains = {name: rules for ruleset in rulesets for name, rules in ruleset.chains.items()}
+    chains["services"] = tuple(rule for ruleset in rulesets for rule in ruleset.chains["services"])
+    chains["masquerading"] = (MASQUERADE_RULE,)
+    return Ruleset(HOOKS, chains, {name: lookup for ruleset in rulesets for name, lookup in ruleset.lookups.items()})
+
+
+class _FamilyRulesBuilder:
+    """Collects the rules for the service ports of one IP family."""
+
+    def __init__(self, family: IpFamily, pods: Mapping[str, Collection[str]], pod_ranges: Sequence[str]) -> None:
+        self._family = family
+        self._pods = pods
+        self._pod_ranges = ", ".join(filter(self._has_family, pod_ranges))
+        self._frontends: dict[str, str] = {}
+        self._targets: list[dict[str, str]] = []
+        self._owners: list[dict[str, str]] = []
+        self._endpoint_counts: set[int] = set()
+        self._hairpins: dict[str, str] = {}
+        self._external: dict[str, str] = {}
+        self._chains: dict[str, tuple[str, ...]] = {}
+        self._lookups: dict[str, NftLookup] = {}
+
+    def _has_family(self, address: str) -> bool:
+        return (":" in address) is (self._family is IPV6)
+
+    def add_service_port(self, service_port: ServicePort) -> None:
+        key, endpoint_elements = _build_map_elements(service_port)
+        policy = service_port.external
+        if policy is not None:
+            self._hairpins[key] = f"{policy.cluster_frontend.address} . {policy.cluster_frontend.port}"
+        is_local = policy is not None and policy.inside_endpoints
+        if is_local or service_port.affinity_seconds or service_port.endpoints_by_node or service_port.source_ranges:
+            self._add_own_chains(key, service_port)
+            return
+        if policy is not None:
+            self._external[key] = ""
+        self._frontends[key] = f"goto {self._family.prefix}choose/{len(endpoint_elements)}"
+        self._endpoint_counts.add(len(endpoint_elements))
+        while len(self._targets) < len(endpoint_elements):
+            self._targets.append({})
+            self._owners.append({})
+        for index, (target, owner) in enumerate(endpoint_elements):
+            self._targets[index][key] = target
+            self._owners[index][owner] = ""
+
+    def _add_own_chains(self, key: str, service_port: ServicePort) -> None:
+        self._frontends[key] = f"goto {_service_chain_name(service_port)}"
+        self._chains.update(_build_service_chains(service_port, self._pod_ranges))
+        self._lookups.update(_build_affinity_sets(service_port))
+        for node, _ in service_port.endpoints_by_node:
+            pod_ips = dict.fromkeys(filter(self._has_family, self._pods.get(node, ())), "")
+            self._lookups[f"{self._family.prefix}pods/{node}"] = NftLookup(self._family.address, pod_ips)
+
+    def build_ruleset(self) -> Ruleset:
+        if not self._frontends:
+            return Ruleset()
+        family, chains, lookups = self._family, self._chains, self._lookups
+        prefix, target_type = family.prefix, f"{family.frontend_type} : {family.address} . inet_service"
+        dnat = f"meta l4proto {{ tcp, udp, sctp }} dnat {family.keyword} to {family.key} map"
+        marks = (*_build_outsider_mark(family, self._pod_ranges), f"{family.key} @{prefix}external {SET_MARK}")
+        chains["services"] = (f"{family.key} vmap @{prefix}fronts",)
+        chains[f"{prefix}hairpin"] = (f"{dnat} @{prefix}hairpin",)
+        lookups[f"{prefix}fronts"] = NftLookup(f"{family.frontend_type} : verdict", self._frontends)
+        lookups[f"{prefix}hairpin"] = NftLookup(target_type, self._hairpins)
+        lookups[f"{prefix}external"] = NftLookup(family.frontend_type, self._external)
+        for count in self._endpoint_counts:
+            choice = _build_random_choice([f"{prefix}at/{index}" for index in range(count)])
+            chains[f"{prefix}choose/{count}"] = (*marks, *choice)
+        for index, (targets, owners) in enumerate(zip(self._targets, self._owners, strict=True)):
+            chains[f"{prefix}at/{index}"] = (
+                f"{family.keyword} saddr . {family.key} @{prefix}own/{index} goto {prefix}hairpin",
+                f"{dnat} @{prefix}at/{index}",
+            )
+            lookups[f"{prefix}at/{index}"] = NftLookup(target_type, targets)
+            lookups[f"{prefix}own/{index}"] = NftLookup(f"{family.address} . {family.frontend_type}", owners)
+        return Ruleset(HOOKS, chains, lookups)
+
+
+def _build_outsider_mark(family: IpFamily, pod_ranges: str) -> tuple[str, ...]:
+    """The rule that has every client masqueraded except the pods of this machine."""
+    return (f"{family.keyword} saddr != {{ {pod_ranges} }} {SET_MARK}",) if pod_ranges else ()
 
 
 def _ip_family(service_port: ServicePort) -> IpFamily:
@@ -161,35 +203,36 @@ def _escape_address(address: str) -> str:
 
 
 @lru_cache(CACHE_SIZE)
-def _build_service_chains(service_port: ServicePort) -> Chains:
+def _build_service_chains(service_port: ServicePort, pod_ranges: str) -> Chains:
     """The nftables chains of a Service port that cannot use the shared chains.
 
-    As in kube-proxy, packets from pods whose node has no endpoint are dropped.
+    As in kube-proxy, packets are dropped if a traffic policy leaves no endpoint for their client.
     """
-    name = _service_chain_name(service_port)
-    keyword, _, prefix = _ip_family(service_port)
-    node_rules = tuple(
-        f"{keyword} saddr @{prefix}pods/{node} {f'goto {name}/{node}' if node_endpoints else 'drop'}"
-        for node, node_endpoints in service_port.endpoints_by_node
+    name, family, policy = _service_chain_name(service_port), _ip_family(service_port), service_port.external
+    groups = [
+        (f"@{family.prefix}pods/{node}", f"{name}/{node}", endpoints)
+        for node, endpoints in service_port.endpoints_by_node
+    ]
+    if policy is not None and policy.inside_endpoints and pod_ranges:
+        groups.append((f"{{ {pod_ranges} }}", f"{name}/inside", policy.inside_endpoints))
+    rules = []
+    if service_port.source_ranges:
+        rules.append(f"{family.keyword} saddr != {{ {', '.join(service_port.source_ranges)} }} drop")
+    rules += (
+        f"{family.keyword} saddr {clients} {f'goto {chain}' if endpoints else 'drop'}"
+        for clients, chain, endpoints in groups
     )
-    source_filter = (
-        (f"{keyword} saddr != {{ {', '.join(service_port.source_ranges)} }} drop",)
-        if service_port.source_ranges
-        else ()
-    )
-    all_endpoints = {
-        endpoint for _, node_endpoints in service_port.endpoints_by_node for endpoint in node_endpoints
-    } | set(service_port.endpoints)
+    if policy is None:
+        rules += _build_outsider_mark(family, pod_ranges)
+    elif policy.masquerade:
+        rules.append(SET_MARK)
+    rules += _build_selection_rules(service_port, service_port.endpoints) or ("drop",)
     return (
-        (name, (*source_filter, *node_rules, *_build_selection_rules(service_port, service_port.endpoints))),
-        *(
-            (f"{name}/{node}", _build_selection_rules(service_port, node_endpoints))
-            for node, node_endpoints in service_port.endpoints_by_node
-            if node_endpoints
-        ),
+        (name, tuple(rules)),
+        *((chain, _build_selection_rules(service_port, endpoints)) for _, chain, endpoints in groups if endpoints),
         *(
             (_endpoint_chain_name(service_port, endpoint), tuple(_build_endpoint_rules(service_port, endpoint)))
-            for endpoint in sorted(all_endpoints)
+            for endpoint in service_port.list_all_endpoints()
         ),
     )
 
@@ -212,6 +255,7 @@ def _build_endpoint_rules(service_port: ServicePort, endpoint: Endpoint) -> Iter
     address = endpoint.address
     target = f"{f'[{address}]' if ':' in address else address}:{endpoint.port}"
     yield f"{keyword} saddr != {address} meta l4proto {protocol} dnat {keyword} to {target}"
+    yield f"goto {_ip_family(service_port).prefix}hairpin"
 
 
 def _endpoint_chain_name(service_port: ServicePort, endpoint: Endpoint) -> str:
@@ -227,10 +271,7 @@ def _build_affinity_sets(service_port: ServicePort) -> dict[str, NftLookup]:
     if not seconds:
         return {}
     client_set = NftLookup(f"{_ip_family(service_port).address}; flags dynamic, timeout; timeout {seconds}s")
-    all_endpoints = {
-        endpoint for _, node_endpoints in service_port.endpoints_by_node for endpoint in node_endpoints
-    } | set(service_port.endpoints)
-    return {_affinity_set_name(service_port, endpoint): client_set for endpoint in sorted(all_endpoints)}
+    return {_affinity_set_name(service_port, endpoint): client_set for endpoint in service_port.list_all_endpoints()}
 
 
 def _affinity_set_name(service_port: ServicePort, endpoint: Endpoint) -> str:

@@ -9,11 +9,11 @@ from functools import lru_cache
 from types import MappingProxyType
 
 from orchestrator.apimachinery.encoded import Object
+from orchestrator.network.proxy.candidates import CandidateEndpoint, list_candidates, select_usable_endpoints
 from orchestrator.network.proxy.candidates import Endpoint as Endpoint
-from orchestrator.network.proxy.candidates import list_candidates, select_usable_endpoints
 from orchestrator.network.proxy.source_ranges import allowed_source_ranges, load_balancer_addresses
 from orchestrator.network.proxy.topology import ProxyLocation as ProxyLocation
-from orchestrator.network.proxy.topology import select_external_endpoints, select_internal_endpoints
+from orchestrator.network.proxy.topology import filter_by_node_address, select_internal_endpoints
 
 SERVICE_LABEL = "kubernetes.io/service-name"
 HEADLESS = "None"
@@ -34,6 +34,20 @@ class Frontend:
     protocol: str
     address: str
     port: int
+
+
+@dataclass(frozen=True, slots=True)
+class ExternalPolicy:
+    """How a NodePort, an external IP or a load balancer's address treats its clients: ``externalTrafficPolicy``."""
+
+    cluster_frontend: Frontend
+    """The same port of the Service at its ClusterIP."""
+    masquerade: bool = True
+    """Whether the endpoint sees an address of this machine, so that its replies return through this machine."""
+    inside_endpoints: tuple[Endpoint, ...] = ()
+    """With the policy Local, the endpoints of all nodes. As in kube-proxy, the pods of this machine use them."""
+    host_is_inside: bool = False
+    """Whether the programs of this machine also use ``inside_endpoints``."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -60,6 +74,13 @@ class ServicePort:
     """
     source_ranges: tuple[str, ...] = ()
     """The networks whose clients may connect. Empty: all clients may."""
+    external: ExternalPolicy | None = None
+    """None for a ClusterIP."""
+
+    def list_all_endpoints(self) -> list[Endpoint]:
+        """The endpoints of any client, sorted."""
+        by_node = (endpoint for _, endpoints in self.endpoints_by_node for endpoint in endpoints)
+        return sorted({*self.endpoints, *by_node, *(self.external.inside_endpoints if self.external else ())})
 
 
 def build_service_ports(
@@ -93,15 +114,39 @@ def build_service_ports(
             service_ports[frontend] = ServicePort(frontend, key, internal.endpoints, affinity, internal.by_node)
             for external_address, number in _iter_external_addresses(service, port, location):
                 if (":" in external_address) is is_ipv6:
-                    frontend = Frontend(protocol, external_address, number)
+                    external = Frontend(protocol, external_address, number)
                     allowed = (
                         allowed_source_ranges(service, external_address, location) if number == port["port"] else ()
                     )
-                    external_endpoints = select_external_endpoints(port_candidates, spec, external_address, location)
-                    service_ports[frontend] = ServicePort(
-                        frontend, key, external_endpoints, affinity, source_ranges=allowed
+                    endpoints, policy = _apply_external_policy(service, port_candidates, external, frontend, location)
+                    service_ports[external] = ServicePort(
+                        external, key, endpoints, affinity, source_ranges=allowed, external=policy
                     )
     return service_ports
+
+
+def _apply_external_policy(
+    service: Object,
+    candidates: Sequence[CandidateEndpoint],
+    frontend: Frontend,
+    cluster_frontend: Frontend,
+    location: ProxyLocation,
+) -> tuple[tuple[Endpoint, ...], ExternalPolicy]:
+    """The endpoints for clients outside the cluster, and the policy of ``frontend``."""
+    everywhere = select_usable_endpoints(candidates)
+    if service["spec"].get("externalTrafficPolicy") != "Local":
+        return everywhere, ExternalPolicy(cluster_frontend)
+    local = select_usable_endpoints(filter_by_node_address(candidates, frontend.address, location))
+    # Podium's load balancer has no health checks that would keep clients from a machine without endpoints.
+    forwards = not local and frontend.address in list_own_balancer_addresses(service)
+    # The host is as much on each of its nodes as on any other, so it has no privilege at the address of one node.
+    host_is_inside = not location.is_address_of_one_node(frontend.address)
+    return everywhere if forwards else local, ExternalPolicy(cluster_frontend, forwards, everywhere, host_is_inside)
+
+
+def list_own_balancer_addresses(service: Object) -> list[str]:
+    """The addresses that Podium's load balancer has given to a Service, except ClusterIPs."""
+    return [] if service["spec"].get("loadBalancerClass") else load_balancer_addresses(service)
 
 
 def _is_foreign(metadata: Object) -> bool:
@@ -148,10 +193,8 @@ def list_port_endpoints(slices: Sequence[Object], port_name: str) -> tuple[Endpo
 
 def supports_dnat(service_port: ServicePort) -> bool:
     """Whether kernel rules can forward pod traffic to the endpoints: none of the addresses is a loopback address."""
-    return bool(service_port.endpoints) and all(
-        _is_routable(address)
-        for address in (service_port.frontend.address, *(endpoint.address for endpoint in service_port.endpoints))
-    )
+    addresses = [endpoint.address for endpoint in service_port.list_all_endpoints()]
+    return bool(addresses) and all(map(_is_routable, (service_port.frontend.address, *addresses)))
 
 
 @lru_cache(CACHE_SIZE)

@@ -6,7 +6,6 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from typing import NamedTuple
 
-from orchestrator.apimachinery.encoded import Object
 from orchestrator.network.proxy.candidates import CandidateEndpoint, Endpoint, select_usable_endpoints
 
 EndpointsByNode = tuple[tuple[str, tuple[Endpoint, ...]], ...]
@@ -20,6 +19,13 @@ class ProxyLocation:
     node_addresses: tuple[str, ...] = ("127.0.0.1",)
     nodes: tuple[tuple[str, str], ...] = ()
     """Name and address of each node of this machine, where the proxy serves several. A node may have two."""
+    pod_ranges: tuple[str, ...] = ()
+    """The networks of this machine's pods. Empty if they are unknown; pods then count as clients outside."""
+
+    def is_address_of_one_node(self, address: str) -> bool:
+        """Whether the machine has several nodes, and ``address`` is not that of all of them."""
+        owners = {name for name, node_address in self.nodes if node_address == address}
+        return 0 < len(owners) < len(dict(self.nodes))
 
 
 class InternalEndpoints(NamedTuple):
@@ -51,18 +57,6 @@ def select_internal_endpoints(
             default_endpoints, by_node if {endpoints for _, endpoints in by_node} != {default_endpoints} else ()
         )
     )
-
-
-def select_external_endpoints(
-    candidates: Sequence[CandidateEndpoint], spec: Object, address: str, location: ProxyLocation
-) -> tuple[Endpoint, ...]:
-    """The endpoints behind a NodePort or external address.
-
-    With ``externalTrafficPolicy: Local``, only the endpoints on the node that has ``address`` count.
-    """
-    if spec.get("externalTrafficPolicy") != "Local":
-        return select_usable_endpoints(candidates)
-    return select_usable_endpoints(filter_by_node_address(candidates, address, location))
 
 
 def filter_by_node_address(

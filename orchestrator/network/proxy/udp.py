@@ -60,7 +60,7 @@ class UdpForwarder(asyncio.DatagramProtocol):
     def update(self, service_port: ServicePort) -> None:
         self.balancer.service_port = service_port
         for client, session in list(self._sessions.items()):
-            if session.endpoint not in service_port.endpoints:
+            if session.endpoint not in self.balancer.list_endpoints(str(client[0])):
                 self._close_session(client)
 
     def close(self) -> None:

@@ -2,20 +2,25 @@
 
 from __future__ import annotations
 
-import asyncio
-from collections.abc import Callable, Collection, Iterable
+from collections.abc import Awaitable, Callable, Collection, Iterable
 
 from actors import Actor, Exit, Tell
 from orchestrator.client.informers import Informers
 from orchestrator.client.kinds import NODES
 from orchestrator.client.messages import Enqueue
 from orchestrator.client.view import View
+from orchestrator.health import BackgroundWork
 from orchestrator.network.routes.plan import Routes, plan_routes
 
 RETRY_SECONDS = 5.0
 SYNC_KEYS = ("routes",)
-ReplaceRoutes = Callable[[Routes], None]
-"""A blocking function that replaces all routes to other machines with the given ones. Raises ``OSError``."""
+MACHINE_ROUTES = BackgroundWork(
+    "machine-routes",
+    "pods of other machines are not reachable",
+    "check that this machine has a route to each other machine, the kernel module vxlan, and iptables or nftables",
+)
+ReplaceRoutes = Callable[[Routes], Awaitable[None]]
+"""Replaces all routes to other machines with the given ones. Raises ``OSError``."""
 
 
 class RetryRoutes(Tell, wire_name="orchestrator.routing.actor.Retry"):
@@ -37,11 +42,14 @@ class NodeRouter(Actor):
         self._server = server
         self._replace_routes = replace
         self._installed: Routes | None = None
+        self._is_retrying = False
 
     async def start(self) -> None:
         self._nodes = await self._informers.subscribe(NODES, self.context.ref, _node_change_keys)
 
     async def receive(self, message: Enqueue | RetryRoutes) -> None:
+        if isinstance(message, RetryRoutes):
+            self._is_retrying = False
         await self._sync_routes()
 
     async def stop(self, exit: Exit) -> None:
@@ -54,11 +62,16 @@ class NodeRouter(Actor):
         if wanted == self._installed:
             return
         try:
-            await asyncio.to_thread(self._replace_routes, wanted)
+            await self._replace_routes(wanted)
         except OSError as failure:
             self.context.log.warning("pods of other machines are not reachable", reason=str(failure))
-            self.context.send_after(RETRY_SECONDS, RetryRoutes())
+            MACHINE_ROUTES.report_failure(failure)
+            self._installed = None  # Some of the routes may have been replaced.
+            if not self._is_retrying:
+                self._is_retrying = True
+                self.context.send_after(RETRY_SECONDS, RetryRoutes())
         else:
+            MACHINE_ROUTES.report_success()
             self._installed = wanted
 
 

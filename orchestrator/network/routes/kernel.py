@@ -8,9 +8,10 @@ from __future__ import annotations
 import hashlib
 import ipaddress
 import socket
+import threading
 from typing import TYPE_CHECKING, Any
 
-from orchestrator.kubelet.runtime.process.bridge import add_ipv6
+from orchestrator.kubelet.runtime.process.bridge import IFF_UP, add_ipv6
 from orchestrator.kubelet.runtime.process.firewall import allow_cluster_machines
 from orchestrator.network.routes.plan import Machine, Routes, tunnel_link_local_address, tunnel_mac_address
 
@@ -52,9 +53,24 @@ class KernelRoutes:
         self._pods = pods
         self._bridge = bridge
         self._ipv6 = ipv6
+        self._installed: Routes = {}
+        """The routes of the last ``replace``; empty if it failed."""
+        self._lock = threading.Lock()
 
     def replace(self, wanted: Routes) -> None:
         """Make ``wanted`` the only routes to other machines. Raises ``OSError``."""
+        with self._lock:
+            self._installed = {}
+            self._install(wanted)
+            self._installed = wanted
+
+    def restore(self) -> None:
+        """Add what another program has removed of the routes, the tunnel and their rules. Raises ``OSError``."""
+        with self._lock:
+            if self._installed:
+                self._install(self._installed)
+
+    def _install(self, wanted: Routes) -> None:
         from pyroute2 import IPRoute
         from pyroute2.netlink.exceptions import NetlinkError
 
@@ -79,7 +95,7 @@ class KernelRoutes:
     def _replace_routes(self, netlink: IPRoute, wanted: Routes) -> None:
         installed = self._list_installed_routes(netlink)
         tunnelled = {machine: _is_behind_router(netlink, machine) for machine in set(wanted.values())}
-        for network in installed - wanted.keys():
+        for network in installed.keys() - wanted.keys():
             netlink.route("del", dst=network, proto=ROUTE_PROTOCOL, priority=self._metric)
         tunnel_peer = next(
             (machine for network, machine in wanted.items() if tunnelled[machine] or ":" in network), None
@@ -99,18 +115,19 @@ class KernelRoutes:
                     state=NUD_PERMANENT,
                     flags=NTF_SELF,
                 )
-                netlink.route(
-                    "replace", **route, gateway=gateway, oif=tunnel_index, flags=0 if ":" in network else RTNH_F_ONLINK
-                )
+                route |= {"gateway": gateway, "oif": tunnel_index, "flags": 0 if ":" in network else RTNH_F_ONLINK}
             else:
-                netlink.route("replace", **route, gateway=machine.address)
+                route["gateway"] = machine.address
+            if installed.get(network) != route["gateway"]:
+                netlink.route("replace", **route)
         if tunnel_peer is None:
             for index in netlink.link_lookup(ifname=self._tunnel):
                 netlink.link("del", index=index)
 
-    def _list_installed_routes(self, netlink: IPRoute) -> set[str]:
+    def _list_installed_routes(self, netlink: IPRoute) -> dict[str, str]:
+        """The gateway of each network."""
         return {
-            f"{route.get_attr('RTA_DST')}/{route['dst_len']}"
+            f"{route.get_attr('RTA_DST')}/{route['dst_len']}": route.get_attr("RTA_GATEWAY")
             for family in (socket.AF_INET, socket.AF_INET6)
             for route in netlink.get_routes(family=family)
             if route["proto"] == ROUTE_PROTOCOL and route.get_attr("RTA_PRIORITY") == self._metric
@@ -126,7 +143,9 @@ class KernelRoutes:
             kind = {"kind": "vxlan", "vxlan_id": self._tunnel_id, "vxlan_port": TUNNEL_PORT, "vxlan_learning": 0}
             netlink.link("add", ifname=self._tunnel, address=tunnel_mac_address(self._pods), **kind)
             indexes = netlink.link_lookup(ifname=self._tunnel)
+        if not list(netlink.get_addr(family=socket.AF_INET, index=indexes[0])):
             netlink.addr("add", index=indexes[0], address=str(ipaddress.IPv4Network(self._pods)[0]), prefixlen=32)
+        if not netlink.get_links(indexes[0])[0]["flags"] & IFF_UP:
             netlink.link("set", index=indexes[0], state="up", mtu=_read_mtu(netlink, peer) - HEADER_BYTES)
         if self._ipv6:
             add_ipv6(netlink, indexes[0], str(ipaddress.IPv6Network(self._ipv6)[-1]), 128)

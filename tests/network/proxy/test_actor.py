@@ -12,6 +12,7 @@ from ipaddress import IPv4Network
 from actors import child
 from orchestrator.apimachinery.addresses import parse_address_pool
 from orchestrator.client.kinds import ENDPOINTSLICES, EVENTS, PODS, SERVICES
+from orchestrator.health import list_lasting_failures
 from orchestrator.network.proxy.actor import ServiceProxy
 from orchestrator.network.proxy.addresses import LoopbackAddresses, ServiceAddresses
 from orchestrator.network.proxy.dataplane import SimulatedDataplane
@@ -246,3 +247,38 @@ async def test_the_address_of_a_finished_pod_belongs_to_the_node_of_its_next_pod
         await harness.client.patch(PODS, "job", "default", {"status": {"phase": "Succeeded"}}, subresource="status")
         await harness.settle()
         assert installer.pods == {"b": ["10.1.0.7"]}
+
+
+async def test_work_that_keeps_failing_is_reported_until_it_succeeds() -> None:
+    class FailingAddresses(LoopbackAddresses):
+        async def set_extra_addresses(self, addresses: Collection[str]) -> None:
+            if installer.problem:
+                raise OSError("not permitted")
+
+    dataplane, installer = SimulatedDataplane(), FakeDnatInstaller()
+    installer.problem = "no permission"
+    dataplane.unavailable[Frontend("TCP", "10.96.0.9", 80)] = OSError(errno.EADDRINUSE, "in use")
+    async with start_proxy(dataplane, installer, FailingAddresses()) as harness:
+        spec = {"clusterIPs": ["10.96.0.9"], "ports": [{"name": "http", "port": 80}]}
+        await harness.client.create(SERVICES, {"metadata": {"name": "web"}, "spec": spec}, "default")
+        await harness.endpoints("web-1", "10.0.0.1")
+        await harness.settle(30.0)
+        names = {failure.name for failure in list_lasting_failures(harness.system)}
+        assert names == {"service-rules", "service-routes", "service-listeners"}
+        installer.problem = ""
+        dataplane.unavailable.clear()
+        await harness.settle(6.0)
+        assert list_lasting_failures(harness.system) == []
+
+
+async def test_a_load_balancer_that_must_hide_its_clients_says_so_once() -> None:
+    async with start_proxy(SimulatedDataplane(), pool=parse_address_pool("203.0.113.7"), nodes=(("a", ""),)) as harness:
+        spec = {"type": "LoadBalancer", "externalTrafficPolicy": "Local", "clusterIP": FRONTEND.address}
+        spec["ports"] = [{"name": "http", "port": 80}]
+        status = {"loadBalancer": {"ingress": [{"ip": "203.0.113.7"}]}}
+        await harness.client.create(SERVICES, {"metadata": {"name": "web"}, "spec": spec, "status": status}, "default")
+        await harness.endpoints("web-1", "10.0.0.1", nodeName="far")
+        await harness.settle(30.0)
+        assert [(event["reason"], event["count"]) for event in await harness.objects(EVENTS)] == [
+            ("ClientAddressHidden", 1)
+        ]

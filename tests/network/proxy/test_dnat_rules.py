@@ -4,10 +4,11 @@ from __future__ import annotations
 
 import random
 import re
+from ipaddress import ip_address, ip_network
 
 import pytest
 
-from orchestrator.network.proxy.dnat_rules import build_dnat_ruleset
+from orchestrator.network.proxy.dnat_rules import IPV4, SET_MARK, build_dnat_ruleset
 from orchestrator.network.proxy.nftables.ruleset import Ruleset, build_diff_commands, build_replace_commands
 from orchestrator.network.proxy.service_ports import Endpoint, Frontend, ServicePort, supports_dnat
 from tests.network.proxy.nftables.loading import FakeKernel
@@ -17,30 +18,35 @@ FRONTEND = Frontend("TCP", "10.96.0.7", 80)
 
 
 def find_destinations(rules: Ruleset, frontend: Frontend, client: str = "10.0.0.9") -> set[str]:
-    """Where the kernel may send a client: endpoints, "listener" or "nowhere"."""
+    """Where the kernel may send a new client: "nowhere", "listener", or addresses, each possibly "masqueraded"."""
     key = f"{frontend.address} . {frontend.protocol.lower()} . {frontend.port}"
+    fields = {"ip saddr": client, IPV4.key: key, f"ip saddr . {IPV4.key}": f"{client} . {key}"}
 
-    def follow_chain(name: str) -> set[str]:
-        destinations: set[str] = set()
-        for rule in rules.chains[name]:
-            if lookup := re.match(r"ip saddr (\. ip daddr .* )?@(\S+) (.*)", rule):
-                element = f"{client} . {key}" if lookup[1] else client
-                if element not in rules.lookups[lookup[2]].elements:
-                    continue
-                rule = lookup[3]
-            if rule == "drop":
-                return destinations | {"nowhere"}
-            if rule == "return":
-                return destinations | {"listener"}
-            if single := re.fullmatch(r"ip saddr != (\S+) meta l4proto \S+ dnat ip to (\S+)", rule):
-                return destinations | ({"listener"} if single[1] == client else {single[2]})
-            if rule.endswith("vmap @fronts"):
+    def find_action(rule: str) -> str:
+        """The rule without its condition; "" if the condition is false."""
+        if (lookup := re.match(r"(.*?) @(\S+) (.*)", rule)) and lookup[1] in fields:
+            return lookup[3] if fields[lookup[1]] in rules.lookups[lookup[2]].elements else ""
+        if test := re.match(r"ip saddr (!= )?(\{ .*? \}|\S+) (.*)", rule):
+            is_inside = any(ip_address(client) in ip_network(text) for text in test[2].strip("{ }").split(", "))
+            return test[3] if is_inside is not bool(test[1]) else ""
+        return rule
+
+    def follow_chain(name: str, mark: str = "") -> set[str]:
+        for action in map(find_action, rules.chains[name]):
+            if action == "drop":
+                return {"nowhere"}
+            if action == SET_MARK:
+                mark = "masqueraded "
+            elif action.endswith("vmap @fronts"):
                 return follow_chain(rules.lookups["fronts"].elements[key].removeprefix("goto "))
-            if target := re.search(r"dnat ip to .* map @(\S+)$", rule):
-                return destinations | {rules.lookups[target[1]].elements[key].replace(" . ", ":")}
-            if targets := re.findall(r"goto ([^\s,]+)", rule):
-                return destinations.union(*map(follow_chain, targets))
-        return destinations
+            elif lookup := re.search(r"dnat ip to .* map @(\S+)$", action):
+                if target := rules.lookups[lookup[1]].elements.get(key):
+                    return {mark + target.replace(" . ", ":")}
+            elif single := re.search(r"dnat ip to (\S+)$", action):
+                return {mark + single[1]}
+            elif targets := re.findall(r"goto ([^\s,]+)", action):
+                return set().union(*(follow_chain(target, mark) for target in targets))
+        return {"listener"}
 
     return follow_chain("services")
 
@@ -159,6 +165,7 @@ def test_session_affinity_and_the_pods_of_a_node_have_the_family_of_the_service(
     assert rules.chains[name] == (
         f"update @clients60/{name} {{ ip6 saddr }}",
         "ip6 saddr != fd00:1::2 meta l4proto tcp dnat ip6 to [fd00:1::2]:8080",
+        "goto six/hairpin",
     )
 
 

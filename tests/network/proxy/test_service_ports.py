@@ -3,7 +3,14 @@ from __future__ import annotations
 from typing import Any
 
 from orchestrator.network.proxy.plan import plan_dataplane
-from orchestrator.network.proxy.service_ports import Endpoint, Frontend, ProxyLocation, ServicePort, build_service_ports
+from orchestrator.network.proxy.service_ports import (
+    Endpoint,
+    ExternalPolicy,
+    Frontend,
+    ProxyLocation,
+    ServicePort,
+    build_service_ports,
+)
 
 Object = dict[str, Any]
 METADATA = {"namespace": "default", "name": "web"}
@@ -31,7 +38,10 @@ def test_cluster_ip_and_node_port_have_the_ready_endpoints() -> None:
     ]
     service_ports = build_service_ports(service(), slices, ProxyLocation())
     endpoints = (Endpoint("10.0.0.1", 8080), Endpoint("10.0.0.2", 8080))
-    assert service_ports == {frontend: ServicePort(frontend, "default/web", endpoints) for frontend in (CLUSTER, NODE)}
+    assert service_ports == {
+        CLUSTER: ServicePort(CLUSTER, "default/web", endpoints),
+        NODE: ServicePort(NODE, "default/web", endpoints, external=ExternalPolicy(CLUSTER)),
+    }
 
 
 def test_terminating_endpoints_are_used_only_when_none_is_ready() -> None:

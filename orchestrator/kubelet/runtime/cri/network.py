@@ -9,12 +9,13 @@ from __future__ import annotations
 import hashlib
 import ipaddress
 import json
+import subprocess
 from collections.abc import Mapping
 from pathlib import Path
 from typing import Any, NamedTuple
 
 from orchestrator.kubelet.runtime.errors import RuntimeFailure
-from orchestrator.kubelet.runtime.process.firewall import allow_service_clients
+from orchestrator.kubelet.runtime.process.firewall import allow_egress, allow_service_clients, has_service_client_rules
 from orchestrator.private_files import write_private_file
 
 CONFIG_FILE = "99-podium.conflist"
@@ -75,12 +76,30 @@ def allow_remote_service_clients(folders: CniFolders) -> str:
 
     Returns the error, or "" on success.
     """
+    bridge = bridge_name(str(folders.configuration))
+    return next(filter(None, [allow_service_clients(bridge, network) for network in _list_own_networks(folders)]), "")
+
+
+def restore_firewall_rules(folders: CniFolders) -> str:
+    """Add the rules for the traffic of pods if the firewall was flushed and their network is ours. Blocking.
+
+    The CNI plugins add their rules only when a pod starts. Returns the error, or "" on success.
+    """
+    bridge = bridge_name(str(folders.configuration))
+    try:
+        flushed = [network for network in _list_own_networks(folders) if not has_service_client_rules(bridge, network)]
+    except subprocess.SubprocessError as error:
+        return str(error)
+    return next(filter(None, [allow_egress(bridge, network) for network in flushed]), "")
+
+
+def _list_own_networks(folders: CniFolders) -> list[str]:
+    """The pod ranges in Podium's CNI configuration; none if the runtime uses another configuration."""
     folder = folders.configuration
     if not folder.is_dir() or [file.name for file in folder.iterdir() if file.suffix in SUFFIXES] != [CONFIG_FILE]:
-        return ""
+        return []
     ranges = json.loads((folder / CONFIG_FILE).read_text())["plugins"][0]["ipam"]["ranges"]
-    errors = [allow_service_clients(bridge_name(str(folder)), address_range["subnet"]) for [address_range] in ranges]
-    return next(filter(None, errors), "")
+    return [address_range["subnet"] for [address_range] in ranges]
 
 
 def bridge_name(folder: str) -> str:

@@ -116,6 +116,8 @@ class CriRuntime:
         self._socket = socket
         self._mirrors = mirrors or {}
         self._ipv6 = ipv6
+        self.cni_folders: network.CniFolders | None = None
+        """Known once the runtime has answered and the network of pods is prepared."""
         self._version = ""
         self._sandbox_image = ""
         self.image_folder = ""
@@ -188,6 +190,7 @@ class CriRuntime:
             await self._write_cni_configuration(folders)
         if error := await asyncio.to_thread(network.allow_remote_service_clients, folders):
             log.warning("other machines do not reach the Services", reason=error)
+        self.cni_folders = folders
 
     async def _write_cni_configuration(self, folders: network.CniFolders) -> None:
         try:

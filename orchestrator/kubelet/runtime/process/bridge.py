@@ -12,6 +12,7 @@ import asyncio
 import errno
 import hashlib
 import ipaddress
+import os
 import shutil
 import socket
 from collections.abc import Callable
@@ -39,6 +40,8 @@ SINGLE_STACK_SYSCTLS = {"disable_ipv6": "1"}
 DUAL_STACK_SYSCTLS = {"disable_ipv6": "0", "addr_gen_mode": "1", "accept_ra": "0"}
 """A dual-stack pod has only its assigned addresses. ``addr_gen_mode`` 1 turns off the link-local address."""
 UNPRIVILEGED_PORT_START = Path("/proc/sys/net/ipv4/ip_unprivileged_port_start")
+INTERFACES_FOLDER = Path("/sys/class/net")
+IFF_UP = 1
 IFA_F_NODAD = 2
 """IFA_F_NODAD: the address is usable at once, without the second that duplicate address detection takes."""
 REQUIRED_PROGRAMS = ("unshare", "mount", "sh")
@@ -79,18 +82,24 @@ class BridgeNetwork:
         self._thread = ThreadPoolExecutor(1, thread_name_prefix="netlink")
         """A separate thread for netlink calls, because it enters the namespaces of pods."""
         self.addresses = AddressAllocator(network or POD_NETWORK_POOL)
+        self._ports: set[str] = set()
+        """The names of the interfaces that lead to pods."""
 
     async def prepare(self) -> None:
         """Create the bridge, or find the existing one. Raises ``OSError`` if this machine does not allow it."""
         missing = [name for name in REQUIRED_PROGRAMS if shutil.which(name) is None]
         if missing:
             raise FileNotFoundError(errno.ENOENT, f"no program {', '.join(missing)}")
-        network = await self._run_in_netlink_thread(self._make_bridge)
+        network = self._wanted = await self._run_in_netlink_thread(self._make_bridge)
         self.addresses = AddressAllocator(network, self._number)
         for subnet in filter(None, (network, self.ipv6)):
             error = await self._run_in_netlink_thread(firewall.allow_egress, self.name, str(subnet))
             if error:
                 log.warning("pods reach this machine only", network=str(subnet), reason=error)
+
+    async def restore(self) -> None:
+        """Put back the bridge with its addresses, route and ports. Call it after ``prepare``. Raises ``OSError``."""
+        await self._run_in_netlink_thread(self._make_bridge)
 
     def ipv6_of(self, ip: str) -> str:
         if self.ipv6 is None:
@@ -136,8 +145,25 @@ class BridgeNetwork:
                 netlink.addr("add", index=indexes[0], address=str(network[1]), prefixlen=network.prefixlen)
             if self.ipv6 is not None:
                 add_ipv6(netlink, indexes[0], str(self.ipv6[1]), self.ipv6.prefixlen)
-            netlink.link("set", index=indexes[0], state="up")
+            self._connect_bridge(netlink, indexes[0], network)
         return network
+
+    def _connect_bridge(self, netlink: IPRoute, bridge: int, network: ipaddress.IPv4Network) -> None:
+        """Bring the bridge up, and add its routes and the interfaces of pods if they are missing."""
+        if not netlink.get_links(bridge)[0]["flags"] & IFF_UP:
+            netlink.link("set", index=bridge, state="up")
+        for family, subnet in ((socket.AF_INET, network), (socket.AF_INET6, self.ipv6)):
+            if subnet is None:
+                continue
+            routes = netlink.get_routes(family=family, oif=bridge)
+            if str(subnet) not in {f"{route.get_attr('RTA_DST')}/{route['dst_len']}" for route in routes}:
+                netlink.route("replace", dst=str(subnet), oif=bridge, scope="link")
+        ports_folder = INTERFACES_FOLDER / self.name / "brif"  # Much faster than parsing all interfaces from netlink.
+        attached = set(os.listdir(ports_folder)) if ports_folder.is_dir() else self._ports
+        indexes = {name: index for index, name in socket.if_nameindex()}
+        self._ports = (self._ports | attached) & indexes.keys()
+        for name in self._ports - attached:
+            netlink.link("set", index=indexes[name], master=bridge, state="up")
 
     def _remove_bridge(self) -> None:
         from pyroute2 import IPRoute
@@ -157,6 +183,7 @@ class BridgeNetwork:
             [bridge] = netlink.link_lookup(ifname=self.name)
             [index] = netlink.link_lookup(ifname=name)
             netlink.link("set", index=index, master=bridge, state="up")
+        self._ports.add(name)
         network = self.addresses.network
         netns.pushns(f"/proc/{pid}/ns/net")
         try:

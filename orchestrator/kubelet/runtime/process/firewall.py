@@ -2,11 +2,13 @@
 if installed, otherwise by nftables.
 
 If Docker is installed, iptables drops forwarded packets without a matching rule, even between ports of one bridge. Our
-rules contain the name of the bridge, which identifies them. Blocking: call it in a thread.
+rules contain the name of the bridge, which identifies them. An ``allow`` function changes nothing if its rules are in
+place. Blocking: call it in a thread.
 """
 
 from __future__ import annotations
 
+import re
 import shutil
 import subprocess
 from collections.abc import Sequence
@@ -14,6 +16,9 @@ from pathlib import Path
 
 IP_FORWARD_PATH = Path("/proc/sys/net/ipv4/ip_forward")
 COMMAND_SECONDS = 10.0
+MASQUERADE_MARK = 0x4000
+"""The bit of the conntrack mark that the rules of Services set for the connections that they masquerade."""
+NETWORK_PATTERN = re.compile(r"[0-9a-f.:]+/\d+")
 
 IptablesRule = tuple[str, str, list[str]]
 """An iptables rule: table, chain and arguments."""
@@ -23,42 +28,45 @@ def allow_egress(bridge: str, network: str) -> str:
     """Add the rules that are missing, for a network of either IP family. Returns the error, or "" on success."""
     program, family = _program_and_family(network)
     try:
+        if ":" not in network:
+            enable_ipv4_forwarding()
         if shutil.which(program):
-            if insert_error := _insert_missing_rules(program, egress_rules(bridge, network)):
-                return insert_error
-        elif shutil.which("nft"):
-            _run_nft(
-                f"add table {family} {bridge}\ndelete table {family} {bridge}\n{nftables_ruleset(bridge, network)}"
-            )
-        else:
+            _add_missing_rules(program, egress_rules(bridge, network))
+        elif not shutil.which("nft"):
             return f"neither {program} nor nft is installed"
-        if ":" not in network and IP_FORWARD_PATH.read_text().strip() != "1":
-            IP_FORWARD_PATH.write_text("1")
+        elif f"saddr {network} " not in _list_nft_table(family, bridge):
+            _replace_nft_table(bridge, network)
     except (OSError, subprocess.SubprocessError) as error:
         return str(error)
     return ""
 
 
+def enable_ipv4_forwarding() -> None:
+    """Raises ``OSError``."""
+    if IP_FORWARD_PATH.read_text().strip() != "1":
+        IP_FORWARD_PATH.write_text("1")
+
+
+def append_outgoing_rules(bridge: str, network: str) -> None:
+    """Add the rules for outgoing traffic behind all other rules. Raises ``OSError`` and ``SubprocessError``."""
+    _add_missing_rules(_program_and_family(network)[0], _outgoing_rules(bridge, network), "-A")
+
+
 def allow_service_clients(bridge: str, network: str) -> str:
-    """Let the clients of Services on other machines reach the pods. Returns the error, or "" on success."""
+    """Let the clients of Services on other machines reach the endpoints. Returns the error, or "" on success."""
+    return _add_rules_if_installed(network, _service_forward_rules(bridge))
+
+
+def has_service_client_rules(bridge: str, network: str) -> bool:
+    """Whether the rules of ``allow_service_clients`` are in place or not needed. Raises ``SubprocessError``."""
     program, _ = _program_and_family(network)
-    try:
-        return _insert_missing_rules(program, [_service_forward_rule(bridge)]) if shutil.which(program) else ""
-    except (OSError, subprocess.SubprocessError) as error:
-        return str(error)
+    return not shutil.which(program) or all(_has_rule(program, rule) for rule in _service_forward_rules(bridge))
 
 
 def allow_services(bridge: str, ranges: Sequence[str]) -> str:
     """Let pods reach the addresses of Services at this machine, DNS and the API server among them, where a firewall
     such as ufw drops what comes in. Returns the error, or "" on success."""
-    try:
-        errors = [
-            _insert_missing_rules(_program_and_family(network)[0], [_service_input_rule(bridge, network)])
-            for network in ranges
-            if shutil.which(_program_and_family(network)[0])
-        ]
-    except (OSError, subprocess.SubprocessError) as error:
-        return str(error)
+    errors = [_add_rules_if_installed(network, [_service_input_rule(bridge, network)]) for network in ranges]
     return next(filter(None, errors), "")
 
 
@@ -74,13 +82,30 @@ def _service_input_rule(bridge: str, network: str) -> IptablesRule:
     return ("filter", "INPUT", ["-i", bridge, "-d", network, "-j", "ACCEPT"])
 
 
-def _insert_missing_rules(program: str, wanted: Sequence[IptablesRule]) -> str:
-    """Add the rules that are missing. Returns the error, or "" on success."""
-    for table, chain, rule in wanted:
-        exists = _run_iptables("-t", table, "-C", chain, *rule, program=program)
-        if not exists and not _run_iptables("-t", table, "-I", chain, *rule, program=program):
-            return f"{program} refuses a rule in {chain}"
+def _add_rules_if_installed(network: str, wanted: Sequence[IptablesRule]) -> str:
+    program, _ = _program_and_family(network)
+    try:
+        if shutil.which(program):
+            _add_missing_rules(program, wanted)
+    except (OSError, subprocess.SubprocessError) as error:
+        return str(error)
     return ""
+
+
+def _add_missing_rules(program: str, wanted: Sequence[IptablesRule], action: str = "-I") -> None:
+    for table, chain, rule in wanted:
+        if not _has_rule(program, (table, chain, rule)):
+            _run_checked([program, "-w", "-t", table, action, chain, *rule])
+
+
+def _has_rule(program: str, rule: IptablesRule) -> bool:
+    table, chain, arguments = rule
+    return _run_iptables("-t", table, "-C", chain, *arguments, program=program)
+
+
+def list_rules(program: str, table: str) -> list[str]:
+    """The rules of a table as iptables prints them. Raises ``OSError`` and ``SubprocessError``."""
+    return _run_checked([program, "-w", "-t", table, "-S"]).splitlines()
 
 
 def _program_and_family(network: str) -> tuple[str, str]:
@@ -97,49 +122,61 @@ def allow_cluster_machines(bridge: str, network: str, others: Sequence[str], mac
     program, family = _program_and_family(network)
     try:
         if not shutil.which(program):
-            _run_nft(f"flush chain {family} {bridge} out\n{nftables_ruleset(bridge, network, others)}")
-            return ""
-        if not others:
+            if set(NETWORK_PATTERN.findall(_list_nft_table(family, bridge))) != {network, *others}:
+                _replace_nft_table(bridge, network, others)
+        elif others:
+            _sync_machine_chain(program, "filter", bridge, [f"-s {source}" for source in (*others, *machines)])
+            _sync_machine_chain(program, "nat", bridge, [f"-d {destination}" for destination in others])
+            # Docker evaluates DOCKER-USER before its own rules.
+            has_docker = _has_rule(program, ("filter", "FORWARD", ["-j", "DOCKER-USER"]))
+            inward, forward, outward = _jump_rules(bridge, network)
+            _add_missing_rules(program, [inward if has_docker else forward, outward])
+            _move_before_masquerading(program, outward, network)
+        else:
             disallow_cluster_machines(bridge, network)
-            return ""
-        chain = bridge.upper()
-        inward = "".join(f"-A {chain} -s {source} -j ACCEPT\n" for source in (*others, *machines))
-        outward = "".join(f"-A {chain} -d {destination} -j ACCEPT\n" for destination in others)
-        text = "".join(
-            f"*{table}\n:{chain} - [0:0]\n{rules}COMMIT\n" for table, rules in (("filter", inward), ("nat", outward))
-        )
-        _run_with_input([f"{program}-restore", "-w", "--noflush"], text)
-        for table, parents, rule in _jump_rules(bridge, network):
-            if not any(
-                _run_iptables("-t", table, "-C", parent, *rule, program=program) for parent in parents
-            ) and not any(_run_iptables("-t", table, "-I", parent, *rule, program=program) for parent in parents):
-                return f"{program} refuses a rule in {parents[-1]}"
     except (OSError, subprocess.SubprocessError) as error:
         return str(error)
     return ""
 
 
-def _jump_rules(bridge: str, network: str) -> list[tuple[str, list[str], list[str]]]:
-    """The rules that jump to the chains of ``allow_cluster_machines``, for packets to pods and for traffic to
-    masquerade.
+def _sync_machine_chain(program: str, table: str, bridge: str, matches: Sequence[str]) -> None:
+    """Make the bridge's own chain accept exactly ``matches``."""
+    chain = bridge.upper()
+    wanted = [f"-A {chain} {match} -j ACCEPT" for match in matches]
+    current = [rule.replace("/32 ", " ") for rule in list_rules(program, table) if rule.startswith(f"-A {chain} ")]
+    if current != wanted:
+        text = "\n".join((f"*{table}", f":{chain} - [0:0]", *wanted, "COMMIT", ""))
+        _run_checked([f"{program}-restore", "-w", "--noflush"], text)
 
-    Each rule goes into the first of its listed chains that exists. Docker evaluates ``DOCKER-USER`` before its own
-    rules.
-    """
+
+def _move_before_masquerading(program: str, jump: IptablesRule, network: str) -> None:
+    """Docker and ``allow_egress`` insert their rule at the top, where it would masquerade the traffic between pods."""
+    table, chain, rule = jump
+    first = next((line for line in list_rules(program, table) if line.startswith(f"-A {chain} -s {network} ")), "")
+    if first.endswith("MASQUERADE"):
+        arguments = " ".join((chain, *rule))
+        _run_checked([f"{program}-restore", "-w", "--noflush"], f"*{table}\n-D {arguments}\n-I {arguments}\nCOMMIT\n")
+
+
+def _jump_rules(bridge: str, network: str) -> list[IptablesRule]:
+    """The jumps to the chains of ``allow_cluster_machines``: to pods with and without Docker, and from pods."""
     chain = bridge.upper()
     return [
-        ("filter", ["DOCKER-USER", "FORWARD"], ["-o", bridge, "-j", chain]),
-        ("nat", ["POSTROUTING"], ["-s", network, "-j", chain]),
+        ("filter", "DOCKER-USER", ["-o", bridge, "-j", chain]),
+        ("filter", "FORWARD", ["-o", bridge, "-j", chain]),
+        ("nat", "POSTROUTING", ["-s", network, "-j", chain]),
     ]
 
 
 def disallow_cluster_machines(bridge: str, network: str) -> None:
     """Remove the chains of ``allow_cluster_machines``, if they exist."""
     program, _ = _program_and_family(network)
-    for table, parents, rule in _jump_rules(bridge, network):
-        if any(_run_iptables("-t", table, "-D", parent, *rule, program=program) for parent in parents):
-            _run_iptables("-t", table, "-F", bridge.upper(), program=program)
-            _run_iptables("-t", table, "-X", bridge.upper(), program=program)
+    jumps = _jump_rules(bridge, network)
+    for table in {
+        table for table, chain, rule in jumps if _run_iptables("-t", table, "-D", chain, *rule, program=program)
+    }:
+        _run_iptables("-t", table, "-F", bridge.upper(), program=program)
+        _run_iptables("-t", table, "-X", bridge.upper(), program=program)
 
 
 def remove_egress(bridge: str, network: str) -> None:
@@ -157,18 +194,26 @@ def remove_egress(bridge: str, network: str) -> None:
 
 
 def egress_rules(bridge: str, network: str) -> list[IptablesRule]:
+    return [*_outgoing_rules(bridge, network), *_service_forward_rules(bridge)]
+
+
+def _outgoing_rules(bridge: str, network: str) -> list[IptablesRule]:
     established = ["-m", "conntrack", "--ctstate", "RELATED,ESTABLISHED"]
     return [
         ("filter", "FORWARD", ["-i", bridge, "-j", "ACCEPT"]),
         ("filter", "FORWARD", ["-o", bridge, *established, "-j", "ACCEPT"]),
-        _service_forward_rule(bridge),
         ("nat", "POSTROUTING", ["-s", network, "!", "-o", bridge, "-j", "MASQUERADE"]),
     ]
 
 
-def _service_forward_rule(bridge: str) -> IptablesRule:
-    """The rule that accepts connections to a Service, which it recognizes by their translated destination (DNAT)."""
-    return ("filter", "FORWARD", ["-o", bridge, "-m", "conntrack", "--ctstate", "DNAT", "-j", "ACCEPT"])
+def _service_forward_rules(bridge: str) -> list[IptablesRule]:
+    """Accept the connections to Services: those translated to a pod of this machine, and the masqueraded ones, which
+    may lead to another machine."""
+    marked = ["-m", "connmark", "--mark", f"{MASQUERADE_MARK:#x}/{MASQUERADE_MARK:#x}"]
+    return [
+        ("filter", "FORWARD", ["-o", bridge, "-m", "conntrack", "--ctstate", "DNAT", "-j", "ACCEPT"]),
+        ("filter", "FORWARD", [*marked, "-m", "comment", "--comment", bridge, "-j", "ACCEPT"]),
+    ]
 
 
 def nftables_ruleset(bridge: str, network: str, others: Sequence[str] = ()) -> str:
@@ -178,9 +223,10 @@ def nftables_ruleset(bridge: str, network: str, others: Sequence[str] = ()) -> s
     """
     chain = "type nat hook postrouting priority srcnat;"
     family = _program_and_family(network)[1]
-    exemption = f"{family} daddr {{ {', '.join(others)} }} accept; " if others else ""
+    # One rule for each range, because nft would list a set with adjacent ranges merged.
+    exemption = "".join(f"{family} daddr {other} accept; " for other in others)
     masquerade = f'{family} saddr {network} oifname != "{bridge}" masquerade'
-    return f"table {family} {bridge} {{ chain out {{ {chain} {exemption}{masquerade} }} }}\n"
+    return f"table {family} {bridge} {{ chain out {{ {chain} {exemption}{masquerade}; }}; }}\n"
 
 
 def _run_iptables(*arguments: str, program: str = "iptables") -> bool:
@@ -188,9 +234,29 @@ def _run_iptables(*arguments: str, program: str = "iptables") -> bool:
     return subprocess.run(command, capture_output=True, timeout=COMMAND_SECONDS).returncode == 0
 
 
+def _list_nft_table(family: str, bridge: str) -> str:
+    """The content of the bridge's table; "" if there is no such table."""
+    command = ["nft", "list", "table", family, bridge]
+    return subprocess.run(command, capture_output=True, text=True, timeout=COMMAND_SECONDS).stdout
+
+
+def _replace_nft_table(bridge: str, network: str, others: Sequence[str] = ()) -> None:
+    table = f"table {_program_and_family(network)[1]} {bridge}"
+    _run_nft(f"add {table}\ndelete {table}\n{nftables_ruleset(bridge, network, others)}")
+
+
 def _run_nft(text: str) -> None:
-    _run_with_input(["nft", "-f", "-"], text)
+    _run_checked(["nft", "-f", "-"], text)
 
 
-def _run_with_input(command: list[str], text: str) -> None:
-    subprocess.run(command, input=text.encode(), check=True, capture_output=True, timeout=COMMAND_SECONDS)
+def _run_checked(command: list[str], text: str = "") -> str:
+    """Run a program with the input ``text`` and return its output. Raises ``OSError`` with its first line of error."""
+    result = subprocess.run(
+        command, input=text, capture_output=True, text=True, errors="replace", timeout=COMMAND_SECONDS
+    )
+    if result.returncode:
+        reason = next(
+            (line for line in result.stderr.splitlines() if line and not line.startswith("#")), "no reason given"
+        )
+        raise OSError(f"{command[0]} failed: {reason}")
+    return result.stdout

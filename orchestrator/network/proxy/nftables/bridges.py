@@ -38,7 +38,7 @@ class BridgeNetfilter:
         self._pods &= wanted
         if not new:
             return []
-        routes = parse_routes(_read_lines("/proc/net/route"), _read_lines("/proc/net/ipv6_route"))
+        routes = read_routes()
         interface_by_address = {address: find_interface(address, routes) for address in sorted(new)}
         for interface in set(interface_by_address.values()) - self._interfaces - {""}:
             if (INTERFACES_DIR / interface / "bridge").exists():
@@ -47,15 +47,24 @@ class BridgeNetfilter:
         self._pods |= {address for address, interface in interface_by_address.items() if interface}
         return [address for address, interface in interface_by_address.items() if not interface]
 
+    def restore(self) -> None:
+        """Turn the setting on again for bridges that have lost it. Raises ``RulesError``."""
+        for interface in self._interfaces:
+            if (INTERFACES_DIR / interface / "bridge").exists():
+                _enable_bridge_netfilter(interface)
+
 
 def _enable_bridge_netfilter(bridge: str) -> None:
     if not BRIDGE_SYSCTL_DIR.exists():
         _load_br_netfilter()
     for call in NETFILTER_CALLS[:2]:
-        if (BRIDGE_SYSCTL_DIR / f"bridge-nf-call-{call}").read_text().strip() != "1":
-            try:
-                (INTERFACES_DIR / bridge / "bridge" / f"nf_call_{call}").write_text("1")
-            except OSError as error:
+        # Set even if the setting for all bridges is on, because a reload of the sysctls may turn that off unannounced.
+        own_setting = INTERFACES_DIR / bridge / "bridge" / f"nf_call_{call}"
+        try:
+            if own_setting.read_text().strip() != "1":
+                own_setting.write_text("1")
+        except OSError as error:
+            if (BRIDGE_SYSCTL_DIR / f"bridge-nf-call-{call}").read_text().strip() != "1":
                 raise RulesError(f"the bridge {bridge} hides its packets from the rules: {error.strerror}") from error
 
 
@@ -70,6 +79,11 @@ def _load_br_netfilter() -> None:
 
 
 Route = tuple[ipaddress.IPv4Network | ipaddress.IPv6Network, str]
+
+
+def read_routes() -> list[Route]:
+    """The routes of this machine, as ``parse_routes`` returns them."""
+    return parse_routes(_read_lines("/proc/net/route"), _read_lines("/proc/net/ipv6_route"))
 
 
 def parse_routes(ipv4: list[str], ipv6: list[str]) -> list[Route]:

@@ -9,7 +9,8 @@ from __future__ import annotations
 import asyncio
 import errno
 import socket
-from collections.abc import Collection, Iterable, Mapping
+from collections.abc import Collection, Iterable, Mapping, Sequence
+from ipaddress import ip_address, ip_network
 from typing import Any, NamedTuple
 
 from orchestrator.network.proxy.service_ports import Endpoint, Frontend, ServicePort
@@ -19,21 +20,31 @@ Destination = tuple[str, int]
 
 
 class AllowedDestinations(NamedTuple):
-    """Where the flows to one frontend may go. ``by_client`` overrides ``default`` for particular client addresses."""
+    """Where the flows to one frontend may go. ``by_client`` overrides ``default`` for particular client addresses,
+    and ``for_pods`` for the clients in ``pod_ranges``."""
 
     default: frozenset[Destination] = frozenset()
     by_client: Mapping[str, frozenset[Destination]] = {}
+    pod_ranges: Sequence[str] = ()
+    for_pods: frozenset[Destination] = frozenset()
 
     def allows(self, client: str, destination: Destination) -> bool:
+        if any(ip_address(client) in ip_network(network) for network in self.pod_ranges):
+            return destination in self.for_pods
         return destination in self.by_client.get(client, self.default)
 
 
-def find_allowed_destinations(service_port: ServicePort, pods: Mapping[str, Collection[str]]) -> AllowedDestinations:
+def find_allowed_destinations(
+    service_port: ServicePort, pods: Mapping[str, Collection[str]], pod_ranges: Sequence[str] = ()
+) -> AllowedDestinations:
     """The destinations that the rules for ``service_port`` choose. ``pods`` has the addresses of each node's pods."""
     by_client: dict[str, frozenset[Destination]] = {}
     for node, endpoints in service_port.endpoints_by_node:
         by_client |= dict.fromkeys(pods.get(node, ()), _collect_destinations(endpoints))
-    return AllowedDestinations(_collect_destinations(service_port.endpoints), by_client)
+    inside = _collect_destinations(service_port.external.inside_endpoints if service_port.external else ())
+    return AllowedDestinations(
+        _collect_destinations(service_port.endpoints), by_client, pod_ranges if inside else (), inside
+    )
 
 
 def _collect_destinations(endpoints: Iterable[Endpoint]) -> frozenset[Destination]:

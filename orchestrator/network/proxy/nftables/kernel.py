@@ -4,10 +4,12 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
+import re
 import shutil
 from collections.abc import Awaitable, Callable
 from functools import cache
 from pathlib import Path
+from typing import NamedTuple
 
 from orchestrator.network.proxy.errors import RulesError
 from orchestrator.network.proxy.nftables.loader import NftWorkerClient
@@ -20,7 +22,16 @@ MARKER_DIR = "nftables"
 
 LoadCommands = Callable[[str], Awaitable[None]]
 """Executes commands as one transaction: all or none. Raises ``RulesError``."""
+HANDLE_PATTERN = re.compile(r"(\{)? # handle (\d+)$", re.MULTILINE)
+"""Ends each rule in a listing, and the first line of a table, a chain or a set."""
 
+
+class TableSummary(NamedTuple):
+    handle: str
+    rules: int
+
+
+InspectTable = Callable[[str], Awaitable[TableSummary]]
 
 _loader = cache(NftWorkerClient)
 
@@ -33,8 +44,8 @@ async def load_commands(commands: str) -> None:
         raise RulesError(f"{PROGRAM}: {error}")
 
 
-async def _run_nft(commands: str) -> None:
-    """Run the commands with the ``nft`` program. Raises ``RulesError``.
+async def _run_nft(commands: str, *options: str) -> str:
+    """Run the commands with the ``nft`` program and return its output. Raises ``RulesError``.
 
     They may fail because the library process executed them before it ended. ``NftablesTable`` then replaces the whole
     table.
@@ -42,10 +53,11 @@ async def _run_nft(commands: str) -> None:
     try:
         process = await asyncio.create_subprocess_exec(
             shutil.which(PROGRAM) or PROGRAM,
+            *options,
             "-f",
             "-",
             stdin=asyncio.subprocess.PIPE,
-            stdout=asyncio.subprocess.DEVNULL,
+            stdout=asyncio.subprocess.PIPE,
             stderr=asyncio.subprocess.PIPE,
             close_fds=False,  # exec closes the descriptors anyway; closing each stalls a daemon with many sockets
         )
@@ -55,38 +67,51 @@ async def _run_nft(commands: str) -> None:
     with contextlib.suppress(RuntimeError):  # uvloop raises this error if nft has already exited.
         process.stdin.write(commands.encode())
     process.stdin.close()
-    _, stderr = await process.communicate()
+    output, stderr = await process.communicate()
     if process.returncode:
         first_line = stderr.decode(errors="replace").partition("\n")[0]
         raise RulesError(f"{PROGRAM} ended with {process.returncode}: {first_line}")
+    return output.decode(errors="replace")
+
+
+async def inspect_table(name: str) -> TableSummary:
+    """Raises ``RulesError`` if the table does not exist."""
+    handles = HANDLE_PATTERN.findall(await _run_nft(f"list table {name}\n", "--handle", "--terse"))
+    return TableSummary(handles[0][1] if handles else "", sum(not opens_block for opens_block, _ in handles))
 
 
 class NftablesTable:
     """One nftables table of this cluster. A marker file in ``data_dir`` records that the table exists."""
 
-    def __init__(self, name: str, data_dir: Path, load: LoadCommands = load_commands) -> None:
+    def __init__(
+        self, name: str, data_dir: Path, load: LoadCommands = load_commands, inspect: InspectTable = inspect_table
+    ) -> None:
+        self._inspect = inspect
         self.name = f"inet {name}"
         self._marker_file = data_dir / MARKER_DIR / name
         self._load = load
         self._current: Ruleset | None = None
         """The content of the table. None if unknown: an earlier daemon may have left content in it."""
+        self._handle = ""
+        """The kernel's number for the table, which changes if the table is created again. Empty if unknown."""
         self._exit_commands = ""
         self._lock = asyncio.Lock()
 
     async def restore_if_removed(self) -> bool:
-        """Load the table again if another program removed it, as ``nft flush ruleset`` does.
+        """Load the table again if another program removed it or rules of it, or replaced it with a saved copy.
 
-        Returns whether the table was missing. Raises ``RulesError``.
+        Returns whether it was loaded. Raises ``RulesError``.
         """
         async with self._lock:
-            if not self._current or not self._current.chains:
+            if not self._current:
                 return False
-            try:
-                await self._load(f"list chain {self.name} {next(iter(self._current.chains))}\n")
-            except RulesError:
-                await self._load(build_replace_commands(self.name, self._current))
-                return True
-            return False
+            with contextlib.suppress(RulesError):
+                found = await self._inspect(self.name)
+                if found == (self._handle or found.handle, sum(map(len, self._current.chains.values()))):
+                    self._handle = found.handle
+                    return False
+            await self._replace_table(self._current)
+            return True
 
     async def add_chain_on_exit(self, name: str, hook: ChainHook, rules: tuple[str, ...]) -> None:
         """Have a base chain added when this process ends, if the table exists then. This needs libnftables."""
@@ -123,7 +148,11 @@ class NftablesTable:
                 return
             except RulesError:
                 self._current = None  # Somebody else has changed the table, so it is replaced.
+        await self._replace_table(wanted)
+
+    async def _replace_table(self, wanted: Ruleset) -> None:
         await self._load(build_replace_commands(self.name, wanted))
+        self._handle = ""
 
 
 async def remove_tables(data_dir: Path) -> None:

@@ -5,7 +5,7 @@ The modules that compute the rules are imported when the first policy appears.
 
 from __future__ import annotations
 
-from collections.abc import Awaitable, Callable, Collection, Iterable
+from collections.abc import Collection, Iterable
 from typing import TYPE_CHECKING, Any, Protocol, assert_never
 
 from actors import Actor, Tell
@@ -17,6 +17,7 @@ from orchestrator.client.nodes.isolation import IsolatePod
 from orchestrator.client.recorder import WARNING, EventRecorder, build_involved_object
 from orchestrator.client.subscription import IdleFilteredKeys
 from orchestrator.client.view import View
+from orchestrator.health import BackgroundWork
 from orchestrator.network.proxy.errors import RulesError
 
 if TYPE_CHECKING:
@@ -26,14 +27,17 @@ if TYPE_CHECKING:
 DEBOUNCE_SECONDS = 0.01
 """The delay before the rules are updated, so that changes in quick succession are applied together."""
 RETRY_SECONDS = 5.0
-CHECK_SECONDS = 5.0
-"""How often the kernel is checked for tables that another program has removed."""
 STARTING_SECONDS = 5.0
 """How long a starting pod is remembered while it is missing from the pod cache, which can lag behind the kubelet."""
 MAX_LOOP_POLICY_BYTES = 32 * 1024
 """Policies of a larger total size are compiled in a thread, because the whole cluster shares the event loop."""
 CHANGED = ("changed",)
 """The single work queue key for all changes, because each change may affect every rule."""
+POLICY_RULES = BackgroundWork(
+    "policy-rules",
+    "NetworkPolicies are not enforced for all pods",
+    "check that `nft list ruleset` works, and that the kernel has the modules of nftables and br_netfilter",
+)
 
 
 class PacketFilter(Protocol):
@@ -53,25 +57,13 @@ class RetryRules(Tell, wire_name="orchestrator.proxy.policy.enforcer.Retry"):
     """Try again to load the rules that the kernel refused."""
 
 
-class CheckTables(Tell, wire_name="orchestrator.proxy.policy.enforcer.Check"):
-    """Restore the tables that another program has removed from the kernel."""
-
-
 class NetworkPolicyEnforcer(Actor):
     """The actor that enforces NetworkPolicies, one per machine.
 
-    The rules stay in place when the actor stops, because the pods may go on without it. The actor calls
-    ``restore_tables`` periodically, because a reload of the machine's firewall may remove all tables.
+    The rules stay in place when the actor stops, because the pods may go on without it.
     """
 
-    def __init__(
-        self,
-        informers: Informers,
-        recorder: EventRecorder,
-        filter_: PacketFilter,
-        restore_tables: Callable[[], Awaitable[None]] | None = None,
-    ) -> None:
-        self._restore_tables = restore_tables
+    def __init__(self, informers: Informers, recorder: EventRecorder, filter_: PacketFilter) -> None:
         self._informers = informers
         self._recorder = recorder
         self._filter = filter_
@@ -87,10 +79,8 @@ class NetworkPolicyEnforcer(Actor):
 
     async def start(self) -> None:
         self._policies = await self._informers.subscribe(NETWORKPOLICIES, self.context.ref, _policy_change_keys)
-        if self._restore_tables is not None:
-            self.context.send_after(CHECK_SECONDS, CheckTables())
 
-    async def receive(self, message: Enqueue | SyncRules | RetryRules | CheckTables | IsolatePod) -> Any:
+    async def receive(self, message: Enqueue | SyncRules | RetryRules | IsolatePod) -> Any:
         match message:
             case Enqueue():
                 if not self._sync_scheduled:
@@ -102,10 +92,6 @@ class NetworkPolicyEnforcer(Actor):
             case RetryRules():
                 self._retry_scheduled = False
                 await self._sync_rules()
-            case CheckTables():
-                assert self._restore_tables is not None
-                await self._restore_tables()
-                self.context.send_after(CHECK_SECONDS, CheckTables())
             case IsolatePod():
                 await self._isolate_starting_pod(message)
             case _:
@@ -127,11 +113,13 @@ class NetworkPolicyEnforcer(Actor):
         try:
             await self._filter.install_rules(rules, addresses)
         except RulesError as error:
+            POLICY_RULES.report_failure(error)
             self._report_not_enforced(policies, str(error))
             if not self._retry_scheduled:
                 self._retry_scheduled = True
                 self.context.send_after(RETRY_SECONDS, RetryRules())
         else:
+            POLICY_RULES.report_success()
             self._reported.clear()
 
     async def _build_rules(self, policies: Collection[View]) -> tuple[Ruleset, list[str]]:

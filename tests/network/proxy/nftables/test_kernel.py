@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 
 from orchestrator.network.proxy.errors import RulesError
-from orchestrator.network.proxy.nftables.kernel import NftablesTable
+from orchestrator.network.proxy.nftables.kernel import NftablesTable, TableSummary
 from orchestrator.network.proxy.nftables.ruleset import Ruleset
 
 DROP_RULES, ACCEPT_RULES = Ruleset(chains={"a": ("drop",)}), Ruleset(chains={"a": ("accept",)})
@@ -71,13 +71,15 @@ async def test_the_table_of_a_killed_daemon_is_removed_when_nothing_needs_it(tmp
     assert loader.commands == ["add table inet t\ndelete table inet t\n"]
 
 
-async def test_a_table_is_restored_only_if_another_program_removed_it(tmp_path: Path) -> None:
+async def test_a_table_is_restored_only_if_it_lost_rules_or_was_created_again(tmp_path: Path) -> None:
+    async def inspect(name: str) -> TableSummary:
+        return found
+
     loader = RecordingLoader()
-    table = NftablesTable("t", tmp_path, loader)
+    table = NftablesTable("t", tmp_path, loader, inspect)
     assert not await table.restore_if_removed()
     await table.set_rules(DROP_RULES)
-    assert not await table.restore_if_removed()
-    loader.refuse = 1
-    assert await table.restore_if_removed()
-    initial_load, *checks, restoring_load = loader.commands
-    assert (checks, restoring_load) == (["list chain inet t a\n"] * 2, initial_load)
+    for handle, rules, is_restored in (("7", 1, False), ("7", 0, True), ("8", 1, False), ("9", 1, True)):
+        found = TableSummary(handle, rules)
+        assert await table.restore_if_removed() is is_restored
+    assert loader.commands == loader.commands[:1] * 3

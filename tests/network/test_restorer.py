@@ -1,0 +1,79 @@
+"""What other programs remove from the kernel returns, and a step that keeps failing is reported."""
+
+from __future__ import annotations
+
+import asyncio
+import os
+import shutil
+import subprocess
+import sys
+from functools import partial
+
+import pytest
+
+from actors import System
+from orchestrator.health import BackgroundWork, list_lasting_failures
+from orchestrator.network.proxy.errors import RulesError
+from orchestrator.network.restorer import MAX_PASS_SECONDS, KernelRestorer, RestoreStep
+
+WORK = BackgroundWork("rules", "rules are missing", "install nft")
+
+
+class ScriptedKernel:
+    def __init__(self):
+        self.has_changed, self.error, self.passes = True, "", 0
+
+    def poll(self):
+        has_changed, self.has_changed = self.has_changed, False
+        return has_changed
+
+    def close(self): ...
+
+    async def restore_first(self):
+        if self.error:
+            raise RulesError(self.error)
+
+    async def restore_second(self):
+        self.passes += 1
+
+    def list_steps(self):
+        return [RestoreStep(WORK, self.restore_first, "first"), RestoreStep(WORK, self.restore_second, "second")]
+
+
+async def test_steps_run_after_a_change_and_otherwise_rarely():
+    kernel = ScriptedKernel()
+    async with System() as system:
+        await system.spawn(partial(KernelRestorer, kernel.list_steps, kernel))
+        await asyncio.sleep(30)
+        assert kernel.passes == 1
+        kernel.has_changed = True
+        await asyncio.sleep(5)
+        assert kernel.passes == 2
+        await asyncio.sleep(MAX_PASS_SECONDS)
+        assert kernel.passes == 3
+
+
+async def test_a_failing_step_is_reported_and_repeated_without_holding_up_the_others():
+    kernel = ScriptedKernel()
+    kernel.error = "refused"
+    async with System() as system:
+        await system.spawn(partial(KernelRestorer, kernel.list_steps, kernel))
+        await asyncio.sleep(30)
+        assert [failure.cause for failure in list_lasting_failures(system)] == ["first: refused"]
+        assert kernel.passes > 2
+        kernel.error = ""
+        await asyncio.sleep(5)
+        assert list_lasting_failures(system) == []
+
+
+@pytest.mark.slow
+@pytest.mark.skipif(
+    os.geteuid() != 0 or not all(map(shutil.which, ("nft", "iptables", "ip"))), reason="needs root, nft and iptables"
+)
+@pytest.mark.parametrize("firewall", ["iptables", "nft"])
+def test_the_kernel_is_the_same_after_each_removal_and_one_pass(firewall, tmp_path):
+    script = 'mount -t sysfs sysfs /sys && exec "$@"'
+    program = [sys.executable, "-m", "tests.network.removals", firewall, str(tmp_path)]
+    command = ["unshare", "--net", "--mount", "sh", "-c", script, "sh", *program]
+    result = subprocess.run(command, capture_output=True, text=True)
+    assert (result.returncode, result.stdout) == (0, "restored\n"), result.stderr
