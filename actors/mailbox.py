@@ -205,9 +205,9 @@ class MailboxQueue:
                 queue.append(frame)
                 room.set_result(True)
 
-    def put_back(self, frames: Iterable[Frame]) -> None:
-        """Return stashed frames to the front of the queue in the given order, even beyond the capacity."""
-        self._get_queue(False).extendleft(reversed(list(frames)))
+    def put_back(self, frames: Iterable[Frame], *, urgent: bool = False) -> None:
+        """Return frames to the front of the queue in the given order, even beyond the capacity."""
+        self._get_queue(urgent).extendleft(reversed(list(frames)))
 
     def drain(self) -> Iterator[Frame]:
         """Remove and yield all frames; waiting senders are told that their messages were not accepted."""

@@ -437,15 +437,11 @@ class System(Runtime):
             return None
         return parent.restart_manager.create(name)
 
-    async def host(self, cell: Cell, spec: ChildSpec) -> ChildSpec:
+    async def host(self, cell: Cell, spec: ChildSpec) -> ChildSpec | None:
         assert self.claims is not None, "only called with a shared store"
-        holder = await self.claims.claim(cell)
-        if holder.node == self.name:
-            return spec
-        from actors.remoting.key_proxy import build_proxy_spec, connect_to_holder  # needed only here
+        from actors.remoting.key_proxy import choose_host  # needed only here
 
-        await connect_to_holder(self.remoting, holder)
-        return build_proxy_spec(spec, holder.node)
+        return await choose_host(self.remoting, self.claims, cell, spec)
 
     def gave_up(self, cell: Cell, exit_: Exit) -> None:
         watched = any(watcher is not self.names for watcher in cell.watchers or ())

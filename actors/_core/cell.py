@@ -398,6 +398,10 @@ class Cell:
     def pause(self, until: Ref[Any]) -> None:
         """Wait for ``until``: handle only signals until ``resume`` is called or the instance ends."""
         self.paused_on = until
+        self.hold_messages()
+
+    def hold_messages(self) -> None:
+        """Take no further message from the mailbox, by using up the limit of pending replies."""
         self.pending_replies += self.spec.later
         self.interrupted = True
 

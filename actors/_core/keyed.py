@@ -22,6 +22,8 @@ from actors.timer import IdleTimeout, Timer
 
 RETRY_SECONDS = 0.25
 """The delay between attempts to claim a key in a shared store, or to reach the node that holds the key."""
+MOVING_SECONDS = 0.05
+"""The delay between attempts to claim a key that its holder is about to release."""
 REMOTE_IDLE_SECONDS = 1.0
 """How long a key waits to hear whether its actor in a worker process is idle. Without a reply the key stays active."""
 
@@ -114,14 +116,17 @@ class KeyedRestartManager(RestartManager):
         failure: ActorError | None = None
         while not self._should_skip_restart(cell):
             try:
-                cell.spec = await cell.system.host(cell, self._build_child_spec(cell.name))
+                spec = await cell.system.host(cell, self._build_child_spec(cell.name))
             except ActorError as error:
                 if type(error) is not type(failure):
                     log.warning("the messages of a key wait", actor=cell.path, error=str(error))
                 failure = error
                 await self._sleep_unless_stopped([cell], RETRY_SECONDS)
             else:
-                return not self._should_skip_restart(cell)
+                if spec is not None:
+                    cell.spec = spec
+                    return not self._should_skip_restart(cell)
+                await self._sleep_unless_stopped([cell], MOVING_SECONDS)
         return False
 
     async def _start_next_instance(self, cell: Cell, exit_: Exit) -> Exit | None:
@@ -147,6 +152,13 @@ class KeyedRestartManager(RestartManager):
         else:
             self._get_restart_state(cell).task = None
             lifecycle.mark_dead(cell, Exit(SHUTDOWN) if cell.stop_ordered else exit_)
+
+    def move(self, cell: Cell) -> None:
+        """Stop the running instance as the stop of its system would, but keep its messages for the key's next host."""
+        cell.become_ended()
+        cell.record_exit(exit_ := Exit(SHUTDOWN))
+        cell.notify_watchers(exit_, False)
+        self._get_restart_state(cell).task = self._start_repair_task(self._finish_or_reactivate(cell, exit_), cell.path)
 
     def _set_idle_timeout(self, cell: Cell) -> None:
         """Set the idle timeout, unless ``start`` has set one.

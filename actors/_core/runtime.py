@@ -127,10 +127,10 @@ class Runtime(ABC):
         """Create the actor of a key for its first message; None if ``path`` is not below a ``Keyed``."""
 
     @abstractmethod
-    async def host(self, cell: Cell, spec: ChildSpec) -> ChildSpec:
+    async def host(self, cell: Cell, spec: ChildSpec) -> ChildSpec | None:
         """Claim a keyed actor for this node in the store that several nodes share, if there is one.
 
-        Returns ``spec``, or the spec of a proxy if another node holds the actor.
+        Returns ``spec``, or the spec of a proxy if another node holds the actor, or None while the key moves.
         Raises ``ActorError`` if the holder of the key cannot be determined, or if the other node cannot be reached.
         """
 

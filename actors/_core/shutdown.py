@@ -11,6 +11,7 @@ from actors._core import current, lifecycle
 from actors._core.drain import drain
 from actors.exit import SHUTDOWN, SYSTEM_STOPS, Exit
 from actors.log import log
+from actors.remoting.handover import Handover
 
 if TYPE_CHECKING:
     import signal
@@ -68,7 +69,8 @@ class Shutdown:
             if drain_seconds > 0:
                 await self._drain_actors(drain_seconds)
         finally:
-            system._mark_closed()
+            if system.claims is None or not self._remoting.peers:
+                system._mark_closed()
             stopping = system.loop.create_task(self._stop_system(), name="shutdown", context=system.context.copy())
             stopping.add_done_callback(self._on_system_stopped)
             await _wait_despite_cancellation(stopping)
@@ -81,8 +83,9 @@ class Shutdown:
             signals.close()
 
     async def _drain_actors(self, seconds: float) -> None:
+        remoting = self._remoting
         draining = self._draining = self._system.create_task(
-            drain(self._root, seconds, self._remoting.has_queued_messages), "drain"
+            drain(self._root, seconds, lambda: remoting.has_queued_messages() or remoting.has_forwarded_asks()), "drain"
         )
         try:
             await asyncio.wait([draining])
@@ -91,12 +94,28 @@ class Shutdown:
         if draining.cancelled() or not draining.result():
             log.warning("the system stops before its actors have finished", system=self._system.name)
 
+    async def _hand_over_keys(self, deadline: float) -> Handover | None:
+        """Move the keys of a shared store to other systems, while the other actors still run."""
+        if self._system.claims is None:
+            return None
+        handover = Handover(self._remoting, self._system.claims)
+        handover.begin()
+        await handover.wait_for_keys(deadline)
+        return handover
+
     async def _stop_system(self) -> None:
         system, seconds = self._system, self._seconds
-        system.ordered_stop_deadline = system.clock.monotonic() + seconds / 2
+        deadline = system.clock.monotonic() + seconds
+        system.ordered_stop_deadline = deadline - seconds / 2
+        try:
+            handover = await self._hand_over_keys(system.ordered_stop_deadline)
+        finally:
+            system._mark_closed()
         stopping = system.create_task(lifecycle.stop(self._root), "stop the system")
-        if not await lifecycle.wait_until_done(system.clock, seconds, [stopping]):
+        if not await lifecycle.wait_until_done(system.clock, max(0.0, deadline - system.clock.monotonic()), [stopping]):
             log.error("the system did not stop in time", system=system.name, after_seconds=seconds)
+        if system.claims is not None:
+            system.claims.stop()
         if system.journal is not None:
             closing = system.create_task(system.journal.close(), "close the store")
             if not await lifecycle.wait_until_done(system.clock, seconds, [closing]):
@@ -107,6 +126,8 @@ class Shutdown:
         await asyncio.gather(*system._tasks, return_exceptions=True)
         if not self._root.is_dead():
             await lifecycle.wait_until_done(system.clock, lifecycle.CANCEL_GRACE_SECONDS, lifecycle.abort(self._root))
+        if handover is not None:
+            await handover.wait_for_peers(deadline)
         await self._remoting.stop()
         # Answer pending asks now, because their timeout timers stop with the system.
         for correlation in list(system.asks.waiting):

@@ -8,7 +8,7 @@ system writes after its lease.
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 from typing import TYPE_CHECKING
 
 from actors.durable.journal import Journal
@@ -49,11 +49,23 @@ class Claims:
         self._pending_claims: dict[str, PendingClaim] = {}
         self._pending_releases: dict[str, Cell] = {}  # held, but not needed any more
         self._task: asyncio.Task[None] | None = None  # exists only while there is something to claim or release
+        self._renewal: asyncio.Task[None] | None = None  # exists from ``start`` to ``stop``
         self._lease: object | None = object()  # None from its loss until the next one begins
 
     def start(self) -> None:
         """Renew the lease from now on."""
-        self._system.create_task(self._keep_lease_renewed(), "renew the lease of the store")
+        self._renewal = self._system.create_task(self._keep_lease_renewed(), "renew the lease of the store")
+
+    def stop(self) -> None:
+        """Make no further calls of the store, which is about to be closed. Closing it frees all keys."""
+        for task in (self._renewal, self._task):
+            if task is not None:
+                task.cancel()
+        self._renewal = None
+
+    def iter_held(self) -> Iterator[Cell]:
+        """The actors whose keys this system holds and is not about to release."""
+        return (cell for key, cell in self._claimed.items() if key not in self._pending_releases)
 
     def holds(self, cell: Cell | None) -> bool:
         """Whether this system holds the key of ``cell`` or of an actor above it."""
@@ -79,8 +91,8 @@ class Claims:
         return holder
 
     def release(self, cell: Cell) -> None:
-        """Give up the key of a dead actor when its last changes are stored."""
-        if self._claimed.get(cell.path) is cell and self._system.running:
+        """Give up the key of an actor that has ended, when its last changes are stored."""
+        if self._claimed.get(cell.path) is cell and self._renewal is not None:
             self._pending_releases[cell.path] = cell
             self._ensure_sync_task()
 
@@ -136,7 +148,7 @@ class Claims:
         clock, seconds = self._system.clock, self._session.lease_seconds
         pause = seconds / RENEWALS
         last_renewal = clock.monotonic()  # when the last successful renewal began
-        while self._system.running:
+        while self._renewal is not None and self._lease is not None:  # A system that stops begins no new lease.
             started_at, deadline = clock.monotonic(), last_renewal + seconds - pause
             try:
                 async with asyncio.timeout(max(0.0, deadline - started_at)):

@@ -43,7 +43,8 @@ class ConnectionOwner(Protocol):
         self, security: Security, transport: asyncio.BaseTransport, *, dialer: bool, handshake_timeout: float
     ) -> ProtocolSession: ...
     def admit_connection(self, connection: NodeConnection) -> bool: ...
-    def on_connection_opened(self, connection: NodeConnection, hello: Hello) -> EventReceiver | None: ...
+    def choose_connection(self, connection: NodeConnection, hello: Hello) -> None: ...
+    def on_connection_opened(self, connection: NodeConnection, hello: Hello) -> EventReceiver: ...
     def on_connection_ended(self, connection: NodeConnection, violation: ConnectionViolation | None) -> None: ...
     def on_transport_closed(self, connection: NodeConnection) -> None: ...
 
@@ -69,6 +70,7 @@ class NodeConnection(asyncio.Protocol):
         self._timer: Handle | None = None
         self._flush_scheduled = False  # a flush is scheduled
         self._closing = False
+        self._chosen = False  # the owner has agreed to send the proof
         self._handshake_timeout = handshake_timeout
         self.dialer = dialer
         self.peer: EventReceiver | None = None
@@ -113,8 +115,8 @@ class NodeConnection(asyncio.Protocol):
             return
         try:
             events = self.session.receive(data, self._clock.monotonic())
-            if self.peer is None and events and events[0][0] == OPENED:
-                self._attach_peer(events.pop(0)[1])
+            if self.peer is None:
+                self._advance_handshake(events)
             if self.peer is not None:
                 self.peer.handle_events(events)
             if self.ended.done():
@@ -212,7 +214,7 @@ class NodeConnection(asyncio.Protocol):
     def close(self, violation: ConnectionViolation) -> None:
         """Send the reason and close the connection."""
         if not self._closing and self._transport is not None:
-            self.write(self.session.encode_goodbye(violation.code, violation.text))
+            self.write(self.session.encode_goodbye(violation.code, violation.text, proved=self._chosen))
             self._flush_writes()
             self._close_transport(self._transport)
         self._mark_ended(violation)
@@ -235,13 +237,18 @@ class NodeConnection(asyncio.Protocol):
             self._transport.abort()
         self._mark_ended(violation)
 
-    def _attach_peer(self, hello: Hello) -> EventReceiver | None:
-        peer = self._owner.on_connection_opened(self, hello)
-        if peer is not None:
-            self.peer = peer
+    def _advance_handshake(self, events: list[Event]) -> None:
+        """Let the owner reject the connection before this side's proof is sent. Raises ``ConnectionViolation``."""
+        opened = bool(events) and events[0][0] == OPENED
+        hello = self.session.unverified_peer
+        if hello is not None and not self._chosen and (self.dialer or opened):
+            self._owner.choose_connection(self, hello)
+            self._chosen = True
+        if opened:
+            self.send_session_output()  # The proof precedes whatever the peer's owner sends.
+            self.peer = self._owner.on_connection_opened(self, events.pop(0)[1])
             self.opened.set_result(None)
             self._check_timeouts()  # The timer still has the handshake's deadline, which may be later.
-        return peer
 
     def _mark_ended(self, violation: ConnectionViolation | None) -> None:
         self._closing = True

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import contextlib
 import ssl
 from typing import Any
 
@@ -17,6 +18,8 @@ from actors.supervision import Backoff
 
 CONNECT_SECONDS = 10.0
 """How long ``connect`` waits for the first connection by default."""
+CHOSEN_SECONDS = 0.5
+"""How long a dial that was rejected as a duplicate waits for the end of the other connection's handshake."""
 BACKOFF = Backoff(initial=0.05, maximum=10.0, factor=2.0, jitter=0.5)
 """The back-off between attempts. It finds a restarted node quickly; its jitter spreads the attempts of many nodes."""
 TRANSIENT = ("busy", "late", "duplicate", "replaced", "stopped", "lost", "frame")
@@ -67,61 +70,56 @@ class Dialer:
     async def _keep_connected(self) -> None:
         while True:
             peer = self.peer
-            if peer is not None:  # also if the other side dialled
-                await asyncio.shield(peer.connection.ended)
-            elif await self._dial_once():
-                self._attempt = 0
-            else:
-                await self._remoting.clock.sleep(self._backoff.seconds(self._attempt, self._random_source))
-                self._attempt += 1
-
-    async def _dial_once(self) -> bool:
-        """Try to connect once. Returns whether there is a connection now."""
-        remoting = self._remoting
-        connection = NodeConnection(remoting, self._security, dialer=True)
-        try:
-            async with asyncio.timeout(remoting.limits.handshake_seconds):
-                await remoting.network.connect(self.address, lambda: connection, self._tls)
-        except ssl.SSLError as error:
-            self._record_rejection("certificate", str(error))
-            return False
-        except (OSError, TimeoutError) as error:
-            self._record_failure(error)
-            return False
-        outcomes: list[asyncio.Future[Any]] = [connection.opened, connection.ended]
-        await asyncio.wait(outcomes, return_when=asyncio.FIRST_COMPLETED)
-        if connection.peer is None:
-            return self._handle_failed_handshake(connection)
-        self.node = connection.peer.node
-        if not self._connected.done():
-            self._connected.set_result(None)
-        return True
-
-    def _handle_failed_handshake(self, connection: NodeConnection) -> bool:
-        reason = connection.ended.result() or ConnectionViolation(
-            "lost", "the connection was closed during the handshake"
-        )
-        peer = connection.session.unverified_peer
-        if reason.code == "duplicate" and peer is not None and peer.node in self._remoting.peers:
-            self.node = peer.node
+            if peer is None:
+                await self._dial_or_back_off()
+                continue
+            self._attempt = 0
             if not self._connected.done():
                 self._connected.set_result(None)
-            return True
-        self._record_rejection(reason.code, reason.text)
-        return False
+            await asyncio.shield(peer.connection.ended)  # also if the other side dialled
 
-    def _record_rejection(self, code: str, text: str) -> None:
-        error = PeerRefused(self.address, code, text)
-        self._record_failure(error)
-        if not self._connected.done() and code not in TRANSIENT:
-            self._connected.set_exception(error)
-            self._connected.exception()  # Marks the exception as retrieved, in case nobody waits.
+    async def _dial_or_back_off(self) -> None:
+        try:
+            self.node = await dial(self._remoting, self.address, self._security, self._tls)
+        except PeerRefused as error:
+            self._record_failure(error)
+            if not self._connected.done() and error.code not in TRANSIENT:
+                self._connected.set_exception(error)
+                self._connected.exception()  # Marks the exception as retrieved, in case nobody waits.
+        except (OSError, TimeoutError) as error:
+            self._record_failure(error)
+        if self.peer is None:
+            await self._remoting.clock.sleep(self._backoff.seconds(self._attempt, self._random_source))
+            self._attempt += 1
 
     def _record_failure(self, error: Exception) -> None:
         """Log the first of several equal failures."""
         if self._failure is None or type(error) is not type(self._failure):
             log.warning("no connection", address=self.address, error=str(error))
         self._failure = error
+
+
+async def dial(remoting: Remoting, address: str, security: Security, tls: ssl.SSLContext | None) -> str:
+    """Try once to connect to the node at ``address``, and return its name. The node may have dialled first.
+
+    Raises ``PeerRefused``, ``OSError`` and ``TimeoutError``.
+    """
+    connection = NodeConnection(remoting, security, dialer=True)
+    try:
+        async with asyncio.timeout(remoting.limits.handshake_seconds):
+            await remoting.network.connect(address, lambda: connection, tls)
+    except ssl.SSLError as error:
+        raise PeerRefused(address, "certificate", str(error)) from error
+    outcomes: list[asyncio.Future[Any]] = [connection.opened, connection.ended]
+    await asyncio.wait(outcomes, return_when=asyncio.FIRST_COMPLETED)
+    if connection.peer is not None:
+        return connection.peer.node
+    reason = connection.ended.result() or ConnectionViolation("lost", "the connection was closed during the handshake")
+    hello = connection.session.unverified_peer
+    if reason.code == "duplicate" and hello is not None:
+        with contextlib.suppress(Unreachable):
+            return (await remoting.wait_for_peer(hello.node, CHOSEN_SECONDS)).node
+    raise PeerRefused(address, reason.code, reason.text)
 
 
 async def connect(

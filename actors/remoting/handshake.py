@@ -7,7 +7,8 @@
                                       <-    PROOF over both hellos
 
 The dialer proves itself first, so that an unauthenticated client gets no proof from a node. A side that rejects the
-other sends REFUSE with the reason.
+other sends REFUSE with the reason. A node may get messages as soon as it has sent its proof, so it rejects a second
+connection to the same node in place of the proof.
 """
 
 from __future__ import annotations
@@ -27,7 +28,7 @@ LOWEST_VERSION = 1
 HIGHEST_VERSION = 4
 """Version 2 adds chases, which detect cycles of asks. Version 3 adds the withdrawal of asks.
 
-Version 4 adds replies with a supplement.
+Version 4 adds replies with a supplement, the choice between simultaneous dials, and the frames of ``sharing``.
 """
 NONCE_BYTES = 32
 DIALER, ACCEPTOR = b"dialer", b"acceptor"
@@ -85,7 +86,7 @@ class Handshake:
 
     def receive(self, kind: int, payload: bytes) -> bytes:
         """Handle one frame and return the reply. The handshake may then be complete. Raises ``ConnectionViolation``."""
-        if kind == wire.REFUSE:
+        if kind in (wire.REFUSE, wire.GOODBYE):  # Up to version 3, a node rejects a duplicate with a goodbye.
             reason = decode_close_reason(payload)
             raise ClosedByPeer(reason.code, reason.text)
         if kind == wire.HELLO and self.stage is HandshakeStep.HELLO:

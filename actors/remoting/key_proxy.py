@@ -1,24 +1,33 @@
-"""A local proxy for a keyed actor that another node holds. The proxy forwards the actor's messages to that node."""
+"""Decides on which node the actor of a shared key runs, and forwards the actor's messages if it is another node."""
 
 from __future__ import annotations
 
-import asyncio
+import zlib
 from typing import TYPE_CHECKING, Any
 
 import msgspec
 
 from actors._core.call import read_call
+from actors._core.lifecycle import wait_until_done
+from actors._core.owned import ELSEWHERE
 from actors.actor import Actor
-from actors.durable.store import Holder
-from actors.exit import MISSING, NORMAL, Exit
+from actors.codec import Frame, UrgentFrame
+from actors.errors import ActorError
+from actors.exit import MISSING, NORMAL, SHUTDOWN, SYSTEM_STOPS, Exit
 from actors.mailbox import Mailbox
 from actors.ref import Down
-from actors.remoting.dialer import BACKOFF, Dialer, connect
-from actors.remoting.errors import DISCONNECTED, Unreachable
+from actors.remoting.dialer import dial
+from actors.remoting.errors import DISCONNECTED, PeerRefused, Unreachable
+from actors.remoting.peer import Peer
+from actors.remoting.remote_ask import RemoteAsk
+from actors.remoting.security import Security, tls_context
+from actors.remoting.sharing import get_keyed_path
 from actors.supervision import ChildSpec
 
 if TYPE_CHECKING:
-    from actors.remoting.peer import Peer
+    from actors._core.cell import Cell
+    from actors.durable.claims import Claims
+    from actors.durable.store import Holder
     from actors.remoting.remoting import Remoting
 
 CONNECT_SECONDS = 3.0
@@ -27,18 +36,20 @@ RECLAIM_DELAY_SECONDS = 0.05
 
 
 class KeyProxy(Actor):
-    """Forwards messages to the actor with the same path on ``node``, and ends with it."""
+    """Forwards messages to the actor with the same path on the node of ``peer``, and ends with it."""
 
-    def __init__(self, node: str) -> None:
-        self._node = node
+    def __init__(self, peer: Peer) -> None:
+        self._peer = peer
 
     async def start(self) -> None:
-        self._remote_ref = self.context.system.ref(self.context.path, self._node)
+        self._remote_ref = self.context.system.ref(self.context.path, self._peer.node)
         self.context.watch(self._remote_ref)
 
     async def receive(self, message: Any) -> Any:
-        if not isinstance(message, Down) or message.ref != self._remote_ref:
+        if not isinstance(message, Down):
             return self._forward_to_holder()
+        if message.ref != self._remote_ref:  # The key's actor watched it before the key moved.
+            return None
         cell, exit_ = self.context._cell, Exit(message.reason, message.message)
         cell.notify_watchers(exit_, message.restarting)
         if message.restarting:
@@ -51,36 +62,93 @@ class KeyProxy(Actor):
 
     def _forward_to_holder(self) -> Any:
         """Forward the message. An ask is kept until it is answered, for the next holder of the key."""
-        frame, peer = self.context._cell.frame, self.context.system.remoting.peers.get(self._node)
+        cell, peer = self.context._cell, self._peer
+        frame = self.context._require_current_frame("forward")
+        correlation = read_call(frame[1])[0]
+        if self.context.system.remoting.leaving and self._can_asker_resend(correlation):
+            cell.system.answer_down(correlation, cell, Exit(MISSING, SYSTEM_STOPS))
+            return ELSEWHERE
+        if peer.sharing.leaving or not peer.alive:
+            return self._keep_for_next_holder(frame)
         forwarded = self.context.forward(self._remote_ref)
-        correlation = read_call(frame[1])[0] if frame is not None else 0
-        if frame is not None and peer is not None and correlation in peer.asked:
+        if correlation in peer.asked:
             peer.redeliverable_frames[correlation] = frame
         return forwarded
 
+    def _can_asker_resend(self, correlation: int) -> bool:
+        """Whether the asker's node can send the ask to the next holder itself, so that this node need not stay."""
+        cell = self.context._cell
+        ask: object = cell.system.asks.waiting.get(correlation)
+        if not isinstance(ask, RemoteAsk) or not isinstance(ask.peer, Peer):
+            return False
+        return ask.path == cell.path.encode() and get_keyed_path(cell) in ask.peer.sharing.keyed_paths
 
-def build_proxy_spec(spec: ChildSpec, node: str) -> ChildSpec:
-    """The spec of the proxy for an actor with ``spec`` on ``node``."""
+    def _keep_for_next_holder(self, frame: Frame) -> Any:
+        cell = self.context._cell
+        cell.box.put_back([frame], urgent=isinstance(frame, UrgentFrame))
+        self.context.unwatch(self._remote_ref)
+        cell.notify_watchers(Exit(SHUTDOWN if self._peer.alive else DISCONNECTED), False)
+        self.context.end(Exit(NORMAL))
+        return ELSEWHERE
+
+
+async def choose_host(remoting: Remoting, claims: Claims, cell: Cell, spec: ChildSpec) -> ChildSpec | None:
+    """``spec`` if this node takes the key of ``cell``, or else the spec of a proxy. None while the holder is leaving.
+
+    Raises ``StoreFailed``, ``Unreachable`` and ``PeerRefused``.
+    """
+    keyed_path = get_keyed_path(cell)
+    heirs = [peer for peer in remoting.peers.values() if remoting.leaving and peer.sharing.can_take_keys(keyed_path)]
+    if heirs:  # The heir takes the key, or knows who holds it.
+        claims.release(cell)
+        return _build_proxy_spec(spec, heirs[zlib.crc32(cell.name.encode()) % len(heirs)])
+    holder = await claims.claim(cell)
+    if holder.node != remoting.system.name and holder.node not in remoting.peers:
+        await _connect_to_holder(remoting, holder)
+        holder = await claims.claim(cell)  # The holder may have been restarted since the first answer.
+    if holder.node == remoting.system.name:
+        return spec
+    peer = remoting.peers.get(holder.node)
+    if peer is None:
+        return None
+    peer.sharing.share(keyed_path)
+    return None if peer.sharing.leaving else _build_proxy_spec(spec, peer)
+
+
+def _build_proxy_spec(spec: ChildSpec, peer: Peer) -> ChildSpec:
     mailbox = Mailbox(spec.mailbox.capacity)  # The policy is that of the actor's own mailbox.
-    return msgspec.structs.replace(spec, factory=KeyProxy, args=(node,), kwargs={}, nodes=(), mailbox=mailbox)
+    return msgspec.structs.replace(spec, factory=KeyProxy, args=(peer,), kwargs={}, nodes=(), mailbox=mailbox)
 
 
-async def connect_to_holder(remoting: Remoting, holder: Holder) -> None:
-    """Connect to the node of ``holder`` if it is not connected. Raises ``Unreachable`` and ``PeerRefused``."""
-    if holder.node in remoting.peers:
-        return
-    if remoting.security is None or not holder.address:
+async def _connect_to_holder(remoting: Remoting, holder: Holder) -> None:
+    """Dial the node of ``holder``, or join the dial in progress. Raises ``Unreachable`` and ``PeerRefused``."""
+    address, dials = holder.address, remoting.holder_dials
+    if remoting.security is None or not address:
         culprit = "this node" if remoting.security is None else "that node"
         raise Unreachable(holder.node, 0.0, f"{culprit} does not listen for others")
-    dialer = await connect(remoting, holder.address, remoting.security, CONNECT_SECONDS, BACKOFF)
-    peer = dialer.peer
-    if peer is None or peer.node != holder.node:
-        await dialer.close()
-        raise Unreachable(holder.node, CONNECT_SECONDS, f"{holder.address} is the address of {dialer.node}")
-    remoting.system.create_task(_close_dialer_when_lost(dialer, peer), f"connection to {holder.node}")
+    if address not in dials:
+        dials[address] = remoting.system.create_task(
+            _dial_holder(remoting, holder, remoting.security), f"dial {address}"
+        )
+        dials[address].add_done_callback(lambda _: dials.pop(address))
+    dialling = dials[address]
+    await wait_until_done(remoting.clock, CONNECT_SECONDS, [dialling])
+    if holder.node in remoting.peers:
+        return
+    if not dialling.done() or dialling.cancelled():
+        raise Unreachable(address, CONNECT_SECONDS, "no response")
+    if (error := dialling.result()) is not None:
+        raise error.with_traceback(None)
 
 
-async def _close_dialer_when_lost(dialer: Dialer, peer: Peer) -> None:
-    """Stop dialling when the connection is lost. It is dialled again when there is a message."""
-    await asyncio.shield(peer.connection.ended)
-    await dialer.close()
+async def _dial_holder(remoting: Remoting, holder: Holder, security: Security) -> ActorError | None:
+    """Returns the error, which many keys may wait for. A lost connection is dialled again for the next message."""
+    try:
+        node = await dial(remoting, holder.address, security, tls_context(security, server=False))
+    except PeerRefused as refusal:
+        return refusal
+    except (OSError, TimeoutError) as error:
+        return Unreachable(holder.address, CONNECT_SECONDS, str(error) or "no response")
+    if node != holder.node:
+        return Unreachable(holder.node, CONNECT_SECONDS, f"{holder.address} is the address of {node}")
+    return None

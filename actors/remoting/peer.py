@@ -24,6 +24,7 @@ from actors.remoting.limits import MAX_KNOWN_PATHS, MAX_OPEN_ASKS, WRITE_BYTES, 
 from actors.remoting.outbox import Outbox
 from actors.remoting.remote_ask import RemoteAsk, RemoteSenderSlot
 from actors.remoting.session import Event
+from actors.remoting.sharing import KeySharing
 from actors.remoting.statistics import PeerStatistics
 from actors.remoting.watches import IncomingWatches, OutgoingWatches
 from actors.trace import Trace
@@ -37,7 +38,6 @@ STATUSES = (OK, REFUSED, DOWN, TIMEOUT, FULL, CYCLE)
 SUPPLEMENT_VERSION = 4
 """The first protocol version whose replies may be wrapped with a supplement."""
 WITHDRAW_VERSION = 3
-UNHANDLED = [MISSING, SYSTEM_STOPS]
 _decode_trace = msgspec.msgpack.Decoder(Trace).decode
 
 
@@ -66,6 +66,7 @@ class Peer:
         """Unanswered asks of local actors to this peer, by correlation ID."""
         self.redeliverable_frames: dict[int, Frame] = {}
         """The frames of pending asks to keyed actors. If the peer stops first, they go to the next holder."""
+        self.sharing = KeySharing(system, connection, self.version)
         self.watching = OutgoingWatches(connection)
         self.watched = IncomingWatches(connection)
         self.forwarded: dict[int, tuple[Ref[Any], int]] = {}
@@ -129,6 +130,8 @@ class Peer:
             data = outbox.take()
             session.credit -= len(data)
             connection.write(data)
+        if self.sharing.owed_confirmations and not outbox.count:
+            self.sharing.confirm_leaves()
 
     def complete_ask(self, correlation: int, ask: OpenAsk | None, status: int, body: bytes) -> None:
         """Send the reply to an ask of the peer, which may be a timeout."""
@@ -212,6 +215,9 @@ class Peer:
                 self._handle_withdraw(event[1])
             case wire.CHASE:
                 chase.handle_chase(self._system, self._nodes, self, event[1])
+            case wire.SHARE | wire.LEAVE | wire.LEAVE_SEEN:
+                self.sharing.handle_frame(*event)
+                self.send_queued()
             case wire.GOODBYE:
                 self.connection.on_goodbye(ClosedByPeer(*event[1:]))
 
@@ -235,7 +241,7 @@ class Peer:
             self._send_reply(FULL, correlation, self._system.codec.encode_value((self._system.name, MAX_OPEN_ASKS)))
             return
         self.open_asks += 1
-        slot = self._slots[correlation] = RemoteAsk(self, correlation)
+        slot = self._slots[correlation] = RemoteAsk(self, correlation, path)
         ask = slot.ask = self._system.asks.open(
             _round_up_timeout(seconds), self._read_trace(trace) if trace else None, slot
         )
@@ -323,10 +329,14 @@ class Peer:
         if ref is None:
             return  # The reply is late.
         frame = self.redeliverable_frames.pop(correlation, None) if self.redeliverable_frames else None
-        if frame is not None and status == DOWN and self._system.codec.decode_value(body)[1:3] == UNHANDLED:
+        if frame is not None and status == DOWN and self._is_returned_unhandled(ref, body):
             self._system.ref(ref.path).deliver(frame, isinstance(frame, UrgentFrame))
         else:
             self._system.asks.complete(correlation, status, body)
+
+    def _is_returned_unhandled(self, ref: Ref[Any], down: bytes) -> bool:
+        """Whether the ask has not reached ``ref``. If the reply names another actor, ``ref`` has forwarded the ask."""
+        return bool(self._system.codec.decode_value(down)[:3] == [ref.path, MISSING, SYSTEM_STOPS])
 
     def _handle_watch(self, number: int, path: bytes) -> None:
         """Watch an actor for the peer. An empty path stands for this node: its end is that of the connection."""

@@ -24,11 +24,12 @@ class AskOrigin(Protocol):
 class RemoteAsk:
     """Takes the place of an asker's future and sends the reply over the connection."""
 
-    __slots__ = ("_answered", "_callbacks", "ask", "correlation", "peer", "room")
+    __slots__ = ("_answered", "_callbacks", "ask", "correlation", "path", "peer", "room")
 
-    def __init__(self, peer: AskOrigin, correlation: int) -> None:
+    def __init__(self, peer: AskOrigin, correlation: int, path: bytes) -> None:
         self.peer = peer
         self.correlation = correlation
+        self.path = path  # of the actor to which the peer sent the ask
         self._answered = False
         self._callbacks: tuple[Callable[[RemoteAsk], object], ...] = ()
         self.ask: OpenAsk | None = None

@@ -34,9 +34,12 @@ from actors.remoting.statistics import RemotingStatistics
 if TYPE_CHECKING:
     from actors._core.runtime import Runtime
     from actors.clock import Clock
+    from actors.errors import ActorError
 
 REFUSAL_WINDOW_SECONDS = 10.0
 """Each kind of connection error is logged once per window; further ones are only counted."""
+CHOICE_VERSION = 4
+"""The first protocol version in which a node chooses between simultaneous dials before either is used."""
 
 
 class Closeable(Protocol):
@@ -63,6 +66,12 @@ class Remoting:
         self.public = ""
         """The address at which those nodes reach the first listener."""
         self.dialers: dict[Closeable, None] = {}
+        self.holder_dials: dict[str, asyncio.Task[ActorError | None]] = {}
+        """The dials in progress to other nodes of a shared store, by address. All keys of a node wait for one dial."""
+        self.leaving = False
+        """Whether this node has told its peers to forward no more messages for its keys."""
+        self._accepting = True
+        self._chosen: dict[NodeConnection, Hello] = {}  # the connections over which this node has sent its proof
         self._connections: dict[NodeConnection, None] = {}
         self._handshaking: dict[NodeConnection, None] = {}  # unauthenticated connections
         self._listeners: list[Listener] = []
@@ -123,6 +132,20 @@ class Remoting:
                 raise Unreachable(node, seconds, "the connection was lost at once")
         return peer
 
+    def announce_leave(self) -> None:
+        """Tell all present and future peers to forward no more messages for the keys of this node."""
+        self.leaving = True
+        for peer in self.peers.values():
+            peer.sharing.announce_leave()
+
+    def refuse_connections(self) -> None:
+        """Complete no further handshakes, except those that the other node may already consider complete."""
+        self._accepting = False
+
+    def has_opening_connections(self) -> bool:
+        """Whether another node may already use a connection that is not open here yet."""
+        return len(self._chosen) > len(self.peers)
+
     async def stop(self) -> None:
         """Close all connections with a goodbye."""
         for dialer in list(self.dialers):
@@ -147,6 +170,10 @@ class Remoting:
     def has_queued_messages(self) -> bool:
         """Whether messages for other nodes wait for credit."""
         return any(peer.statistics().waiting for peer in self.peers.values())
+
+    def has_forwarded_asks(self) -> bool:
+        """Whether asks that were forwarded to the holders of their keys wait for a reply."""
+        return any(peer.redeliverable_frames for peer in self.peers.values())
 
     def statistics(self) -> RemotingStatistics:
         return RemotingStatistics(
@@ -199,22 +226,30 @@ class Remoting:
         self._handshaking[connection] = None
         return True
 
-    def on_connection_opened(self, connection: NodeConnection, hello: Hello) -> Peer | None:
-        """Register an authenticated peer. Of two connections to one node, both nodes keep the same one."""
+    def choose_connection(self, connection: NodeConnection, hello: Hello) -> None:
+        """Agree to send this node's proof, after which the other node may use the connection.
+
+        Raises ``ConnectionViolation`` if the connection is not wanted.
+        """
+        node = hello.node
+        if not self._accepting:
+            raise ConnectionViolation("stopped", f"{self.system.name} stops")
+        if node not in self.peers and len(self.peers) >= MAX_PEERS:
+            raise ConnectionViolation("busy", f"the node is connected to {MAX_PEERS} others already")
+        if self._is_duplicate(connection, hello):
+            raise ConnectionViolation("duplicate", f"there is a connection between {self.system.name} and {node}")
+        self._chosen[connection] = hello
+
+    def on_connection_opened(self, connection: NodeConnection, hello: Hello) -> Peer:
+        """Register an authenticated peer. An earlier connection to its node is one that the node has lost."""
         self._handshaking.pop(connection, None)
         node = hello.node
         old = self.peers.get(node)
-        if old is None and len(self.peers) >= MAX_PEERS:
-            connection.close(ConnectionViolation("busy", f"the node is connected to {MAX_PEERS} others already"))
-            return None
         if old is not None:
-            if not self._should_replace_connection(connection, hello, old):
-                connection.close(
-                    ConnectionViolation("duplicate", f"there is a connection between {self.system.name} and {node}")
-                )
-                return None
             old.connection.close(ConnectionViolation("replaced", f"another connection with {node} takes its place"))
         peer = self.peers[node] = Peer(self.system, self, self.limits, connection, hello)
+        if self.leaving:
+            peer.sharing.announce_leave()
         for waiter in self._waiters.get(node, ()):
             if not waiter.done():
                 waiter.set_result(None)
@@ -223,6 +258,7 @@ class Remoting:
 
     def on_connection_ended(self, connection: NodeConnection, violation: ConnectionViolation | None) -> None:
         self._handshaking.pop(connection, None)
+        self._chosen.pop(connection, None)
         if connection.peer is not None:
             node = connection.peer.node
             if self.peers.get(node) is connection.peer:
@@ -234,15 +270,22 @@ class Remoting:
     def on_transport_closed(self, connection: NodeConnection) -> None:
         self._connections.pop(connection, None)
 
-    def _should_replace_connection(self, new: NodeConnection, hello: Hello, old: Peer) -> bool:
-        """Whether to keep ``new`` and close ``old``: both nodes prefer the connection dialled by the lower node name.
+    def _is_duplicate(self, connection: NodeConnection, hello: Hello) -> bool:
+        """Whether this node has already chosen another connection to the node of ``hello``, and keeps that one.
 
-        A node dials only without a connection. A second connection dialled by the same side therefore means that the
-        first is lost.
+        A node does not complete a dial while it has a connection, so a second dial means that it has lost the first.
+        Of two dials that cross, the node with the lower name keeps the one for which it sent its proof first. A node
+        with an earlier protocol version makes no such choice, so this node makes it.
         """
-        if hello.incarnation != old.incarnation or new.dialer == old.connection.dialer:
-            return True
-        return new.dialer == (self.system.name < hello.node)
+        others = [
+            other
+            for other, known in self._chosen.items()
+            if known.node == hello.node and known.incarnation == hello.incarnation
+        ]
+        if connection.dialer:
+            return bool(others)
+        decides = self.system.name < hello.node or hello.highest < CHOICE_VERSION
+        return decides and any(other.dialer for other in others)
 
     def _record_violation(self, connection: NodeConnection, violation: ConnectionViolation) -> None:
         """Count a violation, and log the first of its kind per window."""

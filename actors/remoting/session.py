@@ -19,7 +19,8 @@ Event = tuple[Any, ...]
 """``(OPENED, hello)``; ``(TELL, urgent, path, envelope, call, body, size)``;
 ``(ASK, urgent, path, envelope, trace, body, size, correlation, seconds)``; ``(REPLY, status, correlation, body)``;
 ``(WATCH, number, path)``; ``(UNWATCH, number)``; ``(DOWN, number, body)``; ``(GOODBYE, code, text)``;
-``(CREDIT,)``: the peer returned credit; ``(CHASE, body)``; ``(WITHDRAW, correlation)``.
+``(CREDIT,)``: the peer returned credit; ``(CHASE, body)``; ``(WITHDRAW, correlation)``; ``(SHARE, path)``;
+``(LEAVE, b"")``; ``(LEAVE_SEEN, b"")``.
 """
 OPENED = 0
 MIN_FRAME_BYTES = {
@@ -127,9 +128,9 @@ class ProtocolSession:
             self._last_sent_at = now
         return min(self._last_sent_at + limits.heartbeat_seconds, silence_deadline) - now
 
-    def encode_goodbye(self, code: str, text: str) -> bytes:
-        """Encode the final frame with the reason for closing."""
-        return encode_close_frame(wire.GOODBYE if self.open else wire.REFUSE, code, text)
+    def encode_goodbye(self, code: str, text: str, *, proved: bool = True) -> bytes:
+        """Encode the final frame with the reason for closing. ``proved`` is whether this side has sent its proof."""
+        return encode_close_frame(wire.GOODBYE if proved else wire.REFUSE, code, text)
 
     def _advance_handshake(self, events: list[Event], kind: int, payload: bytes) -> None:
         reply = self._handshake.receive(kind, payload)
@@ -159,7 +160,7 @@ class ProtocolSession:
         elif kind in (wire.WATCH, wire.UNWATCH, wire.DOWN, wire.WITHDRAW):
             _, _, number = wire.WATCH_HEAD.unpack_from(buffer, start - 4)
             events.append((kind, number, buffer[start + 9 : stop]))
-        elif kind == wire.CHASE:
+        elif kind == wire.CHASE or kind in wire.SHARING:
             events.append((kind, buffer[start + 1 : stop]))
         elif kind != wire.PING:
             raise ConnectionViolation("frame", f"expected a frame of a known kind, found {kind}")

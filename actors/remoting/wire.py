@@ -12,6 +12,7 @@ from collections.abc import Iterator
 from actors.remoting.errors import ConnectionViolation
 
 HELLO, PROOF, REFUSE, PING, CREDIT, TELL, ASK, REPLY, WATCH, UNWATCH, DOWN, GOODBYE, CHASE, WITHDRAW = range(1, 15)
+SHARE, LEAVE, LEAVE_SEEN = SHARING = range(15, 18)
 
 FOREIGN = b"/"
 """Precedes the address of an actor on a third node, to which the receiver is to relay the message."""

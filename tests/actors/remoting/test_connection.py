@@ -8,13 +8,13 @@ import pytest
 from msgspec import structs
 
 from actors import Down, System
-from actors.remoting import wire
+from actors.remoting import remoting, wire
 from actors.remoting.errors import ConnectionViolation, PeerRefused, Unreachable
 from actors.remoting.handshake import Handshake
 from actors.remoting.security import Secret, SecretProver
 from actors.testing import MemoryNetwork
 from tests.actors.cast import Counter, Sleep, Total
-from tests.actors.remoting.nodes import ADDRESS, SECRET, Note, Server, two_nodes
+from tests.actors.remoting.nodes import ADDRESS, SECRET, Echo, Note, Server, two_nodes
 
 
 async def test_asks_under_way_end_with_the_connection() -> None:
@@ -84,6 +84,40 @@ async def test_nodes_that_dial_each_other_at_once_keep_one_connection() -> None:
         await a.spawn(Counter, name="counter")
         assert await a.ref("counter", "b").ask(Total()) == 0
         assert await b.ref("counter", "a").ask(Total()) == 0
+
+
+@pytest.mark.parametrize("seed", range(20))
+async def test_simultaneous_dials_fail_no_ask(seed: int) -> None:
+    """SEMANTICS 15.23"""
+    network = MemoryNetwork(seed, delay=(0.0, 0.05))
+
+    async def connect_and_ask(system: System, node: str) -> str:
+        await asyncio.sleep(network.random.uniform(0.0, 0.1))
+        await system.connect(f"tcp://{node}:1", SECRET)
+        connection = system.remoting.peers[node].connection
+        await asyncio.sleep(network.random.uniform(0.0, 0.01))
+        reply: str = await system.ref("server", node).ask(Echo(node))
+        await asyncio.sleep(1.0)
+        assert not connection.ended.done()
+        return reply
+
+    async with System("a", network=network.host("a")) as a, System("b", network=network.host("b")) as b:
+        for system in (a, b):
+            await system.listen(f"tcp://{system.name}:1", SECRET)
+            await system.spawn(Server, name="server")
+        dials = [connect_and_ask(*pair) for pair in [(a, "b"), (b, "a")] * 2]
+        assert await asyncio.gather(*dials) == ["b", "a", "b", "a"]
+        assert network.connections() == 1
+        assert not a.remoting.refusals
+        assert not b.remoting.refusals
+
+
+async def test_a_node_that_has_too_many_peers_says_so(monkeypatch: pytest.MonkeyPatch) -> None:
+    network = MemoryNetwork()
+    async with two_nodes(network), System("c", network=network.host("c")) as c:
+        monkeypatch.setattr(remoting, "MAX_PEERS", 1)
+        with pytest.raises(Unreachable, match="connected to 1 others already"):
+            await c.connect(ADDRESS, SECRET, timeout=1.0)
 
 
 async def test_a_wrong_secret_is_refused_and_said() -> None:

@@ -1,0 +1,80 @@
+"""What two connected nodes of a shared store tell each other about their keys.
+
+``SHARE`` names a ``Keyed`` actor that both nodes run on the same store. ``LEAVE`` says that the sender stops, and wants
+no more forwarded messages. The other node answers each ``LEAVE`` with ``LEAVE_SEEN``, after all messages that it has
+already forwarded. A ``LEAVE_SEEN`` therefore proves that no message is under way in either direction.
+"""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+from actors.remoting import wire
+from actors.remoting.watches import Writer
+
+if TYPE_CHECKING:
+    from actors._core.cell import Cell
+    from actors._core.runtime import Runtime
+
+VERSION = 4
+"""The first protocol version with these frames."""
+CONFIRM_SECONDS = 5.0
+"""How long a stopping node waits for a ``LEAVE_SEEN``."""
+
+
+class KeySharing:
+    """The state of one connection. With a node of an earlier protocol version, nothing is shared or announced."""
+
+    def __init__(self, system: Runtime, connection: Writer, version: int) -> None:
+        self._system = system
+        self._connection = connection
+        self._supported = version >= VERSION
+        self._unconfirmed_leaves = 0
+        self._confirm_deadline = 0.0
+        self.owed_confirmations = 0
+        self.keyed_paths: set[str] = set()
+        """The ``Keyed`` actors that the peer is known to run on the store of this node."""
+        self.leaving = False
+        """Whether the peer has announced that it stops."""
+
+    @property
+    def awaits_confirmation(self) -> bool:
+        """Whether messages may be under way that the peer forwarded before it learned that this node stops."""
+        return self._unconfirmed_leaves > 0 and self._system.clock.monotonic() < self._confirm_deadline
+
+    def can_take_keys(self, keyed_path: str) -> bool:
+        """Whether the peer runs that ``Keyed`` actor, stays, and has confirmed that this node stops."""
+        return keyed_path in self.keyed_paths and not self.leaving and not self._unconfirmed_leaves
+
+    def share(self, keyed_path: str) -> None:
+        """Record that the store has named the peer as the holder of a key below ``keyed_path``, and tell the peer."""
+        if self._supported and keyed_path not in self.keyed_paths:
+            self.keyed_paths.add(keyed_path)
+            self._connection.write(wire.encode_frame(wire.SHARE, keyed_path.encode()))
+
+    def announce_leave(self) -> None:
+        """Send ``LEAVE``. A peer that has missed one deadline gets no new deadline."""
+        if self._supported:
+            if not self._unconfirmed_leaves:
+                self._confirm_deadline = self._system.clock.monotonic() + CONFIRM_SECONDS
+            self._unconfirmed_leaves += 1
+            self._connection.write(wire.encode_frame(wire.LEAVE, b""))
+
+    def confirm_leaves(self) -> None:
+        """Answer the peer's ``LEAVE`` frames. Call it when no message for the peer waits for credit."""
+        count, self.owed_confirmations = self.owed_confirmations, 0
+        self._connection.write(wire.encode_frame(wire.LEAVE_SEEN, b"") * count)
+
+    def handle_frame(self, kind: int, payload: bytes) -> None:
+        if kind == wire.LEAVE:
+            self.leaving = True
+            self.owed_confirmations += 1
+        elif kind == wire.LEAVE_SEEN:
+            self._unconfirmed_leaves = max(0, self._unconfirmed_leaves - 1)
+        elif (path := payload.decode(errors="replace")) in self._system.cells:
+            self.keyed_paths.add(path)
+
+
+def get_keyed_path(cell: Cell) -> str:
+    """The path of the ``Keyed`` actor above the actor of a key."""
+    return cell.path.rpartition("/")[0]
