@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Awaitable, Callable, Iterable
+from collections.abc import Iterable
 from typing import TYPE_CHECKING, Any
 
 import anyio
@@ -11,11 +11,11 @@ import anyio
 from actors._core import current
 from actors._core.call import read_call
 from actors._core.cell import Cell, Instance, State
-from actors._core.hook_task import HookTask
+from actors._core.hook_task import HookTask, StartResult, begin_start, create_hook_task
 from actors._core.owned import get_task_name
 from actors._core.variables import run_in_context
 from actors.errors import StartFailed
-from actors.exit import CANCELLED, CRASHED, KILLED, SHUTDOWN, Exit, describe_error
+from actors.exit import CRASHED, KILLED, SHUTDOWN, Exit, describe_error
 from actors.log import log
 
 if TYPE_CHECKING:
@@ -34,7 +34,8 @@ async def start(cell: Cell) -> None:
         if actor._starts:
             cell.trace = current.cause.get()
             if actor._keeps_hook_task:
-                await _start_in_hook_task(cell, actor)
+                if (suspended := begin_start(cell, actor)) is not None:
+                    await _wait_for_start_hook(cell, suspended)
             else:
                 await run_in_context(variables, actor.start())
         early_exit = cell.exit
@@ -63,34 +64,17 @@ def _create_instance(cell: Cell) -> Instance:
     return actor
 
 
-def _create_hook_task(cell: Cell, actor: Instance, start: Callable[[], Awaitable[None]] | None = None) -> HookTask:
-    def end_instance() -> None:
-        if cell.actor is actor and cell.system.running:
-            cell.end(Exit(CANCELLED, "the task of its start and stop was cancelled, for example by a task group"))
-
-    return HookTask(f"{cell.path}: start and stop", cell.variables, start, actor.stop, end_instance)
-
-
-async def _start_in_hook_task(cell: Cell, actor: Instance) -> None:
-    """Run ``start`` in the task that later runs ``stop``. Cancelling the caller cancels ``start``."""
-    ended_in_start = True
-
-    async def call_start() -> None:
-        nonlocal ended_in_start
-        await actor.start()
-        ended_in_start = cell.exit is not None
-
-    caller = cell.worker
-    hook_task = cell.hook_task = _create_hook_task(cell, actor, call_start)
-    cell.worker = hook_task.task
+async def _wait_for_start_hook(cell: Cell, result: StartResult) -> None:
+    """Wait for a ``start`` that runs in the hook task. Cancelling the caller cancels ``start``."""
+    caller = asyncio.current_task()
     try:
-        error = await hook_task.started
+        error = await result
     finally:
-        if cell.worker is hook_task.task:
+        if cell.worker is result.task:
             cell.worker = caller
     if error is not None:
         raise error
-    if cell.exit is not None and not ended_in_start and cell.state is State.STARTING and not cell.stop_ordered:
+    if cell.exit is not None and not result.ended_in_start and cell.state is State.STARTING and not cell.stop_ordered:
         # A task of the actor ran before the caller resumed, and ended the actor. The start has succeeded all the same.
         cell.system.loop.call_soon(cell.end, cell.exit)
         cell.exit = None
@@ -106,9 +90,10 @@ async def tear_down_instance(cell: Cell, exit_: Exit) -> None:
         await cell.restart_manager.stop_children()
     actor = cell.release_instance()
     if actor is not None and actor._overrides_hook("stop"):
-        if cell.hook_task is None or cell.hook_task.task.done():
-            cell.hook_task = _create_hook_task(cell, actor)
-        cell.hook_task.request_stop(exit_, cell.system.clock.monotonic() + cell.spec.stop_seconds)
+        hook_task = cell.hook_task
+        if hook_task is None or hook_task.done():
+            hook_task = create_hook_task(cell, actor)
+        hook_task.request_stop(exit_, cell.system.clock.monotonic() + cell.spec.stop_seconds)
     if cell.hook_task is not None:
         await _wait_for_stop_hook(cell, cell.hook_task)
     await _cancel_tasks(cell)  # Tasks started by the stop hook.
@@ -179,7 +164,7 @@ def abort(cell: Cell) -> list[asyncio.Future[Any]]:
     cell.unstash()
     mark_dead(cell, Exit(KILLED, "its system did not stop in time"))
     if cell.hook_task is not None:
-        tasks.append(cell.hook_task.task)
+        tasks.append(cell.hook_task)
     return tasks + [task for task in cell.tasks or () if task is not asyncio.current_task() and task.cancel()]
 
 
@@ -209,15 +194,15 @@ async def _cancel_tasks(cell: Cell) -> None:
         log.error("tasks ignore their cancellation and are abandoned", actor=cell.path, tasks=names)
 
 
-async def _wait_for_stop_hook(cell: Cell, hook_task: HookTask) -> None:
+async def _wait_for_stop_hook(cell: Cell, task: HookTask) -> None:
     """Wait for ``stop`` and cancel it at its deadline. If the caller is cancelled, ``stop`` continues."""
-    clock, task = cell.system.clock, hook_task.task
-    assert hook_task.stop_deadline is not None, "an instance with a hook task has a stop hook"
-    if not await wait_until_done(clock, max(0.0, hook_task.stop_deadline - clock.monotonic()), [task]):
+    clock = cell.system.clock
+    assert task.stop_deadline is not None, "an instance with a hook task has a stop hook"
+    if not await wait_until_done(clock, max(0.0, task.stop_deadline - clock.monotonic()), [task]):
         log.error("stop took too long and is cancelled", actor=cell.path, after_seconds=cell.spec.stop_seconds)
         task.cancel()
         await wait_until_done(clock, CANCEL_GRACE_SECONDS, [task])
-    if cell.hook_task is hook_task:
+    if cell.hook_task is task:
         cell.hook_task = None
     if task.done() and not task.cancelled() and task.exception() is not None:
         log.error("stop crashed", actor=cell.path, exc_info=task.exception())

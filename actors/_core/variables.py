@@ -6,8 +6,9 @@ actor's context for each step of the coroutine, that is, from one suspension to 
 
 from __future__ import annotations
 
+import operator
 import types
-from collections.abc import Awaitable, Generator
+from collections.abc import Awaitable, Callable, Generator
 from contextvars import Context
 from typing import Any, Final
 
@@ -24,8 +25,14 @@ async def run_in_context(context: Context, awaitable: Awaitable[None]) -> None:
 
 
 @types.coroutine
-def resume_in_context(context: Context, steps: Generator[Any, Any, None], awaited: Any) -> Generator[Any, None, None]:
-    """Run the remaining ``steps`` of a coroutine, whose first step was suspended on the future ``awaited``."""
+def resume_in_context(
+    context: Context | None, steps: Generator[Any, Any, None], awaited: Any
+) -> Generator[Any, None, None]:
+    """Run the remaining ``steps`` of a coroutine, whose first step was suspended on the future ``awaited``.
+
+    ``context`` is None if the calling task already has the right context, which cannot be entered twice.
+    """
+    run: Callable[..., Any] = operator.call if context is None else context.run
     while awaited is not FINISHED:
         try:
             yield awaited
@@ -35,9 +42,9 @@ def resume_in_context(context: Context, steps: Generator[Any, Any, None], awaite
         except BaseException as error:
             thrown = [error]  # The step runs after this block, or the handler would see the error in ``sys.exc_info``.
         else:
-            awaited = context.run(next, steps, FINISHED)
+            awaited = run(next, steps, FINISHED)
             continue
         try:
-            awaited = context.run(steps.throw, thrown.pop())
+            awaited = run(steps.throw, thrown.pop())
         except StopIteration:
             return

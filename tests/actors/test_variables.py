@@ -144,6 +144,74 @@ async def test_cancelling_spawn_cancels_start_and_calls_stop() -> None:
         assert not system.cells
 
 
+class Remembering(Actor):
+    """Records the task of each hook without using it."""
+
+    def __init__(self, tasks: list[Any], wait: Any = None) -> None:
+        self.tasks, self.wait = tasks, wait
+
+    async def start(self) -> None:
+        self.tasks.append(asyncio.current_task())
+        if self.wait is not None:
+            await self.wait()
+
+    async def stop(self, exit: Exit) -> None:
+        self.tasks.extend([asyncio.current_task(), exit.reason])
+
+
+async def test_a_start_that_does_not_wait_costs_no_turn_of_the_loop_and_shares_its_task_with_stop() -> None:
+    """SEMANTICS 7.12"""
+    tasks: list[Any] = []
+    async with System() as system:
+        turned, known_tasks = system.loop.create_future(), asyncio.all_tasks()
+        system.loop.call_soon(turned.set_result, None)
+        await system.spawn(Remembering, tasks)
+        assert not turned.done()
+        assert asyncio.all_tasks() == known_tasks
+    assert tasks[0] is tasks[1]
+    assert tasks[0] is not asyncio.current_task()
+
+
+@pytest.mark.parametrize("first_use", [repr, lambda task: task.get_coro(), lambda task: task.__await__(), id])
+async def test_the_task_of_start_is_an_ordinary_task_whose_cancellation_ends_the_instance(first_use: Any) -> None:
+    """SEMANTICS 7.12"""
+    tasks: list[Any] = []
+    async with System() as system:
+        ref = await system.spawn(Remembering, tasks, name="one", restart=temporary)
+        task = tasks[0]
+        assert first_use(task)
+        assert (task.get_name(), task.get_loop(), task.done()) == ("one: start and stop", system.loop, False)
+        task.cancel()
+        await ref.ended()
+        await task
+    assert tasks == [task, task, "cancelled"]
+
+
+async def test_a_start_that_is_cancelled_in_its_first_step_cancels_what_it_awaits() -> None:
+    """SEMANTICS 7.12"""
+    tasks: list[Any] = []
+    awaited = asyncio.get_running_loop().create_future()
+
+    async def cancel_and_wait() -> None:
+        tasks[0].cancel()
+        with pytest.raises(asyncio.CancelledError):
+            await awaited
+        assert tasks[0].uncancel() == 0
+
+    async with System() as system:
+        await system.spawn(Remembering, tasks, cancel_and_wait)
+        assert awaited.cancelled()
+    assert tasks[2] == "shutdown"
+
+
+async def test_several_starts_can_wait_for_one_future() -> None:
+    ready = asyncio.get_running_loop().create_future()
+    async with System() as system:
+        system.loop.call_later(1.0, ready.set_result, None)
+        await asyncio.gather(*(system.spawn(Remembering, [], lambda: ready) for _ in range(3)), ready)
+        assert len(system.cells) == 3
+
+
 async def test_a_task_from_start_that_ends_its_actor_at_once_does_not_fail_the_start() -> None:
     reasons: list[str] = []
 
