@@ -439,7 +439,7 @@ class System(Runtime):
 
     async def host(self, cell: Cell, spec: ChildSpec) -> ChildSpec | None:
         assert self.claims is not None, "only called with a shared store"
-        from actors.remoting.key_proxy import choose_host  # needed only here
+        from actors.remoting.keys.key_proxy import choose_host  # needed only here
 
         return await choose_host(self.remoting, self.claims, cell, spec)
 

@@ -27,7 +27,6 @@ from actors.supervision import ChildSpec
 from actors.trace import Trace
 
 if TYPE_CHECKING:
-    from actors._core.hook_task import HookTask
     from actors._core.runtime import Runtime
     from actors._core.task_asks import TaskAsks
 
@@ -188,7 +187,7 @@ class Cell:
         self.receive: Callable[[Any], Any] = _receive_without_instance
         self.routes: Routes  # how to decode each message type that the instance accepts
         self.variables: Context  # the context variables of the instance
-        self.hook_task: HookTask | None = None
+        self.hook_task: asyncio.Task[None] | None = None  # a ``HookTask``
         self.restart_manager: ChildManager | None = None
         self.links: dict[Linked, None] | None = None
         self.tasks: dict[asyncio.Future[Any], bool] | None = None  # the value says whether a drain waits for the task

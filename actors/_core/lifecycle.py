@@ -91,10 +91,10 @@ async def tear_down_instance(cell: Cell, exit_: Exit) -> None:
     actor = cell.release_instance()
     if actor is not None and actor._overrides_hook("stop"):
         hook_task = cell.hook_task
-        if hook_task is None or hook_task.done():
+        if not isinstance(hook_task, HookTask) or hook_task.done():
             hook_task = create_hook_task(cell, actor)
         hook_task.request_stop(exit_, cell.system.clock.monotonic() + cell.spec.stop_seconds)
-    if cell.hook_task is not None:
+    if isinstance(cell.hook_task, HookTask):
         await _wait_for_stop_hook(cell, cell.hook_task)
     await _cancel_tasks(cell)  # Tasks started by the stop hook.
     cell.cancel_timers()
@@ -137,7 +137,7 @@ def mark_dead(cell: Cell, exit_: Exit) -> None:
     cell.become_dead(exit_)
     system = cell.system
     system.forget(cell)
-    if cell.hook_task is not None:
+    if isinstance(cell.hook_task, HookTask):
         cell.hook_task.abort()
     for frame in cell.box.drain():
         if cell.start_failed and not cell.stop_ordered and (correlation := read_call(frame[1])[0]):

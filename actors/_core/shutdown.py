@@ -11,7 +11,7 @@ from actors._core import current, lifecycle
 from actors._core.drain import drain
 from actors.exit import SHUTDOWN, SYSTEM_STOPS, Exit
 from actors.log import log
-from actors.remoting.handover import Handover
+from actors.remoting.keys.handover import Handover
 
 if TYPE_CHECKING:
     import signal

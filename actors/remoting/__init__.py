@@ -11,7 +11,6 @@ Users enter by ``System.listen``, ``System.connect`` and ``System.spawn_node``; 
   (messages waiting for credit), ``remote_ask``, ``watches``, ``chase`` (detects ask cycles over several nodes).
 - Worker processes: ``process`` (starts one), ``worker`` (its main program), ``placement`` (runs actors there),
   ``factories`` (the import names of their classes).
-- Shared stores: ``key_proxy`` (forwards to the node that holds a key), ``sharing`` (what such nodes tell each other),
-  ``handover`` (moves the keys of a node that stops).
+- Shared stores: the package ``keys`` (forwards messages to the node that holds a key, and moves keys at a stop).
 - ``errors`` and ``statistics``.
 """

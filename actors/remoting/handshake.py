@@ -28,7 +28,7 @@ LOWEST_VERSION = 1
 HIGHEST_VERSION = 4
 """Version 2 adds chases, which detect cycles of asks. Version 3 adds the withdrawal of asks.
 
-Version 4 adds replies with a supplement, the choice between simultaneous dials, and the frames of ``sharing``.
+Version 4 adds replies with a supplement, the choice between simultaneous dials, and the frames of ``keys.sharing``.
 """
 NONCE_BYTES = 32
 DIALER, ACCEPTOR = b"dialer", b"acceptor"

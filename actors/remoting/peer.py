@@ -20,11 +20,11 @@ from actors.ref import Ref
 from actors.remoting import chase, wire
 from actors.remoting.errors import DISCONNECTED, UNREADABLE, ConnectionViolation, FrameTooLarge
 from actors.remoting.handshake import HIGHEST_VERSION, ClosedByPeer, Hello
+from actors.remoting.keys.sharing import KeySharing
 from actors.remoting.limits import MAX_KNOWN_PATHS, MAX_OPEN_ASKS, WRITE_BYTES, Limits
 from actors.remoting.outbox import Outbox
 from actors.remoting.remote_ask import RemoteAsk, RemoteSenderSlot
 from actors.remoting.session import Event
-from actors.remoting.sharing import KeySharing
 from actors.remoting.statistics import PeerStatistics
 from actors.remoting.watches import IncomingWatches, OutgoingWatches
 from actors.trace import Trace

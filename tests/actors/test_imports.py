@@ -12,7 +12,7 @@ ALLOWED = [
         "actors.actor",
         "actors.context",
         "actors._core.instances",
-        "actors.remoting.key_proxy",
+        "actors.remoting.keys.key_proxy",
         "actors.remoting.placement",
         "actors.remoting.process",
         "actors.system",

@@ -253,7 +253,7 @@ def feed_in_random_chunks(machine: ProtocolSession, data: bytes, source: random.
         except ConnectionViolation:
             return
         for event in events:
-            assert event[0] in (OPENED, *range(wire.HELLO, wire.WITHDRAW + 1))
+            assert event[0] in (OPENED, *range(wire.HELLO, wire.LEAVE_SEEN + 1))
         assert machine.buffered_bytes <= limit
         assert machine.owed <= LIMITS.window_bytes + limit
         assert sum(map(len, machine.output)) < 10_000

@@ -19,7 +19,7 @@ from actors._core.cell import Cell, Instance, State
 from actors._core.drain import POLL_SECONDS, has_work, walk_subtree
 from actors._core.keyed import KeyedRestartManager
 from actors.log import log
-from actors.remoting.sharing import get_keyed_path
+from actors.remoting.keys.sharing import get_keyed_path
 
 if TYPE_CHECKING:
     from actors.durable.claims import Claims

@@ -18,10 +18,10 @@ from actors.mailbox import Mailbox
 from actors.ref import Down
 from actors.remoting.dialer import dial
 from actors.remoting.errors import DISCONNECTED, PeerRefused, Unreachable
+from actors.remoting.keys.sharing import get_keyed_path
 from actors.remoting.peer import Peer
 from actors.remoting.remote_ask import RemoteAsk
 from actors.remoting.security import Security, tls_context
-from actors.remoting.sharing import get_keyed_path
 from actors.supervision import ChildSpec
 
 if TYPE_CHECKING:
