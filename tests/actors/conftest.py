@@ -5,8 +5,9 @@ from structlog.testing import capture_logs
 
 
 @pytest.fixture
-def warnings():
-    """A live view of the warnings that the library logs during the test."""
+def warnings(monkeypatch):
+    """A live view of the warnings that the library logs during the test, including those that it logs only once."""
+    monkeypatch.setattr("actors.log._warned", set())
     with capture_logs() as entries:
         yield WarningList(entries)
 
