@@ -1,0 +1,79 @@
+"""Random sequences of operations on three machines: ``python -m tests.operations.explore --seeds N [--first K]``.
+
+Needs root. Prints one line for each seed, and exits with status 1 if a seed fails. The data directories of a failed
+seed are kept, with the file ``transcript``, which has every command and its output. A seed determines the operations,
+but not their timing.
+"""
+
+from __future__ import annotations
+
+import argparse
+import random
+import shutil
+import subprocess
+import sys
+import tempfile
+import time
+from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
+
+from tests.operations.advice import follow_advice
+from tests.operations.checks import check_site
+from tests.operations.machine import create_switch
+from tests.operations.operations import Site
+from tests.operations.plan import draw_plan
+
+NAMESPACES = ("unshare", "--net", "--mount", "--pid", "--fork", "--mount-proc", "--kill-child")
+"""Nothing that a sequence starts or configures outlives the sequence."""
+
+
+def play_sequence(seed: int, folder: Path) -> None:
+    create_switch()
+    site, generator = Site(folder), random.Random(seed)
+    for operation in draw_plan(seed):
+        print(f"during {operation}", flush=True)
+        site.perform(operation)
+        if site.model.has_majority:
+            site.workloads.deploy(site.server, site.machines[generator.choice(site.model.working)])
+    print("at the end", flush=True)
+    with ThreadPoolExecutor() as pool:
+        list(pool.map(lambda number: follow_advice(site, site.machines[number]), site.model.roles))
+    check_site(site)
+
+
+def run_seed(seed: int) -> bool:
+    """Play a sequence in namespaces of its own, and print the result. Return whether the sequence has passed."""
+    folder, started_at = Path(tempfile.mkdtemp(prefix=f"podium-operations-{seed}-")), time.monotonic()
+    folder.chmod(0o755)
+    command = [*NAMESPACES, sys.executable, "-m", __spec__.name, "--first", str(seed), "--play-in", str(folder)]
+    result = subprocess.run(command, capture_output=True, text=True)
+    plan = ", ".join(map(str, draw_plan(seed)))
+    if result.returncode == 0:
+        shutil.rmtree(folder)
+        print(f"passed {seed} in {time.monotonic() - started_at:.0f} s: {plan}", flush=True)
+        return True
+    (folder / "traceback").write_text(result.stderr)
+    stage = (result.stdout.splitlines() or ["at the start"])[-1]
+    error = result.stderr.rpartition("\n    ")[2].partition("\n")[2].strip()
+    print(f"seed {seed}: {stage}: {error}\n  plan: {plan}\n  files: {folder}", flush=True)
+    return False
+
+
+def main() -> int:
+    parser = argparse.ArgumentParser(description=(__doc__ or "").partition(":")[0])
+    parser.add_argument("--seeds", type=int, default=5)
+    parser.add_argument("--first", type=int, default=0)
+    parser.add_argument("--jobs", type=int, default=1)
+    parser.add_argument("--play-in", type=Path, help=argparse.SUPPRESS)
+    options = parser.parse_args()
+    if options.play_in:
+        play_sequence(options.first, options.play_in)
+        return 0
+    with ThreadPoolExecutor(options.jobs) as pool:
+        results = list(pool.map(run_seed, range(options.first, options.first + options.seeds)))
+    print(f"{results.count(True)} passed, {results.count(False)} failed")
+    return 0 if all(results) else 1
+
+
+if __name__ == "__main__":
+    sys.exit(main())
