@@ -22,7 +22,7 @@ spec:
   - name: c
     image: app:%s
     lifecycle: {stopSignal: SIGUSR1}
-    restartPolicy: Never
+    restartPolicy: OnFailure
     restartPolicyRules: [{action: RestartAllContainers, exitCodes: {operator: In, values: [1]}}]
 """
 TAINT_RULE = """
