@@ -22,6 +22,8 @@ CACHE_SIZE = 4096
 ADDRESS_TEXT = "must be a valid IP address, (e.g. 10.9.8.7 or 2001:db8::ffff)"
 NETWORK_TEXT = "must be a valid CIDR value, (e.g. 10.9.8.0/24 or 2001:db8::/64)"
 _LEADING_ZEROS = re.compile(r"(?<![0-9a-fA-F:])0+(?=[0-9])")
+MASQUERADE_MARK = 0x4000
+"""The bit of the conntrack mark that the rules of Services set for the connections that they masquerade."""
 
 
 def validate_ip(path: Path, text: str, *, canonical: bool = False) -> list[FieldError]:

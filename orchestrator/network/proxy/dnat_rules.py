@@ -31,7 +31,7 @@ from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from functools import lru_cache
 from typing import NamedTuple
 
-from orchestrator.kubelet.runtime.process.firewall import MASQUERADE_MARK
+from orchestrator.apimachinery.addresses import MASQUERADE_MARK
 from orchestrator.network.proxy.nftables.ruleset import ChainHook, NftLookup, Ruleset
 from orchestrator.network.proxy.service_ports import Endpoint, ServicePort
 

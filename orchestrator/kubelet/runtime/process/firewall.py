@@ -14,10 +14,10 @@ import subprocess
 from collections.abc import Sequence
 from pathlib import Path
 
+from orchestrator.apimachinery.addresses import MASQUERADE_MARK
+
 IP_FORWARD_PATH = Path("/proc/sys/net/ipv4/ip_forward")
 COMMAND_SECONDS = 10.0
-MASQUERADE_MARK = 0x4000
-"""The bit of the conntrack mark that the rules of Services set for the connections that they masquerade."""
 NETWORK_PATTERN = re.compile(r"[0-9a-f.:]+/\d+")
 
 IptablesRule = tuple[str, str, list[str]]
