@@ -11,7 +11,7 @@ packages that follow it here:
 - ``api`` (kinds and their schemas), ``store`` (the replicated key-value store)
 - ``http`` (protocols), ``pki`` (certificates), ``apimachinery`` (what all kinds share), ``version``,
   ``extras`` (the command that installs an optional feature), ``private_files`` (files that hold credentials),
-  ``health`` (background work that keeps failing)
+  ``health`` (background work that keeps failing), ``callbacks`` (checks the results of users' functions)
 
 ARCHITECTURE.md follows a request through the packages.
 """

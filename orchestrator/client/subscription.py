@@ -95,7 +95,8 @@ class Subscriber:
         if keys is no_keys or (self._idle is not None and self._idle()):
             return
         for change in changes:
-            for key in keys(change.old, change.new):
+            changed = keys(change.old, change.new)
+            for key in (changed,) if changed and isinstance(changed, str) else changed or ():
                 causes = pending.get(key)
                 if causes is None:
                     pending[key] = [change.revision]

@@ -6,6 +6,7 @@ from collections.abc import Callable
 from typing import Any
 
 from orchestrator.apimachinery.encoded import Object
+from orchestrator.callbacks import require_finished
 
 GoalPredicate = Callable[[Object | None], bool]
 Goal = str | Callable[[Any], bool]
@@ -15,7 +16,7 @@ Goal = str | Callable[[Any], bool]
 def build_goal_predicate(goal: Goal) -> GoalPredicate:
     """A function that says whether an object meets ``goal``; it gets None for a missing object."""
     if not isinstance(goal, str):
-        return lambda obj: obj is not None and bool(goal(obj))
+        return lambda obj: obj is not None and _call_goal(goal, obj)
     if goal == "exists":
         return lambda obj: obj is not None
     if goal == "deleted":
@@ -24,6 +25,12 @@ def build_goal_predicate(goal: Goal) -> GoalPredicate:
     if name == "phase":
         return lambda obj: obj is not None and (obj.get("status") or {}).get("phase") == wanted
     return lambda obj: obj is not None and _has_current_condition(obj, name, wanted or "True")
+
+
+def _call_goal(goal: Callable[[Any], bool], obj: Object) -> bool:
+    result = goal(obj)
+    require_finished(result, "the goal of wait")
+    return bool(result)
 
 
 def is_condition_goal(goal: Goal) -> bool:

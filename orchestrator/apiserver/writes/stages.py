@@ -59,6 +59,7 @@ from orchestrator.apiserver.writes.plan import (
 from orchestrator.apiserver.writes.template_cache import TEMPLATE_SPECS
 from orchestrator.apiserver.writes.validation import validate_write
 from orchestrator.apiserver.writes.write import Auditor, Operation, Write, WriteAction, WritePlan
+from orchestrator.callbacks import require_finished
 from orchestrator.client.protocol import Verb
 
 
@@ -432,10 +433,9 @@ def _run_admission_plugins(plugins: Sequence[Plugin], write: Write) -> None:
     warning_count = len(write.call.warnings)
     for plugin in plugins:
         try:
-            if plugin.thread_safe:
-                plugin.run(write)
-            else:
-                call_on_loop(plugin.run, write)
+            result = plugin.run(write) if plugin.thread_safe else call_on_loop(plugin.run, write)
+            if result is not None:
+                require_finished(result, f"the admission plugin {plugin.name}, which is not marked as outside")
         except DecisionPending:  # The plugins will run again, and must neither warn nor mutate twice.
             del write.call.warnings[warning_count:]
             if plugin.mutates:

@@ -2,11 +2,12 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 from datetime import datetime, timedelta
 
 from orchestrator.apimachinery.encoded import Object
+from orchestrator.callbacks import describe_value, list_results
 from orchestrator.client.cache import Cache
 from orchestrator.client.view import View
 
@@ -65,6 +66,36 @@ class RequeueAfter:
 
 
 Action = Apply | Delete | SetStatus | SetCondition | Emit | RequeueAt | RequeueAfter
+Actions = Action | Iterable[Action | None] | None
+"""What ``plan`` and ``cleanup`` return."""
+
+
+def list_actions(planned: object, source: str) -> list[Action]:
+    """The actions that the method ``source`` has returned. Raises ``TypeError`` unless all of them are valid."""
+    planned_actions: list[Action] = list_results(planned, Action, source, "an action")
+    for action in planned_actions:
+        if expected := _find_expected_argument(action):
+            raise TypeError(f"{source}: {type(action).__name__} expects {expected}")
+    return planned_actions
+
+
+def _find_expected_argument(action: object) -> str:
+    """What the action needs instead of its invalid argument; "" if the action is valid."""
+    value: object
+    match action:
+        case Apply(value) if not (isinstance(value, Mapping) and {"apiVersion", "kind"} <= value.keys()):
+            expected = "a dict with apiVersion and kind"
+        case Delete(value) if not hasattr(value, "rest"):
+            expected = "an observed object"
+        case SetStatus(value) if not isinstance(value, Mapping):
+            expected = "a dict"
+        case RequeueAt(value) if not hasattr(value, "timestamp"):
+            expected = "a datetime"
+        case RequeueAfter(value) if not hasattr(value, "total_seconds"):
+            expected = "a timedelta"
+        case _:
+            return ""
+    return f"{expected}, found {describe_value(value)}"
 
 
 @dataclass(frozen=True)

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from datetime import UTC, datetime
 from os.path import commonprefix
-from typing import Any, ClassVar
+from typing import Any, ClassVar, assert_never
 
 import msgspec
 
@@ -45,16 +45,22 @@ class Controller(Reconciler):
         if kind is not None:
             cls.kind = parse_kind(kind) if isinstance(kind, str) else kind
 
+    async def start(self) -> None:
+        if not self.finalizer and type(self).cleanup is not Controller.cleanup:
+            self.context.log.warning("cleanup is never called without a finalizer", controller=type(self).__name__)
+        await super().start()
+
     def watches(self) -> Sequence[WatchedKind]:
         """The controller's own kind and the kinds in ``owns``."""
-        owned = [parse_kind(kind) if isinstance(kind, str) else kind for kind in self.owns]
+        owns = [self.owns] if isinstance(self.owns, str) else self.owns
+        owned = [parse_kind(kind) if isinstance(kind, str) else kind for kind in owns]
         return [WatchedKind(self.kind, own_keys), *(WatchedKind(kind, owner_keys(self.kind)) for kind in owned)]
 
-    def plan(self, obj: View, observed: Any, now: datetime) -> actions.Action | tuple[actions.Action, ...] | None:
+    def plan(self, obj: View, observed: Any, now: datetime) -> actions.Actions:
         """Pure: the actions that bring the cluster to the state that ``obj`` describes."""
         raise NotImplementedError(f"{type(self).__name__} defines neither plan nor reconcile")
 
-    def cleanup(self, obj: View, observed: Any, now: datetime) -> actions.Action | tuple[actions.Action, ...] | None:
+    def cleanup(self, obj: View, observed: Any, now: datetime) -> actions.Actions:
         """Pure: the actions before ``obj`` is removed. It is removed once none of them is a requeue."""
         return None
 
@@ -71,7 +77,8 @@ class Controller(Reconciler):
         now = self.now()
         decide = self.cleanup if view.deleting else self.plan
         planned = decide(view, observed, datetime.fromtimestamp(now, UTC))
-        planned_actions = () if planned is None else planned if isinstance(planned, tuple) else (planned,)
+        source = f"{type(self).__name__}.{'cleanup' if view.deleting else 'plan'}"
+        planned_actions = actions.list_actions(planned, source)
         outcome = await self._perform_actions(key, view, planned_actions, now)
         if view.deleting and outcome == DONE:
             other_finalizers = [name for name in view.meta.finalizers if name != self.finalizer]
@@ -85,8 +92,9 @@ class Controller(Reconciler):
         )
         return retry(failures[0][2]) if failures and failures[0][1] != "NotFound" else DONE
 
-    async def _perform_actions(self, key: str, view: View, planned: tuple[Any, ...], now: float) -> Outcome:
-        outcome, status = DONE, view.status
+    async def _perform_actions(self, key: str, view: View, planned: Sequence[actions.Action], now: float) -> Outcome:
+        status = view.status
+        delays: list[float] = []
         for action in planned:
             match action:
                 case actions.Apply(obj, owned):
@@ -104,10 +112,12 @@ class Controller(Reconciler):
                 case actions.Emit(reason, text, warning):
                     self.event(self._resolve_kind(view.rest), view, reason, text, warning=warning)
                 case actions.RequeueAt(requeue_time):
-                    outcome = requeue_after(max(MIN_REQUEUE_SECONDS, requeue_time.timestamp() - now))
+                    delays.append(max(MIN_REQUEUE_SECONDS, requeue_time.timestamp() - now))
                 case actions.RequeueAfter(delay):
-                    outcome = requeue_after(delay.total_seconds())
-        return outcome
+                    delays.append(delay.total_seconds())
+                case _:
+                    assert_never(action)
+        return requeue_after(min(delays)) if delays else DONE
 
     async def _patch_status(self, key: str, view: View, status: Object, fields: Object) -> Object:
         """Merge ``fields`` into the current ``status``, unless nothing would change. Returns the new status."""

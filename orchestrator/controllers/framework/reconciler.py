@@ -16,6 +16,7 @@ import msgspec
 from actors import Actor
 from actors.trace import Trace
 from orchestrator.apimachinery.errors import StatusError
+from orchestrator.callbacks import describe_value, list_results
 from orchestrator.client.cache import Cache, Index
 from orchestrator.client.client import Client
 from orchestrator.client.errors import TransportError
@@ -31,7 +32,7 @@ from orchestrator.client.view import View
 from orchestrator.client.workqueue import QueueStatistics, WorkItem, WorkQueue
 from orchestrator.controllers.framework.freshness import STALE_SECONDS, FreshnessTracker
 from orchestrator.controllers.framework.keys import WatchedKind
-from orchestrator.controllers.framework.outcome import Outcome, retry
+from orchestrator.controllers.framework.outcome import DONE, Outcome, retry
 from orchestrator.controllers.framework.status_pacer import StatusPacer
 from orchestrator.controllers.framework.time_slice import TimeSlice
 from orchestrator.health import BackgroundWork
@@ -166,7 +167,8 @@ class Reconciler(Actor):
         if self.informers.is_subscribed(self.context.ref):
             self._catching_up = True
             self.context.task(self._catch_up_after_restart(), "catch up")
-        reads, watches, self_ref = self.reads(), self.watches(), self.context.ref
+        reads, self_ref = self.reads(), self.context.ref
+        watches = list_results(self.watches(), WatchedKind, f"{type(self).__name__}.watches", "a WatchedKind")
         for kind, indexes in [*reads.items(), *((watched.kind, watched.indexes) for watched in watches)]:
             self.caches[kind.label] = await self.informers.cache(kind, indexes)
         # Key functions read from the caches, so all caches must exist before the first subscription calls one.
@@ -255,7 +257,7 @@ class Reconciler(Actor):
         """Turn an exception into a retry of this key alone: other keys are not affected."""
         self._reconciled += 1
         try:
-            outcome = await self.reconcile(key)
+            outcome = self._require_outcome(await self.reconcile(key))
         except (StatusError, TransportError) as failure:
             outcome = retry(str(failure))
         except Exception as failure:
@@ -267,6 +269,13 @@ class Reconciler(Actor):
         if self._crashed:
             RECONCILE.report_success(subject=f"{type(self).__name__} {key}")
         return outcome
+
+    def _require_outcome(self, result: object) -> Outcome:
+        if isinstance(result, Outcome):
+            return result
+        if result is None:
+            return DONE
+        raise TypeError(f"{type(self).__name__}.reconcile: expected an Outcome, found {describe_value(result)}")
 
     def _requeue_by_outcome(self, item: WorkItem, outcome: Outcome) -> None:
         """Requeue the key as its outcome says."""

@@ -302,7 +302,7 @@ class SimulatedRuntime:
     async def _run_coroutine(self, container_id: str, play: Awaitable[int | None]) -> None:
         """Run the coroutine of a container. When it returns, the container has exited."""
         try:
-            code = await play or 0
+            code = _require_exit_code(await play or 0)
         except Exception as failure:
             self._stages[container_id].log(f"{type(failure).__name__}: {failure}", stderr=True)
             code = CRASHED_EXIT_CODE
@@ -534,6 +534,12 @@ class SimulatedRuntime:
 
 def _is_in_stream(stream: str, line: str) -> bool:
     return stream == "All" or (stream == "Stderr") is isinstance(line, ErrorLine)
+
+
+def _require_exit_code(result: object) -> int:
+    if not isinstance(result, int):
+        raise TypeError(f"play: expected an exit code or None, found {result!r}")
+    return int(result)
 
 
 def _pull_error(image: str, behaviour: Behaviour) -> ImageFailure:

@@ -28,6 +28,7 @@ from orchestrator.scheduler.plugins.volume_binding import StorageCapacityScore, 
 from orchestrator.scheduler.plugins.volume_limits import NodeVolumeLimits
 from orchestrator.scheduler.plugins.volume_restrictions import VolumeRestrictions
 from orchestrator.scheduler.plugins.volume_zone import VolumeZone
+from orchestrator.scheduler.profiles.checked_results import add_result_checks
 from orchestrator.scheduler.profiles.installed_plugins import PluginLoaders
 from orchestrator.scheduler.profiles.plugin_args import (
     LIST,
@@ -120,6 +121,7 @@ class _ProfileBuilder:
         if plugin.name != name:
             text = f"expected a class whose name is {name!r} like its entry point's, found {plugin.name!r}"
             raise ConfigurationError(f"plugin {name}", text)
+        add_result_checks(plugin)
         return plugin
 
     def _wrong_type_error(self, point: str, name: str, kind: str, plugin: Any) -> ConfigurationError:

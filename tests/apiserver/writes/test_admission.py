@@ -377,3 +377,13 @@ async def test_no_object_enters_a_namespace_that_was_deleted_while_a_webhook_dec
         await api.create("namespaces", {"metadata": {"name": "team"}})
         refusal = body_of(await api.create("configmaps", {"metadata": {"name": "late"}}, namespace="team"))
         assert refusal["details"]["causes"][0]["reason"] == "NamespaceTerminating"
+
+
+async def test_a_write_is_refused_if_a_plugin_returns_a_coroutine_that_nothing_awaits(capsys) -> None:
+    async def refuse(write: Write) -> None:
+        raise write.forbidden("never")
+
+    plugin = Plugin("Mine", refuse, lambda operation, resource, subresource: resource.plural == "secrets")
+    async with start_with_plugins(plugin) as api:
+        assert (await api.create("secrets", {"metadata": {"name": "a"}})).code == 500
+    assert "the admission plugin Mine" in capsys.readouterr().out
