@@ -33,6 +33,8 @@ REQUIRED_RESOURCES = (
     *("deployments.apps", "replicasets.apps", "statefulsets.apps", "daemonsets.apps"),
 )
 """Without all objects of these resources, a copy says nothing about what would happen to pods."""
+UNREAD_RESOURCES = ("componentstatuses", "events.events.k8s.io")
+"""Resources that store no objects of their own."""
 
 
 def arguments(parser: argparse.ArgumentParser) -> None:
@@ -78,12 +80,10 @@ def read_cluster_objects(session: CommandSession) -> tuple[list[Object], list[st
 
     Raises ``CommandError`` if one of ``REQUIRED_RESOURCES`` is among the latter.
     """
-    from orchestrator.embedding.forks.forking import REGENERATED_RESOURCES
-
     objects: list[Object] = []
     forbidden = []
     for resource in session.discovery.list_resources():
-        if "list" not in resource.verbs or not resource.preferred or resource.resource in REGENERATED_RESOURCES:
+        if "list" not in resource.verbs or not resource.preferred or resource.plural_name in UNREAD_RESOURCES:
             continue
         if resource.group == "metrics.k8s.io":
             continue

@@ -7,7 +7,7 @@ import builtins
 import threading
 from collections.abc import Callable, Coroutine, Iterator
 from types import TracebackType
-from typing import Any, TypeVar
+from typing import TYPE_CHECKING, Any, TypeVar
 
 from orchestrator.cluster.host.loop import create_event_loop
 from orchestrator.embedding.fields import Fields
@@ -22,6 +22,9 @@ from orchestrator.embedding.virtual_time.guest import Guest
 from orchestrator.embedding.watching import WatchEvent
 from orchestrator.embedding.webhooks import WebhookServing
 from orchestrator.kubelet.runtime.behaviour import Rule
+
+if TYPE_CHECKING:
+    from orchestrator.embedding.forks.recorded import Skipped
 
 T = TypeVar("T")
 
@@ -96,6 +99,12 @@ class BlockingCluster:
         """A copy of the cluster that runs in its own thread: ``with cluster.fork() as copy``."""
         source: Any = self.cluster  # This is a ``Cluster``; importing that class here would be circular.
         return BlockingCluster(self.call(source.copier(at, serve=serve)))
+
+    @property
+    def skipped(self) -> builtins.list[Skipped]:
+        """What could not be copied, each with the reason. Only for a copy that ``fork`` has made."""
+        copy: Any = self.cluster
+        return list(copy.skipped)
 
     def changes(self, within: float = 600.0) -> builtins.list[str]:
         """What became of the pods of each workload. Only for a copy that ``fork`` has made."""

@@ -190,6 +190,7 @@ class Cluster(ClusterVerbs):
             dump = decode_store_objects((await PastStoreClient(source, at).range("")).values)
         now = datetime.fromtimestamp(self.system.clock.time(), UTC)
         shared_options: dict[str, Any] = {"namespace": self.namespace, "service_cidr": self.config.service_cidr}
+        shared_options["load_balancer_addresses"] = self.config.load_balancer_addresses
         shared_options |= {name: self.config.apiserver.get(flag, "") for flag, name in ARGUMENTS_BY_FLAG.items()}
         return partial(
             Fork, dump, self._rules, begin=now, serve=serve, scheduler=self.config.scheduler, **shared_options

@@ -111,15 +111,19 @@ def test_code_without_an_event_loop_forks_too() -> None:
         cluster.apply(WEB)
         cluster.wait("deployment/web", "Available")
         with cluster.fork() as copy:
+            assert copy.skipped == []
             copy.apply(workload(more="replicas: 4"))
             assert copy.changes()[0].startswith("deployment default/web: 4 ready, 3 before")
         assert len(cluster.list("pods")) == 3
 
 
-async def test_a_rollout_in_progress_is_reported_as_not_copied() -> None:
-    async with Cluster(nodes=1, clock="virtual") as cluster:
+async def test_a_rollout_in_progress_is_copied_or_reported() -> None:
+    async with Cluster(nodes=2, clock="virtual") as cluster:
         for container in ("env: []", "envFrom: [{secretRef: {name: missing}}]"):
             await cluster.apply(workload(container=container))
+            await cluster.apply(workload("DaemonSet", container=container).replace("web", "agent"))
             await cluster.advance(seconds=10)
         async with cluster.fork() as copy:
-            assert [skipped.what for skipped in copy.skipped] == ["the rollout of deployment default/web"]
+            assert [skipped.what for skipped in copy.skipped] == ["the rollout of daemonset default/agent"]
+            assert len(await copy.list("pods", app="web")) == len(await cluster.list("pods", app="web")) > 1
+            assert len({item.metadata.labels["pod-template-hash"] for item in await copy.list("pods", app="web")}) == 2

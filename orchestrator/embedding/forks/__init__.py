@@ -1,5 +1,6 @@
 """Copies of other clusters, for experiments such as ``podium fork``.
 
-In reading order: ``recorded`` (restores a dump or replays an audit log), ``forking`` (keeps pods on their nodes, and
-compares the cluster before and after), ``devices`` (keeps the allocations of ResourceClaims).
+In reading order: ``recorded`` (restores a dump or replays an audit log), ``restoring`` (copies every object, and
+keeps pods on their nodes), ``inventory`` (what a copy must have), ``stored`` (writes what no request can set),
+``devices`` (keeps the allocations of ResourceClaims), ``forking`` (compares the copy before and after).
 """

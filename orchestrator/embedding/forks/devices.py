@@ -24,8 +24,6 @@ PodUids = dict[tuple[str, str], str]
 async def restore_allocations(cluster: ClusterVerbs, claims: Iterable[Object]) -> list[Skipped]:
     """Restore the claims' allocations. Call it after restoring pods and before ResourceSlices, so the scheduler cannot
     allocate yet.
-
-    The claims of pods that the copy creates anew, such as those of a Job, are left to the scheduler.
     """
     allocated = [claim for claim in claims if (claim.get("status") or {}).get("allocation")]
     if not allocated:

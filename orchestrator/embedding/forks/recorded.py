@@ -45,6 +45,7 @@ DEPENDENCY_KINDS = (
     "Secret",
     "ResourceQuota",
     "LimitRange",
+    "PersistentVolume",
 )
 """Kinds that others depend on, in the order in which they are applied."""
 WRITE_VERBS = ("create", "update", "patch", "delete", "deletecollection")
@@ -64,9 +65,16 @@ def load(path: str | Path) -> list[Object]:
 
 def select_user_objects(dump: Iterable[Object]) -> list[Object]:
     """The objects of a dump that users created, cleaned and in an order in which they can be applied. Pure."""
-    cleaned = [strip_generated_fields(obj) for obj in dump if _is_user_object(obj)]
+    return sort_by_dependency(strip_generated_fields(obj) for obj in dump if _is_user_object(obj))
+
+
+def sort_by_dependency(objects: Iterable[Object]) -> list[Object]:
     rank = {kind: number for number, kind in enumerate(DEPENDENCY_KINDS)}
-    return sorted(cleaned, key=lambda obj: rank.get(obj["kind"], len(DEPENDENCY_KINDS)))
+    return sorted(objects, key=lambda obj: rank.get(obj["kind"], len(DEPENDENCY_KINDS)))
+
+
+def format_title(obj: Object) -> str:
+    return f"{obj['kind']} {obj['metadata'].get('namespace', '')}/{obj['metadata']['name']}"
 
 
 def _is_user_object(obj: Object) -> bool:
@@ -135,9 +143,14 @@ async def restore(cluster: ClusterVerbs, dump: Iterable[Object]) -> list[Skipped
 
     Returns what was left out, and why.
     """
+    return await apply_objects(cluster, select_user_objects(dump))
+
+
+async def apply_objects(cluster: ClusterVerbs, objects: Iterable[Object]) -> list[Skipped]:
+    """Apply the objects, and create their namespaces. Returns the objects that were refused."""
     skipped = []
     known = {obj["metadata"]["name"] for obj in (await cluster.client.list(NAMESPACES)).objects()}
-    for obj in select_user_objects(dump):
+    for obj in objects:
         namespace = obj["metadata"].get("namespace")
         if namespace and namespace not in known:
             known.add(namespace)
@@ -150,7 +163,7 @@ async def restore(cluster: ClusterVerbs, dump: Iterable[Object]) -> list[Skipped
         try:
             await cluster.apply(obj)
         except (StatusError, LookupError) as error:
-            skipped.append(Skipped(f"{obj['kind']} {namespace or ''}/{obj['metadata']['name']}", str(error)))
+            skipped.append(Skipped(format_title(obj), str(error)))
     return skipped
 
 

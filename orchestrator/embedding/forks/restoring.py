@@ -1,0 +1,250 @@
+"""Restores all objects of a dump, with every pod on the node where it was.
+
+``recorded.restore`` lets the scheduler place all pods anew. Here objects are created without owners, and dependents
+come first: pods, then ReplicaSets and the other workloads that adopt the pods, then Deployments. At the end each object
+gets its owners back, and whatever the copy lacks is listed.
+"""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from collections.abc import Container, Iterable, Sequence
+
+from orchestrator.api.volumes import BIND_COMPLETED, BOUND_BY_CONTROLLER
+from orchestrator.apimachinery.encoded import Object
+from orchestrator.apimachinery.errors import StatusError
+from orchestrator.apimachinery.meta import controller_of
+from orchestrator.apiserver.storage import StoreClient
+from orchestrator.client.kinds import CONTROLLERREVISIONS, PODS
+from orchestrator.embedding.forks import stored
+from orchestrator.embedding.forks.devices import restore_allocations
+from orchestrator.embedding.forks.inventory import (
+    get_builtin_kind,
+    identify_object,
+    list_missing_objects,
+    select_copied_objects,
+)
+from orchestrator.embedding.forks.recorded import (
+    SERVER_FIELDS,
+    Skipped,
+    apply_objects,
+    format_title,
+    sort_by_dependency,
+    strip_generated_fields,
+)
+from orchestrator.embedding.unmet import is_ready
+from orchestrator.embedding.verbs import ClusterVerbs
+
+REVISED_KINDS = ("StatefulSet", "DaemonSet")
+"""Workloads whose pods carry a hash of the template, which differs between implementations of Kubernetes."""
+ADOPTING_KINDS = ("ResourceSlice", "ReplicaSet", "ReplicationController", *REVISED_KINDS)
+"""Kinds that are created right after the pods."""
+LATE_KINDS = ("Deployment", "CronJob", "HorizontalPodAutoscaler", "PodDisruptionBudget")
+"""Kinds that are created once the pods are ready, because their controllers act on the readiness or on the time."""
+RECORD_KINDS = ("ControllerRevision", "Event", "Lease")
+"""Kinds that are stored as they are, unless the copy has made an object of the same name."""
+ORDERED_KINDS = ("Node", "Job", "Pod", *ADOPTING_KINDS, *LATE_KINDS, *RECORD_KINDS)
+REVISION_LABEL = "controller-revision-hash"
+TOKEN_VOLUME = "kube-api-access-"
+"""The name prefix of the token volume that the API server adds to each pod."""
+TERMINAL_PHASES = ("Succeeded", "Failed")
+START_SECONDS = 30.0
+"""How long restored pods may take to become ready, besides the delays of their probes."""
+POLL_SECONDS = 5.0
+"""Interval between checks of pods that start, or whose node has no power."""
+WorkloadId = tuple[str, str, str]
+"""A kind, a namespace and a name."""
+
+
+async def restore_in_place(cluster: ClusterVerbs, dump: Iterable[Object]) -> list[Skipped]:
+    """Restore the objects of a dump. Returns what was left out, and why."""
+    everything = list(dump)
+    objects, storage = select_copied_objects(everything), StoreClient(cluster.store)
+    by_kind: dict[str, list[Object]] = defaultdict(list)
+    for obj in objects:
+        by_kind[get_builtin_kind(obj)].append(obj)
+
+    def select(*kinds: str) -> list[Object]:
+        return [obj for kind in kinds for obj in by_kind[kind]]
+
+    unordered = select(*(kind for kind in by_kind if kind not in ORDERED_KINDS))
+    with cluster._let_time_pass():
+        defaults = {key: _build_manifest(obj) for key, (_, obj) in (await stored.read_objects(storage)).items()}
+    changed = [obj for obj in unordered if defaults.get(identify_object(obj)) != _build_manifest(obj)]
+    skipped = await _create_objects(cluster, changed)
+    hashes = await _find_template_hashes(cluster, select(*REVISED_KINDS))
+    skipped += await _create_objects(cluster, select("Node"))
+    await cluster.settle()
+    jobs = [stored.replace_owners(job, {}) for job in select("Job")]
+    job_uids = {job["metadata"]["uid"]: job["metadata"]["uid"] for job in jobs}
+    with cluster._let_time_pass():
+        # A Job keeps its uid and its progress. The Job controller must ignore the Job until the pods exist.
+        await stored.put_objects(storage, ({**job, "spec": job["spec"] | {"managedBy": "podium/fork"}} for job in jobs))
+        pods = [_relabel_pod(stored.replace_owners(pod, job_uids), pod, hashes) for pod in select("Pod")]
+        await stored.put_objects(storage, filter(has_ended, pods))
+    skipped += await _create_pods(cluster, [pod for pod in pods if not has_ended(pod)])
+    claims = (obj for obj in everything if get_builtin_kind(obj) == "ResourceClaim")
+    skipped += await restore_allocations(cluster, claims)
+    skipped += await _create_objects(cluster, select(*ADOPTING_KINDS))
+    await _wait_for_original_readiness(cluster, pods)
+    with cluster._let_time_pass():
+        await stored.put_objects(storage, jobs, replace=True)
+    skipped += await _create_objects(cluster, select(*LATE_KINDS))
+    current_revisions = _list_current_revisions(select("ControllerRevision"))
+    objects = [obj for obj in objects if id(obj) not in current_revisions]
+    with cluster._let_time_pass():
+        uids = await stored.map_uids(storage, everything)
+        records = (_link_record(obj, uids) for obj in objects if get_builtin_kind(obj) in RECORD_KINDS)
+        await stored.put_objects(storage, records)
+        skipped += await stored.amend_copies(storage, objects, uids)
+        await cluster.settle()
+        missing = list_missing_objects(objects, await stored.read_objects(storage))
+    refused = {entry.what for entry in skipped}
+    return [*skipped, *(entry for entry in missing if entry.what not in refused), *_list_rollouts(select("Pod"))]
+
+
+def has_ended(pod: Object) -> bool:
+    """Whether the pod has finished or is terminating."""
+    return (pod.get("status") or {}).get("phase") in TERMINAL_PHASES or bool(pod["metadata"].get("deletionTimestamp"))
+
+
+async def _create_objects(cluster: ClusterVerbs, objects: Sequence[Object]) -> list[Skipped]:
+    volumes = {obj["metadata"]["name"] for obj in objects if get_builtin_kind(obj) == "PersistentVolume"}
+    manifests = sort_by_dependency(_build_manifest(obj, volumes) for obj in objects)
+    skipped = await apply_objects(cluster, manifests)
+    # The address of a Service may be outside the copy's range. Such a Service gets a new address.
+    refused = {entry.what for entry in skipped}
+    services = [obj for obj in manifests if get_builtin_kind(obj) == "Service" and format_title(obj) in refused]
+    retried = set(map(format_title, services))
+    skipped = [entry for entry in skipped if entry.what not in retried]
+    return skipped + await apply_objects(cluster, map(strip_generated_fields, services))
+
+
+def _build_manifest(obj: Object, volumes: Container[str] = ()) -> Object:
+    """The object as a request can create it. ``volumes`` are the names of the copy's PersistentVolumes."""
+    omitted = (*SERVER_FIELDS, "ownerReferences", "deletionTimestamp", "deletionGracePeriodSeconds")
+    meta = {name: value for name, value in obj["metadata"].items() if name not in omitted}
+    manifest = {name: value for name, value in obj.items() if name != "status"} | {"metadata": meta}
+    match get_builtin_kind(obj):
+        case "Node":
+            return strip_generated_fields({**obj, "metadata": meta})
+        case "PersistentVolume" if obj["spec"].get("claimRef") and obj.get("status", {}).get("phase") == "Bound":
+            claim = {name: obj["spec"]["claimRef"][name] for name in ("namespace", "name")}
+            return manifest | {"spec": obj["spec"] | {"claimRef": claim}}
+        case "PersistentVolumeClaim":
+            annotations = (meta.get("annotations") or {}).items()
+            meta["annotations"] = {
+                name: value for name, value in annotations if name not in (BIND_COMPLETED, BOUND_BY_CONTROLLER)
+            }
+            return manifest if obj["spec"].get("volumeName") in volumes else strip_generated_fields(manifest)
+        case _:
+            return manifest
+
+
+async def _find_template_hashes(cluster: ClusterVerbs, workloads: Sequence[Object]) -> dict[WorkloadId, str]:
+    """The value of ``REVISION_LABEL`` for each workload's template, from a trial run without replicas and nodes."""
+    trials = [_build_manifest(workload) for workload in workloads]
+    for trial in trials:
+        trial["metadata"].pop("finalizers", None)
+        if trial["kind"] == "StatefulSet":
+            trial["spec"] = trial["spec"] | {"replicas": 0}
+    refused = {entry.what for entry in await apply_objects(cluster, trials)}
+    await cluster.settle()
+    hashes = {}
+    for revision in (await cluster.client.list(CONTROLLERREVISIONS)).objects():
+        if workload_id := _identify_controller(revision):
+            hashes[workload_id] = revision["metadata"]["labels"].get(REVISION_LABEL, revision["metadata"]["name"])
+    for trial in (trial for trial in trials if format_title(trial) not in refused):
+        await cluster.delete(trial["kind"].lower(), trial["metadata"]["name"], namespace=trial["metadata"]["namespace"])
+    return hashes
+
+
+def _identify_controller(obj: Object) -> WorkloadId | None:
+    """The object's controller, if it is one of ``REVISED_KINDS``."""
+    owner = controller_of(obj["metadata"])
+    if owner is None or owner["kind"] not in REVISED_KINDS or owner["apiVersion"] != "apps/v1":
+        return None
+    return owner["kind"], obj["metadata"]["namespace"], owner["name"]
+
+
+def _relabel_pod(pod: Object, original: Object, hashes: dict[WorkloadId, str]) -> Object:
+    """The pod with the label by which the copy of its workload considers it up to date."""
+    workload_id = _identify_controller(original)
+    if workload_id is None or workload_id not in hashes:
+        return pod
+    labels = (pod["metadata"].get("labels") or {}) | {REVISION_LABEL: hashes[workload_id]}
+    return {**pod, "metadata": pod["metadata"] | {"labels": labels}}
+
+
+async def _create_pods(cluster: ClusterVerbs, pods: Sequence[Object]) -> list[Skipped]:
+    skipped = []
+    # Pending pods come last, or the scheduler would give them the room of the others.
+    for pod in sorted(pods, key=lambda pod: not pod["spec"].get("nodeName")):
+        manifest = strip_generated_fields(pod) | {"spec": _remove_token_volume(pod["spec"])}
+        try:
+            await cluster.client.create(PODS, manifest, pod["metadata"]["namespace"])
+        except StatusError as error:
+            skipped.append(Skipped(format_title(pod), str(error)))
+    return skipped
+
+
+def _remove_token_volume(spec: Object) -> Object:
+    """A pod's spec, including its node, without the token volume that the new API server adds itself."""
+
+    def drop_token(volumes: Sequence[Object] | None) -> list[Object]:
+        return [volume for volume in volumes or () if not volume["name"].startswith(TOKEN_VOLUME)]
+
+    cleaned = {**spec, "volumes": drop_token(spec.get("volumes"))}
+    for part in ("containers", "initContainers"):
+        if part in spec:
+            cleaned[part] = [
+                {**container, "volumeMounts": drop_token(container.get("volumeMounts"))} for container in spec[part]
+            ]
+    return cleaned
+
+
+async def _wait_for_original_readiness(cluster: ClusterVerbs, pods: Sequence[Object]) -> None:
+    """Wait for the pods that are ready in the original: probes and mounts take their time."""
+    await cluster.settle()
+    ready = {format_title(pod): pod for pod in pods if is_ready(pod)}
+    end = cluster.age() + START_SECONDS + max(map(sum_probe_delays, ready.values()), default=0)
+    while cluster.age() < end:
+        copies = (await cluster.client.list(PODS)).objects()
+        if all(is_ready(pod) or has_ended(pod) for pod in copies if format_title({**pod, "kind": "Pod"}) in ready):
+            return
+        await cluster.advance(POLL_SECONDS)
+
+
+def sum_probe_delays(pod: Object) -> int:
+    """The longest time for which ``initialDelaySeconds`` can keep the pod from being ready."""
+    containers = (*(pod["spec"].get("initContainers") or ()), *pod["spec"]["containers"])
+    probes = (container.get(kind) or {} for container in containers for kind in ("startupProbe", "readinessProbe"))
+    return sum(probe.get("initialDelaySeconds", 0) for probe in probes)
+
+
+def _list_current_revisions(revisions: Iterable[Object]) -> set[int]:
+    """The ``id`` of each workload's newest ControllerRevision, which the copy has created under its own hash."""
+    ordered = sorted(revisions, key=lambda revision: revision["revision"])
+    newest = {_identify_controller(revision): id(revision) for revision in ordered}
+    return {revision_id for workload_id, revision_id in newest.items() if workload_id is not None}
+
+
+def _link_record(record: Object, uids: dict[str, str]) -> Object:
+    """The record with references to the copies of its owners and, for an Event, of its subject."""
+    subject = record.get("involvedObject") or {}
+    if subject.get("uid") in uids:
+        record = {**record, "involvedObject": {**subject, "uid": uids[subject["uid"]]}}
+    return stored.replace_owners(record, uids)
+
+
+def _list_rollouts(pods: Iterable[Object]) -> list[Skipped]:
+    """The StatefulSets and DaemonSets whose pods have different templates."""
+    hashes: dict[WorkloadId, set[str | None]] = defaultdict(set)
+    for pod in pods:
+        if (workload_id := _identify_controller(pod)) and not has_ended(pod):
+            hashes[workload_id].add((pod["metadata"].get("labels") or {}).get(REVISION_LABEL))
+    return [
+        Skipped(f"the rollout of {kind.lower()} {namespace}/{name}", "the copy treats all its pods as up to date")
+        for (kind, namespace, name), values in hashes.items()
+        if len(values) > 1
+    ]
