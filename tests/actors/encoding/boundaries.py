@@ -14,6 +14,10 @@ class Recall(Ask[list[str]]):
     """Describe the stored field, the replayed event and the delivered reminder."""
 
 
+class CountApplied(Ask[int]):
+    """Count the events that this instance has applied."""
+
+
 def define(name, base, annotations, **members):
     namespace = {"__module__": __name__, "__annotations__": annotations, **members}
     return types.new_class(name, (base,), exec_body=lambda body: body.update(namespace))
@@ -40,18 +44,25 @@ def define_types(seed):
         field: Durable[list[annotation]]
         events: Durable[list[str]]
         reminders: Durable[list[str]]
+        applied = 0
 
         def apply(self, recorded: event) -> None:
+            self.applied += 1
             self.events.append(describe(recorded.value))
 
         async def receive(self, message: Any) -> Any:
             if isinstance(message, note):
                 self.reminders.append(describe(message.value))
+            elif isinstance(message, CountApplied):
+                return self.applied
             elif isinstance(message, Recall):
                 return [*map(describe, self.field), *self.events, *self.reminders]
             elif message.how == "field":
                 self.field.append(message.value)
                 self.context.remind("note", 60.0, note(message.value))
+            elif message.how == "remind and stop":  # The next instance gets the reminder from the store.
+                self.context.remind("note", 0.0, note(message.value))
+                self.context.stop()
             else:
                 self.context.record(event(message.value))
             return getattr(message, "value", None)
@@ -65,3 +76,7 @@ async def reply(value):
 
 def create_echoer(seed):
     return define_types(seed).Echoer()
+
+
+def create_keeper(seed):
+    return define_types(seed).Keeper()

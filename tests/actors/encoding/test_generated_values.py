@@ -6,7 +6,7 @@ import pytest
 
 from actors import Job, Jobs, System, child, submit
 from actors.testing import MemoryStore
-from tests.actors.encoding.boundaries import Recall, create_echoer, define_types
+from tests.actors.encoding.boundaries import CountApplied, Recall, create_echoer, create_keeper, define_types
 from tests.actors.encoding.samples import LEAVES, describe, draw_typed_value
 
 SEEDS = range(6 * len(LEAVES))
@@ -59,4 +59,29 @@ async def test_values_cross_to_another_process_and_back_whole(warnings):
                 return await (await submit(jobs, message)).result()
 
             await assert_echoed(run_job, seed)
+    assert warnings == []
+
+
+@pytest.mark.slow
+@pytest.mark.real_loop
+async def test_state_events_and_reminders_that_one_process_stores_are_whole_in_another(warnings):
+    """SEMANTICS 22.10, 22.15, 25.1"""
+
+    async def store_and_recall(seed, writer, reader):
+        classes, (_, value), name = define_types(seed), draw_typed_value(seed), f"keeper-{seed}-{bool(writer)}"
+        keeper = await system.spawn(create_keeper, seed, name=name, **writer)
+        for how in ("field", "event", "remind and stop"):
+            await keeper.ask(classes.Echo(value, how))
+        await system.stop_actor(keeper)
+        keeper = await system.spawn(create_keeper, seed, name=name, **reader)
+        while len(recalled := await keeper.ask(Recall())) < 3:
+            continue
+        assert recalled == [describe(value)] * 3, f"seed {seed}"
+        assert await keeper.ask(CountApplied()) == 1, "the reader replays the event"
+
+    async with System("main", store=MemoryStore()) as system:
+        await system.spawn_node("worker")
+        for seed in SEEDS[: 3 * len(LEAVES)]:
+            await store_and_recall(seed, {"node": "worker"}, {})
+            await store_and_recall(seed, {}, {"node": "worker"})
     assert warnings == []
