@@ -50,6 +50,8 @@ def encode_custom_value(value: Any) -> Any:
 def decode_custom_value(annotation: Any, data: Any) -> Any:
     """Convert ``data`` to a value of the annotated type. msgspec rejects a result of any other type."""
     cls = get_origin(annotation) or annotation
+    if type(data) is cls and cls not in _decoders:  # A supplement has restored the value.
+        return data
     if cls in _decoders:
         return _decoders[cls](data)
     if is_pydantic_model(cls):
@@ -71,7 +73,7 @@ def decode_stored_value(annotation: Any, data: Any) -> Any:
 
 def find_registered_base(cls: type) -> type | None:
     """The registered class whose functions convert instances of ``cls``, if any."""
-    for base in cls.__mro__:
+    for base in cls.__mro__ if _encoders else ():
         if base in _encoders:
             return base
     return None
@@ -98,4 +100,4 @@ def is_record(cls: type) -> bool:
 def is_pydantic_model(cls: Any) -> bool:
     """Whether ``cls`` is a subclass of ``pydantic.BaseModel``. This function does not import pydantic."""
     module = sys.modules.get("pydantic.main")
-    return module is not None and isinstance(cls, type) and issubclass(cls, module.BaseModel)
+    return module is not None and isinstance(cls, type(module.BaseModel))  # faster than ``issubclass`` of an ABC

@@ -147,7 +147,7 @@ class ExactWriter:
         name, signatures = self._name_class(cls), compute_field_signatures(cls)
         values = {key: value for key, value in vars(model).items() if key in signatures}
         groups = (values, model.__pydantic_extra__ or {}, model.__pydantic_private__ or {})
-        written = [self._write_attributes(group) for group in groups]
+        written = [self._write_attributes(group) if group else {} for group in groups]
         complete = list(map(len, written)) == list(map(len, groups)) and not has_undeclared_attributes(model)
         self.complete &= complete
         scalars = plain if isinstance(plain, dict) else {}
@@ -215,9 +215,9 @@ class ExactReader:
         if not isinstance(data, list):
             return data
         try:
-            tag, *parts = data
+            tag = data[0]
             if tag in FORMS:
-                return FORMS[tag].join(*map(self.read, parts))
+                return FORMS[tag].join(*[self.read(part) if type(part) is list else part for part in data[1:]])
             return self._read_model(ModelData(*data), plain) if tag == "model" else self._read_instance(*data)
         except Inexact:
             raise

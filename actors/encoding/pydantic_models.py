@@ -35,13 +35,14 @@ VALIDATOR_ERRORS = ("value_error", "assertion_error", "datetime_future", "date_f
 """The kinds of pydantic's errors that the passing of time can cause."""
 SECRET_TYPES = (Secret, SecretStr, SecretBytes)
 
+_SCALARS = frozenset((type(None), bool, int, float, str, bytes))
 _any_adapter: TypeAdapter[Any] = TypeAdapter(Any)
 
 
 def dump_model(model: BaseModel, registered_types: tuple[type, ...]) -> Any:
     """Convert ``model`` to data that msgspec can encode. Values of ``registered_types`` are left to their encoders."""
     data = _convert_values(model.model_dump(by_alias=False, round_trip=True, warnings=False), registered_types)
-    unset_names = sorted(type(model).model_fields.keys() - model.model_fields_set)
+    unset_names = sorted(type(model).__pydantic_fields__.keys() - model.model_fields_set)
     if unset_names and isinstance(data, dict) and not isinstance(model, RootModel):
         data[UNSET_KEY] = unset_names
     return data
@@ -120,6 +121,8 @@ def create_model(cls: type[BaseModel], values: dict[str, Any], private_names: se
 def has_undeclared_attributes(model: BaseModel) -> bool:
     """Whether a validator or hook has added attributes to ``model``, which only validation would add again."""
     cls = type(model)
+    if vars(model).keys() == cls.__pydantic_fields__.keys():
+        return False
     names = vars(model).keys() - cls.__pydantic_fields__.keys() - {"__pydantic_private__"}
     return any(not isinstance(getattr(cls, name, None), cached_property) for name in names)
 
@@ -140,16 +143,18 @@ def find_adapter(cls: type) -> TypeAdapter[Any] | None:
 
 def _convert_values(value: Any, registered_types: tuple[type, ...]) -> Any:
     """Replace the values that only pydantic can serialize, such as URLs, paths and secrets."""
-    if value is None or isinstance(value, (str, int, float, bytes, *registered_types)):
+    if type(value) in _SCALARS:
+        return value
+    if isinstance(value, (str, int, float, bytes, *registered_types)):
         return value
     if isinstance(value, dict):
         return {
-            key if isinstance(key, tuple) else _convert_values(key, registered_types): _convert_values(
-                item, registered_types
+            key if type(key) is str or isinstance(key, tuple) else _convert_values(key, registered_types): (
+                item if type(item) in _SCALARS else _convert_values(item, registered_types)
             )
             for key, item in value.items()
         }
-    if isinstance(value, list | tuple | set | frozenset):
+    if isinstance(value, (list, tuple, set, frozenset)):
         return [_convert_values(item, registered_types) for item in value]
     if isinstance(value, PurePath):
         return str(value)

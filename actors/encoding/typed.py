@@ -13,6 +13,7 @@ from collections.abc import Callable, Iterator
 from contextlib import suppress
 from datetime import UTC, datetime, time
 from functools import cached_property, lru_cache
+from itertools import chain
 from typing import Any, NamedTuple
 
 import msgspec
@@ -99,7 +100,8 @@ class TypedCodec:
 
     def encode_wrapped(self, value: Any) -> bytes:
         """Encode a reply or a durable field."""
-        return placement.wrap(*self.encode_parts(value))
+        plain, supplement = self.encode_parts(value)
+        return placement.wrap(plain, supplement) if supplement else plain
 
     def encode_embedded(self, value: Any) -> bytes:
         """Encode a message or an event, which earlier releases must be able to decode as a whole."""
@@ -114,7 +116,9 @@ class TypedCodec:
         return plain
 
     def _has_only_plain_times(self, value: Any) -> bool:
-        """A shortcut for the usual case: the times of a message are in its own fields, and are in UTC or naive."""
+        """A shortcut for the usual case: a time is the value or a field of the message, and is in UTC or naive."""
+        if type(value) is datetime:
+            return not _loses_zone(value)
         if self._supplemented_fields is None:
             return False
         for name in self._supplemented_fields:
@@ -141,7 +145,7 @@ class TypedCodec:
         for position, part in parts:
             data = plain_parts[position]
             try:
-                exact = writer.write(part) if isinstance(part, datetime | time) else writer.write_model(part, data)
+                exact = writer.write(part) if isinstance(part, _TIME_TYPES) else writer.write_model(part, data)
             except Inexact:
                 writer.complete = False
             else:
@@ -186,10 +190,12 @@ class TypedCodec:
     # Decoding
 
     def decode_wrapped(self, body: bytes) -> Any:
-        return self.decode_parts(*placement.unwrap(body))
+        plain, supplement = placement.unwrap(body)
+        return self.decode_parts(plain, supplement) if supplement else self.get_plain_decoder()(plain)
 
     def decode_message(self, body: bytes) -> Any:
-        return self.decode_parts(*placement.split_record(body))
+        plain, supplement = placement.split_record(body)
+        return self.decode_parts(plain, supplement) if supplement else self.get_plain_decoder()(plain)
 
     def decode_parts(self, plain: bytes, supplement: bytes) -> Any:
         """Raises ``msgspec.MsgspecError`` if the plain form does not fit the annotation."""
@@ -236,6 +242,7 @@ class _Custom:
         self.value = value
 
 
+_TIME_TYPES = (datetime, time)
 _KEPT_TYPES = (_Custom, datetime, time, bytes, bytearray, memoryview)
 
 
@@ -252,35 +259,40 @@ def _ignores_unknown_keys(cls: Any) -> bool:
 
 def _list_children(node: Any) -> list[Any] | tuple[Any, ...]:
     if isinstance(node, dict):
-        return [part for item in node.items() for part in item]
-    return node if isinstance(node, list | tuple) else ()
+        return list(chain.from_iterable(node.items()))
+    return node if isinstance(node, (list, tuple)) else ()
 
 
 def _iter_lossy_parts(node: Any, position: Position) -> Iterator[tuple[Position, Any]]:
     if isinstance(node, _Custom):
         if is_pydantic_model(type(node.value)) and find_registered_base(type(node.value)) is None:
             yield position, node.value
-    elif isinstance(node, datetime | time):
+    elif isinstance(node, _TIME_TYPES):
         if _loses_zone(node):
             yield position, node
     else:
         for index, child in enumerate(_list_children(node)):
-            if not isinstance(child, str | int | float):
+            if not isinstance(child, (str, int, float)):
                 yield from _iter_lossy_parts(child, (*position, index))
 
 
 def _find_parts(tree: Any, positions: list[Position]) -> dict[Position, Any]:
     """The data at those of ``positions`` that exist."""
+    if positions == [()]:
+        return {(): tree}
     children: dict[Position, Any] = {}
     parts = {}
     for position in positions:
         node = tree
-        with suppress(IndexError):
+        try:
             for depth, index in enumerate(position):
-                if position[:depth] not in children:
-                    children[position[:depth]] = _list_children(node)
-                node = children[position[:depth]][index]
-            parts[position] = node
+                parent = position[:depth]
+                if parent not in children:
+                    children[parent] = _list_children(node)
+                node = children[parent][index]
+        except IndexError:
+            continue
+        parts[position] = node
     return parts
 
 
