@@ -7,7 +7,7 @@ from collections.abc import Iterator
 
 from orchestrator.api.reason import format_names
 from orchestrator.apimachinery.encoded import Object
-from orchestrator.apimachinery.timestamps import parse_time
+from orchestrator.apimachinery.timestamps import format_short_duration, parse_time
 from orchestrator.client.kinds import PODS, SECRETS
 from orchestrator.diagnostics.search import RootCause, Search, is_missing, read_log, read_time
 from orchestrator.diagnostics.sources import explain_missing_source, iter_environment_sources, iter_volume_sources
@@ -37,6 +37,7 @@ LONGEST_LINE = 200
 HOOK_FAILED = "FailedPostStartHook"
 SETTLING_SECONDS, STABLE_SECONDS = 30.0, 600.0
 """The least and the most time that a container must run before its last failure no longer counts."""
+PULL_OUTCOMES = ("Pulled", "Failed", "UsingLocalImage")
 SETUP_EVENTS = ("FailedMount", "FailedAttachVolume", "FailedCreatePodSandBox", "FailedMapVolume")
 
 
@@ -64,6 +65,8 @@ def explain_not_running(pod: Object) -> Search[RootCause | None]:
         reason = waiting.get("reason", "")
         if reason in IMAGE_REASONS:
             return (yield from _explain_image_failure(pod, container, waiting))
+        if pull := (yield from _explain_running_pull(pod, container, status)):
+            return pull
         if reason in (
             "CrashLoopBackOff",
             "RunContainerError",
@@ -83,6 +86,27 @@ def explain_not_running(pod: Object) -> Search[RootCause | None]:
             return (yield from _explain_crash(pod, container, status, {}))
     has_started = any("waiting" not in (status.get("state") or {"waiting": {}}) for _, status in iter_containers(pod))
     return None if has_started else (yield from _explain_failed_setup(pod))
+
+
+def _explain_running_pull(pod: Object, container: Object, status: Object) -> Search[RootCause | None]:
+    """Explains a container whose image is being pulled: the Event ``Pulling`` has no outcome yet."""
+    state, name, image = status.get("state") or {}, container["name"], container.get("image", "")
+    if not state or "running" in state or pod["status"].get("phase") == "Failed":
+        return None
+    last_run = state.get("terminated") or (status.get("lastState") or {}).get("terminated") or {}
+    start = yield from find_latest_event(
+        pod, "Pulling", since=last_run.get("finishedAt") or "", container=name, prefixes=(f'Pulling image "{image}"',)
+    )
+    if start is None or (
+        yield from find_latest_event(pod, *PULL_OUTCOMES, since=event_timestamp(start), container=name)
+    ):
+        return None
+    duration = format_short_duration(max((yield from read_time()) - parse_time(event_timestamp(start)), 0))
+    return RootCause(
+        f"{object_title(PODS, pod)} waits while its node pulls the image {image} of container {name}, "
+        f"for {duration} so far",
+        "Wait. If that is too long for the size of the image, check the connection of the node to the registry.",
+    )
 
 
 def _explain_failed_setup(pod: Object) -> Search[RootCause | None]:

@@ -4,12 +4,15 @@ It holds a ``PodState`` for each pod and can rebuild all of them from the API se
 lists the pods, adopts running containers and removes orphans. ``PodWorker`` brings each pod to its specified state, in
 a task that lives while the pod needs work, or within the actor's handler if the runtime does no I/O. The seeded
 simulation runs both ways. Statuses are written in batches.
+
+If the runtime does I/O, the handler waits neither for the runtime nor for the API server. Heartbeats and the removal of
+orphans have their own tasks, and the work of the pod watch runs in tasks that take turns.
 """
 
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Awaitable, Callable
+from collections.abc import Awaitable, Callable, Coroutine
 from functools import partial
 from typing import TYPE_CHECKING, Any, NamedTuple
 
@@ -28,6 +31,7 @@ from orchestrator.kubelet.admission import check_admission
 from orchestrator.kubelet.eviction.pressure import find_pressure_rejection
 from orchestrator.kubelet.garbage.cleanup import POD_REMOVAL
 from orchestrator.kubelet.garbage.collector import ImageCollector, create_image_provider
+from orchestrator.kubelet.garbage.orphans import OrphanRemover
 from orchestrator.kubelet.messages import (
     CheckWatch,
     Describe,
@@ -50,6 +54,7 @@ from orchestrator.kubelet.node.objects import STATUS_HEARTBEATS, NodeConfig
 from orchestrator.kubelet.node.registrations import RegistrationLimiter
 from orchestrator.kubelet.node.reporter import NodeReporter
 from orchestrator.kubelet.node.shutdown import SHUTDOWN_REJECTION, NodeShutdown
+from orchestrator.kubelet.node.watchdog import RuntimeWatchdog
 from orchestrator.kubelet.node_fit import NodeFitChecker, is_new, needs_fit_check
 from orchestrator.kubelet.node_requests import NodeRequestHandler
 from orchestrator.kubelet.pods.archive import ContainerArchive
@@ -115,6 +120,9 @@ class Kubelet(Reflector):
     _static: StaticPodManager | None = None
     _housekeeping: Housekeeping | None = None
     _shutdown: NodeShutdown | None = None
+    _orphans: OrphanRemover | None = None
+    _watch_turns: asyncio.Lock | None = None
+    """Orders the work of the pod watch. None if the handler does that work itself."""
     _heartbeat_in_flight = False
 
     def __init__(
@@ -160,6 +168,11 @@ class Kubelet(Reflector):
     async def start(self) -> None:
         self._node = NodeReporter(self._client, self._config, self._runtime, self._clock or self.context.clock)
         await self._runtime.start(self._request_pod_sync)
+        if self._runtime.does_io:
+            self._watch_turns = asyncio.Lock()
+            self._orphans = self._create_orphan_remover()
+            self._node.watchdog = RuntimeWatchdog(self._runtime, self.context.clock)
+            self.context.task(self._node.watchdog.run(), "runtime watchdog")
         if isinstance(self._volume_manager, DeviceProvider) and self._volume_manager.devices is not None:
             await self._volume_manager.devices.open()
             self._node.devices = self._volume_manager.devices
@@ -209,7 +222,7 @@ class Kubelet(Reflector):
             images=create_image_provider(self._runtime, self._images),
             max_restart_seconds=self._config.settings.max_restart_seconds,
         )
-        pod_worker = PodWorker(self._runtime, executor, probes, writer, clock, self._archive)
+        pod_worker = PodWorker(self._runtime, executor, probes, writer, clock, self._archive, spawn=spawn)
         placement = NodeFitChecker(self._client, self._config.name, clock)
         return PodSubsystems(pod_worker, writer, WakeQueue(clock, self._send_wake), resizer, placement)
 
@@ -218,7 +231,7 @@ class Kubelet(Reflector):
 
     async def receive(self, message: KubeletRequest | KubeletSignal | ReflectorMessage) -> Any:
         match message:
-            case Changes():
+            case Changes() if self._watch_turns is None:
                 await self._handle_watch_frame(message)
             case PodChanged(uid=uid):
                 await self._sync_pods([self._pod_states[uid]] if uid in self._pod_states else [])
@@ -229,31 +242,43 @@ class Kubelet(Reflector):
             case ManifestsChanged():
                 await self._sync_pods(self._admit_static_changes())
             case FindOrphans():
-                await self._try_remove_orphans(set())
+                await self._run_apart(self._try_remove_orphans(set()), "orphan removal")
             case Heartbeat():
                 await self._handle_heartbeat()
             case CheckWatch():
-                await self._reopen_if_silent()
+                await self._run_in_turn(self._reopen_if_silent)
             case HeartbeatFinished(regained=regained):
                 self._heartbeat_in_flight = False
                 await self._after_heartbeat(regained=regained)
-            case Register() if self._can_requests_hang():
-                self.context.task(self._register_node(), "registration")
             case Register():
-                await self._register_node()
+                await self._run_apart(self._register_node(), "registration")
             case StopPods(seconds=seconds):
                 return await self._stop_pods(seconds)
             case ShutDown():
                 return await self._advance_shutdown()
             case Describe():
                 return self._build_status()
-            case OpenWatch() if self._node.silent and self._can_requests_hang():
+            case OpenWatch() if self._node.silent and self._runtime.does_io:
                 self.context.send_after(WAIT_SECONDS, message)
-            case OpenWatch() | WatchEnded() | Down() | ReceiveTimeout():
-                await super().receive(message)
+            case Changes() | OpenWatch() | WatchEnded() | Down() | ReceiveTimeout():
+                await self._run_in_turn(partial(super().receive, message))
             case _:
                 return await self._create_request_handler().handle_request(message, self._wall_time())
         return None
+
+    async def _run_apart(self, work: Coroutine[Any, Any, None], name: str) -> None:
+        """Run work that calls the runtime or the API server: in a task if the runtime does I/O, otherwise at once."""
+        if self._runtime.does_io:
+            self.context.task(work, name)
+        else:
+            await work
+
+    async def _run_in_turn(self, work: Callable[[], Awaitable[object]]) -> None:
+        """Like ``_run_apart`` for the work of the pod watch, which begins when all earlier work has ended."""
+        if self._watch_turns is None:
+            await work()
+        else:
+            self.context.task(_run_with_lock(self._watch_turns, work), "pod watch")
 
     def _create_request_handler(self) -> NodeRequestHandler:
         terminations = None if self._pod_services is None else self._pod_services.pod_worker.terminations
@@ -314,14 +339,6 @@ class Kubelet(Reflector):
 
     # The Node and Lease objects
 
-    def _can_requests_hang(self) -> bool:
-        """Whether API requests can hang until their timeout.
-
-        If so, the message handler does not await them, because containers must be restarted and probed while the API
-        server is unreachable.
-        """
-        return self._runtime.does_io and self._client.transport.may_fall_silent
-
     async def _register_node(self) -> None:
         try:
             await self._try_register()
@@ -340,7 +357,7 @@ class Kubelet(Reflector):
         self._heartbeats.join(self.context.ref, self.context.random.randrange(self._config.heartbeat_slots))
         if self._listed:
             return
-        if self._can_requests_hang():
+        if self._runtime.does_io:
             self.context.ref.tell_nowait(OpenWatch(self._attempt))
         else:
             await self._list_and_watch()
@@ -349,7 +366,7 @@ class Kubelet(Reflector):
         if not self._node.uid:
             try:
                 await self._node.register()
-            except (StatusError, TransportError) as failure:
+            except (StatusError, TransportError, RuntimeFailure) as failure:
                 log.warning("the node could not register", node=self._config.name, reason=str(failure))
             return
         await self._node.report_status()
@@ -368,7 +385,7 @@ class Kubelet(Reflector):
         self._wall_time()  # This reports a jump of a clock that the monitor does not poll.
         if skipped := self._node.skip_pause(get_keep_alives(self.context.system).resumed_at):
             self._heartbeat_count = min(self._heartbeat_count % STATUS_HEARTBEATS + skipped, STATUS_HEARTBEATS - 1)
-        if not self._can_requests_hang():
+        if not self._runtime.does_io:
             await self._after_heartbeat(regained=await self._node.heartbeat())
             self._heartbeats.record_heartbeat(self.context.ref, self._config.name if self._is_idle() else "")
         elif not self._heartbeat_in_flight:
@@ -384,19 +401,19 @@ class Kubelet(Reflector):
         self.context.ref.tell_nowait(HeartbeatFinished(await self._node.heartbeat()))
 
     async def _after_heartbeat(self, *, regained: bool) -> None:
-        if self._node.silent and self._can_requests_hang():
+        if self._node.silent and self._runtime.does_io:
             return
         if regained:
             # Frames may have been lost during the outage, and the watch may be dead.
-            await self._reopen_watch("the API server is reached again")
+            await self._run_in_turn(partial(self._reopen_watch, "the API server is reached again"))
         elif self._is_silent():
             # The check goes through the mailbox, behind frames that arrived during the heartbeat, which may be slow.
             self.context.ref.tell_nowait(CheckWatch())
-        if self._resizing:
-            await self._sync_with_resizes([])
+        if self._resizing and not (self._watch_turns is not None and self._watch_turns.locked()):
+            await self._run_in_turn(partial(self._sync_changed_pods, []))
         self._heartbeat_count += 1
         if self._heartbeat_count % STATUS_HEARTBEATS == 0:
-            await self._report_node_status()
+            await self._run_apart(self._report_node_status(), "node status")
 
     # Static pods
 
@@ -419,7 +436,7 @@ class Kubelet(Reflector):
         static = self._get_static_pods()
         await static.start(manifests, self._runtime)
         try:
-            await self._remove_orphans(static.is_outdated)
+            await (self._orphans or self._create_orphan_remover()).remove_orphans(static.is_outdated)
         except RuntimeFailure as failure:
             log.warning("old static pods were not removed", node=self._config.name, reason=failure.message)
         await self._sync_pods(self._admit_static_changes())
@@ -457,8 +474,8 @@ class Kubelet(Reflector):
             if pod_state.uid not in listed_uids and not pod_state.static:
                 pod_state.observed.object_deleted = True
                 touched.append(pod_state)
-        await self._try_remove_orphans(listed_uids)
-        await (self._sync_with_resizes(touched) if self._resizing else self._sync_pods(touched))
+        await self._run_apart(self._try_remove_orphans(listed_uids), "orphan removal")
+        await self._sync_changed_pods(touched)
 
     def _prepare_for_listed_object(self, pod_state: PodState, *, is_deleting: bool) -> None:
         """Let a listed object replace what the kubelet holds even if it is older, because the state has gone back."""
@@ -471,7 +488,7 @@ class Kubelet(Reflector):
 
     async def _try_remove_orphans(self, listed_uids: set[str]) -> None:
         try:
-            await self._remove_orphans(lambda uid: uid not in listed_uids)
+            await (self._orphans or self._create_orphan_remover()).remove_orphans(lambda uid: uid not in listed_uids)
         except RuntimeFailure as failure:
             log.warning("orphans were not removed", node=self._config.name, reason=failure.message)
             POD_REMOVAL.report_failure(failure.message, subject=self._config.name)
@@ -479,18 +496,8 @@ class Kubelet(Reflector):
         else:
             POD_REMOVAL.report_success(subject=self._config.name)
 
-    async def _remove_orphans(self, is_orphan: Callable[[str], bool]) -> None:
-        """Remove pods from the runtime that neither the API server nor a manifest has."""
-        for runtime_pod in await self._runtime.pods():
-            if is_orphan(runtime_pod.uid) and runtime_pod.uid not in self._pod_states:
-                log.info("orphan removed", pod=f"{runtime_pod.namespace}/{runtime_pod.name}", uid=runtime_pod.uid)
-                await self._runtime.remove_pod(runtime_pod.uid)
-                await self._volume_manager.remove_volumes(runtime_pod.uid)
-        if isinstance(self._volume_manager, LocalVolumeManager):
-            # A pod has volumes before it has a sandbox, and still has them after its sandbox was removed.
-            for uid in await self._volume_manager.list_pod_uids():
-                if is_orphan(uid) and uid not in self._pod_states:
-                    await self._volume_manager.remove_volumes(uid)
+    def _create_orphan_remover(self) -> OrphanRemover:
+        return OrphanRemover(self._runtime, self._volume_manager, self._pod_states, self._request_pod_sync)
 
     def _apply_watch_events(self, events: list[Event]) -> Awaitable[None] | None:
         touched: dict[str, PodState] = {}
@@ -498,9 +505,7 @@ class Kubelet(Reflector):
             pod_state = self._apply_pod_event(event)
             if pod_state is not None:
                 touched[pod_state.uid] = pod_state
-        if self._resizing:
-            return self._sync_with_resizes(list(touched.values()))
-        return self._sync_pods(list(touched.values())) if touched else None
+        return self._sync_changed_pods(list(touched.values())) if touched or self._resizing else None
 
     def _apply_pod_event(self, event: Event) -> PodState | None:
         if not event.deleted:
@@ -552,6 +557,7 @@ class Kubelet(Reflector):
             self._fail_pod(pod_state, verdict)
         elif not pod_state.static and needs_fit_check(pod, bound_here=self._runtime.does_io):
             self._unchecked.append(pod_state)
+            pod_state.syncing = True  # No other message may start the pod before its check.
         pod_state.observed.stop_by = self._stop_by
         self._pod_states[pod_state.uid] = pod_state
         if "containerStatuses" in pod.status:
@@ -564,11 +570,22 @@ class Kubelet(Reflector):
             self._resizing = True
             self._heartbeats.resume()  # A deferred resize is tried again with each heartbeat.
 
-    async def _sync_with_resizes(self, pod_states: list[PodState]) -> None:
-        """Drive these pods, and those whose resize the node grants now."""
-        settled = await self._get_pod_subsystems().resizer.decide_pending(self._pod_states)
-        self._resizing = any(pod_state.observed.resize is not None for pod_state in self._pod_states.values())
-        await self._sync_pods(list({pod_state.uid: pod_state for pod_state in (*pod_states, *settled)}.values()))
+    async def _sync_changed_pods(self, pod_states: list[PodState]) -> None:
+        """Sync these pods and those whose resize the node grants now, after rejecting the new pods that do not fit.
+
+        Both decisions may read the Node.
+        """
+        if self._resizing:
+            settled = await self._get_pod_subsystems().resizer.decide_pending(self._pod_states)
+            self._resizing = any(pod_state.observed.resize is not None for pod_state in self._pod_states.values())
+            pod_states = list({pod_state.uid: pod_state for pod_state in (*pod_states, *settled)}.values())
+        if self._unchecked:
+            new, self._unchecked = self._unchecked, []
+            for pod_state, verdict in await self._get_pod_subsystems().placement.find_rejections(new, self._pod_states):
+                self._fail_pod(pod_state, verdict)
+            for pod_state in new:
+                pod_state.syncing = False
+        await self._sync_pods(pod_states)
 
     def _fail_pod(self, pod_state: PodState, verdict: TerminationVerdict) -> None:
         pod_state.observed.verdict = verdict
@@ -621,17 +638,14 @@ class Kubelet(Reflector):
         if not pod_states:
             return
         services = self._get_pod_subsystems()
-        if self._unchecked:
-            new, self._unchecked = self._unchecked, []
-            for pod_state, verdict in await services.placement.find_rejections(new, self._pod_states):
-                self._fail_pod(pod_state, verdict)
         for pod_state in pod_states:
             if not self._runtime.does_io:
                 await services.pod_worker.sync_pod(pod_state)
                 services.wakes.schedule(pod_state)
             elif pod_state.syncing:
                 pod_state.needs_resync = True
-            else:
+                services.pod_worker.cancel_needless_pull(pod_state)
+            elif self._orphans is None or pod_state.uid not in self._orphans.removing:
                 pod_state.syncing = True
                 self.context.task(self._sync_until_settled(pod_state, services), f"pod {pod_state.title}")
         services.writer.flush_soon()
@@ -661,3 +675,8 @@ class Kubelet(Reflector):
             return False
         are_mirrors_written = self._static is None or self._static.mirrors.is_idle
         return are_mirrors_written and (self._pod_services is None or self._pod_services.writer.is_idle)
+
+
+async def _run_with_lock(lock: asyncio.Lock, work: Callable[[], Awaitable[object]]) -> None:
+    async with lock:
+        await work()

@@ -4,7 +4,9 @@ from __future__ import annotations
 
 import pytest
 
-from orchestrator.diagnostics.containers import LONGEST_LINE, pick_error_line, suggest_setup_remedy
+from orchestrator.apimachinery.timestamps import rfc3339
+from orchestrator.diagnostics.containers import LONGEST_LINE, explain_not_running, pick_error_line, suggest_setup_remedy
+from orchestrator.diagnostics.search import ReadTime, run_search
 
 
 @pytest.mark.parametrize(
@@ -19,6 +21,31 @@ from orchestrator.diagnostics.containers import LONGEST_LINE, pick_error_line, s
 )
 def test_the_last_line_that_speaks_of_trouble_is_quoted(log: str, line: str) -> None:
     assert pick_error_line(log) == line
+
+
+@pytest.mark.parametrize(
+    ("reasons", "image", "is_pulling"),
+    [
+        (["Pulling"], "big:1", True),
+        (["Failed", "Pulling"], "big:1", True),
+        (["Pulling", "Pulled"], "big:1", False),
+        (["Pulling"], "earlier:1", False),
+    ],
+)
+def test_a_pull_without_an_outcome_is_named_with_its_time(reasons: list[str], image: str, is_pulling: bool) -> None:
+    pod = {
+        "metadata": {"name": "web", "namespace": "default"},
+        "spec": {"containers": [{"name": "app", "image": "big:1"}]},
+        "status": {"containerStatuses": [{"name": "app", "state": {"waiting": {"reason": "ContainerCreating"}}}]},
+    }
+    event = {"message": f'Pulling image "{image}"', "involvedObject": {"fieldPath": "spec.containers{app}"}}
+    events = [
+        event | {"reason": reason, "lastTimestamp": rfc3339(1000 - len(reasons) + number)}
+        for number, reason in enumerate(reasons, 1)
+    ]
+    cause = run_search(explain_not_running(pod), lambda query: 1200 if isinstance(query, ReadTime) else events)
+    sentence = "pod/web waits while its node pulls the image big:1 of container app, for 3m20s so far"
+    assert (cause and cause.sentence) == (sentence if is_pulling else None)
 
 
 def test_a_long_line_is_cut() -> None:

@@ -52,10 +52,13 @@ def build_image(author: str) -> tuple[bytes, dict[str, bytes]]:
 
 
 @contextmanager
-def serve_registry(author: str = "", failures: Sequence[int] = ()) -> Iterator[str]:
+def serve_registry(
+    author: str = "", failures: Sequence[int] = (), full_speed: threading.Event | None = None
+) -> Iterator[str]:
     """Serve the image under every name. Yields the host and port. Another ``author`` gives it another id.
 
     While ``failures`` is not empty, its last entry is the status of the responses for manifests.
+    Until ``full_speed`` is set, responses are sent at about 5 KB/s.
     """
     manifest, blobs = build_image(author)
     allowed = f"Basic {base64.b64encode(f'{USER}:{PASSWORD}'.encode()).decode()}"
@@ -91,8 +94,10 @@ def serve_registry(author: str = "", failures: Sequence[int] = ()) -> Iterator[s
             for name, value in headers.items():
                 self.send_header(name, value)
             self.end_headers()
-            if body:
-                self.wfile.write(data)
+            remaining = memoryview(data if body else b"")
+            while remaining and full_speed is not None and not full_speed.wait(0.2):
+                remaining = remaining[self.wfile.write(remaining[:1024]) :]
+            self.wfile.write(remaining)
 
         def log_message(self, format: str, *args: object) -> None:
             """Tests print nothing."""

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import subprocess
+import threading
 from collections.abc import Iterator
 from pathlib import Path
 
@@ -51,6 +52,24 @@ def pod(name: str, image: str, secret: str = "") -> str:
 def test_a_pull_secret_of_the_pod_is_used(cluster: Daemon, host: str) -> None:
     cluster.apply(pod("own", f"{host}/team/own:1", "login"))
     cluster.kubectl("wait", "--for=condition=Ready", "pod/own", "--timeout=60s")
+
+
+def test_a_slow_pull_is_explained_and_ends_well(cluster: Daemon) -> None:
+    full_speed = threading.Event()
+    with serve_registry("slow", full_speed=full_speed) as host:
+        image = f"{host}/team/big:1"
+        login = (f"--docker-server={host}", f"--docker-username={USER}", f"--docker-password={PASSWORD}")
+        cluster.kubectl("create", "secret", "docker-registry", "slow", *login)
+        cluster.apply(pod("big", image, "slow"))
+        try:
+            cluster.kubectl("wait", "--for=condition=PodReadyToStartContainers", "pod/big", "--timeout=60s")
+            why = ("get", "--raw", "/podium/v1/why?path=/api/v1/namespaces/default/pods/big")
+            cluster.wait("the explanation", lambda: f"pulls the image {image} of" in cluster.kubectl(*why))
+        finally:
+            full_speed.set()
+        cluster.kubectl("wait", "--for=condition=Ready", "pod/big", "--timeout=60s")
+        cluster.kubectl("delete", "pod", "big")
+        subprocess.run(["docker", "image", "rm", "-f", image], capture_output=True)
 
 
 def test_without_it_the_registry_refuses_and_a_missing_secret_is_named(cluster: Daemon, host: str) -> None:

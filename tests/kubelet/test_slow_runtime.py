@@ -11,6 +11,7 @@ import pytest
 from orchestrator.client.kinds import NODES, PODS
 from orchestrator.client.nodes.usage import NodeStats
 from orchestrator.kubelet.node.skewed_clock import SkewedClock
+from orchestrator.kubelet.node.watchdog import UNUSED_POD_UID
 from orchestrator.kubelet.probes.prober import ProbeResult
 from orchestrator.kubelet.runtime.behaviour import Behaviour, Rule
 from orchestrator.kubelet.runtime.errors import RuntimeFailure
@@ -52,7 +53,7 @@ class SlowRuntime(SimulatedRuntime):
 
     async def observe(self, uid: str) -> RuntimePod | None:
         self._check()
-        self.observed += 1
+        self.observed += uid != UNUSED_POD_UID
         return await super().observe(uid)
 
     async def pods(self) -> list[RuntimePod]:

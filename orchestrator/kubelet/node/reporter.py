@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import asyncio
+from contextlib import suppress
 from sys import intern
 from typing import Any
 
@@ -27,8 +29,9 @@ from orchestrator.kubelet.node.objects import (
     build_node_status,
     lease_renewal_patch,
 )
+from orchestrator.kubelet.node.watchdog import RuntimeWatchdog
 from orchestrator.kubelet.runtime.errors import RuntimeFailure
-from orchestrator.kubelet.runtime.runtime import Runtime
+from orchestrator.kubelet.runtime.runtime import MachineInfo, Runtime
 
 REGISTRATION = BackgroundWork(
     "node-registration",
@@ -53,6 +56,8 @@ log = Log(name="orchestrator.kubelet")
 SILENCE_SECONDS = 2 * HEARTBEAT_SECONDS
 """After this long without a successful heartbeat the control plane may consider the node lost, so the next heartbeat
 also writes the status."""
+MACHINE_SECONDS = 2.0
+"""How long a status waits for the runtime to describe its machine. The previous description is then used."""
 
 
 class NodeReporter:
@@ -64,6 +69,7 @@ class NodeReporter:
             "_client",
             "_clock",
             "_has_status_failed",
+            "_machine",
             "has_lease",
             "_reported_runtime_error",
             "_renewed_at",
@@ -71,7 +77,7 @@ class NodeReporter:
             "_reported_device_version",
             "_had_outage",
         ),
-        *("_reported_pressure", "config", "devices", "pressure", "shutting_down", "silent", "uid"),
+        *("_reported_pressure", "config", "devices", "pressure", "shutting_down", "silent", "uid", "watchdog"),
     )
 
     def __init__(self, client: Client, config: NodeConfig, runtime: Runtime, clock: Clock) -> None:
@@ -79,6 +85,8 @@ class NodeReporter:
         self.config = config
         self._runtime = runtime
         self._clock = clock
+        self._machine: MachineInfo | None = None
+        self.watchdog: RuntimeWatchdog | None = None
         self.has_lease = False
         self._reported_runtime_error = ""
         # The runtime's problem as last written to the node's status.
@@ -108,8 +116,20 @@ class NodeReporter:
             raise
         REGISTRATION.report_success(subject=self.config.name)
 
+    async def _read_machine(self) -> MachineInfo:
+        if self._machine is None or not self._runtime.does_io:
+            self._machine = await self._runtime.machine()
+        else:
+            with suppress(TimeoutError, RuntimeFailure):
+                async with asyncio.timeout(MACHINE_SECONDS):
+                    self._machine = await self._runtime.machine()
+        return self._machine
+
+    def _get_runtime_problem(self) -> str:
+        return self._runtime.problem or ("" if self.watchdog is None else self.watchdog.problem)
+
     async def _write_node(self) -> None:
-        machine = await self._runtime.machine()
+        machine = await self._read_machine()
         node = build_node(self.config, machine, self._clock.time())
         created = None if self.config.adopted else await self._create_node(node)
         stored = created or await self._take_over_node(node["metadata"]["labels"])
@@ -137,8 +157,8 @@ class NodeReporter:
         return await self._client.patch(NODES, self.config.name, document={"metadata": {"labels": missing}})
 
     async def _write_status(self, before: dict[str, Any] | None) -> None:
-        machine = await self._runtime.machine()
-        self._reported_runtime_error = self._runtime.problem
+        machine = await self._read_machine()
+        self._reported_runtime_error = self._get_runtime_problem()
         config = self.config
         if self.devices is not None:
             self._reported_device_version, (capacity, usable) = (
@@ -179,7 +199,7 @@ class NodeReporter:
         silence, self._renewed_at = now - self._renewed_at, now
         changed = self._has_status_failed or self.pressure != self._reported_pressure
         changed = changed or (self.devices is not None and self.devices.version != self._reported_device_version)
-        if silence > SILENCE_SECONDS or self._runtime.problem != self._reported_runtime_error or changed:
+        if silence > SILENCE_SECONDS or self._get_runtime_problem() != self._reported_runtime_error or changed:
             await self.report_status()
         return regained
 

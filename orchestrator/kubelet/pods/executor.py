@@ -88,6 +88,7 @@ class ActionExecutor:
         "_host",
         "_images",
         "_max_restart_seconds",
+        "_pulls",
         "_reporter",
         "_request_sync",
         "_resizer",
@@ -114,6 +115,8 @@ class ActionExecutor:
     ) -> None:
         self._max_restart_seconds = max_restart_seconds
         self._images = images
+        self._pulls: dict[str, tuple[Container, asyncio.Timeout]] = {}
+        """For each pod that waits for an image, by UID: the container, and the timeout that can end the wait."""
         self._runtime = runtime
         self._sandboxes = asyncio.Semaphore(MAX_SANDBOXES) if runtime.starts else UNBOUNDED
         self._volume_manager = volume_manager
@@ -270,7 +273,10 @@ class ActionExecutor:
             self._check_runtime_support(
                 {"ephemeralContainers": obj["spec"]["ephemeralContainers"]}, "CreateContainerConfigError"
             )
-        image_id = await self._provide_image(pod_state, container)
+        provide_image = self._provide_image_while_needed if self._runtime.does_io else self._provide_image
+        image_id = await provide_image(pod_state, container)
+        if image_id is None:
+            return
         config = await self._volume_manager.build_container_config(
             pod, obj, action.name, attempt=action.attempt, image_id=image_id, sandbox=observed.sandbox
         )
@@ -289,6 +295,28 @@ class ActionExecutor:
                 self._run_post_start_hook(pod_state, container, container_id),
                 f"post-start {pod_state.title} {action.name}",
             )
+
+    def cancel_needless_pull(self, pod_state: PodState) -> None:
+        """Give up the pod's current pull if the pod ends or no longer names that image."""
+        if pod_state.uid in self._pulls and not self._needs_image(pod_state, self._pulls[pod_state.uid][0]):
+            self._pulls.pop(pod_state.uid)[1].reschedule(0)
+
+    def _needs_image(self, pod_state: PodState, container: Container) -> bool:
+        latest = pod_state.pod().container(container.name)
+        return latest is not None and latest.image == container.image and not self._is_pod_ending(pod_state)
+
+    async def _provide_image_while_needed(self, pod_state: PodState, container: Container) -> str | None:
+        """The image's ID; None if ``cancel_needless_pull`` has ended the wait."""
+        try:
+            async with asyncio.timeout(None) as timeout:
+                self._pulls[pod_state.uid] = container, timeout
+                return await self._provide_image(pod_state, container)
+        except TimeoutError:
+            if not timeout.expired():
+                raise
+            return None
+        finally:
+            self._pulls.pop(pod_state.uid, None)
 
     async def _provide_image(self, pod_state: PodState, container: Container) -> str:
         find_logins, image = self._volume_manager.login_finder(pod_state), container.image

@@ -2,6 +2,10 @@
 
 from __future__ import annotations
 
+import asyncio
+from collections.abc import Callable, Coroutine
+from typing import Any
+
 from actors import Clock
 from actors.log import Log
 from orchestrator.health import BackgroundWork
@@ -13,7 +17,8 @@ from orchestrator.kubelet.pods.restart import has_final_exits
 from orchestrator.kubelet.pods.state import PodState
 from orchestrator.kubelet.pods.terminations import TerminationCounter
 from orchestrator.kubelet.probes.manager import ProbeManager
-from orchestrator.kubelet.probes.schedule import has_exec_probes, has_probes
+from orchestrator.kubelet.probes.restoring import restore_probe_results
+from orchestrator.kubelet.probes.schedule import has_probes
 from orchestrator.kubelet.runtime.errors import RuntimeFailure
 from orchestrator.kubelet.runtime.runtime import Runtime
 from orchestrator.kubelet.state_file import STATE_WRITING
@@ -29,6 +34,8 @@ The pod then waits ``PAUSE_SECONDS``, so that a pod that never settles cannot bl
 PAUSE_SECONDS = 1.0
 RETRY_SECONDS = 5.0
 """The delay before a pod is observed again after the runtime failed to report its state."""
+SLOW_SYNC_SECONDS = 1.0
+"""While a sync waits, as for a pull, the pod's due probes run and its status is published at this interval."""
 
 POD_SYNC = BackgroundWork(
     "pod-sync",
@@ -44,7 +51,7 @@ class PodWorker:
     """Brings pods to their specified state. There is one per kubelet, which never syncs a pod twice at the same
     time."""
 
-    __slots__ = ("_archive", "_clock", "_executor", "_probes", "_runtime", "_writer", "terminations")
+    __slots__ = ("_archive", "_clock", "_executor", "_probes", "_runtime", "_spawn", "_writer", "terminations")
 
     def __init__(
         self,
@@ -54,7 +61,10 @@ class PodWorker:
         writer: StatusWriter,
         clock: Clock,
         archive: ContainerArchive | None = None,
+        *,
+        spawn: Callable[[Coroutine[Any, Any, None], str], asyncio.Task[Any]],
     ) -> None:
+        self._spawn = spawn
         self._archive = archive
         self._runtime = runtime
         self._executor = executor
@@ -65,6 +75,27 @@ class PodWorker:
 
     async def sync_pod(self, pod_state: PodState) -> None:
         """Do all that can be done for the pod now, set ``record.wake_at`` and mark the status for writing."""
+        if not self._runtime.does_io:
+            await self._run_plans(pod_state)
+            return
+        reporting = self._spawn(self._report_during_sync(pod_state), f"slow sync {pod_state.title}")
+        try:
+            await self._run_plans(pod_state)
+        finally:
+            reporting.cancel()
+
+    async def _report_during_sync(self, pod_state: PodState) -> None:
+        while True:
+            await self._clock.sleep(SLOW_SYNC_SECONDS)
+            if pod_state.observed.lost_containers is not None and pod_state.final_status is None:
+                await self._probes.run(pod_state, self._clock.time())
+                self._publish_status(pod_state)
+
+    def cancel_needless_pull(self, pod_state: PodState) -> None:
+        """Give up the pod's current pull if the pod ends or no longer names that image."""
+        self._executor.cancel_needless_pull(pod_state)
+
+    async def _run_plans(self, pod_state: PodState) -> None:
         pod_state.plan_at, pod_state.probed = None, ()
         for _ in range(MAX_ROUNDS):
             pod_state.needs_resync = False
@@ -92,9 +123,9 @@ class PodWorker:
             return False
         if not self._runtime.does_io:
             wake_at = await self._probes.recheck_healthy_pod(pod_state, now)
-        elif self._probes.does_io and not any(map(has_exec_probes, pod_state.probed)):
+        elif self._probes.does_io:
             _, wake_at = await self._probes.run(pod_state, now)
-        else:  # An exec probe would fail if the runtime were down, so the pod's state is read from the runtime first.
+        else:
             return False
         if wake_at is None:
             return False
@@ -115,6 +146,8 @@ class PodWorker:
             from_status = runtime_pod is None or not self._runtime.does_io
             restore_lost_containers(pod, observed, runtime_pod, now, from_status=from_status)
         observed.update_from_runtime(runtime_pod)
+        if is_first and observed.containers:
+            restore_probe_results(pod, observed, now)
         if self._runtime.does_io:
             restore_pruned_containers(pod_state.pod(), observed, before, self._clock.time())
             has_sandbox = observed.sandbox is not None and observed.sandbox.ready

@@ -3,14 +3,14 @@
 from __future__ import annotations
 
 from actors import Clock
-from orchestrator.apimachinery.encoded import Object
 from orchestrator.kubelet.pods.events import PodEventReporter
 from orchestrator.kubelet.pods.executor import RequestSync, SpawnTask
 from orchestrator.kubelet.pods.observed import ContainerState
-from orchestrator.kubelet.pods.pod import Container, is_sidecar
+from orchestrator.kubelet.pods.pod import Container
 from orchestrator.kubelet.pods.state import PodState
 from orchestrator.kubelet.probes import schedule
 from orchestrator.kubelet.probes.prober import Prober, ProbeResult
+from orchestrator.kubelet.probes.restoring import ensure_probing_state
 from orchestrator.kubelet.probes.schedule import DueProbe, ProbingState
 from orchestrator.kubelet.runtime.runtime import RunState
 from orchestrator.kubelet.runtime.runtime import RuntimeContainer as Seen
@@ -52,15 +52,11 @@ class ProbeManager:
             current = pod_state.observed.containers.get(container.name)
             if current is None or current.state is not RunState.RUNNING:
                 continue
-            local_state = self._ensure_probing_state(pod_state, container, current)
-            if (
-                (local_state.stopping is not None and not ending)
-                or local_state.post_start
-                or local_state.probing is None
-            ):
+            probing = ensure_probing_state(container, pod_state.observed, now)
+            local_state = pod_state.observed.container_state(container.name)
+            if (local_state.stopping is not None and not ending) or local_state.post_start:
                 continue
-            if ending:
-                local_state.probing = schedule.keep_only_readiness(local_state.probing)
+            local_state.probing = schedule.keep_only_readiness(probing) if ending else probing
             changed = await self._run_due_probes(pod_state, container, current, local_state, now) or changed
             next_time = schedule.next_probe_time(local_state.probing)
             if next_time is not None and (wake_at is None or next_time < wake_at):
@@ -95,19 +91,6 @@ class ProbeManager:
             if next_time is not None and (wake_at is None or next_time < wake_at):
                 wake_at = next_time
         return wake_at
-
-    def _ensure_probing_state(self, pod_state: PodState, container: Container, current: Seen) -> ContainerState:
-        local_state = pod_state.observed.container_state(container.name)
-        if local_state.probing is None or local_state.attempt != current.attempt:
-            local_state.attempt = current.attempt
-            last_status = _last_written_status(pod_state.pod().status, container, current)
-            local_state.probing = schedule.initial_probing_state(
-                container,
-                min(current.started_at, self._clock.time()),  # The clock may have been set back since.
-                ready=bool(last_status.get("ready")),
-                started=bool(last_status.get("started")),
-            )
-        return local_state
 
     async def _run_due_probes(
         self, pod_state: PodState, container: Container, current: Seen, local_state: ContainerState, now: float
@@ -155,6 +138,10 @@ class ProbeManager:
             return False
         if due.kind is not schedule.ProbeKind.READINESS and pod_state.observed.terminating_since is not None:
             return False
+        if result.errored:
+            text = f"{due.kind.value.capitalize()} probe errored and resulted in unknown state: {result.message}"
+            self._reporter.warning(pod_state, "Unhealthy", text, container.name)
+            return False
         now = self._clock.time()
         after = schedule.apply_probe_result(
             container, before, due.kind, success=result.success, now=now, until=result.until
@@ -173,13 +160,3 @@ class ProbeManager:
 
 def _has_outcome_changed(before: ProbingState, after: ProbingState) -> bool:
     return (before.started, before.ready, before.unhealthy) != (after.started, after.ready, after.unhealthy)
-
-
-def _last_written_status(status: Object, container: Container, current: Seen) -> Object:
-    """The last written status of this container, so that a ready pod stays ready when the kubelet restarts."""
-    field = "initContainerStatuses" if is_sidecar(container) else "containerStatuses"
-    for entry in status.get(field) or ():
-        if entry.get("name") == container.name and str(entry.get("containerID", "")).endswith(f"://{current.id}"):
-            container_status: Object = entry
-            return container_status
-    return {}

@@ -6,6 +6,7 @@ import asyncio
 import contextlib
 from collections.abc import AsyncIterator
 
+from orchestrator.kubelet.container_config.environment import expand_arguments
 from orchestrator.kubelet.pods.hook import CommandExecutor
 from orchestrator.kubelet.pods.pod import Container, Probe
 from orchestrator.kubelet.probes.http_probe import probe_http
@@ -14,7 +15,8 @@ from orchestrator.kubelet.probes.schedule import ProbeKind, resolve_port
 from orchestrator.kubelet.runtime.errors import ExecTimeout, RuntimeFailure
 
 MAX_PROBES = 64
-"""The most probes that run at once on one node. Others wait, which does not count towards their timeout."""
+"""The most commands, and the most other probes, that run at once on one node. Further probes wait, which does not count
+towards their timeout."""
 MAX_COMMAND_STARTS = 4
 """The most exec probes that start at once. A start costs the runtime some 50 ms of CPU time, so in a burst, as after
 a restart of the kubelet, all would time out."""
@@ -30,19 +32,20 @@ class NetworkProber:
         self._runtime = runtime
         self._host = host
         self._slots = asyncio.Semaphore(MAX_PROBES)
+        self._command_slots = asyncio.Semaphore(MAX_PROBES)
         self._starts = asyncio.Semaphore(MAX_COMMAND_STARTS)
 
     async def run_probe(
         self, container: Container, kind: ProbeKind, probe: Probe, *, container_id: str, ip: str
     ) -> ProbeResult:
         seconds = float(max(probe.timeout_seconds, 1))
-        start_slot = contextlib.nullcontext() if probe.exec is None else self._hold_start_slot()
+        if probe.exec is not None:
+            async with self._hold_start_slot(), self._command_slots:
+                return await self._run_exec_probe(container, probe.exec.command, container_id, seconds)
         try:
-            async with start_slot, self._slots, asyncio.timeout(seconds):
-                return await self._dispatch_probe(container, probe, container_id, ip or self._host, seconds)
+            async with self._slots, asyncio.timeout(seconds):
+                return await self._run_network_probe(container, probe, ip or self._host, seconds)
         except TimeoutError:
-            if probe.exec is not None:
-                return ProbeResult(False, ExecTimeout(probe.exec.command, seconds).message)
             return ProbeResult(False, f"no response within {seconds:g}s")
         except (OSError, RuntimeFailure, ValueError) as failure:
             return ProbeResult(False, str(failure))
@@ -56,11 +59,7 @@ class NetworkProber:
             slot.callback(asyncio.get_running_loop().call_later(COMMAND_START_SECONDS, slot.close).cancel)
             yield
 
-    async def _dispatch_probe(
-        self, container: Container, probe: Probe, container_id: str, ip: str, seconds: float
-    ) -> ProbeResult:
-        if probe.exec is not None:
-            return await self._run_exec_probe(probe.exec.command, container_id, seconds)
+    async def _run_network_probe(self, container: Container, probe: Probe, ip: str, seconds: float) -> ProbeResult:
         if probe.http_get is not None:
             return await probe_http(probe.http_get, resolve_port(container, probe.http_get.port), ip)
         if probe.tcp_socket is not None:
@@ -77,9 +76,18 @@ class NetworkProber:
             return ProbeResult(serving, "" if serving else "the gRPC health service does not say SERVING")
         return ProbeResult(False, "expected one of exec, httpGet, tcpSocket, grpc, found none")
 
-    async def _run_exec_probe(self, command: list[str], container_id: str, seconds: float) -> ProbeResult:
+    async def _run_exec_probe(
+        self, container: Container, command: list[str], container_id: str, seconds: float
+    ) -> ProbeResult:
+        """The runtime enforces the timeout, so the time that a slow engine takes to start the command does not count.
+
+        As in Kubernetes, ``$(NAME)`` stands for the literal value in ``env``, which is empty with ``valueFrom``.
+        """
+        variables = {variable.name: variable.value for variable in container.env or ()}
         try:
-            result = await self._runtime.exec(container_id, command, seconds)
+            result = await self._runtime.exec(container_id, list(expand_arguments(command, variables)), seconds)
         except ExecTimeout as failure:
             return ProbeResult(False, failure.message)
+        except (OSError, RuntimeFailure) as failure:
+            return ProbeResult(False, str(failure), errored=True)
         return ProbeResult(result.code == 0, result.output.decode(errors="replace").strip()[-512:])

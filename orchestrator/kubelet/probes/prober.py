@@ -21,6 +21,8 @@ class ProbeResult(msgspec.Struct, frozen=True):
     """A warning for the user about a probe that succeeded."""
     until: float = 0.0
     """Unix seconds until which a success is guaranteed, unless the runtime reports a change."""
+    errored: bool = False
+    """Whether the runtime could not run the probe. Such a result counts neither as a success nor as a failure."""
 
 
 class Prober(Protocol):

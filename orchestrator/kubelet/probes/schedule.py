@@ -64,25 +64,14 @@ def has_probes(container: Container) -> bool:
     )
 
 
-def has_exec_probes(container: Container) -> bool:
-    return any(probe.exec is not None for kind in ProbeKind if (probe := get_probe(container, kind)) is not None)
-
-
-def initial_probing_state(
-    container: Container, started_at: float, *, ready: bool = False, started: bool = False
-) -> ProbingState:
-    """The initial state for a container started at ``started_at``.
-
-    ``ready`` and ``started`` carry over what was already known about the container.
-    """
+def initial_probing_state(container: Container, started_at: float) -> ProbingState:
+    """The initial state for a container started at ``started_at``."""
     rounds = tuple(
         ProbeState(kind, started_at + probe.initial_delay_seconds)
         for kind in ProbeKind
         if (probe := get_probe(container, kind)) is not None
     )
-    return ProbingState(
-        rounds, started=started or container.startup_probe is None, ready=ready or container.readiness_probe is None
-    )
+    return ProbingState(rounds, started=container.startup_probe is None, ready=container.readiness_probe is None)
 
 
 def keep_only_readiness(probing: ProbingState) -> ProbingState:

@@ -7,6 +7,7 @@ from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
 
 from actors import Clock
+from orchestrator.kubelet.runtime.deadlines import add_deadlines
 from orchestrator.kubelet.runtime.runtime import ContainerConfig, FindLogins, RuntimePod, Sandbox, SandboxConfig
 from orchestrator.kubelet.runtime.simulated import SimulatedRuntime, SimulatedWorld
 
@@ -14,6 +15,7 @@ MAX_STARTS = 2
 """How many sandboxes and containers start at once. The limit is low, so that pods queue on small nodes too."""
 
 
+@add_deadlines
 class SlowRuntime(SimulatedRuntime):
     """A simulated runtime that declares ``does_io``, so its kubelet drives each pod in a task.
 

@@ -20,6 +20,7 @@ from orchestrator.health import BackgroundWork
 from orchestrator.kubelet.node.reporter import NodeReporter
 from orchestrator.kubelet.pods.pod import CONFIG_MIRROR
 from orchestrator.kubelet.pods.state import PodState
+from orchestrator.kubelet.probes.restoring import restore_probe_results
 from orchestrator.kubelet.status.phase import is_terminal
 from orchestrator.kubelet.status.pod_status import HostInfo, build_pod_status
 from orchestrator.kubelet.status.writer import build_status_request
@@ -62,6 +63,8 @@ class MirrorPodManager:
         self._static: dict[str, PodState] = {}
         self._observed: set[str] = set()
         """The static pods that were observed in the runtime. The status of the others is unknown."""
+        self._restored: set[str] = set()
+        """The static pods whose probe results were restored from their mirrors."""
         self._mirror_pods: dict[str, PodState] = {}
         """The mirror pods that were last seen in the API server."""
         self._dirty: set[str] = set()
@@ -80,6 +83,7 @@ class MirrorPodManager:
     def remove_static_pod(self, pod_state: PodState) -> None:
         del self._static[pod_state.title]
         self._observed.discard(pod_state.title)
+        self._restored.discard(pod_state.title)
         self._mark_dirty(pod_state.title)
 
     # Changes of the mirror pods in the API server
@@ -196,6 +200,9 @@ class MirrorPodManager:
         mirror_pod = mirror.pod()
         metadata = replace(static.pod().metadata, generation=mirror_pod.metadata.generation)
         pod = replace(static.pod(), metadata=metadata, status=mirror_pod.status)
+        if static.title not in self._restored:
+            self._restored.add(static.title)
+            restore_probe_results(pod, static.observed, self._clock.time())
         status = build_pod_status(pod, static.observed, self._host, self._clock.time())
         status["qosClass"] = (
             mirror_pod.status.get("qosClass") or status["qosClass"]

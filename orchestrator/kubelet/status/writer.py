@@ -90,6 +90,10 @@ class StatusWriter:
 
     def mark_dirty(self, pod_state: PodState) -> None:
         """This pod's status may have changed, or the pod is to be deleted."""
+        if pod_state.observed.lost_containers is None and (
+            pod_state.static or "containerStatuses" in pod_state.pod().status
+        ):
+            return  # The runtime has not reported the pod yet, so any status would deny containers that may be running.
         if pod_state.static:
             self._store_static(pod_state)
         else:

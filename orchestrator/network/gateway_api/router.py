@@ -67,7 +67,7 @@ from orchestrator.network.ingress.forwarder import Forwarder, ForwardingChanges,
 from orchestrator.network.ingress.guard import Network
 from orchestrator.network.ingress.mirroring import MirrorTarget
 from orchestrator.network.ingress.table import parse_host_header
-from orchestrator.network.ingress.write_retries import WriteRetries
+from orchestrator.network.ingress.write_queue import Write, WriteQueue
 from orchestrator.network.proxy.service_ports import Endpoint
 
 GATEWAY_CLASS = "podium"
@@ -115,7 +115,7 @@ class GatewayRouter(Actor):
         self._contexts: dict[tuple[str, int], ssl.SSLContext | ValueError] = {}
         """The TLS context of each certificate, by the Secret's key and revision."""
         self._round_robin = count()
-        self._writes = WriteRetries(GATEWAY_OBJECTS)
+        self._writes = WriteQueue(GATEWAY_OBJECTS)
 
     async def start(self) -> None:
         subscribe, ref = self._informers.subscribe, self.context.ref
@@ -138,8 +138,8 @@ class GatewayRouter(Actor):
         await self._forwarder.close()
 
     async def receive(self, message: Enqueue) -> Any:
-        with self._writes.track_update(self.context):
-            await self._sync_gateways()
+        with self._writes.track_update(self.context) as writes:
+            await self._sync_gateways(writes)
 
     async def _create_gateway_class(self) -> None:
         gateway_class: Object = {"metadata": {"name": GATEWAY_CLASS}, "spec": {"controllerName": CONTROLLER}}
@@ -161,13 +161,14 @@ class GatewayRouter(Actor):
                     kind, self.context.ref, _keys_on_spec_change, kind.resource
                 )
 
-    async def _sync_gateways(self) -> None:
+    async def _sync_gateways(self, writes: list[Write]) -> None:
         """Update the servers, routing tables, Services and statuses to match the current objects."""
         await self._watch_new_route_kinds()
         now = self.context.clock.time()
         classes = [view for view in self._classes.list() if view.spec.get("controllerName") == CONTROLLER]
         for view in classes:
-            await self._write_status("gatewayclasses", view, build_class_status(view.status, view.generation, now))
+            status = build_class_status(view.status, view.generation, now)
+            writes.append(partial(self._write_status, "gatewayclasses", view, status))
         names = {view.name for view in classes}
         gateways = {
             view.key: view
@@ -182,9 +183,10 @@ class GatewayRouter(Actor):
             key: [] if check_gateway(view.object) else validate_listeners(view.object, info)
             for key, view in gateways.items()
         }
-        attached = await self._attach_routes(gateways, listeners, info, now)
+        attached = self._attach_routes(gateways, listeners, info, now, writes)
         for key, view in gateways.items():
-            await self._sync_gateway(view, listeners[key], attached[key], info, now)
+            route_counts = await self._sync_gateway(view, listeners[key], attached[key], info)
+            writes.append(partial(self._publish_gateway, view, listeners[key], route_counts, now))
 
     def _build_cluster_info(self) -> ClusterInfo:
         def find_service(namespace: str, name: str) -> Object | None:
@@ -201,14 +203,15 @@ class GatewayRouter(Actor):
         )
         return ClusterInfo(grants, find_service, self._check_tls_secret, namespace_labels, kinds)
 
-    async def _attach_routes(
+    def _attach_routes(
         self,
         gateways: Mapping[str, View],
         listeners: Mapping[str, Sequence[GatewayListener]],
         info: ClusterInfo,
         now: float,
+        writes: list[Write],
     ) -> dict[str, list[tuple[Object, RouteAttachment]]]:
-        """Attach the routes to Gateways and write the routes' status. Returns the routes of each Gateway."""
+        """Attach the routes to Gateways and add their statuses to ``writes``. Returns the routes of each Gateway."""
         routes_by_gateway: dict[str, list[tuple[Object, RouteAttachment]]] = {key: [] for key in gateways}
         for resource, view in [(name, view) for name, cache in self._routes.items() for view in cache.list()]:
             route: Object = {"kind": self._kinds[resource].kind, **view.object}
@@ -222,9 +225,8 @@ class GatewayRouter(Actor):
                     routes_by_gateway[gateway.key].append((route, attachment))
             parent_statuses = view.status.get("parents") or ()
             if attachments or any(parent_status["controllerName"] == CONTROLLER for parent_status in parent_statuses):
-                await self._write_status(
-                    resource, view, build_route_status(route, attachments, find_unresolved_backend(route, info), now)
-                )
+                status = build_route_status(route, attachments, find_unresolved_backend(route, info), now)
+                writes.append(partial(self._write_status, resource, view, status))
         return routes_by_gateway
 
     async def _sync_gateway(
@@ -233,9 +235,8 @@ class GatewayRouter(Actor):
         listeners: Sequence[GatewayListener],
         routes: Sequence[tuple[Object, RouteAttachment]],
         info: ClusterInfo,
-        now: float,
-    ) -> None:
-        """Open the ports of one Gateway and point its Service at them."""
+    ) -> Counter[str]:
+        """Open the ports of one Gateway. Returns the number of routes of each listener."""
         attached: Counter[str] = Counter()
         tables: dict[int, dict[str, list[RouteEntry]]] = {}
         ports: dict[int, PortConfig] = {}
@@ -263,7 +264,17 @@ class GatewayRouter(Actor):
             del self._tables[view.key, port]
         self._tables.update({(view.key, port): RouteTable(entries_by_host) for port, entries_by_host in tables.items()})
         await servers.sync_ports(ports)
-        addresses = await self._sync_service(view, servers.ports) if ports else ()
+        return attached
+
+    async def _publish_gateway(
+        self, view: View, listeners: Sequence[GatewayListener], attached: Counter[str], now: float
+    ) -> None:
+        """Point the Gateway's Service at its open ports, and write the Gateway's status."""
+        servers = self._servers.get(view.key)
+        if servers is None:
+            return  # A later update has closed the Gateway.
+        is_served = any(listener.is_served for listener in listeners)
+        addresses = await self._sync_service(view, servers.ports) if is_served else ()
         await self._write_status(
             "gateways", view, build_gateway_status(view.object, listeners, attached, addresses, now)
         )

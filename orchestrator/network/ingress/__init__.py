@@ -12,6 +12,6 @@ controller of another class, such as ingress-nginx, can run beside it.
 | ``forwarder`` | sends a request to an endpoint and streams the response back |
 | ``mirroring`` | sends copies of requests to mirror backends |
 | ``listener`` | the HTTP and HTTPS servers |
-| ``write_retries`` | repeats an update whose writes failed, for Gateway API too |
+| ``write_queue`` | writes in the background and repeats failed writes, for Gateway API too |
 | ``router`` | the actor: watches the objects, updates the table and the status of the Ingresses |
 """

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import ssl
 from collections.abc import Callable, Iterable, Iterator, Sequence
+from functools import partial
 from itertools import count
 from typing import Any
 
@@ -28,7 +29,7 @@ from orchestrator.network.ingress.forwarder import Forwarder, round_robin
 from orchestrator.network.ingress.guard import Network
 from orchestrator.network.ingress.listener import IngressListener
 from orchestrator.network.ingress.table import IngressTable, build_table, parse_host_header
-from orchestrator.network.ingress.write_retries import WriteRetries
+from orchestrator.network.ingress.write_queue import Write, WriteQueue
 
 CONTROLLER = "podium.dev/ingress"
 INGRESS_CLASS = "podium"
@@ -79,7 +80,7 @@ class IngressRouter(Actor):
         self._reported: set[tuple[str, str]] = set()
         """The Ingress and the text of each warning that has already been recorded."""
         self._round_robin = count()
-        self._writes = WriteRetries(INGRESS_STATUS)
+        self._writes = WriteQueue(INGRESS_STATUS)
 
     async def start(self) -> None:
         ref = self.context.ref
@@ -96,8 +97,8 @@ class IngressRouter(Actor):
             await self._forwarder.close()
 
     async def receive(self, message: Enqueue) -> Any:
-        with self._writes.track_update(self.context):
-            await self._sync_ingresses()
+        with self._writes.track_update(self.context) as writes:
+            await self._sync_ingresses(writes)
 
     async def _create_ingress_class(self) -> None:
         """Create Podium's IngressClass, and mark it as the default unless another class is.
@@ -121,7 +122,7 @@ class IngressRouter(Actor):
 
     # The objects
 
-    async def _sync_ingresses(self) -> None:
+    async def _sync_ingresses(self, writes: list[Write]) -> None:
         """Update the routing table, certificates, listener and statuses to match the current objects."""
         ingresses = [view for view in self._ingresses.list() if not view.deleting and self._has_our_class(view)]
         self._table = build_table([view.object for view in ingresses])
@@ -133,8 +134,7 @@ class IngressRouter(Actor):
         assert self._listener is not None
         self._certificates.hosts = dict(self._load_host_certificates(ingresses))
         self._listener.drain_stale_tls_connections(self._certificates.list_current_contexts())
-        for view in ingresses:
-            await self._write_status(view)
+        writes.extend(partial(self._write_status, view) for view in ingresses)
 
     def _has_our_class(self, view: View) -> bool:
         name = view.spec.get("ingressClassName") or view.annotations.get(LEGACY_CLASS_ANNOTATION)

@@ -6,6 +6,7 @@ import asyncio
 
 from orchestrator.kubelet.probes.network_prober import MAX_PROBES, NetworkProber
 from orchestrator.kubelet.probes.schedule import ProbeKind
+from orchestrator.kubelet.runtime.errors import ExecTimeout
 from orchestrator.kubelet.runtime.runtime import ExecResult
 from tests.kubelet.pod_builders import container, pod
 
@@ -19,7 +20,9 @@ class FakeExecRuntime:
     async def exec(self, container_id, command, timeout):
         async with self._core:
             await asyncio.sleep(0.05)
-        await asyncio.sleep(float(command[0]))
+        await asyncio.sleep(min(float(command[0]), timeout))
+        if float(command[0]) > timeout:
+            raise ExecTimeout(command, timeout)
         return ExecResult(0, b"")
 
 
@@ -40,6 +43,22 @@ async def test_probes_that_hang_fail_alone():
         *(probe_passes(prober, 999, 30) for _ in range(MAX_PROBES)), probe_passes(prober, 0)
     )
     assert (any(hanging), healthy) == (False, True)
+
+
+async def test_a_command_gets_the_literal_values_of_the_container_s_variables():
+    commands = []
+
+    class RecordingRuntime:
+        async def exec(self, container_id, command, timeout):
+            commands.append(command)
+            return ExecResult(0, b"")
+
+    env = [{"name": "ROLE", "value": "primary"}, {"name": "IP", "valueFrom": {"fieldRef": {}}}]
+    probe = {"exec": {"command": ["$(ROLE)", "$$(ROLE)", "[$(IP)]", "$(hostname)"]}}
+    [probed] = pod(container(env=env, livenessProbe=probe)).spec.containers
+    prober = NetworkProber(RecordingRuntime(), "127.0.0.1")
+    await prober.run_probe(probed, ProbeKind.LIVENESS, probed.liveness_probe, container_id="c", ip="")
+    assert commands == [["primary", "$(ROLE)", "[]", "$(hostname)"]]
 
 
 async def test_slow_commands_run_side_by_side():

@@ -71,9 +71,3 @@ def test_an_unhealthy_container_is_not_probed_any_more() -> None:
     state = apply_results(probed, initial_probing_state(probed, NOW), ProbeKind.STARTUP, False)
     assert state.unhealthy is ProbeKind.STARTUP
     assert next_probe_time(state) is None
-
-
-def test_a_container_that_was_ready_before_a_restart_of_the_kubelet_stays_ready() -> None:
-    probed = probed_container(readinessProbe=TCP, startupProbe=TCP)
-    state = initial_probing_state(probed, NOW, ready=True, started=True)
-    assert (state.ready, state.started) == (True, True)

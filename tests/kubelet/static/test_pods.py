@@ -109,6 +109,15 @@ async def test_a_restarted_kubelet_keeps_pod_and_mirror(cluster: ClusterRuntime)
     assert running_containers(cluster) == containers
 
 
+async def test_a_probed_pod_stays_ready_when_its_kubelet_restarts(cluster: ClusterRuntime, tmp_path: Path) -> None:
+    probe = "readinessProbe: {tcpSocket: {port: 80}, periodSeconds: 20, successThreshold: 3}"
+    (tmp_path / "web.yaml").write_text(WEB.replace("name: app,", f"name: app, {probe},"))
+    before = await get_mirror_pod(cluster, after=90)
+    assert before["status"]["containerStatuses"][0]["ready"]
+    assert cluster.system.kill("nodes/node-1")
+    assert await get_mirror_pod(cluster, after=90) == before
+
+
 async def test_a_manifest_that_changed_while_no_kubelet_ran_replaces_its_pod(
     cluster: ClusterRuntime, tmp_path: Path
 ) -> None:

@@ -50,6 +50,7 @@ from orchestrator.kubelet.runtime.cri.streaming import (
 from orchestrator.kubelet.runtime.cri.support import SUPPORT, support_for_features
 from orchestrator.kubelet.runtime.cri.view import RuntimeView
 from orchestrator.kubelet.runtime.cri.watcher import RuntimeWatcher
+from orchestrator.kubelet.runtime.deadlines import add_deadlines
 from orchestrator.kubelet.runtime.docker.mirrors import Mirrors
 from orchestrator.kubelet.runtime.docker.resources import cpu_and_memory_settings
 from orchestrator.kubelet.runtime.errors import ExecTimeout, NoSuchContainer, RuntimeFailure
@@ -96,6 +97,7 @@ LOG_ROTATION = BackgroundWork(
 log = Log(name="orchestrator.kubelet")
 
 
+@add_deadlines
 class CriRuntime:
     """The runtime of one node whose containers run in a CRI runtime.
 
@@ -210,10 +212,10 @@ class CriRuntime:
         before = self.problem
         try:
             status = await self._fetch_runtime_status()
+            await self._rotate_logs()
             self.problem = describe_unready_conditions(status)
             if _is_without_network(status):
                 await self._prepare_network_and_image(status)
-            await self._rotate_logs()
         except RuntimeFailure as failure:
             self.problem = failure.message
         if self.problem != before:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import asyncio
 from collections.abc import AsyncIterator, Mapping
 from typing import TYPE_CHECKING, Any
 
@@ -13,6 +14,8 @@ from orchestrator.kubelet.runtime.errors import ImageFailure, ImageInUse, Runtim
 from orchestrator.kubelet.runtime.pulling import apply_pull_policy, get_repository
 from orchestrator.kubelet.runtime.runtime import FindLogins, Login
 
+PULL_SILENCE_SECONDS = 300.0
+"""A pull without progress for this long is given up, as in containerd."""
 NO_TAG = "<none>:<none>"
 CONTAINERD_STORE = "io.containerd.snapshotter.v1"
 LOADED_PREFIX = "Loaded image"
@@ -84,7 +87,12 @@ async def _pull_image(docker: aiodocker.Docker, name: str, login: Login | None) 
     elif login is not None:
         auth = {"username": login.username, "password": login.password}
     with translate_engine_errors("ErrImagePull"):
-        await docker.images.pull(name, auth=auth)
+        try:
+            async with asyncio.timeout(PULL_SILENCE_SECONDS) as deadline:
+                async for _ in docker.images.pull(name, auth=auth, stream=True):
+                    deadline.reschedule(asyncio.get_running_loop().time() + PULL_SILENCE_SECONDS)
+        except TimeoutError as failure:
+            raise RuntimeFailure("ErrImagePull", f"no progress for {PULL_SILENCE_SECONDS:g} s") from failure
 
 
 async def _tag_with_original_name(docker: aiodocker.Docker, name: str, image: str) -> str:

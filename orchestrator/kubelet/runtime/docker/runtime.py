@@ -22,6 +22,7 @@ from orchestrator.client.nodes.images import NodeImage
 from orchestrator.client.nodes.usage import MachineUsage
 from orchestrator.health import BackgroundWork
 from orchestrator.kubelet.runtime import pod_cgroup
+from orchestrator.kubelet.runtime.deadlines import add_deadlines
 from orchestrator.kubelet.runtime.docker import images, parsing, specification
 from orchestrator.kubelet.runtime.docker.engine import (
     DockerEngine,
@@ -106,6 +107,7 @@ REGROUPING = BackgroundWork(
 log = Log(name="orchestrator.kubelet")
 
 
+@add_deadlines
 class DockerRuntime:
     """The runtime of one node whose containers run in a Docker engine.
 
@@ -143,6 +145,8 @@ class DockerRuntime:
         self._engine_up.set()
         # This event is set while the engine answers.
         self._machine: MachineInfo | None = None
+        self._info: dict[str, Any] = {}
+        """The engine's last response to ``/info``. Pods never wait for that request, which can be very slow."""
         self._configs: dict[str, SandboxConfig] = {}
         self._messages: dict[str, str] = {}
         self._stats_slots = asyncio.Semaphore(MAX_STATS)
@@ -164,7 +168,8 @@ class DockerRuntime:
         self._notify = notify
         if self.problem and not await self._engine.check_health(self._ensure_connected()):
             self._clear_problem()  # The health checks ended with the previous kubelet.
-        await self.machine()  # The kind of engine determines how containers are created and removed.
+        if self._machine is None:
+            await self.machine()  # The kind of engine determines how containers are created and removed.
         await images.ensure_pause_image(self._docker_client)
         await self._remove_unstarted_containers()
         if not self._tasks:
@@ -265,7 +270,7 @@ class DockerRuntime:
 
     async def _fetch_machine_info(self) -> MachineInfo:
         with translate_engine_errors("EngineFailed"):
-            info = await self._docker_client.system.info()
+            info = self._info = dict(await self._docker_client.system.info())
         self._is_podman = "BuildahVersion" in info
         has_local_cgroups = self._engine.address.socket is not None and info.get("CgroupDriver") == "cgroupfs"
         # Podman would put its own monitor processes into a pod's group, where they use about 13 MiB of the limit.
@@ -438,7 +443,7 @@ class DockerRuntime:
         names = SandboxConfig(pod_uid, pod.namespace, pod.name, pod.sandbox.attempt)
         target = next((container.id for container in reversed(pod.containers) if container.name == config.target), "")
         config, user = await self._image_users.resolve_groups(self._docker_client, config)
-        await self._check_apparmor(config.confinement.apparmor)
+        self._check_apparmor(config.confinement.apparmor)
         grouped = self._limits_pods and config.sharing.size is not None
         joined = specification.JoinedNamespaces(
             pod.sandbox.id, target, pod_cgroup.cgroup_path(pod_uid) if grouped else ""
@@ -454,13 +459,11 @@ class DockerRuntime:
             created = await self._docker_client.containers.create(spec, name=name)
         return str(created.id)
 
-    async def _check_apparmor(self, profile: str) -> None:
+    def _check_apparmor(self, profile: str) -> None:
         """The engine ignores a profile if its kernel has no AppArmor. Raises ``RuntimeFailure``."""
         if profile in ("", UNCONFINED):
             return
-        with translate_engine_errors("CreateContainerError"):
-            options = (await self._docker_client.system.info()).get("SecurityOptions") or ()
-        if not any("apparmor" in option for option in options):
+        if not any("apparmor" in option for option in self._info.get("SecurityOptions") or ()):
             text = f"cannot enforce the AppArmor profile {profile!r}: AppArmor is not enabled on the node"
             raise RuntimeFailure("CreateContainerError", text)
 
@@ -554,8 +557,9 @@ class DockerRuntime:
         await unpack_image(self._docker_client, image_id, folder)
 
     async def image_store_id(self) -> str:
-        with translate_engine_errors("EngineFailed"):
-            return f"docker {(await self._docker_client.system.info())['ID']}"
+        if not self._info:
+            await self.machine()
+        return f"docker {self._info['ID']}"
 
     async def images(self) -> list[NodeImage]:
         return await images.list_images(self._docker_client)

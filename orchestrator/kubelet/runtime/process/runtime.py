@@ -25,6 +25,7 @@ from orchestrator.client.nodes.images import NodeImage
 from orchestrator.client.nodes.images import NodeImageList as KnownImages
 from orchestrator.client.nodes.usage import MachineUsage
 from orchestrator.kubelet.container_config.hosts_file import write_hosts
+from orchestrator.kubelet.runtime.deadlines import add_deadlines
 from orchestrator.kubelet.runtime.errors import NoSuchContainer, RuntimeFailure
 from orchestrator.kubelet.runtime.exec import collect_exec_result
 from orchestrator.kubelet.runtime.image_user import check_non_root
@@ -102,6 +103,7 @@ class _ProcessPod:
         return RuntimePod(self.config.pod_uid, self.config.namespace, self.config.name, self.sandbox, containers)
 
 
+@add_deadlines
 class ProcessRuntime:
     """The runtime of one node whose containers are processes. ``root`` belongs to this node alone. Other nodes may
     share ``network``."""

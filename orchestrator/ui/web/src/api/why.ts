@@ -3,6 +3,8 @@
 import { useEffect, useState } from "preact/hooks";
 import { request } from "./http";
 
+const REFRESH_MS = 10_000;
+
 export interface Why {
   /** The root cause, with object, field and value. */
   sentence: string;
@@ -21,13 +23,23 @@ export function useWhy(path: string, version = ""): Why | null | undefined {
   const [found, setFound] = useState<Why | null>();
   useEffect(() => {
     let current = true;
-    if (path) {
+    let timer: number | undefined;
+    // The cause of a problem can change while the object does not, as during the pull of an image.
+    const ask = () =>
       request<Why>(`/podium/v1/why?path=${encodeURIComponent(path)}`).then(
-        (answer) => current && setFound(answer.sentence ? answer : null),
+        (answer) => {
+          if (!current) return;
+          setFound(answer.sentence ? answer : null);
+          if (answer.sentence) askLater();
+        },
         () => current && setFound(undefined),
       );
-    }
-    return () => void (current = false);
+    const askLater = (): void => void (timer = window.setTimeout(() => (document.hidden ? askLater() : ask()), REFRESH_MS));
+    if (path) void ask();
+    return () => {
+      current = false;
+      clearTimeout(timer);
+    };
   }, [path, version]);
   return found;
 }

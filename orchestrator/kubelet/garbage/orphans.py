@@ -1,0 +1,54 @@
+"""Removes the containers and volumes of pods that neither the API server nor a manifest has."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Container
+
+from actors.log import Log
+from orchestrator.kubelet.runtime.runtime import Notify, Runtime
+from orchestrator.kubelet.volumes.volume_manager import LocalVolumeManager, VolumeManager
+
+log = Log(name="orchestrator.kubelet")
+
+
+class OrphanRemover:
+    """Removes the orphans of one node. ``known_uids`` has the kubelet's current pods, which are never orphans.
+
+    A pod can come back during its removal, as after a restore. The kubelet must not sync a pod of ``removing``, and
+    gets a call of ``request_sync`` when the removal has ended.
+    """
+
+    __slots__ = ("_known_uids", "_request_sync", "_runtime", "_volume_manager", "removing")
+
+    def __init__(
+        self, runtime: Runtime, volume_manager: VolumeManager, known_uids: Container[str], request_sync: Notify
+    ) -> None:
+        self._runtime = runtime
+        self._volume_manager = volume_manager
+        self._known_uids = known_uids
+        self._request_sync = request_sync
+        self.removing: set[str] = set()
+
+    async def remove_orphans(self, is_orphan: Callable[[str], bool]) -> None:
+        """Remove the unknown pods that ``is_orphan`` selects by UID. Raises ``RuntimeFailure``."""
+        for runtime_pod in await self._runtime.pods():
+            if is_orphan(runtime_pod.uid) and await self._remove_if_unknown(runtime_pod.uid):
+                log.info("orphan removed", pod=f"{runtime_pod.namespace}/{runtime_pod.name}", uid=runtime_pod.uid)
+        if isinstance(self._volume_manager, LocalVolumeManager):
+            # A pod has volumes before it has a sandbox, and still has them after its sandbox was removed.
+            for uid in filter(is_orphan, await self._volume_manager.list_pod_uids()):
+                await self._remove_if_unknown(uid)
+
+    async def _remove_if_unknown(self, uid: str) -> bool:
+        if uid in self._known_uids or uid in self.removing:
+            return False
+        self.removing.add(uid)
+        try:
+            await self._runtime.remove_pod(uid)
+            if uid not in self._known_uids:
+                await self._volume_manager.remove_volumes(uid)
+        finally:
+            self.removing.remove(uid)
+            if uid in self._known_uids:
+                self._request_sync(uid)
+        return True

@@ -1,0 +1,255 @@
+"""A runtime or API server that holds one kind of call: whatever does not need that call continues."""
+
+import asyncio
+import inspect
+from contextlib import suppress
+
+import pytest
+
+from actors import ActorError
+from actors.testing import Probe
+from orchestrator.client.kinds import LEASES, NODES, PODS
+from orchestrator.client.nodes.sessions import OpenAttach, OpenExec, OpenLog, Output
+from orchestrator.client.nodes.usage import NodeStats
+from orchestrator.client.protocol import Verb
+from orchestrator.kubelet.messages import Describe
+from orchestrator.kubelet.node.objects import LEASE_NAMESPACE
+from orchestrator.kubelet.probes.network_prober import NetworkProber
+from orchestrator.kubelet.probes.prober import ProbeResult
+from orchestrator.kubelet.runtime.behaviour import Behaviour, Rule
+from orchestrator.kubelet.runtime.deadlines import OPERATION_SECONDS, add_deadlines
+from orchestrator.kubelet.runtime.errors import RuntimeFailure
+from orchestrator.kubelet.runtime.runtime import Runtime, SandboxConfig
+from orchestrator.kubelet.runtime.simulated import SimulatedRuntime
+from orchestrator.store.protocol import Refusal
+from tests.kubelet.harness import KubeletHarness
+from tests.kubelet.pod_builders import container, manifest
+
+CALLS = [name for name, _ in inspect.getmembers(Runtime, inspect.iscoroutinefunction) if name not in ("start", "close")]
+START_CALLS = ("observe", "create_sandbox", "ensure_image", "create_container", "start_container")
+RULES = (
+    Rule(Behaviour(run_seconds=1.0, exit_code=1), image="crash*"),
+    Rule(Behaviour(stop_seconds=99), image="stubborn*"),
+    Rule(Behaviour(log_lines=("hello",)), image="*"),
+)
+TCP_PROBE = {"tcpSocket": {"port": 80}, "periodSeconds": 10}
+EXEC_PROBE = {"exec": {"command": ["true"]}, "periodSeconds": 10}
+
+
+def hold_calls(runtime_class):
+    def wrap(name):
+        async def call(self, *arguments, **options):
+            while self.held in (name, (name, *arguments[:1])):  # noqa: ASYNC110
+                await asyncio.sleep(1)
+            await asyncio.sleep(0.01)
+            if self.failing == name:
+                raise RuntimeFailure("EngineFailed", "no")
+            return await getattr(SimulatedRuntime, name)(self, *arguments, **options)
+
+        return call
+
+    for name in CALLS:
+        setattr(runtime_class, name, wrap(name))
+    return runtime_class
+
+
+@add_deadlines
+@hold_calls
+class HoldingRuntime(SimulatedRuntime):
+    """``held`` is the name of a method, or a tuple of the name and the first argument."""
+
+    held = failing = ""
+
+    def __init__(self, world):
+        super().__init__(world)
+        self.does_io = True
+
+
+class CountingProber(NetworkProber):
+    """Runs commands through the runtime, and answers the other probes itself."""
+
+    network_probes, healthy = 0, True
+
+    async def _run_network_probe(self, *arguments):
+        self.network_probes += 1
+        await asyncio.sleep(0.5)
+        return ProbeResult(self.healthy)
+
+
+class Node(KubeletHarness):
+    RUNTIME = HoldingRuntime
+
+    async def exec(self, *arguments):
+        return await self.runtime.exec(*arguments)
+
+    async def create(self, name, *containers, **spec):
+        return (await self.client.create(PODS, manifest(*containers, name=name, **spec)))["metadata"]["uid"]
+
+    async def edit(self, name, change):
+        pod = await self.client.get(PODS, name, "default")
+        change(pod)
+        self.fake_api._commit_object(f"core/pods/default/{name}", pod)
+        self.fake_api._publish_events()
+
+    async def begin_deletion(self, name):
+        deletion = {"deletionTimestamp": "2026-01-01T00:00:09Z", "deletionGracePeriodSeconds": 2}
+        await self.edit(name, lambda pod: pod["metadata"].update(deletion))
+
+    async def status(self, name):
+        return (await self.client.get(PODS, name, "default"))["status"]
+
+    async def condition(self, name, kind="Ready"):
+        return next(entry for entry in (await self.status(name))["conditions"] if entry["type"] == kind)
+
+    async def node_ready(self):
+        conditions = (await self.client.get(NODES, "node-1"))["status"]["conditions"]
+        return next((entry["status"], entry["message"]) for entry in conditions if entry["type"] == "Ready")
+
+    async def renew_time(self):
+        return (await self.client.get(LEASES, "node-1", LEASE_NAMESPACE))["spec"]["renewTime"]
+
+    async def check_work_continues(self, seconds):
+        for _ in range(seconds // 20):
+            renewed, probes = await self.renew_time(), self.prober.network_probes
+            await self.kubelet.ask(Describe(), 0.1)
+            await asyncio.sleep(20)
+            assert await self.renew_time() > renewed
+            assert self.prober.network_probes > probes
+        reader = await Probe.spawn(self.system)
+        await self.kubelet.ask(OpenLog(self.steady_uid, "app", reader.ref), 0.1)
+        assert (await reader.get(Output)).data == b"hello\n"
+
+    async def send_requests(self):
+        """Send the requests that call the runtime, and leave their replies."""
+        client = (await Probe.spawn(self.system)).ref
+        for request in (
+            NodeStats(),
+            OpenExec(self.steady_uid, "app", ["true"], client),
+            OpenAttach(self.steady_uid, "app", client),
+        ):
+            with suppress(ActorError):
+                await self.kubelet.ask(request, 0.1)
+
+
+@pytest.fixture
+async def node():
+    async with Node.start() as harness:
+        harness.prober = CountingProber(harness, "127.0.0.1")
+        await harness.start_kubelet(*RULES, prober=harness.prober)
+        harness.steady_uid = await harness.create(
+            "steady", container(readinessProbe=TCP_PROBE, livenessProbe=EXEC_PROBE)
+        )
+        await asyncio.sleep(5)
+        yield harness
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("call", CALLS)
+async def test_the_node_works_while_the_runtime_holds_one_kind_of_call(node, call):
+    await node.create("crashing", container(image="crash:1"))
+    await node.create("deleted", container(image="stubborn:1"))
+    await node.create("job", container(image="crash:1"), restartPolicy="Never")
+    await node.runtime.create_sandbox(SandboxConfig("orphan-uid", "default", "orphan", 0))
+    await asyncio.sleep(0.5)
+    ready = await node.condition("steady")
+    node.runtime.held = call
+    await node.begin_deletion("deleted")
+    await node.edit("steady", lambda pod: pod["metadata"].update(labels={"synced": "again"}))
+    node.fake_api.end_watches(Refusal.COMPACTED)  # The new list makes the kubelet look for orphans.
+    await node.create("early")
+    await node.send_requests()
+    await node.check_work_continues(320)
+    await node.create("late")
+    await asyncio.sleep(5)
+    assert (await node.status("late"))["phase"] == ("Pending" if call in START_CALLS else "Running")
+    assert (await node.node_ready())[0] == ("False" if call == "observe" else "True")
+    node.runtime.held = ""
+    await asyncio.sleep(60)
+    assert {pod.name for pod in await node.runtime.pods()} == {"steady", "crashing", "job", "early", "late"}
+    assert ((await node.node_ready())[0], await node.condition("steady")) == ("True", ready)
+    assert (await node.status("steady"))["containerStatuses"][0]["restartCount"] == 0
+
+
+@pytest.mark.parametrize(("verb", "resource"), [(Verb.GET, "nodes"), (Verb.LIST, "pods"), (Verb.PATCH, "nodes")])
+async def test_the_node_works_while_the_api_server_holds_one_kind_of_request(node, monkeypatch, verb, resource):
+    send = node.client.transport.request
+
+    async def request(self, message):
+        if (message.verb, message.target.resource) == (verb, resource):
+            await asyncio.sleep(50)
+        return await send(message)
+
+    monkeypatch.setattr(type(node.client.transport), "request", request)
+    await asyncio.sleep(11)
+    await node.create("new")
+    node.fake_api.end_watches(Refusal.COMPACTED)
+    await node.check_work_continues(360)
+    assert (await node.status("new"))["phase"] == "Running"
+
+
+async def test_a_runtime_that_lists_no_containers_is_named_by_the_node(node):
+    node.runtime.held = "observe"
+    await asyncio.sleep(100)
+    message = "container runtime is down: it has not listed its containers for more than 60 s"
+    assert await node.node_ready() == ("False", message)
+
+
+async def test_one_stuck_pod_leaves_the_node_ready(node):
+    node.runtime.held = ("observe", await node.create("stuck"))
+    await asyncio.sleep(200)
+    assert (await node.node_ready())[0] == "True"
+
+
+async def test_a_silent_call_fails_at_its_deadline(node):
+    node.runtime.held, began = "pods", node.clock.monotonic()
+    with pytest.raises(RuntimeFailure, match=r"did not answer in time \(pods\)"):
+        await node.runtime.pods()
+    assert node.clock.monotonic() - began == pytest.approx(OPERATION_SECONDS)
+
+
+async def test_a_probe_that_the_runtime_cannot_run_restarts_no_container(node):
+    node.runtime.failing = "exec"
+    await asyncio.sleep(100)
+    assert (await node.status("steady"))["containerStatuses"][0]["restartCount"] == 0
+
+
+async def test_during_a_pull_the_sandbox_is_reported_as_ready(node):
+    node.runtime.held = "ensure_image"
+    await node.create("big")
+    await asyncio.sleep(3)
+    assert (await node.condition("big", "PodReadyToStartContainers"))["status"] == "True"
+    assert (await node.status("big"))["containerStatuses"][0]["state"] == {"waiting": {"reason": "ContainerCreating"}}
+
+
+async def test_a_sidecar_is_probed_during_the_pull_of_another_container(node):
+    node.runtime.held = ("ensure_image", "big:1")
+    sidecar = container("proxy", restartPolicy="Always", readinessProbe=TCP_PROBE)
+    await node.create("web", container(image="big:1"), initContainers=[sidecar])
+    for node.prober.healthy in (True, False):
+        await asyncio.sleep(40)
+        assert (await node.status("web"))["initContainerStatuses"][0]["ready"] is node.prober.healthy
+
+
+async def test_a_pull_is_given_up_when_the_pod_is_deleted_or_gets_another_image(node):
+    node.runtime.held = ("ensure_image", "big:1")
+    for name in ("deleted", "changed"):
+        await node.create(name, container(image="big:1"))
+    await asyncio.sleep(30)
+    await node.begin_deletion("deleted")
+    await node.edit("changed", lambda pod: pod["spec"]["containers"][0].update(image="small:1"))
+    await asyncio.sleep(3)
+    assert {pod.name for pod in await node.runtime.pods()} == {"steady", "changed"}
+    assert (await node.status("changed"))["phase"] == "Running"
+
+
+@pytest.mark.parametrize("failing", ["", "observe"])
+async def test_a_restarted_kubelet_writes_no_status_of_an_unchanged_pod(node, failing):
+    await node.create("slow-starter", container(startupProbe=TCP_PROBE, readinessProbe=TCP_PROBE))
+    await asyncio.sleep(30)
+    writes = node.fake_api.requests["patch pods/status"]
+    node.runtime.failing = failing
+    assert node.system.kill("kubelet")
+    await asyncio.sleep(20)
+    node.runtime.failing = ""
+    await asyncio.sleep(20)
+    assert node.fake_api.requests["patch pods/status"] == writes
