@@ -34,7 +34,8 @@ def play_sequence(seed: int, folder: Path) -> None:
         print(f"during {operation}", flush=True)
         site.perform(operation)
         if site.model.has_majority:
-            site.workloads.deploy(site.server, site.machines[generator.choice(site.model.working)])
+            machine = site.machines[generator.choice(site.model.working)]
+            site.workloads.deploy(site.server, machine, all_machines_work=site.model.is_complete)
     print("at the end", flush=True)
     with ThreadPoolExecutor() as pool:
         list(pool.map(lambda number: follow_advice(site, site.machines[number]), site.model.roles))

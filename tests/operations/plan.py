@@ -44,6 +44,7 @@ class Model:
     running: set[int] = field(default_factory=lambda: {1})
     stale: set[int] = field(default_factory=set)
     """The machines that may have to join again, because the state went back or they missed a rotation."""
+    joined: set[int] = field(default_factory=lambda: {1})
     backup_machine: int = 0
     has_copy: bool = False
 
@@ -56,6 +57,11 @@ class Model:
     def working(self) -> list[int]:
         """The machines that run pods for the current cluster."""
         return sorted(self.running & self.roles.keys() - self.stale)
+
+    @property
+    def is_complete(self) -> bool:
+        """Whether every machine that has ever joined runs pods for the current cluster."""
+        return self.joined == set(self.working)
 
     @property
     def has_majority(self) -> bool:
@@ -99,6 +105,7 @@ class Model:
             case "join":
                 self.roles[machine] = operation.variant
                 self.running.add(machine)
+                self.joined.add(machine)
                 self.stale.discard(machine)
                 if operation.variant == "member":
                     self.voters.add(machine)

@@ -87,11 +87,14 @@ class Workloads:
         wait_for(f"the claim {name} is bound", lambda: read_volume(server, name))
         return name
 
-    def deploy(self, server: Machine, machine: Machine) -> None:
-        """Start a pod that restarts, and a pod that runs once and writes to a volume. Wait until both pods run."""
+    def deploy(self, server: Machine, machine: Machine, *, all_machines_work: bool = False) -> None:
+        """Start a pod that restarts, and a pod that runs once and writes to a volume. Wait until both pods run.
+
+        A claim from before the server's start gets a directory only if every machine says that it has none.
+        """
         node = wait_for(f"box{machine.number} has a ready node", lambda: find_ready_node(server, machine))
         claim, self._unused_claim = self._unused_claim, ""
-        volume = claim and read_volume(server, claim)
+        volume = claim and all_machines_work and read_volume(server, claim)
         if not volume or "nodeAffinity" in volume["spec"]:
             claim = self._create_claim(server)
         script = "echo {name} >$PODIUM_ROOT/data/{name}; sync $PODIUM_ROOT/data; echo >>$PODIUM_ROOT/starts/{name}"

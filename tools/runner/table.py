@@ -144,7 +144,7 @@ STEPS = [
     Step("tools-helm", "full", f"E2E_HELMS=helm-4 {PYTEST} -m e2e tests/e2e/test_helm.py", serial=True),
     *(
         Step(f"python-{version}", "full", f"python tools/test_pythons.py {version}")
-        for version in ("3.11", "3.12", "3.13")
+        for version in ("3.11", "3.12", "3.13", "3.14")
     ),
     Step("lowest-dependencies", "full", "python tools/test_lowest_dependencies.py"),
     Step("engines", "full", "python -m tests.engines", serial=True),

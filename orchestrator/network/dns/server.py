@@ -41,12 +41,12 @@ MAX_QUERY_BYTES = 4_096
 MAX_QUERY_RECORDS = 8
 """The most questions and records in a query. Parsing each of them can follow hundreds of compression pointers."""
 RETRY_SECONDS = 5.0
+"""Delay between attempts to listen on an address that is in use."""
 DNS_LISTENER = BackgroundWork(
     "dns-listener",
     "cluster DNS does not answer",
     "stop the program that uses the port, or make it listen only at its own addresses (dnsmasq: bind-interfaces)",
 )
-"""Delay between attempts to listen on an address that is in use."""
 
 
 class DnsStatistics(msgspec.Struct, frozen=True):
