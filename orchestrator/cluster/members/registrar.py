@@ -9,13 +9,16 @@ from typing import Any, Never
 import msgspec
 
 from actors import Actor, ActorError, Ref
+from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.errors import StatusError
+from orchestrator.apimachinery.timestamps import parse_time
 from orchestrator.client.client import Client
 from orchestrator.client.errors import TransportError
 from orchestrator.client.kinds import NODES
+from orchestrator.client.nodes.incarnation import RESTORE, Incarnation
 from orchestrator.client.nodes.joining import KUBELET_AUTHORITY_ANNOTATION
 from orchestrator.cluster.config import ClusterConfig
-from orchestrator.cluster.incarnation.record import read_incarnation_record, update_incarnation_record
+from orchestrator.cluster.incarnation.record import read_identity, read_incarnation_record, update_incarnation_record
 from orchestrator.cluster.members.connector import PeerSettings
 from orchestrator.cluster.members.location import format_api_url, select_dial_addresses
 from orchestrator.cluster.members.node_proxies import MemberNodeProxies
@@ -104,8 +107,7 @@ class MemberRegistrar(Actor):
         kept_names = {name for record in drop_records(roster, removed_members).values() for name in record.node_names}
         for name in {name for record in roster.values() for name in record.node_names} - kept_names:
             try:
-                annotations = (await self._client.get(NODES, name))["metadata"].get("annotations") or {}
-                if KUBELET_AUTHORITY_ANNOTATION not in annotations:  # Otherwise the machine is a joined node now.
+                if not should_keep_node(await self._client.get(NODES, name), read_identity(self._data_dir)[1]):
                     await self._client.delete(NODES, name)
             except StatusError as error:
                 if error.code != 404:
@@ -135,6 +137,19 @@ class MemberRegistrar(Actor):
             members = await self._store.ask(MemberList(), ASK_SECONDS)
             if any(entry.member == own_number and not entry.voter for entry in members):
                 await self._store.ask(MemberPromote(own_number), ASK_SECONDS)
+
+
+def should_keep_node(node: Object, incarnation: Incarnation | None) -> bool:
+    """Whether the Node of a removed member stays: the machine is a joined node now, or a restore has removed it.
+
+    After a restore, only the Node tells that the machine may have volumes of which the state does not know.
+    """
+    if KUBELET_AUTHORITY_ANNOTATION in (node["metadata"].get("annotations") or {}):
+        return True
+    if incarnation is None or incarnation.cause != RESTORE:
+        return False
+    heartbeats = (condition.get("lastHeartbeatTime") for condition in node.get("status", {}).get("conditions") or ())
+    return all(parse_time(heartbeat) * 1000 < incarnation.began for heartbeat in heartbeats if heartbeat)
 
 
 def drop_records(roster: Roster, members: Collection[int]) -> Roster:
