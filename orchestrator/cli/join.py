@@ -236,7 +236,7 @@ def check_may_become_node(contents: datadir.DataDirContents, url: str, cluster: 
     """Raise ``JoinError`` if the data directory holds a server that is still needed, or a running node that works."""
     from orchestrator.cli.members import rejoining
     from orchestrator.daemon.joining.errors import JoinError
-    from orchestrator.daemon.joining.standing import must_join_again
+    from orchestrator.daemon.joining.membership_check import must_join_again
 
     data_dir, running = contents.path, datadir.read_record(contents.path)
     if contents.kind in (datadir.DataDirKind.EMPTY, datadir.DataDirKind.NODE):

@@ -13,8 +13,8 @@ from orchestrator.client.nodes.incarnation import describe_identity
 from orchestrator.daemon.datadir import DaemonRecord
 from orchestrator.daemon.joining import membership_file
 from orchestrator.daemon.joining.errors import JoinError
+from orchestrator.daemon.joining.membership_check import explain_refused_credentials, find_server
 from orchestrator.daemon.joining.renewal import renewal_time
-from orchestrator.daemon.joining.standing import explain_refused_credentials, find_server
 from orchestrator.daemon.progress import format_duration
 from orchestrator.pki.inspection import read_validity
 

@@ -56,6 +56,7 @@ from orchestrator.private_files import create_private_directory
 from orchestrator.version import __version__
 
 if TYPE_CHECKING:
+    from orchestrator.cluster.keys import Pki
     from orchestrator.cluster.nodes.stopping import PodStopOptions
     from orchestrator.cluster.runtime import ClusterRuntime
 
@@ -181,73 +182,88 @@ async def serve_cluster(
 
     ``wait_for_keys`` waits for the keys that a child process creates.
     """
-    from orchestrator.cluster.keys import load_or_create_pki
+    from orchestrator.daemon.health_publisher import start_health_publisher
     from orchestrator.daemon.kubeconfig_files import KubeconfigPublisher
-    from orchestrator.pki.errors import PkiError
 
     handle_signals(control.request_stop)
     directory = config.data_dir
     assert directory is not None
-    url = _server_url(config)
     wait_for_keys()
     check = await check_succession(config)
+    pki, kubeconfigs = _load_keys(config, directory), KubeconfigPublisher(directory)
+    cluster = _choose_cluster_class(config)(config, pki=pki, opening=lambda: kubeconfigs.publish(pki.kubeconfig))
+    with explain_start_errors(cluster.system, directory, StartError):
+        if not await start_cluster(cluster, control, check):
+            return
     try:
-        pki = load_or_create_pki(config, url, time.time())
+        await _start_daemon_actors(cluster, directory, control)
+        note = "; ".join(filter(None, (runtime_note, cluster.node_factory.note)))
+        record = _build_record(config, cluster.node_factory.runtime, note, time.monotonic() - start_time)
+        collect = cluster.components.collect_degradations
+        degradations = await start_health_publisher(cluster.system, directory, collect, kubeconfigs)
+        record = replace(record, degradations=degradations)
+        _record_start(config, directory, record)
+        on_started()
+        await announce_start(cluster.system, config, record, notifier)
+        report_start_outcome(ready_fd, {"url": record.url})
+        if ready_fd is None:
+            print(f"{record.startup_message(record.startup_seconds)}\nCtrl-C stops it", flush=True)
+        await control.wait_for_request()
+        cluster.node_factory.keep_containers = control.keeps_pods
+        if control.stop_signal:
+            notifier.notify("STOPPING=1")
+            await _begin_stop(cluster, directory, StopProgressReporter(directory, record, foreground=ready_fd is None))
+    finally:
+        await cluster.__aexit__(None, None, None)
+        record_path(directory).unlink(missing_ok=True)
+
+
+def _load_keys(config: ClusterConfig, directory: Path) -> Pki:
+    """Load or create the cluster's keys, and register the cluster with its encryption key. Raises StartError."""
+    from orchestrator.cluster.keys import load_or_create_pki
+    from orchestrator.pki.errors import PkiError
+
+    try:
+        pki = load_or_create_pki(config, _server_url(config), time.time())
     except PkiError as error:
         raise StartError(str(error)) from error
     except OSError as error:
         raise StartError(explain_start_failure(error, directory)) from error
     if config.encryption_keys:
         register_key_user(config.encryption_keys, directory)
-    cluster_class = _choose_cluster_class(config)
-    kubeconfigs = KubeconfigPublisher(directory)
-    cluster = cluster_class(config, pki=pki, opening=lambda: kubeconfigs.publish(pki.kubeconfig))
-    with explain_start_errors(cluster.system, directory, StartError):
-        if not await start_cluster(cluster, control, check):
-            return
-    try:
-        from orchestrator.cluster.specs import build_component_spec
-        from orchestrator.controllers.framework.standalone import iter_installed_controllers
-        from orchestrator.daemon.health_publisher import start_health_publisher
-        from orchestrator.daemon.manifests.startup import apply_startup_objects
-        from orchestrator.daemon.memory.housekeeper import MemoryHousekeeper
+    return pki
 
-        for name, controller in iter_installed_controllers():
-            await cluster.run(controller, name)
-        await cluster.system.spawn(build_component_spec(MemoryHousekeeper, "housekeeper"))
-        await _start_backup_scheduler(cluster, directory)
-        await spawn_member_actors(cluster, control)
-        await apply_startup_objects(cluster)
-        await cluster.wait_for_pod_statuses()
-        note = "; ".join(filter(None, (runtime_note, cluster.node_factory.note)))
-        record = _build_record(config, url, cluster.node_factory.runtime, note, time.monotonic() - start_time)
-        collect = cluster.components.collect_degradations
-        record = replace(
-            record, degradations=await start_health_publisher(cluster.system, directory, collect, kubeconfigs)
-        )
-        assert config.listen is not None
-        save_port(directory, config.listen[1])
-        record_key_file(directory, config.encryption_keys)
-        write_record(directory, record)
-        on_started()
-        await announce_start(cluster.system, config, record, notifier)
-        report_start_outcome(ready_fd, {"url": url})
-        if ready_fd is None:
-            print(f"{record.startup_message(record.startup_seconds)}\nCtrl-C stops it", flush=True)
-        await control.wait_for_request()
-        cluster.node_factory.keep_containers = control.keeps_pods
-        if not control.stop_signal:
-            return
-        notifier.notify("STOPPING=1")
-        progress = StopProgressReporter(directory, record, foreground=ready_fd is None)
-        begin_graceful_stop(cluster.node_factory.stopping, progress)
-        if config.member:
-            await cluster.stop_pods()
-            progress.report_pods_ended()
-            await _wait_for_members(directory)
-    finally:
-        await cluster.__aexit__(None, None, None)
-        record_path(directory).unlink(missing_ok=True)
+
+async def _start_daemon_actors(cluster: ClusterRuntime, directory: Path, control: RunControl) -> None:
+    """Add what only a daemon has to a started cluster, and wait until the statuses of its pods are current."""
+    from orchestrator.cluster.specs import build_component_spec
+    from orchestrator.controllers.framework.standalone import iter_installed_controllers
+    from orchestrator.daemon.manifests.startup import apply_startup_objects
+    from orchestrator.daemon.memory.housekeeper import MemoryHousekeeper
+
+    for name, controller in iter_installed_controllers():
+        await cluster.run(controller, name)
+    await cluster.system.spawn(build_component_spec(MemoryHousekeeper, "housekeeper"))
+    await _start_backup_scheduler(cluster, directory)
+    await spawn_member_actors(cluster, control)
+    await apply_startup_objects(cluster)
+    await cluster.wait_for_pod_statuses()
+
+
+def _record_start(config: ClusterConfig, directory: Path, record: DaemonRecord) -> None:
+    assert config.listen is not None
+    save_port(directory, config.listen[1])
+    record_key_file(directory, config.encryption_keys)
+    write_record(directory, record)
+
+
+async def _begin_stop(cluster: ClusterRuntime, directory: Path, progress: StopProgressReporter) -> None:
+    """Give the pods their grace periods. A member also waits for them here, while its group has a majority."""
+    begin_graceful_stop(cluster.node_factory.stopping, progress)
+    if cluster.config.member:
+        await cluster.stop_pods()
+        progress.report_pods_ended()
+        await _wait_for_members(directory)
 
 
 async def _start_backup_scheduler(cluster: ClusterRuntime, directory: Path) -> None:
@@ -366,14 +382,14 @@ def _url_host(host: str) -> str:
     return format_url_host(host)
 
 
-def _build_record(config: ClusterConfig, url: str, runtime: str, note: str, seconds: float) -> DaemonRecord:
+def _build_record(config: ClusterConfig, runtime: str, note: str, seconds: float) -> DaemonRecord:
     ticks = process_start_ticks(os.getpid())
     assert ticks is not None
     effective_settings = document(config) | {"runtime": runtime}
     return DaemonRecord(
         os.getpid(),
         ticks,
-        url,
+        _server_url(config),
         config.nodes,
         runtime,
         note,

@@ -59,7 +59,7 @@ class Refusal(NamedTuple):
 
 
 @dataclass(frozen=True, slots=True)
-class Standing:
+class ServerState:
     """What a server compares with the reports of its peers. ``member`` is 0 in a cluster of one."""
 
     member: int
@@ -70,7 +70,7 @@ class Standing:
     has_majority: bool = False
 
 
-def judge_report(own: Standing, report: ServerReport) -> Refusal | None:
+def judge_report(own: ServerState, report: ServerReport) -> Refusal | None:
     """Whether the report of a peer shows that this server must stop. Pure.
 
     A report that no known authority has verified is never final, and cannot stop a server that has a majority.
@@ -143,7 +143,7 @@ class SuccessionCheck:
             reports = list(filter(None, pool.map(lambda url: probe_server(url, authorities, keyring.retired), urls)))
         record = read_incarnation_record(self._data_dir) or record  # A new incarnation may have begun meanwhile.
         rolled_back_to = self._committed_revision if is_rolled_back(self._data_dir, record) else None
-        own = Standing(self._config.member, record, keyring, rolled_back_to, has_majority)
+        own = ServerState(self._config.member, record, keyring, rolled_back_to, has_majority)
         refusals = filter(None, (judge_report(own, report) for report in reports))
         return max(refusals, key=lambda refusal: refusal.is_final, default=None)
 

@@ -4,6 +4,6 @@
 and ``membership_file`` stores both in the data directory. ``registration`` creates the Node object. ``process`` then
 runs ``node``: the kubelet, the proxy and DNS, which ``orchestrator.cluster`` creates and which reach the API server
 through ``relay``. ``renewal`` renews the certificate, ``servers`` follows the API servers, and ``removal_watcher``
-stops a node that was deleted. ``standing`` follows the incarnation, and says when the node must join again.
+stops a node that was deleted. ``membership_check`` follows the incarnation, and says when the node must join again.
 ``errors`` has the errors of a join.
 """

@@ -30,13 +30,13 @@ from orchestrator.cluster.runtime import EVENTS_MAILBOX
 from orchestrator.cluster.specs import RESTART_BACKOFF, RESTARTS, build_component_spec, build_supervisor
 from orchestrator.daemon.joining import membership_file
 from orchestrator.daemon.joining.errors import JoinError
+from orchestrator.daemon.joining.membership_check import MembershipWatcher, update_membership_state
 from orchestrator.daemon.joining.membership_file import Membership
 from orchestrator.daemon.joining.registration import register_and_await_cidr
 from orchestrator.daemon.joining.relay import ApiRelay
 from orchestrator.daemon.joining.removal_watcher import NodeRemovalWatcher
 from orchestrator.daemon.joining.renewal import CertificateRenewer, NodeCredentials
 from orchestrator.daemon.joining.servers import ServerFollower, refresh_addresses
-from orchestrator.daemon.joining.standing import StandingWatcher, update_standing
 from orchestrator.daemon.restarts import AddressWatcher
 from orchestrator.pki import certificates
 from orchestrator.pki.inspection import CertificateSpec, is_intact, read_validity
@@ -87,7 +87,7 @@ class JoinedNode:
 
     async def _start_components(self) -> None:
         system, name = self.system, self._membership.name
-        await self._check_standing()
+        await self._check_membership()
         authority = self._load_or_create_ca()
         annotations = {KUBELET_AUTHORITY_ANNOTATION: authority.certificate.decode()}
         credentials = NodeCredentials(self._data_dir, self._transport, system.clock, annotations)
@@ -150,10 +150,10 @@ class JoinedNode:
             build_component_spec(partial(NodeRemovalWatcher, self._client, name, self._leave), "presence")
         )
 
-    async def _check_standing(self) -> None:
+    async def _check_membership(self) -> None:
         """Raise ``JoinError`` if the cluster says that this node must join again."""
         with suppress(OSError):
-            self._membership = await update_standing(self._data_dir, self._transport) or replace(
+            self._membership = await update_membership_state(self._data_dir, self._transport) or replace(
                 self._membership, refusal=""
             )
         if self._membership.refusal:
@@ -168,8 +168,8 @@ class JoinedNode:
         await self.system.spawn(build_component_spec(follower, "servers"))
         watcher = partial(AddressWatcher, membership.address, restart, lambda: refresh_addresses(membership).address)
         await self.system.spawn(build_component_spec(watcher, "address"))
-        standing = partial(StandingWatcher, self._data_dir, self._transport, membership, restart)
-        await self.system.spawn(build_component_spec(standing, "standing"))
+        checker = partial(MembershipWatcher, self._data_dir, self._transport, membership, restart)
+        await self.system.spawn(build_component_spec(checker, "membership"))
 
     async def _stop_components(self) -> None:
         components = getattr(self, "components", None)

@@ -84,7 +84,7 @@ def must_join_again(data_dir: Path, url: str, cluster: ClusterInfo) -> bool:
     return report is not None and not accepts_credentials(report, certificate)
 
 
-async def update_standing(data_dir: Path, transport: HttpTransport) -> Membership | None:
+async def update_membership_state(data_dir: Path, transport: HttpTransport) -> Membership | None:
     """Ask the cluster, and store its ID, its incarnation and why it refuses the node. Returns the result.
 
     Returns None if no server answers, or if the node is leaving the cluster. Raises ``OSError``.
@@ -125,11 +125,11 @@ async def _is_node_known(client: Client, name: str) -> bool:
     return True
 
 
-class _CheckStanding(Tell, wire_name="orchestrator.daemon.joining.standing._CheckStanding"):
+class _CheckServer(Tell, wire_name="orchestrator.daemon.joining.membership_check._CheckServer"):
     """A timer message."""
 
 
-class StandingWatcher(Actor):
+class MembershipWatcher(Actor):
     """Logs why the cluster refuses the node. Calls ``restart`` for a new incarnation, which may lack the node's latest
     registration."""
 
@@ -143,15 +143,15 @@ class StandingWatcher(Actor):
         self._refusal = ""
 
     async def start(self) -> None:
-        self.context.send_after(CHECK_SECONDS, _CheckStanding())
+        self.context.send_after(CHECK_SECONDS, _CheckServer())
 
-    async def receive(self, message: _CheckStanding) -> None:
-        self.context.task(self._check_standing(), "check")
+    async def receive(self, message: _CheckServer) -> None:
+        self.context.task(self._check_membership(), "check")
 
-    async def _check_standing(self) -> None:
+    async def _check_membership(self) -> None:
         updated = None
         with suppress(OSError):  # The next check stores the result. The kubelet reports a full disk.
-            updated = await update_standing(self._data_dir, self._transport)
+            updated = await update_membership_state(self._data_dir, self._transport)
         if updated is not None:
             if updated.refusal not in ("", self._refusal):
                 self.context.log.error("this node must join again", reason=updated.refusal)
@@ -159,4 +159,4 @@ class StandingWatcher(Actor):
             if has_later_incarnation(updated.cluster, self._membership):
                 self.context.log.warning("the state of the cluster has gone back, so the node registers again")
                 self._restart()
-        self.context.send_after(CHECK_SECONDS, _CheckStanding())
+        self.context.send_after(CHECK_SECONDS, _CheckServer())
