@@ -70,7 +70,7 @@ class SchedulingEngine:
         self._profiles: Mapping[str, Profile] = {
             profile.scheduler: profile for profile in build_profiles(configuration)
         }
-        self._volume_bindings = VolumeBindings(self.snapshot.volumes)
+        self._volume_bindings = VolumeBindings(self.snapshot)
         self._claims: ClaimBindings | None = None
         self._known_pods: dict[str, tuple[str, Shape, bool]] = {}
         """Pod key -> (uid, shape, whether it is on a node). A pod without a node is queued, or held back by gates."""

@@ -4,8 +4,10 @@ from __future__ import annotations
 
 from dataclasses import dataclass
 
+from orchestrator.scheduler.constraints.node_selector import matches_node
 from orchestrator.scheduler.outcome import Assignment, VolumeWork
-from orchestrator.scheduler.volumes.state import VolumePlan, VolumeState
+from orchestrator.scheduler.snapshot import Snapshot
+from orchestrator.scheduler.volumes.state import VolumePlan
 
 
 @dataclass(frozen=True, slots=True)
@@ -17,8 +19,9 @@ class _PendingVolumeBinding:
 class VolumeBindings:
     """Tracks the pods that wait for their volumes, by pod uid, with at most one entry per assumed pod."""
 
-    def __init__(self, volumes: VolumeState) -> None:
-        self._volumes = volumes
+    def __init__(self, snapshot: Snapshot) -> None:
+        self._snapshot = snapshot
+        self._volumes = snapshot.volumes
         self._bindings: dict[str, _PendingVolumeBinding] = {}
 
     def start_binding(self, work: VolumeWork, deadline: float) -> None:
@@ -48,7 +51,9 @@ class VolumeBindings:
         bound: list[Assignment] = []
         failed: list[Assignment] = []
         for uid, binding in list(self._bindings.items()):
-            if self._is_bound(binding.work.plan):
+            if self._has_distant_volume(binding.work):
+                failed.append(binding.work.assignment)
+            elif self._is_bound(binding.work.plan):
                 del self._bindings[uid]
                 bound.append(binding.work.assignment)
             elif binding.deadline <= now or self._has_failed(binding.work):
@@ -57,7 +62,17 @@ class VolumeBindings:
 
     def _is_bound(self, plan: VolumePlan) -> bool:
         claims = (self._volumes.claim(key) for key in _list_claim_keys(plan))
-        return all(claim is not None and claim.bound for claim in claims)
+        return all(claim is not None and claim.bound and claim.volume in self._volumes.volumes for claim in claims)
+
+    def _has_distant_volume(self, work: VolumeWork) -> bool:
+        """Whether a claim got a volume that the selected node cannot use, because its files exist elsewhere."""
+        column = self._snapshot.columns.get(work.assignment.node)
+        node = None if column is None else self._snapshot.facts[column]
+        claims = filter(None, map(self._volumes.claim, _list_claim_keys(work.plan)))
+        volumes = filter(None, (self._volumes.volumes.get(claim.volume) for claim in claims if claim.bound))
+        return node is not None and not all(
+            matches_node({}, volume.terms, node.name, node.labels) for volume in volumes
+        )
 
     def _has_failed(self, work: VolumeWork) -> bool:
         """Whether a claim is gone, or its provisioner gave up, which it reports by removing the selected node from the
