@@ -82,3 +82,21 @@ def test_no_key_is_created_for_a_cluster_whose_key_may_be_elsewhere(configure, e
 def test_a_cluster_without_a_key_gets_a_key_beside_its_configuration(configure, earlier, tmp_path):
     record_key_file(earlier, None)
     assert configure("work").encryption_keys == tmp_path / "etc/store.keys"
+
+
+def test_after_one_start_the_data_directory_is_found_from_any_directory(configure, earlier):
+    record_key_file(earlier, configure("work").encryption_keys)
+    assert configure("other").data_dir == earlier
+
+
+def test_the_data_directory_of_a_start_above_the_configuration_is_found_from_any_directory(
+    configure, earlier, tmp_path
+):
+    moved = earlier.rename(tmp_path / "data")
+    record_key_file(moved, None)
+    assert configure("other").data_dir == moved
+
+
+def test_a_relative_data_directory_without_a_cluster_is_announced(configure, earlier, tmp_path, capsys):
+    assert configure("other").data_dir == tmp_path / "etc/data"
+    assert f"{tmp_path}/etc/data, which holds no cluster yet; if an earlier release" in capsys.readouterr().err
