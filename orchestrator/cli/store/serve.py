@@ -91,7 +91,7 @@ async def serve_store(config: ClusterConfig, quota_bytes: int | None, authority:
     configure_logging()
     from actors import Mailbox, System, child, rest_for_one
     from orchestrator.cluster import membership
-    from orchestrator.cluster.members.certificate import MemberCertificateRenewer
+    from orchestrator.cluster.members.certificate import MemberCertificateRenewer, list_renewal_problems
     from orchestrator.cluster.members.connector import CONNECTOR_NAME, PeerConnector, PeerSettings
     from orchestrator.cluster.specs import RESTART_BACKOFF, build_component_spec, build_supervisor
     from orchestrator.store.etcd_api.server import EtcdGateway, GetGatewayUrl
@@ -130,9 +130,8 @@ async def serve_store(config: ClusterConfig, quota_bytes: int | None, authority:
         if quota_bytes is not None:
             await ref.ask(SetQuota(quota_bytes))
         host, port = config.listen
-        await system.spawn(
-            child(lambda: EtcdGateway(ref, host=host, port=port), name="gateway", mailbox=Mailbox(16_384))
-        )
+        gateway = partial(EtcdGateway, ref, host=host, port=port, list_problems=partial(list_renewal_problems, system))
+        await system.spawn(child(gateway, name="gateway", mailbox=Mailbox(16_384)))
         url = await system.ref("gateway").ask(GetGatewayUrl())
         print(f"serving {path} at {url} · pid {os.getpid()}\nCtrl-C stops it", flush=True)
         await stopped.wait()

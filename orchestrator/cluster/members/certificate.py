@@ -4,11 +4,20 @@ from __future__ import annotations
 
 from pathlib import Path
 
-from actors import Actor, Tell
+from actors import Actor, System, Tell
+from orchestrator.cluster.degradation import Degradation
 from orchestrator.cluster.keys import ensure_member_certificate
+from orchestrator.health import BackgroundWork, list_lasting_failures
 from orchestrator.pki.errors import PkiError
 
 CHECK_SECONDS = 60.0
+MEMBER_CERTIFICATE = BackgroundWork(
+    "member-certificate",
+    "the certificate of this member cannot be renewed",
+    "check the files of the authority, and that the directory pki is writable",
+    min_failures=1,
+    min_seconds=0,
+)
 
 
 class CheckMemberCertificate(Tell, wire_name="orchestrator.cluster.members.certificate.Check"):
@@ -31,4 +40,12 @@ class MemberCertificateRenewer(Actor):
         try:
             ensure_member_certificate(self._authority, self._folder, self._member, now)
         except (PkiError, OSError) as error:
-            self.context.log.warning("the certificate of this member cannot be renewed", reason=str(error))
+            MEMBER_CERTIFICATE.report_failure(error)
+        else:
+            MEMBER_CERTIFICATE.report_success()
+
+
+def list_renewal_problems(system: System) -> list[str]:
+    """The lines that ``podium store status`` prints while the renewal fails."""
+    failures = (failure for failure in list_lasting_failures(system) if failure.name == MEMBER_CERTIFICATE.name)
+    return [Degradation.from_failure(failure).format_line() for failure in failures]

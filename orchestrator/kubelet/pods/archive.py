@@ -14,6 +14,7 @@ from pathlib import Path
 import msgspec
 
 from actors.log import Log
+from orchestrator.health import BackgroundWork
 from orchestrator.kubelet.runtime.errors import RuntimeFailure
 from orchestrator.kubelet.runtime.runtime import LogOptions, RunState, Runtime, RuntimeContainer, RuntimePod
 from orchestrator.kubelet.state_file import load_state, save_state
@@ -26,6 +27,14 @@ MAX_LOG_LINES, MAX_LOG_BYTES = 100_000, 10 * 1024 * 1024
 """How much of the end of a container's log is kept."""
 LOG_SECONDS = 10.0
 """How long the runtime may take to send a log, so that a stop does not hang."""
+ARCHIVE_READING = BackgroundWork(
+    "container-archive",
+    "the record of a pod's containers is unreadable, so a container may have run again",
+    "check the pod and the disk of the data directory",
+    min_failures=1,
+    min_seconds=0,
+    expiry_seconds=3600,
+)
 
 log = Log(name="orchestrator.kubelet")
 
@@ -62,7 +71,7 @@ class ContainerArchive:
         try:
             return (await asyncio.to_thread(load_state, ContainerRecord, file)).containers
         except (OSError, msgspec.DecodeError) as failure:
-            log.warning("the record of a pod's containers is unreadable", file=str(file), reason=str(failure))
+            ARCHIVE_READING.report_failure(failure, subject=str(file))
             return ()
 
     async def save_containers(self, pod_uid: str, containers: tuple[RuntimeContainer, ...]) -> None:

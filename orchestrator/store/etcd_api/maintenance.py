@@ -6,6 +6,7 @@ import asyncio
 import os
 import tempfile
 from base64 import b64encode
+from collections.abc import Callable
 
 import orjson
 
@@ -41,7 +42,14 @@ SNAPSHOT_SECONDS = 600.0
 
 
 class MaintenanceHandlers:
-    def __init__(self, store: Ref[StoreRequest | MembershipRequest], header: ResponseHeader, url: str) -> None:
+    def __init__(
+        self,
+        store: Ref[StoreRequest | MembershipRequest],
+        header: ResponseHeader,
+        url: str,
+        list_problems: Callable[[], list[str]],
+    ) -> None:
+        self._list_problems = list_problems
         self._store = store
         self._header = header
         self._url = url
@@ -60,7 +68,7 @@ class MaintenanceHandlers:
                 raftTerm=status.raft_term,
                 raftAppliedIndex=status.raft_index,
                 dbSizeInUse=status.used_bytes,
-                errors=alarms,
+                errors=[*alarms, *self._list_problems()],
             ),
         }
 

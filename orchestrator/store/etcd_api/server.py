@@ -16,6 +16,7 @@ import msgspec
 import orjson
 
 from actors import Actor, Ask, Exit, Ref
+from orchestrator.health import BackgroundWork
 from orchestrator.http.http1_server import BodyBudget, Http1Request, Http1ServerConnection
 from orchestrator.store.etcd_api.errors import HTTP_STATUS, NOT_FOUND, UNIMPLEMENTED, GatewayError, to_gateway_error
 from orchestrator.store.etcd_api.kv import MAX_PENDING_BATCHES, PutBatcher, RangeReader, error_for_result, put_to_change
@@ -60,6 +61,13 @@ HEALTH_SECONDS = 5.0
 """The timeout of the health check's read. A store without a majority answers no read."""
 PUT_PATH = b"/v3/kv/put"
 Handler = Callable[[Any], Awaitable[Json]]
+GATEWAY_SOCKET = BackgroundWork(
+    "store-socket",
+    "`podium store` and `podium backup create` cannot reach the running store",
+    "stop the cluster, and move its data directory to a shorter path",
+    min_failures=1,
+    min_seconds=0,
+)
 
 
 class GetGatewayUrl(Ask[str], wire_name="orchestrator.store.gateway.door.Listening"):
@@ -67,11 +75,21 @@ class GetGatewayUrl(Ask[str], wire_name="orchestrator.store.gateway.door.Listeni
 
 
 class EtcdGateway(Actor):
-    """Serves on ``host`` and ``port`` (0: a free one), or on the socket file ``path``, which only its owner can use."""
+    """Serves on ``host`` and ``port`` (0: a free one), or on the socket file ``path``, which only its owner can use.
+
+    ``list_problems`` returns further lines for the field ``errors`` of the store's status.
+    """
 
     def __init__(
-        self, store: Ref[StoreRequest | MembershipRequest], *, host: str = "127.0.0.1", port: int = 0, path: str = ""
+        self,
+        store: Ref[StoreRequest | MembershipRequest],
+        *,
+        host: str = "127.0.0.1",
+        port: int = 0,
+        path: str = "",
+        list_problems: Callable[[], list[str]] = list,
     ) -> None:
+        self._list_problems = list_problems
         self._store = store
         self._address = (host, port)
         self._path = path
@@ -84,7 +102,7 @@ class EtcdGateway(Actor):
     async def start(self) -> None:
         loop = asyncio.get_running_loop()
         if len(self._path.encode()) > MAX_SOCKET_PATH:
-            self.context.log.warning("no gateway: the kernel takes no socket at such a long path", path=self._path)
+            GATEWAY_SOCKET.report_failure(f"{self._path} is longer than the {MAX_SOCKET_PATH} bytes of a socket's path")
         elif self._path:
             os.makedirs(os.path.dirname(self._path), mode=0o700, exist_ok=True)
             _remove_socket_file(self._path)
@@ -100,7 +118,7 @@ class EtcdGateway(Actor):
         self._header.term = max(1, status.raft_term)
         self._puts = PutBatcher(self._store)
         self._streams = WatchStreams(self._store, self.context.ref, self._header)
-        self._maintenance = MaintenanceHandlers(self._store, self._header, self.url)
+        self._maintenance = MaintenanceHandlers(self._store, self._header, self.url, self._list_problems)
         self._routes = self._build_routes()
         for number in range(MAX_PENDING_BATCHES):
             self.context.task(self._puts.run_batch_loop(), f"puts-{number}")

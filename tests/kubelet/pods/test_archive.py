@@ -9,7 +9,7 @@ from pathlib import Path
 
 import pytest
 
-from actors import Refused
+from actors import Actor, Refused, System
 from actors.testing import Probe
 from orchestrator.client.kinds import PODS
 from orchestrator.client.nodes.sessions import OpenLog, Output
@@ -24,6 +24,7 @@ from orchestrator.kubelet.probes.prober import SimulatedProber
 from orchestrator.kubelet.runtime.behaviour import Behaviour, Behaviours, Rule
 from orchestrator.kubelet.runtime.simulated import SimulatedRuntime, SimulatedWorld
 from orchestrator.kubelet.volumes.volume_manager import MinimalVolumeManager
+from tests.degradations import read_causes
 from tests.kubelet.harness import KubeletHarness
 from tests.kubelet.pod_builders import container, manifest
 from tests.kubelet.test_slow_runtime import SlowRuntime
@@ -219,3 +220,17 @@ async def test_containers_stay_in_the_runtime_if_their_end_cannot_be_recorded(
     await node.down()
     [pod] = await node.runtime.pods()
     assert (pod.sandbox.ready, [entry.state for entry in pod.containers]) == (False, ["exited"])
+
+
+@pytest.mark.real_loop
+async def test_an_unreadable_record_is_reported(tmp_path):
+    (tmp_path / "uid/.containers").mkdir(parents=True)
+    (tmp_path / "uid/.containers/containers.json").write_text("{")
+
+    class Reader(Actor):
+        async def start(self):
+            assert await ContainerArchive(tmp_path).load_containers("uid") == ()
+
+    async with System() as system:
+        await system.spawn(Reader)
+        assert "containers.json" in read_causes(system)["container-archive"]
