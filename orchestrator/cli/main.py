@@ -12,6 +12,7 @@ from collections.abc import Sequence
 from orchestrator.cli.commands import COMMANDS, VERBS, Command
 from orchestrator.cli.errors import CommandError, print_error
 from orchestrator.cli.show.escaping import restore_standard_streams, wrap_standard_streams
+from orchestrator.daemon.joining.errors import JoinError
 
 
 def index_commands() -> dict[str, Command]:
@@ -92,6 +93,8 @@ def main(arguments: Sequence[str] | None = None) -> int:
         _flush_stdout()
     except CommandError as error:
         return print_error(str(error), code=error.exit_code)
+    except JoinError as error:
+        return print_error(f"podium {name}: {error}")
     except KeyboardInterrupt:
         return 130
     except OSError as error:

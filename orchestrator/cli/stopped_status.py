@@ -4,12 +4,11 @@ from __future__ import annotations
 
 from pathlib import Path
 
-import msgspec
-
 from orchestrator.cli.hints import format_podium_command
 from orchestrator.cluster.errors import StartError
 from orchestrator.cluster.incarnation.record import is_rolled_back, read_incarnation_record, read_refusal
 from orchestrator.daemon.datadir import DataDirContents, DataDirKind
+from orchestrator.daemon.joining.errors import JoinError
 
 
 def explain_waiting_daemon(contents: DataDirContents) -> str:
@@ -39,13 +38,17 @@ def explain_stopped_daemon(contents: DataDirContents) -> str:
 
 def find_reason_to_rejoin(contents: DataDirContents) -> str:
     """Why the machine must join its cluster again, and the remedy; "" if no reason is known."""
-    from orchestrator.daemon.joining.membership_file import format_rejoin_hint, read_last_membership
+    from orchestrator.daemon.joining.membership_file import format_rejoin_hint, read_last_membership, read_membership
     from orchestrator.daemon.member import check_may_start
 
     if contents.kind in (DataDirKind.NODE, DataDirKind.EMPTY):
         try:
-            membership = read_last_membership(contents.path)
-        except (OSError, msgspec.DecodeError):
+            membership = read_membership(contents.path) or read_last_membership(contents.path)
+        except JoinError as error:
+            return (
+                f"{error}; with an intact copy of the file, `{format_podium_command('join', contents.path)}` suffices"
+            )
+        except OSError:
             return ""  # An unreadable file has no reason.
         if membership is None or contents.kind is DataDirKind.NODE:
             return membership.refusal if membership else ""

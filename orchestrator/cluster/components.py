@@ -35,7 +35,7 @@ from orchestrator.cluster.config import ClusterConfig
 from orchestrator.cluster.crash_record import CrashRecord
 from orchestrator.cluster.degradation import Degradation, DegradationsByName, flatten_degradations
 from orchestrator.cluster.identities import ADMIN_IDENTITY, build_component_identity, build_node_identity
-from orchestrator.cluster.incarnation.record import read_identity
+from orchestrator.cluster.incarnation.record import list_missing_nodes, read_identity
 from orchestrator.cluster.keys import Pki
 from orchestrator.cluster.members.admission_route import ADMISSION_ACTOR, build_admission_route
 from orchestrator.cluster.membership import get_kubelet_ref
@@ -258,7 +258,8 @@ class ComponentFactory:
             "key_feed": self._pki.feed if self._pki and self._pki.snapshot else None,
             "base_path": str(self.nodes.claims_folder),
             "started_at": self._system.clock.time(),
-            "ask_node": self._ask_node_about_volume,
+            "ask_node": self.ask_node_about_volume,
+            "list_missing_nodes": partial(list_missing_nodes, self._config.data_dir),
             "measure": self.usage_reader,
             "read_metrics": partial(self._read_from_aggregated_api, entry.identity),
             "send_aggregated": partial(self._send_to_aggregated_api, entry.identity),
@@ -274,7 +275,7 @@ class ComponentFactory:
         options = {name: available_options[name] for name in entry.options}
         return lambda: entry.controller(client, self.informers, recorder, **options)
 
-    async def _ask_node_about_volume(self, node: View, request: ManageVolumeDirectory) -> VolumeDirectory:
+    async def ask_node_about_volume(self, node: View, request: ManageVolumeDirectory) -> VolumeDirectory:
         """Send the provisioner's request to the kubelet of ``node``. Raises ``ActorError``."""
         if self.nodes.runtime == "simulated" and KUBELET_AUTHORITY_ANNOTATION not in node.annotations:
             return VolumeDirectory()

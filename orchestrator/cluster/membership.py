@@ -3,7 +3,7 @@
 Member N of the store is the actor node ``podium-N``. Every member runs an API server over its own replica of the store.
 The scheduler and the controllers run at one member at a time, elected by a Lease. The Kubernetes nodes of member N are
 named ``node-N-1``, ``node-N-2`` and so on: the name says which member runs the kubelet. ``members.node_proxies`` covers
-the nodes with other names.
+the nodes with other names, and those whose machine has joined again under a new number.
 """
 
 from __future__ import annotations
@@ -21,7 +21,7 @@ from actors.remoting.errors import FrameTooLarge
 from actors.remoting.network import Network
 from actors.remoting.security import Security, Tls
 from orchestrator.cluster.config import ClusterConfig
-from orchestrator.cluster.incarnation.fence import IncarnationFence, load_fence
+from orchestrator.cluster.incarnation.fence import EARLIER_RELEASE, IncarnationFence, load_fence
 from orchestrator.kubelet.messages import KubeletRequest
 from orchestrator.pki.member_identity import find_member_name
 from orchestrator.store.protocol import Get, MembershipRequest, StoreRequest
@@ -84,6 +84,8 @@ def read_restored_node_names(data_dir: Path | None) -> list[str]:
 def get_kubelet_ref(system: System, config: ClusterConfig, name: str, home: str | None = None) -> Ref[KubeletRequest]:
     """The kubelet of the node ``name``, at whichever member it runs. A worker process names its daemon in ``home``."""
     member = find_member_by_node_name(config, name)
+    if member and system.whereis(f"nodes/{name}") is not None:
+        member = 0  # A machine that has joined again has kept the name, and this is its kubelet or a proxy.
     return system.ref(f"nodes/{name}", node=format_system_name(member) if member else home)
 
 
@@ -162,18 +164,21 @@ def build_raft_group(
     return RaftGroup(settings, sender, peering.tick_seconds if peering else TICK_SECONDS, sender)
 
 
-def load_member_security(config: ClusterConfig, peering: PeerTransportConfig | None = None) -> Security:
-    """The credentials with which this member connects to the other members."""
+def load_member_security(
+    config: ClusterConfig, peering: PeerTransportConfig | None = None, system: System | None = None
+) -> Security:
+    """The credentials with which this member connects to the other members. ``system`` learns of refused members."""
     if peering is not None:
         return peering.security
     assert config.data_dir is not None, "a member keeps its log on a disk"
-    return load_member_tls(config.data_dir / "pki", config.member, load_fence(config.data_dir, config.member))
+    return load_member_tls(config.data_dir / "pki", config.member, load_fence(config.data_dir, config.member), system)
 
 
 class MemberTls(Tls, frozen=True):
     """Accepts only the certificates of members, although the same authority also signs those of users and nodes."""
 
     fence: IncarnationFence | None = None
+    system: System | None = None
 
     def context(self, *, server: bool) -> ssl.SSLContext:
         context = super().context(server=server)
@@ -185,12 +190,19 @@ class MemberTls(Tls, frozen=True):
         from cryptography import x509
 
         name = find_member_name(x509.load_der_x509_certificate(connection.getpeercert(binary_form=True) or b""))
-        if name is None or (self.fence is not None and not self.fence.admit_peer(connection.selected_alpn_protocol())):
+        if name is None:
             return frozenset()
-        return frozenset([name])
+        protocol = connection.selected_alpn_protocol()
+        if self.fence is None or self.fence.admit_peer(protocol):
+            return frozenset([name])
+        if protocol is None:
+            EARLIER_RELEASE.report_failure("it knows no incarnations", subject=name, system=self.system)
+        return frozenset()
 
 
-def load_member_tls(folder: Path, member: int, fence: IncarnationFence | None = None) -> Tls:
+def load_member_tls(
+    folder: Path, member: int, fence: IncarnationFence | None = None, system: System | None = None
+) -> Tls:
     """The certificates that ``keys.ensure_member_certificate`` has written."""
     name = format_system_name(member)
-    return MemberTls(folder / f"{name}.crt", folder / f"{name}.key", folder / "ca.crt", fence)
+    return MemberTls(folder / f"{name}.crt", folder / f"{name}.key", folder / "ca.crt", fence, system)

@@ -49,7 +49,7 @@ from orchestrator.cluster.components import ComponentFactory
 from orchestrator.cluster.config import ClusterConfig, document
 from orchestrator.cluster.disk_policy import build_disk_policy
 from orchestrator.cluster.identities import ADMIN_IDENTITY, build_node_identity
-from orchestrator.cluster.incarnation.gate import IncarnationGate, record_cluster_id
+from orchestrator.cluster.incarnation.gate import EtcdIncarnationGate, IncarnationGate, record_cluster_id
 from orchestrator.cluster.keys import Pki
 from orchestrator.cluster.mailboxes import MailboxTransportFactory
 from orchestrator.cluster.members import ranges
@@ -81,6 +81,7 @@ if TYPE_CHECKING:
     from orchestrator.apiserver.admission.plugins import Plugin
     from orchestrator.cluster.nodes.kubelet_ports import KubeletPorts
     from orchestrator.controllers.framework.controller import Controller
+    from orchestrator.store.etcd_backend.rollback import RollbackRecord
 
 SERVER_MAILBOX = Mailbox(capacity=16_384)
 """The mailbox of the API server, the store and similar actors, large enough for the traffic of all components."""
@@ -133,7 +134,8 @@ class ClusterRuntime:
         self.peers: PeerSettings | None = None
         """How a member reaches the other members; None in a cluster of one. It may be changed before the start."""
         if self.config.member:
-            self.peers = PeerSettings.from_config(self.config, membership.load_member_security(self.config, peering))
+            security = membership.load_member_security(self.config, peering, self.system)
+            self.peers = PeerSettings.from_config(self.config, security)
         self.member_nodes = MemberNodeProxies(self.system, self.config)
         self.node_overrides: dict[str, Any] = {}
         """Fields of ``NodeConfig`` for all nodes of this process. They may be set before the start."""
@@ -305,9 +307,8 @@ class ClusterRuntime:
                 later=SERVER_LATER,
             ),
         ]
-        if self.pki is not None and self.config.data_dir is not None and not self.config.etcd_endpoints:
-            gate = partial(IncarnationGate, self.store, self.config.data_dir)
-            parts.insert(1, child(gate, name="incarnation", backoff=RESTART_BACKOFF))
+        if self.pki is not None and self.config.data_dir is not None:
+            parts.insert(1, child(self._make_incarnation_gate, name="incarnation", backoff=RESTART_BACKOFF))
         if (peers := self.peers) is not None:
             parts[1:1] = [
                 build_component_spec(lambda: PeerConnector(self.store, peers), CONNECTOR_NAME),
@@ -326,15 +327,22 @@ class ClusterRuntime:
         return HistoryRecorder(self.store, config.data_dir / "history", config.history, config.encryption_keys)
 
     @cached_property
-    def _etcd_store_factory(self) -> Callable[[], Actor]:
+    def _etcd_rollback(self) -> RollbackRecord:
         from orchestrator.store.etcd_backend.rollback import RollbackRecord  # imported late: it loads an HTTP client
-        from orchestrator.store.etcd_backend.store import EtcdStore
 
-        return partial(EtcdStore, self.config.etcd_endpoints, settings=self.config.etcd, rollback=RollbackRecord())
+        return RollbackRecord()
+
+    def _make_incarnation_gate(self) -> Actor:
+        assert self.config.data_dir is not None
+        if self.config.etcd_endpoints:
+            return EtcdIncarnationGate(self.store, self.config.data_dir, self._etcd_rollback)
+        return IncarnationGate(self.store, self.config.data_dir, is_member=bool(self.config.member))
 
     def _make_store(self) -> Actor:
         if self.config.etcd_endpoints:
-            return self._etcd_store_factory()
+            from orchestrator.store.etcd_backend.store import EtcdStore
+
+            return EtcdStore(self.config.etcd_endpoints, settings=self.config.etcd, rollback=self._etcd_rollback)
         name, member_group = (
             membership.format_store_name(self.config),
             membership.build_raft_group(self.system, self.config, self._peering),
@@ -381,7 +389,7 @@ class ClusterRuntime:
             from orchestrator.cluster.nodes.kubelet_ports import KubeletPorts
 
             self._ports = KubeletPorts()
-            self._ports.prepare({name: self.network.get_node_address(name) for name in self._local_nodes})
+            self._ports.prepare({name: self.network.get_node_address(name) for name in self._local_nodes}, self.system)
             self.components.kubelet_ports = self._ports.ports_by_node
 
     def _build_kubelet_servers_supervisor(self, ports: KubeletPorts) -> Supervisor:

@@ -6,6 +6,7 @@ which commands find a running daemon), ``lifecycle`` (steps of the start) with `
 kubeconfig and its copies) with ``kubeconfig_entries`` and ``kubeconfig_editing``, ``progress``, ``backup_scheduler``,
 ``encryption_key`` (which clusters use which key file),
 ``member`` (the steps of a member), ``succession`` (stops a server that its cluster has left behind),
+``predecessors`` (reports former members that still run),
 ``restarts`` (a new run while the pods keep running),
 ``worker`` (sets up a worker process), ``joining/`` (a
 node of a cluster on another machine), ``memory/`` (the memory policy),

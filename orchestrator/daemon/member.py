@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import signal
+from collections.abc import Callable
 from contextlib import suppress
 from dataclasses import replace
 from functools import partial
@@ -12,6 +13,7 @@ from typing import TYPE_CHECKING
 
 import msgspec
 
+from actors import Actor
 from actors.log import Log
 from orchestrator.cluster.config import ClusterConfig
 from orchestrator.cluster.errors import ConfigError, StartError
@@ -169,3 +171,21 @@ async def spawn_member_actors(cluster: ClusterRuntime, control: RunControl) -> N
     if listens_on_all_addresses(config):
         address = cluster.components.server_config.advertise_address
         await spawn(build_component_spec(partial(AddressWatcher, address, control.request_restart), "address"))
+
+
+async def spawn_incarnation_actors(cluster: ClusterRuntime, data_dir: Path) -> None:
+    """Start the actors that report what the state does not know after it has gone back."""
+    from orchestrator.cluster.incarnation.machines import NodeRecorder, VolumeAuditor
+    from orchestrator.cluster.membership import list_node_names
+    from orchestrator.cluster.specs import build_component_spec
+    from orchestrator.daemon.predecessors import PredecessorWatcher
+
+    components, own_nodes = cluster.components, frozenset(list_node_names(cluster.config))
+    factories: dict[str, Callable[[], Actor]] = {
+        "volume-auditor": partial(VolumeAuditor, components.informers, data_dir, components.ask_node_about_volume),
+        "predecessors": partial(PredecessorWatcher, data_dir),
+    }
+    if cluster.node_factory.runtime != "simulated":  # Simulated nodes hold no files, and can be thousands.
+        factories["node-recorder"] = partial(NodeRecorder, components.informers, data_dir, own_nodes)
+    for name, factory in factories.items():
+        await cluster.system.spawn(build_component_spec(factory, name))

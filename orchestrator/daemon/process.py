@@ -43,7 +43,13 @@ from orchestrator.daemon.encryption_key import record_key_file, register_key_use
 from orchestrator.daemon.lifecycle import announce_start, prepare_start
 from orchestrator.daemon.log_file import DaemonLogFile
 from orchestrator.daemon.logger import BestEffortLogger
-from orchestrator.daemon.member import check_succession, resolve_member_config, spawn_member_actors, start_cluster
+from orchestrator.daemon.member import (
+    check_succession,
+    resolve_member_config,
+    spawn_incarnation_actors,
+    spawn_member_actors,
+    start_cluster,
+)
 from orchestrator.daemon.memory.policy import DEDICATED
 from orchestrator.daemon.named_clusters import list_other_data_dirs
 from orchestrator.daemon.progress import ProgressPrinter
@@ -246,6 +252,7 @@ async def _start_daemon_actors(cluster: ClusterRuntime, directory: Path, control
     await cluster.system.spawn(build_component_spec(MemoryHousekeeper, "housekeeper"))
     await _start_backup_scheduler(cluster, directory)
     await spawn_member_actors(cluster, control)
+    await spawn_incarnation_actors(cluster, directory)
     await apply_startup_objects(cluster)
     await cluster.wait_for_pod_statuses()
 

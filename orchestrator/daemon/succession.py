@@ -173,7 +173,7 @@ class SuccessionCheck:
         """Rebuild a record that is missing, or that an earlier release has ignored while it ran."""
         data_dir, config = self._data_dir, self._config
         record, has_log = read_incarnation_record(data_dir), (data_dir / LOG_FILE).exists()
-        if not has_log and not config.joins:
+        if not has_log and not config.joins and not config.store:
             (data_dir / RECORD_FILE).unlink(missing_ok=True)
             if config.member:
                 write_incarnation_record(data_dir, IncarnationRecord())

@@ -118,3 +118,16 @@ def test_a_node_that_joins_the_same_cluster_again_keeps_its_name(tmp_path):
     assert choose_name("https://127.0.0.1:1", "first") == "storage-node"
     assert choose_name("https://127.0.0.1:2", "first") == "storage-node"
     assert choose_name("https://127.0.0.1:3", "second") != "storage-node"
+
+
+@pytest.mark.parametrize("content", [b"", b'{"url": 1}', b'{"url": "\xff"}'])
+@pytest.mark.parametrize(
+    "command", ["status", "join", "join --detach", "join 127.0.0.1:1", "backup create --volumes", "backup list"]
+)
+def test_a_damaged_membership_is_named_with_its_remedy(tmp_path: Path, capsys, command: str, content: bytes) -> None:
+    (tmp_path / "joined").mkdir()
+    (tmp_path / "joined/node.json").write_bytes(content)
+    assert main([*command.split(), "--data-dir", str(tmp_path)]) == 1
+    error = capsys.readouterr().err
+    assert f"{tmp_path}/joined/node.json is damaged" in error
+    assert "`podium token create`" in error

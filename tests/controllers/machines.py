@@ -33,10 +33,11 @@ async def add_nodes(harness, machine):
         await harness.client.create(NODES, {"metadata": {"name": name, "labels": {"kubernetes.io/hostname": name}}})
 
 
-async def start_provisioner(harness, *machines, **options):
+async def start_provisioner(harness, *machines, unregistered=(), **options):
     """Register the nodes of ``machines``, and start a provisioner that sends its requests to them."""
     for machine in machines:
-        await add_nodes(harness, machine)
+        if machine not in unregistered:
+            await add_nodes(harness, machine)
 
     async def ask_node(node, request):
         return next(machine for machine in machines if node.name in machine.nodes).handle_request(request)

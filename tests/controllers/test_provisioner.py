@@ -7,7 +7,7 @@ from orchestrator.client.kinds import EVENTS, NODES, PERSISTENTVOLUMECLAIMS, PER
 from orchestrator.controllers.volumes.binder import VolumeBinder
 from orchestrator.controllers.volumes.provisioner import NODE_RETRY_SECONDS, build_default_storage_class
 from tests.controllers.harness import ControllerHarness
-from tests.controllers.machines import BASE, Machine, start_provisioner
+from tests.controllers.machines import BASE, Machine, add_nodes, start_provisioner
 from tests.controllers.test_volumes import claim, get_claim_binding, pod_with_claim, volume
 
 LEGACY_DIRECTORY = "default-data-pvc-1"
@@ -215,3 +215,15 @@ async def test_a_claim_from_after_the_start_waits_for_no_other_machine(harness):
     await create_claim(harness)
     await harness.client.create(PODS, pod_with_claim(nodeName="n1"))
     assert await get_holders(harness) == ["n1"]
+
+
+@pytest.mark.parametrize("has_volume", [True, False])
+async def test_after_a_restore_a_claim_waits_for_a_machine_that_joined_after_the_backup(harness, has_volume):
+    first, late = Machine("n1"), Machine("late")
+    late.directories = {await restore_unused_claim(harness, has_volume=has_volume): True}
+    options = {"started_at": harness.system.clock.time(), "list_missing_nodes": lambda created: ["late"]}
+    await start_provisioner(harness, first, late, unregistered=[late], **options)
+    assert any("node late was in the cluster before" in text for text in await list_warnings(harness))
+    await add_nodes(harness, late)
+    await wait_for_retry(harness)
+    assert (await get_holders(harness), first.directories) == (["late"], {})

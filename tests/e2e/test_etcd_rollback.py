@@ -19,6 +19,8 @@ from orchestrator.client.kinds import CONFIGMAPS, NAMESPACES, PODS
 from orchestrator.cluster.config import ClusterConfig
 from orchestrator.cluster.runtime import ClusterRuntime
 from orchestrator.store.etcd_backend.encoding import encode_key
+from tests.e2e.test_join import wait_for_output
+from tests.e2e.test_member_changes import Members
 from tests.polling import wait_until
 from tests.store.etcd import run_etcd_cluster
 from tests.store.test_etcd_operation import call_etcd
@@ -120,3 +122,29 @@ async def test_the_api_and_all_components_follow_the_earlier_state(
         await ungate_pod()
         await client.create(PODS, make_pod("new"))
         await wait_for(lambda: are_running("gated", "new"), "the node runs the pods of the state")
+
+
+def test_each_rollback_begins_an_incarnation_whether_the_daemon_runs_or_not(
+    etcd: ReplaceableEtcd, tmp_path: Path
+) -> None:
+    daemons, copy = Members(tmp_path), tmp_path / "copy" / "etcd"
+    start = ("up", "--detach", "--runtime", "simulated", "--listen", "127.0.0.1:0")
+
+    def wait_for_incarnation(number: int) -> None:
+        wait_for_output(lambda: daemons.manage("data", "status", "-o", "json"), f'"incarnation": {number}', 60)
+
+    try:
+        daemons.manage("data", *start, "--store", etcd.url.replace("http", "etcd"))
+        daemons.manage("data", "down")
+        etcd.restart_from(copy)
+        daemons.manage("data", "up", "--detach")
+        wait_for_incarnation(1)
+        daemons.ask("data", "create", "configmap", "undone")
+        daemons.manage("data", "down")
+        etcd.restart_from(copy)
+        daemons.manage("data", "up", "--detach")
+        wait_for_incarnation(2)
+        etcd.restart_from(copy)
+        wait_for_incarnation(3)
+    finally:
+        daemons.kill("data")

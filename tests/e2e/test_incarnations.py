@@ -1,11 +1,13 @@
 """Machines of a cluster whose state goes back. All run on the loopback of this machine, with simulated nodes."""
 
 import json
+import re
 import shutil
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 
+from orchestrator.daemon import datadir
 from tests.e2e import test_member_changes
 from tests.e2e.daemon import CommandFailed
 from tests.e2e.test_join import wait_for_output
@@ -160,3 +162,54 @@ def test_a_member_of_another_cluster_is_refused_although_it_has_the_same_authori
     with pytest.raises(CommandFailed, match="holds a member of another cluster"):
         members.manage("second", *members.create_join_command("other", "--control-plane"), "--detach")
     assert members.list_members("second") == ["1", "2"]
+
+
+def test_members_that_run_beside_a_restore_at_a_new_address_are_reported_and_can_be_stopped(members):
+    grow(members, "second")
+    archive = str(members.folder / "backup.tar.gz")
+    members.manage("first", "backup", "create", archive)
+    url = datadir.read_record(members.folder / "second").url
+    assert re.search(f"{url}.* still run, so two clusters", members.manage("new", "backup", "restore", archive))
+    members.manage("new", "up", "--detach", "--keep-options", "--listen", "127.0.0.1:0")
+    wait_for_output(lambda: members.manage("new", "status"), "members of an earlier incarnation still run", SECONDS)
+    members.ask("second", "create", "configmap", "original")
+    members.manage("new", "down")
+
+    output = members.manage("new", "backup", "restore", "--force", "--stop-members", archive)
+    assert re.search(f"{url}.* have stopped for good", output)
+    assert "still run" not in output
+    for name in ("first", "second"):
+        members.wait_until_stopped(name)
+    with pytest.raises(CommandFailed, match=f"has a new incarnation.*{REJOIN}"):
+        members.manage("second", "up", "--detach")
+
+
+def test_a_founder_keeps_the_names_of_its_nodes_under_a_new_number(members):
+    founder = "group/member-3"
+    options = ("--members", "3", "--nodes", "6", "--runtime", "simulated", "--listen", "127.0.0.1:0")
+    try:
+        members.manage("group", "up", "--detach", *options)
+        members.manage("group/member-1", "store", "member", "remove", "3")
+        members.wait_until_stopped(founder)
+        command = members.create_join_command("group/member-1", "--control-plane")
+        assert "Member 4 votes" in join_again(members, founder, [*command, "--runtime", "simulated"])
+        for node in ("node-3-1", "node-3-2"):
+            spec = {"nodeName": node, "containers": [{"name": "c", "image": "web"}]}
+            file = members.folder / "group/pod.json"
+            file.write_text(json.dumps({"apiVersion": "v1", "kind": "Pod", "metadata": {"name": node}, "spec": spec}))
+            members.ask("group", "apply", "-f", str(file))
+            wait_for_output(lambda node=node: members.ask("group", "get", "pod", node), "Running", SECONDS)
+            for member in ("group/member-1", founder):
+                members.ask(member, "logs", node)
+    finally:
+        for number in (1, 2, 3):
+            members.kill(f"group/member-{number}")
+
+
+def test_a_node_with_a_damaged_membership_joins_again_under_its_name(members):
+    members.join("second", members.create_join_command("first"))
+    (members.folder / "second/joined/node.json").write_text("{")
+    with pytest.raises(CommandFailed, match=r"node\.json is damaged.*`podium token create`"):
+        members.manage("second", "status")
+    command = [*members.create_join_command("first"), "--runtime", "simulated"]
+    assert "Node second has joined" in join_again(members, "second", command)

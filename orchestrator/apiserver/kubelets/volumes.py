@@ -17,6 +17,7 @@ async def serve_volume_directory(request: web.BaseRequest, kubelet: Ref[ManageVo
     action = ACTIONS_BY_METHOD.get(request.method)
     if action is None:
         return web.Response(status=405, text="Method Not Allowed\n", headers={"Allow": ", ".join(ACTIONS_BY_METHOD)})
-    message = ManageVolumeDirectory(action, request.query.get("path", ""), request.query.get("legacy") == "true")
+    legacy, with_siblings = (request.query.get(name) == "true" for name in ("legacy", "siblings"))
+    message = ManageVolumeDirectory(action, request.query.get("path", ""), legacy, with_siblings)
     directory = await kubelet.ask(message, REQUEST_SECONDS)
     return web.Response(body=msgspec.json.encode(directory), content_type="application/json")

@@ -4,7 +4,7 @@ In reading order:
 
 - ``create`` and ``restore`` (the two procedures), ``manifest`` (what an archive contains), ``errors``
 - ``state`` (a snapshot of the store, whether the cluster runs or not), ``settings`` (the options and their files),
-  ``volumes`` (the local volumes of a machine)
+  ``volumes`` (the local volumes of a machine), ``original`` (the members that still run after a restore)
 - ``packing`` and ``unpacking`` (the tar format), ``encryption`` (the age format)
 - ``folder`` (the interface of a destination), ``locations`` (directories, names and retention), ``s3``, ``locking``
 
@@ -46,6 +46,8 @@ def arguments(parser: argparse.ArgumentParser) -> None:
     restore.add_argument("--force", action="store_true", help="move the cluster in the data directory aside")
     volumes_help = "restore only the local volumes; the machine keeps its place in its cluster"
     restore.add_argument("--volumes-only", action="store_true", help=volumes_help)
+    stop_help = "stop the members of the original control plane for good, if they still run"
+    restore.add_argument("--stop-members", action="store_true", help=stop_help)
     for action in (create, listing, restore):
         action.add_argument("--s3-endpoint", metavar="URL", help="the S3 server (default: $AWS_ENDPOINT_URL, or AWS)")
         add_data_dir_arguments(action, creates=action is restore)
@@ -105,6 +107,7 @@ def run_restore(options: argparse.Namespace) -> None:
         options.location,
         force=options.force,
         volumes_only=options.volumes_only,
+        stop_members=options.stop_members,
         key_file=options.encryption_key or policy.encryption_key,
         s3_endpoint=options.s3_endpoint or policy.s3_endpoint,
     )

@@ -23,6 +23,7 @@ from orchestrator.cli.backup.errors import BackupError
 from orchestrator.cli.backup.locations import open_folder, split_location, sync_directory
 from orchestrator.cli.backup.locking import lock_data_dir
 from orchestrator.cli.backup.manifest import SNAPSHOT_FILE, Manifest
+from orchestrator.cli.backup.original import OriginalCluster, check_original_members, read_original_cluster
 from orchestrator.cli.backup.settings import load_settings
 from orchestrator.cli.backup.unpacking import unpack_archive
 from orchestrator.cli.backup.volumes import install_volumes, list_replaced_volumes
@@ -64,7 +65,7 @@ from orchestrator.store.snapshot_file import SnapshotDamaged
 
 REJOIN_NOTE = (
     "other members, and nodes that the backup lacks or whose keys were rotated since, must join again; "
-    "`podium status` on each machine says so"
+    "`podium status` on each machine says so. Do that before pods use claims whose files may be on such a node"
 )
 KEPT_ENTRIES = (
     RESTORE_MARKER,
@@ -79,7 +80,14 @@ The next start needs the old kubeconfig to recognize the merged copies, into whi
 
 
 def restore_backup(
-    data_dir: Path, location: str, *, force: bool, key_file: Path | None, s3_endpoint: str, volumes_only: bool = False
+    data_dir: Path,
+    location: str,
+    *,
+    force: bool,
+    key_file: Path | None,
+    s3_endpoint: str,
+    volumes_only: bool = False,
+    stop_members: bool = False,
 ) -> list[str]:
     """Returns the lines that tell the user about the result. Raises ``BackupError`` and ``OSError``."""
     staging, is_new = data_dir / RESTORE_STAGING, not data_dir.exists()
@@ -93,9 +101,11 @@ def restore_backup(
         try:
             manifest = _unpack_backup(location, staging, key_file, s3_endpoint)
             if volumes_only or manifest.node:
+                if stop_members:
+                    raise BackupError("--stop-members does not apply to a restore of volumes")
                 return _restore_volumes(staging, data_dir, manifest, force=force)
-            summary = _create_store(staging, manifest)
-            _plan_restored_incarnation(data_dir, staging)
+            summary, original = _create_store(staging, manifest)
+            _plan_restored_incarnation(data_dir, staging, original)
             obstacles = _list_obstacles(data_dir, os.listdir(staging))
             _check_target(data_dir, obstacles, force=force)
             notes = _install_entries(staging, data_dir, obstacles)
@@ -110,6 +120,7 @@ def restore_backup(
         f"restored the backup of {timestamp:%Y-%m-%dT%H:%M:%SZ} into {data_dir}: {summary}",
         *manifest.notes,
         *notes,
+        *check_original_members(data_dir, original, stop=stop_members),
         REJOIN_NOTE,
     ]
 
@@ -172,8 +183,11 @@ def _unpack_backup(location: str, staging: Path, key_file: Path | None, s3_endpo
         return unpack_archive(file, staging)
 
 
-def _create_store(staging: Path, manifest: Manifest) -> str:
-    """Replace the extracted snapshot by a log, which is encrypted if the original was. Returns a summary."""
+def _create_store(staging: Path, manifest: Manifest) -> tuple[str, OriginalCluster]:
+    """Replace the extracted snapshot by a log, which is encrypted if the original was.
+
+    Returns a summary, and the cluster that the snapshot was taken from.
+    """
     snapshot, key_file = staging / SNAPSHOT_FILE, load_settings(inspect_data_dir(staging)).store_key_file
     if not snapshot.is_file() or (staging / LOG_FILE).exists():
         raise BackupError(f"the archive is not a backup: expected the state in {SNAPSHOT_FILE}")
@@ -183,15 +197,21 @@ def _create_store(staging: Path, manifest: Manifest) -> str:
         summary = asyncio.run(restore_snapshot(str(staging / LOG_FILE), snapshot, bump, keys))
     except (LogError, SnapshotDamaged, UnreadableSnapshot) as error:
         raise BackupError(f"cannot restore the store: {error}") from error
+    original = read_original_cluster(snapshot)
     snapshot.unlink()
-    return f"{summary.keys:,} keys, revision {summary.revision}"
+    return f"{summary.keys:,} keys, revision {summary.revision}", original
 
 
-def _plan_restored_incarnation(data_dir: Path, staging: Path) -> None:
+def _plan_restored_incarnation(data_dir: Path, staging: Path, original: OriginalCluster) -> None:
     """Make the restored cluster begin an incarnation that follows the last incarnation in ``data_dir``."""
     records = filter(None, map(read_incarnation_record, inspect_data_dir(data_dir).daemon_dirs))
     latest = max(records, key=lambda record: record.incarnation.began, default=None)
-    write_incarnation_record(staging, replace(plan_incarnation(latest, RESTORE, time.time()), cluster_id=""))
+    planned = plan_incarnation(latest, RESTORE, time.time())
+    if planned.cluster_id not in ("", original.id):
+        planned = replace(planned, missing_nodes=())
+    write_incarnation_record(
+        staging, replace(planned, cluster_id=original.id, original_members=tuple(original.members))
+    )
 
 
 def _install_entries(staging: Path, data_dir: Path, obstacles: list[Path]) -> list[str]:

@@ -125,9 +125,11 @@ def _admit_machine(
         rejoining.stop_former_daemon(data_dir, access, as_member=True, keep_pods=True)
     create_private_directory(data_dir)
     start_options = last_start.extract_start_options(_select_start_options(options))
+    if len(node_names) > 1:
+        start_options["nodes"] = len(node_names)
     last_start.save_start_options(data_dir, last_options | start_options | {"listen": listen})
     rejoins = node_names[0] in former.names and contents.kind is not DataDirKind.EMPTY
-    request = AdmissionRequest(choose_peer_address(host), node_names[0], rejoins)
+    request = AdmissionRequest(choose_peer_address(host), node_names[0], rejoins, knows_incarnations=True)
     admission = request_admission("podium join", access, request)
     state: MemberState = msgspec.structs.replace(
         build_member_state(admission),

@@ -25,11 +25,11 @@ from orchestrator.cluster.incarnation.record import (
     read_incarnation_record,
 )
 from orchestrator.cluster.members.state_file import apply_member_state, read_member_state
-from orchestrator.cluster.membership import NODE_NAME_PATTERN, NODE_NAMES_FILE, list_node_names
+from orchestrator.cluster.membership import NODE_NAMES_FILE, list_node_names
 from orchestrator.daemon import datadir
 from orchestrator.daemon.datadir import DataDirContents, DataDirKind
 from orchestrator.daemon.joining.errors import JoinError
-from orchestrator.daemon.joining.membership_file import read_last_membership
+from orchestrator.daemon.joining.membership_file import read_certified_name, read_last_membership
 from orchestrator.kubelet.runtime.errors import RuntimeFailure
 from orchestrator.pki.errors import PkiError
 from orchestrator.pki.key_directory import KeyDirectory
@@ -55,7 +55,9 @@ def read_former_nodes(contents: DataDirContents, cluster: ClusterInfo) -> Former
     data_dir = contents.path
     if contents.kind not in SERVER_KINDS:
         membership = read_last_membership(data_dir)
-        if membership is None or not membership.belongs_to(cluster):
+        if membership is None:
+            return FormerNodes(tuple(filter(None, [read_certified_name(data_dir, cluster)])))
+        if not membership.belongs_to(cluster):
             return FormerNodes()
         defaults = document(ClusterConfig())
         settings = {name: value for name, value in membership.settings.items() if value != defaults.get(name)}
@@ -64,9 +66,12 @@ def read_former_nodes(contents: DataDirContents, cluster: ClusterInfo) -> Former
     state = read_member_state(data_dir)
     if state is not None and state.node_name:
         return FormerNodes((state.node_name,), state.labels, state.taints)
-    config = up.build_cluster_config(build_start_arguments(data_dir, last_start.load_start_options(data_dir)))
-    names = list_node_names(apply_member_state(config, state) if state else config)
-    return FormerNodes(tuple(name for name in names if not NODE_NAME_PATTERN.fullmatch(name)))
+    start_options = last_start.load_start_options(data_dir)
+    arguments = build_start_arguments(data_dir, start_options)
+    config = (None if start_options else up.find_config_in_group(arguments, data_dir)) or up.build_cluster_config(
+        arguments
+    )
+    return FormerNodes(tuple(list_node_names(apply_member_state(config, state) if state else config)))
 
 
 def build_start_arguments(data_dir: Path, start_options: last_start.StartOptions) -> argparse.Namespace:

@@ -102,7 +102,7 @@ def add_member(options: argparse.Namespace) -> None:
     if daemon_dir is None or contents.kind is datadir.DataDirKind.NODE:
         raise CommandError(f"podium store: no member runs in {contents.path}, which holds {contents.kind.value}")
     access = load_kubeconfig(find_admin_kubeconfig(daemon_dir))
-    admitted = admission.request_admission("podium store", access, AdmissionRequest(address))
+    admitted = admission.request_admission("podium store", access, AdmissionRequest(address, knows_incarnations=True))
     directory = options.data_dir / f"member-{admitted.member}"
     try:
         admission.prepare_member_directory(directory, admitted, admission.build_member_state(admitted))

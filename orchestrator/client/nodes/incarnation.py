@@ -6,7 +6,7 @@ import msgspec
 
 from orchestrator.apimachinery.timestamps import rfc3339
 
-RESTORE, RECOVERY, REPAIR, ROLLBACK = "restore", "recovery", "repair", "rollback"
+RESTORE, RECOVERY, REPAIR, ROLLBACK, COPY = "restore", "recovery", "repair", "rollback", "copy"
 """The causes of a new incarnation."""
 
 
@@ -30,7 +30,7 @@ class Incarnation(msgspec.Struct, frozen=True, kw_only=True, rename="camel"):
 
     def format_origin(self) -> str:
         """The event that began a later incarnation, such as "a restore at 2027-01-15T08:00:00Z"."""
-        cause = self.cause if self.cause in (RESTORE, RECOVERY, REPAIR, ROLLBACK) else "reset of its state"
+        cause = self.cause if self.cause in (RESTORE, RECOVERY, REPAIR, ROLLBACK, COPY) else "reset of its state"
         return f"a {cause} at {rfc3339(self.began / 1000)}"
 
 

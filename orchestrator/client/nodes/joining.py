@@ -96,6 +96,8 @@ class AdmissionRequest(msgspec.Struct, frozen=True, rename="camel"):
     node_name: str = ""
     rejoins: bool = False
     """Whether the machine has run the node of that name in this cluster, and has its volumes."""
+    knows_incarnations: bool = False
+    """Whether the machine can read the log entry that begins an incarnation. Earlier releases cannot."""
 
 
 class Admission(msgspec.Struct, frozen=True, kw_only=True, rename="camel"):

@@ -24,6 +24,8 @@ class VolumeDirectory(msgspec.Struct, frozen=True):
     path: str = ""
     exists: bool = False
     has_files: bool = False
+    siblings: tuple[str, ...] = ()
+    """The names of all the machine's volume directories that have files, if the request has asked for them."""
 
 
 class ManageVolumeDirectory(Ask[VolumeDirectory], wire_name="orchestrator.client.nodes.volumes.ManageVolumeDirectory"):
@@ -36,3 +38,4 @@ class ManageVolumeDirectory(Ask[VolumeDirectory], wire_name="orchestrator.client
     action: DirectoryAction
     path: str
     legacy: bool = False
+    with_siblings: bool = False

@@ -9,7 +9,8 @@ Each member offers its names in the same order, so the first name that both memb
 | ``superseded-N`` | the members of N and of its successors | the member of N stops for good |
 | ``other`` | all members | they do not connect |
 
-A member of an earlier release offers no name. It is accepted, except by a member that was rolled back.
+A member of an earlier release offers no name, and cannot read the log entry that begins an incarnation. It is accepted
+only while the log has no such entry, and never by a member that was rolled back.
 """
 
 from __future__ import annotations
@@ -20,9 +21,18 @@ from pathlib import Path
 
 from orchestrator.client.nodes.incarnation import ROLLBACK, Incarnation
 from orchestrator.cluster.incarnation.record import is_rolled_back, read_incarnation_record, update_incarnation_record
+from orchestrator.health import BackgroundWork
 
 REJOIN_HINT = (
     "`podium token create --control-plane` at another member prints the command that joins again and keeps the volumes"
+)
+EARLIER_RELEASE = BackgroundWork(
+    "member-release",
+    "a member of an earlier release is refused, because the state of the cluster has gone back",
+    "upgrade Podium on that machine, and let it join again",
+    min_failures=1,
+    min_seconds=0,
+    expiry_seconds=60,
 )
 
 
@@ -34,6 +44,8 @@ class IncarnationFence:
     member: int
     incarnation: Incarnation
     was_rolled_back: bool
+    is_pending: bool = False
+    """Whether the incarnation begins with this start. The log has removed all other members then."""
 
     def list_protocols(self) -> list[str]:
         began, previous = self.incarnation.began, self.incarnation.previous
@@ -46,7 +58,7 @@ class IncarnationFence:
     def admit_peer(self, protocol: str | None) -> bool:
         """Whether to keep the connection to an authenticated member. Records it if that member is of a successor."""
         if protocol is None:
-            return not self.was_rolled_back
+            return not self.was_rolled_back and (self.is_pending or not self.incarnation.began)
         if protocol == f"superseded-{self.incarnation.began}":
             self._record_succession()
         return protocol.startswith(("incarnation-", "rollback-"))
@@ -59,9 +71,14 @@ class IncarnationFence:
                 update_incarnation_record(self.data_dir, refusal=f"{reason}; {REJOIN_HINT}", is_superseded=True)
 
 
+def list_succession_protocols(predecessor: Incarnation) -> list[str]:
+    """The names with which a connection makes a member of ``predecessor`` stop for good."""
+    return [f"superseded-{predecessor.began}"]
+
+
 def load_fence(data_dir: Path, member: int) -> IncarnationFence | None:
     """None if the member does not know its incarnation yet, because a member of an earlier release has admitted it."""
     record = read_incarnation_record(data_dir)
     if record is None:
         return None
-    return IncarnationFence(data_dir, member, record.incarnation, is_rolled_back(data_dir, record))
+    return IncarnationFence(data_dir, member, record.incarnation, is_rolled_back(data_dir, record), record.is_pending)

@@ -2,8 +2,9 @@
 
 from __future__ import annotations
 
+from contextlib import suppress
 from pathlib import Path
-from typing import Never
+from typing import TYPE_CHECKING, Never
 
 import msgspec
 from msgspec.structs import replace
@@ -12,31 +13,50 @@ from actors import Actor, ActorError, Exit, Ref
 from actors.log import Log
 from orchestrator.client.client import Client
 from orchestrator.client.kinds import NAMESPACES
-from orchestrator.client.nodes.incarnation import FIRST_INCARNATION, ROLLBACK, Incarnation
+from orchestrator.client.nodes.incarnation import COPY, FIRST_INCARNATION, ROLLBACK, Incarnation
 from orchestrator.cluster.incarnation.record import (
     MIN_REVISION_BUMP,
     IncarnationRecord,
+    is_copied,
     is_rolled_back,
     read_incarnation_record,
     update_incarnation_record,
+    write_incarnation_record,
     write_next_stamp,
 )
-from orchestrator.store.protocol import Change, Get, SkipRevisions, StoreRequest, Value
+from orchestrator.health import BackgroundWork
+from orchestrator.store.protocol import Batch, Change, Get, SkipRevisions, StoreRequest, Value
+
+if TYPE_CHECKING:
+    from orchestrator.store.etcd_backend.rollback import RollbackRecord
 
 INCARNATION_KEY = "members/incarnation"
 """The key of the store that has the incarnation. The first incarnation has no key."""
 ASK_SECONDS = 20.0
 RETRY_SECONDS = 0.2
+STOP_SECONDS = 1.0
+"""How long an unreachable etcd may delay the stop."""
+INCARNATION_RECORD = BackgroundWork(
+    "incarnation-record",
+    "a rollback to an earlier copy of the store may go unnoticed",
+    "check the space and the permissions of the data directory, and restart the daemon",
+    min_failures=1,
+    min_seconds=0,
+)
 
 log = Log(name="orchestrator.incarnation")
 
 
 class IncarnationGate(Actor):
-    """This actor's ``start`` returns when the store and the record in ``data_dir`` have the same incarnation."""
+    """This actor's ``start`` returns when the store and the record in ``data_dir`` have the same incarnation.
 
-    def __init__(self, store: Ref[StoreRequest | SkipRevisions], data_dir: Path) -> None:
+    A copy of a member's data directory begins no incarnation, because the member may have moved while the others ran.
+    """
+
+    def __init__(self, store: Ref[StoreRequest | SkipRevisions], data_dir: Path, *, is_member: bool = False) -> None:
         self._store = store
         self._data_dir = data_dir
+        self._is_member = is_member
         self._is_open = False
 
     async def start(self) -> None:
@@ -52,9 +72,9 @@ class IncarnationGate(Actor):
         if record.is_superseded:
             return  # The daemon is about to stop.
         if incarnation.began != record.incarnation.began:
-            record = replace(record, former_peers=record.list_all_peers())
+            record = replace(record, former_peers=record.list_all_peers(), missing_nodes=record.list_all_nodes())
         settled = replace(record, incarnation=incarnation, is_pending=False, refusal="")
-        self._is_open = self._write_stamp(replace(settled, revision=revision, time=self.context.clock.time()))
+        self._is_open = self._save_record(replace(settled, revision=revision, time=self.context.clock.time()))
 
     async def receive(self, message: Never) -> None:
         await super().receive(message)
@@ -62,51 +82,93 @@ class IncarnationGate(Actor):
     async def stop(self, exit: Exit) -> None:
         """Make the copies old that were taken while the daemon ran."""
         if self._is_open and (record := read_incarnation_record(self._data_dir)):
-            now = self.context.clock.time()
-            self._write_stamp(replace(record, revision=record.estimate_revision_limit(now), time=now))
+            revision = await self._find_last_revision(record)
+            self._save_record(replace(record, revision=revision, time=self.context.clock.time()))
 
     async def _settle_incarnation(self, record: IncarnationRecord) -> tuple[Incarnation, int]:
         """The incarnation and the revision of the store, after beginning a new incarnation if that is needed."""
-        now, was_rolled_back = self.context.clock.time(), is_rolled_back(self._data_dir, record)
         reply = await self._store.ask(Get([INCARNATION_KEY]), ASK_SECONDS)
         [value] = reply.values
-        stored = decode_incarnation(value)
-        successor = choose_successor(record, stored, now, was_rolled_back=was_rolled_back)
+        stored, cause = decode_incarnation(value), self._find_cause(record, reply.revision)
+        successor = choose_successor(record, stored, self.context.clock.time(), cause)
         if successor is None:
             return stored, reply.revision
         encoded = msgspec.json.encode(replace(successor, revision=reply.revision))
         change = Change(INCARNATION_KEY, (encoded,), expect=value.mod_revision if value else 0)
-        revision = max(reply.revision, record.estimate_revision_limit(now)) + MIN_REVISION_BUMP
-        await self._store.ask(SkipRevisions(revision, change), ASK_SECONDS)
+        await self._write_incarnation(change, record, reply.revision)
         reply = await self._store.ask(Get([INCARNATION_KEY]), ASK_SECONDS)  # Another member may have been first.
         stored = decode_incarnation(reply.values[0])
         message = "the state of the cluster has gone back, so a new incarnation begins"
         self.context.log.warning(message, cause=stored.cause, incarnation=stored.number, revision=reply.revision)
         return stored, reply.revision
 
-    def _write_stamp(self, record: IncarnationRecord) -> bool:
+    def _find_cause(self, record: IncarnationRecord, revision: int) -> str:
+        """What has made the state go back without a command of Podium; "" if nothing has."""
+        if is_rolled_back(self._data_dir, record):
+            return ROLLBACK
+        return COPY if not self._is_member and is_copied(self._data_dir, record) else ""
+
+    async def _write_incarnation(self, change: Change, record: IncarnationRecord, revision: int) -> None:
+        limit = max(revision, record.estimate_revision_limit(self.context.clock.time()))
+        await self._store.ask(SkipRevisions(limit + MIN_REVISION_BUMP, change), ASK_SECONDS)
+
+    async def _find_last_revision(self, record: IncarnationRecord) -> int:
+        return record.estimate_revision_limit(self.context.clock.time())
+
+    def _write_record(self, record: IncarnationRecord) -> None:
+        write_next_stamp(self._data_dir, record)
+
+    def _save_record(self, record: IncarnationRecord) -> bool:
         """Returns whether the record is stored. A full disk must not prevent the start."""
         try:
-            write_next_stamp(self._data_dir, record)
+            self._write_record(record)
         except OSError as error:
-            self.context.log.warning("a rollback to an earlier copy of the store may go unnoticed", reason=str(error))
+            INCARNATION_RECORD.report_failure(error)
             return False
+        INCARNATION_RECORD.report_success()
         return True
+
+
+class EtcdIncarnationGate(IncarnationGate):
+    """The gate of a cluster on an external etcd, which has no stamp and whose revisions only its operator can skip."""
+
+    def __init__(self, store: Ref[StoreRequest | SkipRevisions], data_dir: Path, rollback: RollbackRecord) -> None:
+        super().__init__(store, data_dir)
+        self._rollback = rollback
+
+    async def start(self) -> None:
+        await super().start()
+        self._rollback.needs_incarnation = False
+
+    def _find_cause(self, record: IncarnationRecord, revision: int) -> str:
+        return ROLLBACK if self._rollback.needs_incarnation or revision < record.revision else ""
+
+    async def _write_incarnation(self, change: Change, record: IncarnationRecord, revision: int) -> None:
+        await self._store.ask(Batch([change]), ASK_SECONDS)
+
+    async def _find_last_revision(self, record: IncarnationRecord) -> int:
+        with suppress(ActorError):
+            return max(record.revision, (await self._store.ask(Get([]), STOP_SECONDS)).revision)
+        return record.revision
+
+    def _write_record(self, record: IncarnationRecord) -> None:
+        write_incarnation_record(self._data_dir, record)
 
 
 def decode_incarnation(value: Value | None) -> Incarnation:
     return FIRST_INCARNATION if value is None else msgspec.json.decode(value.parts[0], type=Incarnation)
 
 
-def choose_successor(
-    record: IncarnationRecord, stored: Incarnation, now: float, *, was_rolled_back: bool
-) -> Incarnation | None:
-    """The incarnation that must replace the ``stored`` incarnation; None if that one continues."""
+def choose_successor(record: IncarnationRecord, stored: Incarnation, now: float, cause: str) -> Incarnation | None:
+    """The incarnation that must replace the ``stored`` incarnation; None if that one continues.
+
+    ``cause`` is what has made the state go back without a command, or "".
+    """
     known = record.incarnation
     if record.is_pending and stored.began != known.began:
         return replace(known, number=max(known.number, stored.number + 1), began=max(known.began, stored.began + 1))
-    if was_rolled_back and stored.began <= known.began:
-        return known.build_successor(ROLLBACK, now)
+    if cause and stored.began <= known.began:
+        return known.build_successor(cause, now)
     return None
 
 

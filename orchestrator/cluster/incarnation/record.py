@@ -1,7 +1,8 @@
 """What a data directory remembers about its cluster outside ``store`` and ``pki``, so that a rollback leaves it alone.
 
 Every start and stop writes a higher stamp, first into ``store`` and then into the record. A store whose stamp is lower
-than that of the record is therefore an older copy.
+than that of the record is therefore an older copy. A copy of the whole directory has equal stamps, but no program can
+copy the time at which a file's inode has changed.
 """
 
 from __future__ import annotations
@@ -12,7 +13,7 @@ from typing import Any
 import msgspec
 from msgspec.structs import replace
 
-from orchestrator.client.nodes.incarnation import FIRST_INCARNATION, Incarnation
+from orchestrator.client.nodes.incarnation import FIRST_INCARNATION, RECOVERY, Incarnation
 from orchestrator.private_files import write_private_file
 
 RECORD_FILE = "incarnation.json"
@@ -31,13 +32,21 @@ class IncarnationRecord(msgspec.Struct, frozen=True, kw_only=True, rename="camel
     is_pending: bool = False
     """Whether a command has made the state go back, and the next start must write ``incarnation`` to the store."""
     stamp: int = 0
+    stamp_ctime: int = 0
+    """``st_ctime_ns`` of the file with that stamp; 0 if it is not known."""
     revision: int = 0
-    """The store had no higher revision at the Unix time ``time``."""
+    """The store had no higher revision at the Unix time ``time``. For an etcd, a revision that it has reached."""
     time: float = 0.0
     peers: dict[int, str] = {}
     """The URL of the API server of each other member."""
     former_peers: tuple[str, ...] = ()
     """The URLs of the other members of earlier incarnations."""
+    original_members: tuple[str, ...] = ()
+    """The URLs of the members in the backup that was restored here. They may still run."""
+    nodes: tuple[str, ...] = ()
+    """The nodes of the other machines."""
+    missing_nodes: tuple[str, ...] = ()
+    """The nodes of earlier incarnations that the state has not had since. They may hold files of its claims."""
     refusal: str = ""
     """Why the daemon has stopped or did not start, and the remedy."""
     is_superseded: bool = False
@@ -49,6 +58,9 @@ class IncarnationRecord(msgspec.Struct, frozen=True, kw_only=True, rename="camel
 
     def list_all_peers(self) -> tuple[str, ...]:
         return tuple(dict.fromkeys((*self.peers.values(), *self.former_peers)))
+
+    def list_all_nodes(self) -> tuple[str, ...]:
+        return tuple(sorted({*self.nodes, *self.missing_nodes}))
 
 
 def read_incarnation_record(data_dir: Path) -> IncarnationRecord | None:
@@ -81,6 +93,7 @@ def plan_incarnation(record: IncarnationRecord | None, cause: str, now: float) -
         revision=record.estimate_revision_limit(now),
         time=now,
         former_peers=record.list_all_peers(),
+        missing_nodes=record.missing_nodes if cause == RECOVERY else record.list_all_nodes(),
     )
 
 
@@ -94,11 +107,17 @@ def is_rolled_back(data_dir: Path, record: IncarnationRecord | None) -> bool:
     return record is not None and not record.is_pending and _read_stamp(data_dir) < record.stamp
 
 
+def is_copied(data_dir: Path, record: IncarnationRecord) -> bool:
+    """Whether the data directory is a copy, which may be older than the state that clients have seen."""
+    has_same_stamp = not record.is_pending and _read_stamp(data_dir) == record.stamp
+    return has_same_stamp and record.stamp_ctime not in (0, _read_stamp_ctime(data_dir))
+
+
 def write_next_stamp(data_dir: Path, record: IncarnationRecord) -> None:
     """Store ``record`` with a new stamp, after which all earlier copies of the store are old. Raises ``OSError``."""
     stamp = max(record.stamp, _read_stamp(data_dir)) + 1
     write_private_file(data_dir / STAMP_FILE, f"{stamp}\n".encode())
-    write_incarnation_record(data_dir, replace(record, stamp=stamp))
+    write_incarnation_record(data_dir, replace(record, stamp=stamp, stamp_ctime=_read_stamp_ctime(data_dir)))
 
 
 def _read_stamp(data_dir: Path) -> int:
@@ -108,10 +127,23 @@ def _read_stamp(data_dir: Path) -> int:
         return 0
 
 
+def _read_stamp_ctime(data_dir: Path) -> int:
+    try:
+        return (data_dir / STAMP_FILE).stat().st_ctime_ns
+    except OSError:
+        return 0
+
+
 def read_identity(data_dir: Path | None) -> tuple[str, Incarnation | None]:
     """The ID and the incarnation of the cluster in ``data_dir``, as far as they are known."""
     record = read_incarnation_record(data_dir) if data_dir else None
     return (record.cluster_id, record.incarnation) if record else ("", None)
+
+
+def list_missing_nodes(data_dir: Path | None, claim_created: float) -> tuple[str, ...]:
+    """The nodes that may have used a claim with that Unix time of creation, and that the state may lack."""
+    record = read_incarnation_record(data_dir) if data_dir else None
+    return record.missing_nodes if record and claim_created * 1000 < record.incarnation.began else ()
 
 
 def read_refusal(data_dir: Path) -> str:

@@ -69,6 +69,7 @@ class MemberAdmission(Actor):
 
     async def receive(self, message: AdmitMember) -> Admission:
         try:
+            self._check_release(message)
             if self._config.member:
                 return await self._admit_member(message)
             await self._check_node_name(message, {})
@@ -76,6 +77,13 @@ class MemberAdmission(Actor):
         except (StatusError, ActorError, OSError) as error:
             raise error if isinstance(error, Refused) else Refused("unavailable", str(error)) from None
         raise Refused("unavailable", "the server restarts as the first member of a group")
+
+    def _check_release(self, request: AdmitMember) -> None:
+        """Raise ``Refused`` if the new member could not read the log."""
+        incarnation = read_identity(self._data_dir)[1]
+        if incarnation is not None and incarnation.began and not request.knows_incarnations:
+            reason = f"this machine's release cannot read the cluster's log since {incarnation.format_origin()}"
+            raise Refused(CONFLICT, f"{reason}: upgrade Podium here first")
 
     def _found_group(self, host: str) -> None:
         """Turn a cluster of one member into member 1 of a group. Its log and the names of its nodes stay."""
@@ -108,7 +116,9 @@ class MemberAdmission(Actor):
             del addresses[member]
         if len(addresses) >= MAX_MEMBERS:
             raise Refused(CONFLICT, f"the control plane has {MAX_MEMBERS} members, which is the limit")
-        number = choose_member_number(addresses, [*roster, *removed_members, *replaced_members])
+        number = choose_member_number(
+            addresses, [*roster, *removed_members, *replaced_members, *list_numbers_in_names(roster)]
+        )
         if request.rejoins and request.node_name:
             await self._release_joined_node(request.node_name)
         await self._store.ask(MemberAdd(number, request.address), ASK_SECONDS)
@@ -134,7 +144,7 @@ class MemberAdmission(Actor):
         name = request.node_name
         if request.rejoins and name in list_node_names(self._config):
             raise Refused(CONFLICT, f"that server runs the node {name} itself: choose another name with --node-name")
-        if NODE_NAME_PATTERN.fullmatch(name):
+        if NODE_NAME_PATTERN.fullmatch(name) and not request.rejoins:
             raise Refused(CONFLICT, f"names like {name} are reserved: choose another with --node-name")
         if not name or request.rejoins or any(name in record.node_names for record in roster.values()):
             return
@@ -174,6 +184,12 @@ def find_replaced_members(request: AdmitMember, addresses: dict[int, str], roste
         for member, address in addresses.items()
         if address == request.address or (member in roster and request.node_name in roster[member].node_names)
     ]
+
+
+def list_numbers_in_names(roster: Roster) -> list[int]:
+    """The former members whose names for nodes are still in use. A new member with such a number would repeat them."""
+    matches = (NODE_NAME_PATTERN.fullmatch(name) for record in roster.values() for name in record.node_names)
+    return [int(match[1]) for match in matches if match]
 
 
 def choose_member_number(members: Collection[int], former_members: Collection[int]) -> int:

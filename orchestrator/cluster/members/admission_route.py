@@ -27,6 +27,7 @@ class AdmitMember(Ask[Admission], wire_name="orchestrator.cluster.members.AdmitM
     node_name: str
     server_host: str
     rejoins: bool = False
+    knows_incarnations: bool = False
 
 
 def build_admission_route(admission: Ref[AdmitMember]) -> Route:
@@ -38,7 +39,9 @@ async def serve_admission(admission: Ref[AdmitMember], exchange: Exchange) -> we
     request = parse_admission_request(await read_body(exchange.request))
     server_host = exchange.request.get_extra_info("sockname", ("127.0.0.1",))[0]
     try:
-        message = AdmitMember(request.address, request.node_name, server_host, request.rejoins)
+        message = AdmitMember(
+            request.address, request.node_name, server_host, request.rejoins, request.knows_incarnations
+        )
         reply = await admission.ask(message, ADMISSION_SECONDS)
     except Refused as refusal:
         if refusal.code == CONFLICT:

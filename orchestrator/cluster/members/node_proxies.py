@@ -39,7 +39,7 @@ class MemberNodeProxies:
             if name in self._proxies:
                 await self._system.stop_actor(self._proxies.pop(name))
         for name, member in members_by_node.items() - self.members_by_node.items():
-            if not find_member_by_node_name(self._config, name):
+            if find_member_by_node_name(self._config, name) != member:
                 await self._start_proxy(name, member)
             self.members_by_node[name] = member
 

@@ -8,22 +8,26 @@ from collections.abc import Callable, Iterable, Mapping
 from contextlib import suppress
 from functools import partial
 
-from actors import ChildSpec, Ref
-from actors.log import Log
+from actors import ChildSpec, Ref, System
 from orchestrator.apiserver.frontend_messages import Backend
 from orchestrator.client.client import Client
 from orchestrator.client.node_requests import NodeRequest
 from orchestrator.client.protocol import ApiRequest
 from orchestrator.cluster.host.ports import find_free_port
 from orchestrator.cluster.specs import build_component_spec
+from orchestrator.health import BackgroundWork
 
 STANDARD_PORT = 10250
 """The standard kubelet port. A node uses it unless another program listens there."""
 TlsContextFactory = Callable[[str, str], ssl.SSLContext]
 """Makes the TLS context of a node, by its name and address."""
-
-
-log = Log(name="orchestrator.nodes")
+KUBELET_PORT = BackgroundWork(
+    "kubelet-port",
+    "a node has no kubelet port, so other machines and programs cannot read its logs and metrics",
+    "check that the address belongs to this machine, and restart the daemon",
+    min_failures=1,
+    min_seconds=0,
+)
 
 
 class KubeletPorts:
@@ -35,13 +39,13 @@ class KubeletPorts:
     def __init__(self) -> None:
         self._listeners: dict[str, socket.socket] = {}
 
-    def prepare(self, addresses: Mapping[str, str]) -> None:
-        """Open a listening socket at each node's address. If that fails, the node has no kubelet port."""
+    def prepare(self, addresses: Mapping[str, str], system: System | None = None) -> None:
+        """Open a listening socket at each node's address. A failure is reported to ``system``."""
         for name, address in addresses.items():
             try:
                 self._listeners[name] = _listen_on_kubelet_port(address)
             except OSError as failure:
-                log.warning("a node has no port of its own", node=name, address=address, reason=str(failure))
+                KUBELET_PORT.report_failure(failure, subject=name, system=system)
 
     def release(self) -> None:
         for listener in self._listeners.values():

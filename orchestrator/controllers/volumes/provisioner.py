@@ -9,7 +9,8 @@ The volume's name is derived from the claim's uid, so that a claim never gets tw
 before the volume, so that no directory is left without a volume.
 
 After the state has gone back, a claim can have a directory that the state does not know. So before a claim from before
-the daemon's start gets a directory, every machine must have answered that it has none.
+the daemon's start gets a directory, every machine must have answered that it has none. That includes the machines that
+joined after the time of the state, as far as the daemon remembers them.
 """
 
 from __future__ import annotations
@@ -142,14 +143,23 @@ class VolumeProvisioner(Controller, kind=PERSISTENTVOLUMECLAIMS):
     """Provisions directory volumes. A queue key with a slash names a claim, and one without names a volume.
 
     ``base_path`` is the directory of the volumes on the provisioner's own machine. ``started_at`` is when the daemon
-    started, in Unix seconds.
+    started, in Unix seconds. ``list_missing_nodes`` returns the former nodes that may have used a claim of a given age.
     """
 
-    def __init__(self, *args: Any, base_path: str, ask_node: AskNode, started_at: float = 0.0, **options: Any) -> None:
+    def __init__(
+        self,
+        *args: Any,
+        base_path: str,
+        ask_node: AskNode,
+        started_at: float = 0.0,
+        list_missing_nodes: Callable[[float], Iterable[str]] = lambda created: (),
+        **options: Any,
+    ) -> None:
         super().__init__(*args, **options)
         self._base_path = base_path.rstrip("/")
         self._ask_node = ask_node
         self._started_at = started_at
+        self._list_missing_nodes = list_missing_nodes
 
     def watches(self) -> list[WatchedKind]:
         pod_keys = IdleFilteredKeys(lambda: not len(self.cache(PERSISTENTVOLUMES)), self._keys_for_pod)
@@ -317,10 +327,18 @@ class VolumeProvisioner(Controller, kind=PERSISTENTVOLUMECLAIMS):
         created = None if claim is None else claim.meta.creationTimestamp
         if created is None or parse_time(created) >= certain_since:
             return None
+        missing = [node for node in self._list_missing_nodes(parse_time(created)) if node not in self.cache(NODES)]
         directories, errors = await self._request_from_all_machines("inspect", path, legacy=False)
         holders = _require_single_holder(choose_holders(directories, ()))
-        if errors and not any(holder.has_files for holder in holders):
+        if any(holder.has_files for holder in holders):
+            return holders[0]
+        if errors:
             raise PlacementError(f"{errors[0]}; it may have files of this claim, so start the node or delete its Node")
+        if missing:
+            raise PlacementError(
+                f"node {missing[0]} was in the cluster before its state went back, and may have files of this claim; "
+                "let that machine join again, or delete and create the claim to get an empty volume"
+            )
         return holders[0] if holders else None
 
     async def _find_legacy_directory(self, volume: View) -> VolumeDirectory | None:

@@ -25,6 +25,7 @@ from orchestrator.daemon.joining.membership_file import (
     Membership,
     format_rejoin_hint,
     load_node_access,
+    read_certified_name,
     read_last_membership,
     read_membership,
     write_membership,
@@ -71,7 +72,9 @@ def explain_refused_credentials(report: ServerReport | None, membership: Members
 def must_join_again(data_dir: Path, url: str, cluster: ClusterInfo) -> bool:
     """Whether the node in ``data_dir`` belongs to ``cluster``, but cannot go on as it is. Blocking."""
     membership = read_last_membership(data_dir)
-    if membership is None or not membership.belongs_to(cluster):
+    if membership is None:
+        return bool(read_certified_name(data_dir, cluster))
+    if not membership.belongs_to(cluster):
         return False
     try:
         certificate = load_node_access(data_dir, membership).certificate

@@ -15,7 +15,7 @@ from orchestrator.cluster.config import ClusterConfig
 from orchestrator.cluster.network.dual_stack import has_ipv6
 from orchestrator.daemon.joining.errors import JoinError
 from orchestrator.pki.certificates import CertKeyPair
-from orchestrator.pki.inspection import is_intact
+from orchestrator.pki.inspection import is_intact, is_issued_by, read_subject
 from orchestrator.private_files import create_private_directory, write_private_file
 
 FOLDER = "joined"
@@ -58,9 +58,18 @@ class Membership(msgspec.Struct, frozen=True, kw_only=True):
 
 
 def read_membership(data_dir: Path) -> Membership | None:
-    """Read the stored membership; None if this machine has not joined a cluster with this data directory."""
-    path = data_dir / FOLDER / "node.json"
-    return msgspec.json.decode(path.read_bytes(), type=Membership) if path.exists() else None
+    """Read the stored membership; None if this machine has not joined a cluster with this data directory.
+
+    Raises ``JoinError`` if the file is damaged.
+    """
+    return _read_membership_file(data_dir / FOLDER / "node.json")
+
+
+def _read_membership_file(path: Path) -> Membership | None:
+    try:
+        return msgspec.json.decode(path.read_bytes(), type=Membership) if path.exists() else None
+    except (msgspec.DecodeError, UnicodeDecodeError) as error:
+        raise JoinError(f"{path} is damaged ({error}); {format_rejoin_hint('the server')}") from error
 
 
 def write_membership(data_dir: Path, membership: Membership) -> None:
@@ -77,11 +86,19 @@ def delete_membership(data_dir: Path) -> None:
 
 
 def read_last_membership(data_dir: Path) -> Membership | None:
-    """The stored membership, or else that of a node which the cluster has deleted."""
-    path = data_dir / FOLDER / FORMER_FILE
-    if (membership := read_membership(data_dir)) is not None or not path.exists():
-        return membership
-    return msgspec.json.decode(path.read_bytes(), type=Membership)
+    """The stored membership, or else that of a node which the cluster has deleted; None if the file is damaged."""
+    try:
+        return read_membership(data_dir) or _read_membership_file(data_dir / FOLDER / FORMER_FILE)
+    except JoinError:
+        return None
+
+
+def read_certified_name(data_dir: Path, cluster: ClusterInfo) -> str:
+    """The node's name in a certificate that ``cluster`` has issued, which outlasts a damaged membership; or ""."""
+    pair = CertKeyPair.load(data_dir / FOLDER, CLIENT_CERT_NAME)
+    if pair is None or not is_issued_by(pair.certificate, cluster.client_authorities or cluster.authority):
+        return ""
+    return read_subject(pair.certificate)[0].removeprefix("system:node:")
 
 
 def format_rejoin_hint(url: str) -> str:

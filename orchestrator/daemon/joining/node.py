@@ -128,7 +128,7 @@ class JoinedNode:
             self.components.get_recorder("kubelets").event(involved, WARNING, "NoIPv6Address", text)
         await network.prepare(system)
         await nodes.prepare()
-        self._ports.prepare({name: self._membership.address})
+        self._ports.prepare({name: self._membership.address}, system)
         self.components.kubelet_ports = self._ports.ports_by_node
         network.check_pod_access(nodes.runtime)
         network.pod_interfaces = nodes.runtime != "process" or not nodes.pod_network.shared

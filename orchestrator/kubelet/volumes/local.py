@@ -12,6 +12,8 @@ import os
 from collections.abc import Sequence
 from pathlib import Path
 
+from msgspec.structs import replace
+
 from actors import Refused
 from orchestrator.client.nodes.volumes import ManageVolumeDirectory, VolumeDirectory
 from orchestrator.kubelet.runtime.errors import RuntimeFailure
@@ -73,11 +75,18 @@ class LocalVolumeDirectories:
                 await asyncio.to_thread(_create_directory, path)
             elif request.action == "remove":
                 await self._remove(path)
-            return await asyncio.to_thread(self.describe_directory, path)
+            directory = await asyncio.to_thread(self.describe_directory, path)
+            if request.with_siblings:
+                return replace(directory, siblings=await asyncio.to_thread(self._list_used_directories))
+            return directory
         except RuntimeFailure as failure:
             raise Refused("failed", failure.message) from failure
         except OSError as error:
             raise Refused("failed", str(error)) from error
+
+    def _list_used_directories(self) -> tuple[str, ...]:
+        paths = (path for path in sorted(self._root.glob("[!.]*")) if path.name != "lost+found")
+        return tuple(path.name for path in paths if self.describe_directory(path).has_files)
 
     def describe_directory(self, path: Path) -> VolumeDirectory:
         """The state of a directory. Blocking."""

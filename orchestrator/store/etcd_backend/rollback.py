@@ -24,6 +24,8 @@ class RollbackRecord:
     """Whether a rollback was detected and etcd has not been read again yet."""
     first_revision: int = 0
     """The revision at which etcd was read again. A client may know earlier revisions from the undone history."""
+    needs_incarnation: bool = False
+    """Whether etcd was read again, and the cluster has not begun a new incarnation yet."""
 
 
 async def verify_history(client: EtcdClient, mirror: EtcdMirror, prefix: str) -> None:

@@ -169,6 +169,7 @@ class EtcdStore(Actor):
         await self._await_read_barrier()
         if self._rollback.is_pending:
             self._rollback.is_pending, self._rollback.first_revision = False, self._mirror.machine.revision
+            self._rollback.needs_incarnation = True
         self._started = True
         self.context.send_every(PROGRESS_SECONDS, _SendProgress())
         self.context.send_every(COMPACT_MAX_SECONDS, _CheckCompaction())

@@ -4,7 +4,7 @@ import pytest
 
 from orchestrator.apimachinery.errors import StatusError
 from orchestrator.cluster.config import ClusterConfig
-from orchestrator.cluster.members.admission import choose_member_number, find_replaced_members
+from orchestrator.cluster.members.admission import choose_member_number, find_replaced_members, list_numbers_in_names
 from orchestrator.cluster.members.admission_route import AdmitMember, parse_admission_request
 from orchestrator.cluster.members.location import select_dial_addresses
 from orchestrator.cluster.members.roster import MemberRecord
@@ -71,3 +71,8 @@ def test_founders_on_one_machine_keep_the_loopback_and_others_use_the_latest_add
     assert select_dial_addresses(MemberState(member=1, members=founders, addresses=latest)) == latest | founders
     remote = MemberState(member=3, members=founders | {3: "tcp://third:2380"}, addresses=latest)
     assert select_dial_addresses(remote)[2] == "tcp://first:2"
+
+
+def test_a_new_member_does_not_get_a_number_that_is_in_the_name_of_a_node():
+    roster = {1: MemberRecord(node_names=("node-1-1", "node-3-1", "node-7"))}
+    assert choose_member_number([1], list_numbers_in_names(roster)) == 4

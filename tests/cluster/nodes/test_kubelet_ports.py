@@ -6,14 +6,18 @@ import socket
 
 import pytest
 
+from actors import System
 from orchestrator.cluster.host.ports import find_free_port
 from orchestrator.cluster.nodes import kubelet_ports
 from orchestrator.cluster.nodes.kubelet_ports import KubeletPorts
+from tests.degradations import read_causes
 
 
-def test_a_node_without_a_usable_address_has_no_port() -> None:
+async def test_a_node_without_a_usable_address_has_no_port_and_is_reported() -> None:
     ports = KubeletPorts()
-    ports.prepare({"a": "192.0.2.1", "b": "127.0.0.1"})
+    async with System() as system:
+        ports.prepare({"a": "192.0.2.1", "b": "127.0.0.1"}, system)
+        assert read_causes(system)["kubelet-port"].startswith("a: ")
     assert list(ports.ports_by_node) == ["b"]
     ports.release()
 

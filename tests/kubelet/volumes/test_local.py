@@ -60,3 +60,11 @@ def test_a_member_of_a_moved_group_finds_a_legacy_volume_that_another_member_pro
     directory = create_volume(tmp_path / "member-1")
     local = LocalVolumeDirectories(tmp_path / "member-2" / "claims", ["node-2-1"], remote_provisioner=True)
     assert local.resolve_path("/before/member-1/claims/volume", legacy=True) == directory
+
+
+async def test_the_directories_with_files_are_listed_on_request(tmp_path):
+    directory = create_volume(tmp_path)
+    for name in ("empty", "lost+found/file", ".restore-1/volume"):
+        (directory.parent / name).mkdir(parents=True)
+    request = ManageVolumeDirectory("inspect", "/claims/any", with_siblings=True)
+    assert (await LocalVolumeDirectories(directory.parent, ["n1"]).handle_request(request)).siblings == ("volume",)
