@@ -5,8 +5,9 @@ The tasks are enumerated from the event loop, so a new task is covered without a
 
 import asyncio
 import socket
+import time
 from collections.abc import Coroutine
-from contextlib import asynccontextmanager
+from contextlib import asynccontextmanager, suppress
 from pathlib import Path
 
 import pytest
@@ -19,21 +20,31 @@ import orchestrator
 from actors import Actor, Backoff, System
 from actors._core.cell import State
 from actors.patterns.tasks import RequestTasks
-from orchestrator.client.kinds import CSINODES, PODS
+from orchestrator.apimachinery.errors import StatusError
+from orchestrator.client.errors import TransportError
+from orchestrator.client.kinds import CONFIGMAPS, CSINODES, PODS
 from orchestrator.cluster import specs
 from orchestrator.cluster.config import ClusterConfig
+from orchestrator.cluster.config import settings as parse_settings
+from orchestrator.cluster.incarnation.record import schedule_incarnation, update_incarnation_record
 from orchestrator.cluster.network.service_range import RANGE_FILE
 from orchestrator.cluster.owner_labels import NETWORK_DIRECTORY
 from orchestrator.cluster.runtime import ClusterRuntime
+from orchestrator.daemon import member
+from orchestrator.daemon.joining.membership_file import read_membership
+from orchestrator.daemon.joining.node import JoinedNode
+from orchestrator.daemon.restarts import RunControl
 from orchestrator.embedding.https_setup import prepare_pki
 from orchestrator.kubelet.csi.root import KubeletRoot
 from orchestrator.store.archive.retention import ArchiveRetention
 from tests.csi.driver import DirectoryDriver, fake_mount
 from tests.e2e.containerd import IMAGE as CRI_IMAGE
 from tests.e2e.containerd import run_containerd
+from tests.e2e.test_member_changes import members  # noqa: F401
 from tests.kubelet.devices.plugin import FakeDevicePlugin
 from tests.kubelet.runtime.test_docker import image  # noqa: F401 - a fixture
 from tests.polling import wait_until
+from tests.store.etcd import run_etcd
 
 pytestmark = pytest.mark.real_loop
 
@@ -42,6 +53,8 @@ NODE = "node-1"
 DOCKER_SERVICES = "10.201.0.0/20"
 LIFETIME_SECONDS = 1.5
 """A task that lives this long in an idle cluster counts as a background task."""
+DOOMED_FUNCTIONS = set()
+"""The next task of each of these functions raises as soon as it starts."""
 
 
 class InjectedFault(Exception):
@@ -55,6 +68,9 @@ class FaultableCoroutine(Coroutine):
         self.inner, self.is_armed = inner, False
 
     def send(self, value):
+        if self.inner.__qualname__ in DOOMED_FUNCTIONS and not self.inner.cr_suspended:
+            DOOMED_FUNCTIONS.remove(self.inner.__qualname__)
+            return self.inner.throw(InjectedFault())
         return self.inner.send(value)
 
     def throw(self, error, *details):
@@ -117,6 +133,20 @@ async def is_restarted_after_fault(system, job):
         return False
     await wait_for_task(job)
     return True
+
+
+async def check_supervision(system, loops, timers=()):
+    """Make each background task raise, which include ``loops``, and the short tasks that ``timers`` start."""
+    jobs = await list_background_jobs()
+    assert jobs
+    assert set(loops) <= {function for _, function in jobs}
+    assert [job for job in jobs if not await is_restarted_after_fault(system, job)] == []
+    errors = []
+    system.crash_listeners.append(lambda path, exit: errors.append(exit.error))
+    for function in (*timers, *timers):  # The second fault shows that the timer runs again.
+        errors.clear()
+        DOOMED_FUNCTIONS.add(function)
+        await wait_until(lambda: "InjectedFault" in "".join(errors), timeout_seconds=60, description=function)
 
 
 @pytest.fixture(autouse=True)
@@ -283,3 +313,64 @@ async def test_each_background_task_restarts_its_actor_and_containers_keep_runni
         await client.create(PODS, build_pod("new", image_name))
         await wait_for_container(client, "new")
         assert await wait_for_container(client, "old") == container_id
+
+
+@pytest.mark.e2e
+async def test_each_background_task_of_a_restored_member_restarts_its_actor(folder):
+    listen, address = ("127.0.0.1", find_free_port()), f"tcp://127.0.0.1:{find_free_port()}"
+    config = ClusterConfig(data_dir=folder, listen=listen, runtime="simulated", member=1, members={1: address})
+    config, control = member.resolve_member_config(config), RunControl()
+    check = await member.check_succession(config)
+    schedule_incarnation(folder, "restore", time.time())
+    update_incarnation_record(folder, original_members=(f"https://127.0.0.1:{listen[1]}",))
+    cluster = ClusterRuntime(config, pki=prepare_pki(config))
+    assert await member.start_cluster(cluster, control, check)
+    try:
+        await member.spawn_member_actors(cluster, control)
+        await member.spawn_incarnation_actors(cluster, folder)
+        await check_supervision(
+            cluster.system,
+            ["MemberRegistrar._sync_forever", "VolumeAuditor._audit_forever", "PredecessorWatcher._watch_predecessors"],
+            ["PeerConnector._sync_peers", "SuccessionWatcher._check_peers"],
+        )
+        await check_writes(cluster.client)
+    finally:
+        await cluster.__aexit__(None, None, None)
+
+
+@pytest.mark.e2e
+async def test_each_background_task_of_a_cluster_on_etcd_restarts_its_actor(folder):
+    with run_etcd(folder / "etcd") as url:
+        async with ClusterRuntime(ClusterConfig(runtime="simulated", store=url.replace("http", "etcd"))) as cluster:
+            await check_supervision(
+                cluster.system,
+                ["EtcdStore._follow_etcd", "EtcdStore._run_barrier_loop", "EtcdStore._restart_silent_watches"],
+            )
+            await check_writes(cluster.client)
+
+
+async def check_writes(client):
+    config_map = {"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "late", "namespace": "default"}}
+
+    async def try_write():
+        with suppress(StatusError, TransportError):
+            return await client.apply(CONFIGMAPS, config_map)
+
+    await wait_until(try_write, timeout_seconds=60)
+
+
+@pytest.fixture
+def joined_folder(members):  # noqa: F811
+    """The data directory of a stopped node, whose server runs in another process."""
+    members.join("second", members.create_join_command("first"))
+    members.manage("second", "down")
+    return members.folder / "second"
+
+
+@pytest.mark.e2e
+async def test_each_background_task_of_a_joined_node_restarts_its_actor(joined_folder):
+    membership = read_membership(joined_folder)
+    config = ClusterConfig(**parse_settings(membership.settings) | {"data_dir": joined_folder})
+    async with JoinedNode(joined_folder, config, membership, leave=pytest.fail) as node:
+        await node.follow_addresses(restart=pytest.fail)
+        await check_supervision(node.system, [], ["MembershipWatcher._check_membership"])

@@ -1,12 +1,11 @@
-"""Upgrades from the last release: a group of members that takes writes, and stored jobs."""
+"""Upgrades from earlier releases: a group of members that takes writes, and stored jobs."""
 
 import asyncio
 import contextlib
 import itertools
+import json
 import os
 import signal
-import subprocess
-import sys
 from pathlib import Path
 
 import pytest
@@ -18,12 +17,11 @@ from orchestrator.client.https import HttpTransport
 from orchestrator.client.kinds import CONFIGMAPS
 from orchestrator.client.kubeconfig import load_kubeconfig
 from orchestrator.daemon.datadir import read_record
+from tests.e2e.releases import CURRENT_TREE, RELEASES, extract_release, run_python
 from tests.polling import wait_until
 
 pytestmark = [pytest.mark.e2e, pytest.mark.real_loop]
 
-RELEASE = "accc0bcf"
-CURRENT_TREE = Path(__file__).parents[2]
 MEMBERS = (1, 2, 3)
 WRITES_PER_STAGE = 20
 """Each member must acknowledge this many writes before the upgrade continues."""
@@ -31,29 +29,9 @@ WRITE_INTERVAL_SECONDS = 0.05
 TIMEOUT_SECONDS = 120
 
 
-@pytest.fixture(scope="module")
-def release_tree(tmp_path_factory):
-    """A directory with the source of the release."""
-    git = ["git", "-C", str(CURRENT_TREE)]
-    if subprocess.run([*git, "cat-file", "-e", f"{RELEASE}^{{commit}}"], capture_output=True).returncode:
-        pytest.skip(f"the commit {RELEASE} is not in this clone; `git fetch --unshallow` gets it")
-    tree = tmp_path_factory.mktemp("release")
-    archive = subprocess.run([*git, "archive", RELEASE, "actors", "orchestrator"], capture_output=True, check=True)
-    subprocess.run(["tar", "-x", "-C", str(tree)], input=archive.stdout, check=True)
-    imported_files = run_python(
-        tree, "-c", "import actors, orchestrator; print(actors.__file__, orchestrator.__file__)"
-    )
-    assert imported_files.count(str(tree)) == 2
-    return tree
-
-
-def run_python(tree, *arguments):
-    """Run Python so that it and its child processes import the source in ``tree``. Return the output."""
-    environment = {**os.environ, "PYTHONPATH": str(tree)}
-    command = [sys.executable, *map(str, arguments)]
-    result = subprocess.run(command, cwd=tree, env=environment, capture_output=True, text=True, timeout=TIMEOUT_SECONDS)
-    assert result.returncode == 0, result.stdout + result.stderr
-    return result.stdout
+@pytest.fixture(scope="module", params=RELEASES)
+def release_tree(request, tmp_path_factory):
+    return extract_release(request.param, tmp_path_factory.mktemp("release"))
 
 
 async def run_podium(tree, *arguments):
@@ -143,6 +121,8 @@ async def test_a_rolling_upgrade_of_three_members_loses_no_acknowledged_write(re
         for writer in writers:
             stored = await writer.read_config_maps()
             assert {name: stored.get(name) for name in acknowledged} == acknowledged
+            status = json.loads(await run_podium(CURRENT_TREE, "status", "--data-dir", writer.member_dir, "-o", "json"))
+            assert status["cluster"]["incarnation"] == 1, "the log entry of a new incarnation stops earlier releases"
     finally:
         kill_members(data_dir)
 

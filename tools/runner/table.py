@@ -69,6 +69,8 @@ STEPS = [
             "e2e/test_members.py e2e/test_member_changes.py e2e/test_etcd_store.py e2e/test_placement.py",
         ),
         Part("incarnations", "full", "e2e/test_incarnations.py"),
+        Part("release-data", "full", "e2e/test_release_data.py"),
+        Part("background-tasks", "full", "cluster/test_background_tasks.py"),
         Part("clusters", "full", "e2e/test_named_clusters.py kubelet/runtime/test_built_in_images.py"),
         Part("separate-engine", "full", "e2e/test_separate_engine.py"),
         Part("throwaway", "full", "e2e/test_throwaway_cluster.py"),

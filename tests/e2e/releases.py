@@ -1,0 +1,34 @@
+"""The source of earlier releases, from this repository's history."""
+
+import os
+import subprocess
+import sys
+from pathlib import Path
+
+import pytest
+
+LAST_RELEASE = "b3de7e72"
+RELEASES = ("accc0bcf", LAST_RELEASE)
+CURRENT_TREE = Path(__file__).parents[2]
+TIMEOUT_SECONDS = 120
+
+
+def extract_release(commit, tree):
+    """Write the source of ``commit`` into the directory ``tree``, and return that directory."""
+    git = ["git", "-C", str(CURRENT_TREE)]
+    if subprocess.run([*git, "cat-file", "-e", f"{commit}^{{commit}}"], capture_output=True).returncode:
+        pytest.skip(f"the commit {commit} is not in this clone; `git fetch --unshallow` gets it")
+    archive = subprocess.run([*git, "archive", commit, "actors", "orchestrator"], capture_output=True, check=True)
+    subprocess.run(["tar", "-x", "-C", str(tree)], input=archive.stdout, check=True)
+    program = "import actors, orchestrator; print(actors.__file__, orchestrator.__file__)"
+    assert run_python(tree, "-c", program).count(str(tree)) == 2
+    return tree
+
+
+def run_python(tree, *arguments):
+    """Run Python so that it and its child processes import the source in ``tree``. Return the output."""
+    environment = {**os.environ, "PYTHONPATH": str(tree)}
+    command = [sys.executable, *map(str, arguments)]
+    result = subprocess.run(command, cwd=tree, env=environment, capture_output=True, text=True, timeout=TIMEOUT_SECONDS)
+    assert result.returncode == 0, result.stdout + result.stderr
+    return result.stdout
