@@ -88,7 +88,7 @@ def _find_expected_argument(action: object) -> str:
         case Delete(value) if not hasattr(value, "rest"):
             expected = "an observed object"
         case SetStatus(value) if not isinstance(value, Mapping):
-            expected = "a dict"
+            expected = "a dict"  # type: ignore[unreachable]  # The caller may have no annotations.
         case RequeueAt(value) if not hasattr(value, "timestamp"):
             expected = "a datetime"
         case RequeueAfter(value) if not hasattr(value, "total_seconds"):
