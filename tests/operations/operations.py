@@ -10,6 +10,7 @@ from collections.abc import Iterable
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
+from tests.e2e.daemon import CommandFailed
 from tests.operations.machine import Machine
 from tests.operations.plan import MACHINES, Model, Operation
 from tests.operations.workloads import Workloads, wait_for
@@ -63,7 +64,12 @@ class Site:
 
     def _join(self, machine: Machine, role: str) -> None:
         command = self.create_join_command(self.server, *(["--control-plane"] if role == "member" else []))
-        machine.run_podium(*command, *RUNTIME)
+        try:
+            machine.run_podium(*command, *RUNTIME)
+        except CommandFailed as failure:
+            # A node may have reconnected by itself after the state has gone back.
+            if (role, self.model.roles.get(machine.number)) != ("node", "node") or "Podium runs in" not in str(failure):
+                raise
 
     def _remove(self, machine: Machine, _: str) -> None:
         server = next(self.machines[number] for number in self.model.servers if number != machine.number)

@@ -21,7 +21,7 @@ from orchestrator.cluster.config import ClusterConfig
 from orchestrator.cluster.incarnation.record import read_identity
 from orchestrator.cluster.keys import read_shared_files
 from orchestrator.cluster.members.admission_route import CONFLICT, AdmitMember
-from orchestrator.cluster.members.location import choose_peer_address
+from orchestrator.cluster.members.location import choose_peer_address, format_api_url
 from orchestrator.cluster.members.roster import ASK_SECONDS, Roster, read_roster, replace_record_fields, update_roster
 from orchestrator.cluster.members.state_file import (
     FIXED_SETTINGS,
@@ -102,6 +102,8 @@ class MemberAdmission(Actor):
 
     async def _admit_member(self, request: AdmitMember) -> Admission:
         roster = await read_roster(self._store)
+        if has_foreign_record(roster, self._config):
+            raise Refused("unavailable", "the server has not updated the roster of members yet")
         await self._check_node_name(request, roster)
         addresses = {
             entry.member: (roster[entry.member].address if entry.member in roster else "")
@@ -175,6 +177,12 @@ class MemberAdmission(Actor):
         raise Refused(
             CONFLICT, f"member {member} runs with the same address or node name: choose another name with --node-name"
         )
+
+
+def has_foreign_record(roster: Roster, config: ClusterConfig) -> bool:
+    """Whether the record under this member's number is that of another machine, as after a restore."""
+    record, expected = roster.get(config.member), (format_api_url(config), tuple(list_node_names(config)))
+    return record is not None and (record.url, record.node_names) != expected
 
 
 def find_replaced_members(request: AdmitMember, addresses: dict[int, str], roster: Roster) -> list[int]:

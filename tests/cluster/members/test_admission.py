@@ -4,9 +4,14 @@ import pytest
 
 from orchestrator.apimachinery.errors import StatusError
 from orchestrator.cluster.config import ClusterConfig
-from orchestrator.cluster.members.admission import choose_member_number, find_replaced_members, list_numbers_in_names
+from orchestrator.cluster.members.admission import (
+    choose_member_number,
+    find_replaced_members,
+    has_foreign_record,
+    list_numbers_in_names,
+)
 from orchestrator.cluster.members.admission_route import AdmitMember, parse_admission_request
-from orchestrator.cluster.members.location import select_dial_addresses
+from orchestrator.cluster.members.location import format_api_url, select_dial_addresses
 from orchestrator.cluster.members.roster import MemberRecord
 from orchestrator.cluster.members.state_file import MemberState, apply_member_state
 
@@ -20,6 +25,14 @@ ADDRESSES = {1: "tcp://first:2380", 2: "tcp://second:2380"}
 def test_a_new_member_replaces_the_member_with_its_address_or_its_node(address, node_name, replaced):
     roster = {1: MemberRecord(node_names=("a",))}
     assert find_replaced_members(AdmitMember(address, node_name, ""), ADDRESSES, roster) == replaced
+
+
+def test_the_record_of_the_first_member_in_a_backup_does_not_describe_the_restored_machine():
+    config = apply_member_state(ClusterConfig(), MemberState(member=1, members=ADDRESSES, node_name="second"))
+    own = MemberRecord(url=format_api_url(config), node_names=("second",))
+    assert not has_foreign_record({}, config)
+    assert not has_foreign_record({1: own}, config)
+    assert has_foreign_record({1: MemberRecord(url="https://first:6443", node_names=("first",)), 2: own}, config)
 
 
 def test_a_number_is_new_and_has_its_own_share_of_simulated_addresses():
