@@ -15,7 +15,7 @@ The library is independent of ``orchestrator``, which is built on it. The number
   event loop).
 - Built on the above: ``patterns/`` (groups, streams, topics, pools, state machines), ``router``, ``jobs`` with ``job``
   (stored jobs), ``blocking`` (threads and processes).
-- For tests of applications: ``testing/``. For compatibility with older releases: ``compiled``.
+- For tests of applications: ``testing/``. For compatibility with older releases: ``deprecation/``, ``compiled``.
 
 Two groups of modules import each other, partly for types only. ``tests/actors/test_imports.py`` allows no other cycles:
 
@@ -36,6 +36,7 @@ from actors.clock import Clock, Handle, LoopClock
 from actors.codec import Header
 from actors.context import Context
 from actors.dead_letters import DeadLetter
+from actors.deprecation.modules import MovedModules
 from actors.durable import Durable
 from actors.encoding.custom_types import register_type
 from actors.errors import (
@@ -56,7 +57,6 @@ from actors.errors import (
 from actors.exit import Exit
 from actors.mailbox import Mailbox, Policy, drop_newest, drop_oldest, fail, keep_latest, wait
 from actors.message import Ask, Message, Shared, Tell
-from actors.patterns import groups, machine, many, pool, stream, topic
 from actors.patterns.groups import GroupChanged, Groups
 from actors.patterns.machine import IllegalTransition, StateMachine, StateTimeout
 from actors.patterns.many import ask_many
@@ -199,10 +199,9 @@ __all__ = [
     "wait",
 ]
 
-# Earlier releases defined public names in these modules at the top level, such as ``actors.pool.Pool``.
-sys.modules.update(
-    {module.__name__.replace(".patterns.", "."): module for module in (groups, machine, many, pool, stream, topic)}
-)
+_PATTERN_MODULES = ("groups", "machine", "many", "pool", "stream", "topic")
+"""Earlier releases had these modules at the top level, and defined names such as ``actors.pool.Pool`` in them."""
+sys.meta_path.append(MovedModules({f"actors.{name}": f"actors.patterns.{name}" for name in _PATTERN_MODULES}))
 
 _LAZY_MODULES = {
     "Jobs": "jobs",
@@ -212,6 +211,8 @@ _LAZY_MODULES = {
 
 
 def __getattr__(name: str) -> object:
+    if name in _PATTERN_MODULES:
+        return import_module(f"{__name__}.{name}")
     if name not in _LAZY_MODULES:
         raise AttributeError(f"module {__name__!r} has no attribute {name!r}")
     return getattr(import_module(f"{__name__}.{_LAZY_MODULES[name]}"), name)

@@ -155,7 +155,7 @@ class Context:
 
         Raises ``StartFailed`` and ``NameTaken``.
         """
-        return await self._system.spawn_under(self._cell, what, args, name, options)
+        return await self._system._spawn_under(self._cell, what, args, name, options)
 
     def later(
         self, reply: Coroutine[Any, Any, T] | asyncio.Future[T], name: str = "reply", *, while_asked: bool = False
@@ -187,11 +187,11 @@ class Context:
 
     def watch(self, ref: Ref[Any]) -> None:
         """Receive ``Down(ref, reason)`` once when the instance at ``ref`` ends, or immediately if there is none."""
-        ref.watch(self._cell)
+        ref._add_watcher(self._cell)
 
     def unwatch(self, ref: Ref[Any]) -> None:
         """Cancel ``watch``; no effect if ``ref`` is not watched."""
-        ref.unwatch(self._cell)
+        ref._remove_watcher(self._cell)
 
     def join(self, group: str) -> None:
         """Join ``group`` until ``leave`` is called or this instance ends."""
@@ -203,11 +203,11 @@ class Context:
 
     def monitor(self, group: str) -> tuple[Ref[Any], ...]:
         """Return the members of ``group`` and receive ``GroupChanged`` for later changes, until ``demonitor``."""
-        return self._system.groups.monitor(group, self._cell)
+        return self._system.groups._add_monitor(group, self._cell)
 
     def demonitor(self, group: str) -> None:
         """Cancel ``monitor``: stop receiving ``GroupChanged`` for ``group``."""
-        self._system.groups.demonitor(group, self._cell.ref)
+        self._system.groups._remove_monitor(group, self._cell.ref)
 
     def stream(
         self, to: Ref[Any], *, credit: int = CREDIT, capacity: int = CAPACITY, overflow: Overflow = wait
@@ -284,9 +284,9 @@ class Context:
         handles its next message. A message that is not taken becomes a dead letter.
         """
         frame = self._require_current_frame("forward")
-        accepted = to.deliver(frame, isinstance(frame, UrgentFrame))
+        accepted = to._deliver_frame(frame, isinstance(frame, UrgentFrame))
         if frame[1] != PLAIN:
-            self._system.forwarded(frame, self._cell, to)
+            self._system._record_forward(frame, self._cell, to)
         return ELSEWHERE if accepted is True or accepted is False else Later(accepted, "forward", to)
 
     def pipe_to(self, coroutine: Coroutine[Any, Any, Tell], to: Ref[Any], name: str = "pipe") -> None:

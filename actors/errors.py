@@ -4,6 +4,8 @@ from __future__ import annotations
 
 from typing import Any
 
+from actors.deprecation.members import DeprecatedAlias, HasDeprecatedMembers
+
 UNHANDLED = "unhandled"
 """The code of a ``Refused`` error, and the reason of a dead letter, if the receiver has no case for the message."""
 
@@ -78,7 +80,7 @@ class Unpackable(ActorError, TypeError):
         return f"{location} cannot be packed: {self.cause}"
 
 
-class StartFailed(ActorError):
+class StartFailed(ActorError, HasDeprecatedMembers):
     """The actor was not started: its constructor or ``start`` raised the chained exception."""
 
     def __init__(self, path: str, error: str) -> None:
@@ -90,9 +92,11 @@ class StartFailed(ActorError):
         return f"{self.path} did not start: {self.error}"
 
     @property
-    def trace(self) -> StartFailed | None:
+    def _exc_info(self) -> StartFailed | None:
         """What to log as ``exc_info``."""
         return None if self.explained else self
+
+    trace = DeprecatedAlias("_exc_info")
 
 
 class Escalated(ActorError):

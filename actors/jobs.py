@@ -361,7 +361,9 @@ class Jobs(Pool):
             self._finish_job(job, JobState.FAILED, error=record.refusal)
             return
         record.state = JobState.WAITING
-        record.due = self.context.clock.time() + self._rules.backoff.seconds(record.attempts - 1, self.context.random)
+        record.due = self.context.clock.time() + self._rules.backoff._compute_delay(
+            record.attempts - 1, self.context.random
+        )
         self._store_job(job)
         self._schedule_job(record)
 

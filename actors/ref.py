@@ -10,6 +10,7 @@ from actors._core import current
 from actors._core.asks import CYCLE, FULL, REFUSED, TIMEOUT, TOO_LARGE
 from actors._core.call import PLAIN, encode_call
 from actors.codec import Address
+from actors.deprecation.members import DeprecatedAlias, HasDeprecatedMembers
 from actors.encoding.refusals import decode_refusal
 from actors.encoding.supplement import unwrap
 from actors.errors import UNHANDLED, ActorError, AskCycle, AskTimeout, MailboxFull, Refused
@@ -51,7 +52,7 @@ class Down(ActorError):
         return f"{self.ref.path} is down: {self.reason}" + (f" ({self.message})" if self.message else "")
 
 
-class Ref(Address, Generic[P]):
+class Ref(Address, HasDeprecatedMembers, Generic[P]):
     """The address of an actor. It stays valid across restarts and can be created before the actor.
 
     The type parameter ``P`` is the union of the messages that the actor accepts, such as ``Ref[Add | Total]``. Type
@@ -179,7 +180,7 @@ class Ref(Address, Generic[P]):
             if in_handler:
                 sender.asking, sender.asked = cell, correlation  # type: ignore[union-attr]
                 if cell is not None and (chain_end is not cell or cell.task_asks):
-                    system.follow(sender, cell)  # type: ignore[arg-type]
+                    system._follow_ask(sender, cell)  # type: ignore[arg-type]
             elif sender is not None and sender.worker is not None:
                 in_task = system._track_task_ask(sender, correlation, cell)
             if idle and system.workers.run(cell):  # type: ignore[arg-type]
@@ -264,12 +265,12 @@ class Ref(Address, Generic[P]):
             if full:
                 system.loop.call_soon_threadsafe(system.dead_letters.publish, self.path, frame, "full")
             else:
-                system.loop.call_soon_threadsafe(self.deliver, frame, urgent)
+                system.loop.call_soon_threadsafe(self._deliver_frame, frame, urgent)
         except RuntimeError:  # The event loop is closed.
             return False
         return not full
 
-    def deliver(self, frame: Frame, urgent: bool = False) -> asyncio.Future[bool] | bool:
+    def _deliver_frame(self, frame: Frame, urgent: bool = False) -> asyncio.Future[bool] | bool:
         """Deliver an already encoded frame to this actor.
 
         Returns True, False if it became a dead letter, or a future that is done when there is room for it.
@@ -286,7 +287,7 @@ class Ref(Address, Generic[P]):
             self._system.too_large(self.path, frame, error.size, error.limit)
         return False
 
-    def check_cycle(self, sender: Cell) -> None:
+    def _check_cycle(self, sender: Cell) -> None:
         """Raise ``AskCycle`` if a handler of ``sender`` would deadlock by waiting for this actor."""
         check_cycle(sender, self._resolve_cell())
 
@@ -300,7 +301,7 @@ class Ref(Address, Generic[P]):
         """The ref as it is encoded in messages: node, slash and path."""
         return f"{self.node}/{self.path}".encode()
 
-    def watch(self, watcher: Watcher) -> None:
+    def _add_watcher(self, watcher: Watcher) -> None:
         """Notify ``watcher`` once when the current instance ends, or immediately if there is none."""
         cell = self._resolve_cell()
         if cell is None:
@@ -321,13 +322,13 @@ class Ref(Address, Generic[P]):
         The reason is "missing" if there is no such actor, and "disconnected" if the connection to its node is lost.
         """
         end = _FinalExitWatcher(self._system.loop.create_future())
-        self.watch(end)
+        self._add_watcher(end)
         try:
             return await end.exit
         finally:
-            self.unwatch(end)
+            self._remove_watcher(end)
 
-    def unwatch(self, watcher: Watcher) -> None:
+    def _remove_watcher(self, watcher: Watcher) -> None:
         """Cancel ``watch``."""
         cell = self._resolve_cell()
         if cell is not None and cell.watchers is not None:
@@ -366,7 +367,7 @@ class Ref(Address, Generic[P]):
         if sender is None or not current.is_in_handler(sender):
             return await room
         try:
-            self.check_cycle(sender)
+            self._check_cycle(sender)
             sender.asking = self._cell
             return await room
         finally:
@@ -385,7 +386,7 @@ class Ref(Address, Generic[P]):
 
     def _create_keyed_cell(self) -> Cell | None:
         """The actor of a key, which is created by its first message."""
-        self._cell = self._system.create(self.path)
+        self._cell = self._system._create_keyed_cell(self.path)
         return self._cell
 
     def _get_envelope(self, message: Any, sender: Cell | None) -> bytes:
@@ -412,6 +413,11 @@ class Ref(Address, Generic[P]):
     def __repr__(self) -> str:
         return f"Ref({self.path!r})"
 
+    deliver = DeprecatedAlias("_deliver_frame", "tell")
+    check_cycle = DeprecatedAlias("_check_cycle")
+    watch = DeprecatedAlias("_add_watcher", "context.watch")
+    unwatch = DeprecatedAlias("_remove_watcher", "context.unwatch")
+
 
 def name_of_key(key: str) -> str:
     """The last part of the path of the actor for ``key``, which may contain slashes."""
@@ -431,7 +437,7 @@ class _FinalExitWatcher:
 
     def hear(self, down: Down) -> None:
         if down.restarting:
-            down.ref.watch(self)
+            down.ref._add_watcher(self)
         elif not self.exit.done():
             self.exit.set_result(Exit(down.reason, "" if down.message == IDLE else down.message))
 

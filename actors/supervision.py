@@ -22,6 +22,7 @@ from typing import (
 
 import msgspec
 
+from actors.deprecation.members import DeprecatedAlias, HasDeprecatedMembers
 from actors.exit import Exit
 from actors.mailbox import Mailbox
 from actors.remoting.factories import import_name
@@ -72,7 +73,7 @@ one_for_all: Final = Strategy.ONE_FOR_ALL
 rest_for_one: Final = Strategy.REST_FOR_ONE
 
 
-class Backoff(msgspec.Struct, frozen=True):
+class Backoff(msgspec.Struct, HasDeprecatedMembers, frozen=True):
     """The delay before the n-th consecutive restart: ``initial * factor**n`` seconds, at most ``maximum``.
 
     Up to ``jitter`` times the delay is added at random. The count starts again after an instance has lived
@@ -85,21 +86,25 @@ class Backoff(msgspec.Struct, frozen=True):
     jitter: float = 0.1
     reset_seconds: float = 10.0
 
-    def seconds(self, attempt: int, source: random.Random) -> float:
+    def _compute_delay(self, attempt: int, source: random.Random) -> float:
         """The delay before consecutive restart number ``attempt``, counted from 0. ``source`` supplies the jitter."""
         base = min(self.maximum, self.initial * self.factor ** min(attempt, 64))
         return base * (1.0 + self.jitter * source.random())
 
+    seconds = DeprecatedAlias("_compute_delay")
 
-class Intensity(msgspec.Struct, frozen=True):
+
+class Intensity(msgspec.Struct, HasDeprecatedMembers, frozen=True):
     """The restart limit: at most ``restarts`` restarts within ``within`` seconds, otherwise the failure escalates."""
 
     restarts: int = 5
     within: float = 10.0
 
-    def exceeded(self, history: Sequence[float], now: float) -> bool:
+    def _is_exceeded(self, history: Sequence[float], now: float) -> bool:
         """Whether one more restart at ``now`` exceeds the limit, given the times of earlier restarts."""
         return sum(1 for timestamp in history if now - timestamp < self.within) >= self.restarts
+
+    exceeded = DeprecatedAlias("_is_exceeded")
 
 
 unlimited: Final = Intensity(1, 0.0)
@@ -117,7 +122,7 @@ class ChildOptions(TypedDict, total=False):
     later: int
 
 
-class ChildSpec(msgspec.Struct, Generic[M], frozen=True):
+class ChildSpec(msgspec.Struct, HasDeprecatedMembers, Generic[M], frozen=True):
     """How a supervisor starts, restarts and stops one child. Made by ``child``."""
 
     factory: Callable[..., Any] | Supervisor | DynamicSupervisor | Keyed
@@ -135,11 +140,11 @@ class ChildSpec(msgspec.Struct, Generic[M], frozen=True):
     nodes: tuple[str, ...] = ()
     """The worker processes in which the actor may run; empty for this process."""
 
-    def kind(self) -> str:
+    def _get_kind(self) -> str:
         """The name of the factory, normally the actor's class."""
         return getattr(self.factory, "__name__", type(self.factory).__name__)
 
-    def check_arguments(self, *leading: Any) -> None:
+    def _check_arguments(self, *leading: Any) -> None:
         """Raise ``TypeError`` unless the factory can be called with ``leading`` and the arguments."""
         if self.nodes:  # The setup function of a node may supply a further argument, so only the import is checked.
             if not isinstance(self.factory, str):
@@ -157,7 +162,10 @@ class ChildSpec(msgspec.Struct, Generic[M], frozen=True):
             signature.bind(*leading, *self.args, **self.kwargs)
         except TypeError as error:
             key = "a key and " if leading else ""
-            raise TypeError(f"{self.kind()} cannot be made of {key}{len(self.args)} arguments: {error}") from None
+            raise TypeError(f"{self._get_kind()} cannot be made of {key}{len(self.args)} arguments: {error}") from None
+
+    kind = DeprecatedAlias("_get_kind")
+    check_arguments = DeprecatedAlias("_check_arguments")
 
 
 class Supervisor(msgspec.Struct, frozen=True):

@@ -29,6 +29,7 @@ from actors._core.worker import Workers
 from actors.actor import Actor
 from actors.clock import Clock
 from actors.codec import Frame
+from actors.deprecation.members import DeprecatedAlias, HasDeprecatedMembers
 from actors.errors import Escalated, NameTaken, StartFailed, SystemClosed
 from actors.exit import CRASHED, KILLED, Exit
 from actors.patterns.groups import Groups
@@ -68,7 +69,7 @@ RUNNING: weakref.WeakSet[System] = weakref.WeakSet()
 """Running systems, so that tests can check that none is left."""
 
 
-class System(Runtime):
+class System(Runtime, HasDeprecatedMembers):
     """The actors of one process. ``async with System() as system:`` starts it, and stops everything on exit.
 
     - ``name``: the name of this node for other nodes.
@@ -284,9 +285,9 @@ class System(Runtime):
         Type checkers compare ``args`` with the constructor, and give the ref the messages that ``receive`` takes.
         """
         cell = self.root if parent is None else self._require_parent_cell(parent)
-        return await self.spawn_under(cell, what, args, name, options)
+        return await self._spawn_under(cell, what, args, name, options)
 
-    async def spawn_under(
+    async def _spawn_under(
         self, parent: Cell, what: Any, args: tuple[Any, ...], name: str | None, options: dict[str, Any]
     ) -> Ref[Any]:
         """Start a child of ``parent``; the common part of ``spawn`` and ``context.spawn``."""
@@ -303,7 +304,7 @@ class System(Runtime):
             spec = child(what, *args, **options)
         restart_manager = parent.restart_manager or RestartManager(parent)
         if not name:
-            name = _generate_child_name(restart_manager, kind or spec.kind().lower())
+            name = _generate_child_name(restart_manager, kind or spec._get_kind().lower())
         if "/" in name:
             raise ValueError(f"expected the name of an actor: not empty and without a slash, found {name!r}")
         if name in restart_manager.children:
@@ -329,7 +330,7 @@ class System(Runtime):
     def _build_default_spec(self, actor: type) -> tuple[ChildSpec, str]:
         """The default spec and lower-case name of an actor class, cached to save time and memory for many actors."""
         spec = child(actor)
-        self._default_specs[actor] = spec, spec.kind().lower()
+        self._default_specs[actor] = spec, spec._get_kind().lower()
         return self._default_specs[actor]
 
     async def stop_actor(self, ref: Ref[Any], *, drain_seconds: float = 0.0) -> None:
@@ -361,13 +362,13 @@ class System(Runtime):
         cell = self.cells.get(path)
         return cell.ref if cell is not None else Ref(self, path)
 
-    def follow(self, asker: Cell, target: Cell) -> None:
+    def _follow_ask(self, asker: Cell, target: Cell) -> None:
         self._chase_ask(asker, asker.asked, target)
 
     def _chase_ask(self, asker: Cell, correlation: int, target: Cell) -> None:
         chase.start_chase(self, self.remoting, self.name, correlation, asker.path, target)
 
-    def forwarded(self, frame: Frame, by: Cell, to: Ref[Any]) -> None:
+    def _record_forward(self, frame: Frame, by: Cell, to: Ref[Any]) -> None:
         """Record that the asker of ``frame``, if any, now waits for ``to``, to which ``by`` forwarded it."""
         chase.record_forward(self, self.remoting, frame, by, to)
 
@@ -427,23 +428,23 @@ class System(Runtime):
 
     # The methods that ``Runtime`` declares for lower-level modules
 
-    def make(self, cell: Cell) -> Actor:
+    def _create_instance(self, cell: Cell) -> Actor:
         return create_instance(cell)
 
-    def create(self, path: str) -> Cell | None:
+    def _create_keyed_cell(self, path: str) -> Cell | None:
         parent_path, _, name = path.rpartition("/")
         parent = self.cells.get(parent_path)
         if parent is None or not name or not isinstance(parent.restart_manager, KeyedRestartManager):
             return None
         return parent.restart_manager.create(name)
 
-    async def host(self, cell: Cell, spec: ChildSpec) -> ChildSpec | None:
+    async def _choose_host(self, cell: Cell, spec: ChildSpec) -> ChildSpec | None:
         assert self.claims is not None, "only called with a shared store"
         from actors.remoting.keys.key_proxy import choose_host  # needed only here
 
         return await choose_host(self.remoting, self.claims, cell, spec)
 
-    def gave_up(self, cell: Cell, exit_: Exit) -> None:
+    def _handle_giving_up(self, cell: Cell, exit_: Exit) -> None:
         watched = any(watcher is not self.names for watcher in cell.watchers or ())
         if self._given_up is not None:
             self._given_up(cell.ref, exit_)
@@ -452,13 +453,21 @@ class System(Runtime):
             self._block_task.cancel()
 
     def _on_actor_stopping(self, cell: Cell) -> None:
-        self.groups.forget(cell.ref)
+        self.groups._leave_all(cell.ref)
 
     def _require_parent_cell(self, ref: Ref[Any]) -> Cell:
         cell = self.cell_of(ref)
         if cell is None:
             raise StartFailed(ref.path, "there is no such parent")
         return cell
+
+    spawn_under = DeprecatedAlias("_spawn_under", "spawn")
+    forwarded = DeprecatedAlias("_record_forward")
+    follow = DeprecatedAlias("_follow_ask")
+    make = DeprecatedAlias("_create_instance")
+    create = DeprecatedAlias("_create_keyed_cell")
+    host = DeprecatedAlias("_choose_host")
+    gave_up = DeprecatedAlias("_handle_giving_up", "the argument given_up")
 
 
 def _call_outside_actor(trace: Trace | None, function: Callable[..., T], args: tuple[Any, ...]) -> T:

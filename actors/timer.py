@@ -277,7 +277,7 @@ class Timer:
         receiver = (to._resolve_cell() or to._create_keyed_cell()) if to.node == to._system.name else None
         self._queued = True
         try:
-            accepted = to.deliver(frame) if receiver is None else receiver.put_tick(frame)
+            accepted = to._deliver_frame(frame) if receiver is None else receiver.put_tick(frame)
         except FrameTooLarge as error:
             to._system.too_large(to.path, frame, error.size, error.limit)
             return

@@ -537,7 +537,7 @@ class Cell:
     @property
     def kind(self) -> str:
         """The class of the actor; until it has had an instance, the name of its factory."""
-        return type(self.actor).__name__ if self.actor is not None else self._last_kind or self.spec.kind()
+        return type(self.actor).__name__ if self.actor is not None else self._last_kind or self.spec._get_kind()
 
     def statistics(self) -> Statistics:
         return Statistics(

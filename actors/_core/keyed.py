@@ -39,7 +39,7 @@ class KeyedRestartManager(RestartManager):
         self._idle_seconds = keyed.idle_seconds
         actor: Any = keyed.actor
         self._template = actor if isinstance(actor, ChildSpec) else child(actor)
-        self._template.check_arguments("key")  # Report wrong factory arguments now, not at the first message.
+        self._template._check_arguments("key")  # Report wrong factory arguments now, not at the first message.
         claims = cell.system.claims
         self._claims = None if claims is None or claims.holds(cell) else claims  # set if other systems share the keys
         self._successors: dict[
@@ -103,7 +103,7 @@ class KeyedRestartManager(RestartManager):
         except StartFailed as failure:
             exit_ = Exit(CRASHED, failure.error)
             cell.fail_restart(exit_)
-            log.error("actor did not start", actor=cell.path, error=failure.error, exc_info=failure.trace)
+            log.error("actor did not start", actor=cell.path, error=failure.error, exc_info=failure._exc_info)
             # A restart would read the same state. The waiting askers get the cause, and the next message tries again.
             may_recover = not isinstance(failure.__cause__, StateUnreadable)
             await self._repair_child(cell, exit_, may_recover and should_restart_after(cell.spec.restart, exit_))
@@ -116,7 +116,7 @@ class KeyedRestartManager(RestartManager):
         failure: ActorError | None = None
         while not self._should_skip_restart(cell):
             try:
-                spec = await cell.system.host(cell, self._build_child_spec(cell.name))
+                spec = await cell.system._choose_host(cell, self._build_child_spec(cell.name))
             except ActorError as error:
                 if type(error) is not type(failure):
                     log.warning("the messages of a key wait", actor=cell.path, error=str(error))

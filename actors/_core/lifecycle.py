@@ -59,7 +59,7 @@ async def start(cell: Cell) -> None:
 
 def _create_instance(cell: Cell) -> Instance:
     current.actor.set(cell)
-    actor = cell.actor = cell.system.make(cell)
+    actor = cell.actor = cell.system._create_instance(cell)
     cell.receive = actor.receive
     return actor
 

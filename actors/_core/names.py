@@ -32,7 +32,7 @@ class Names:
             ref = cell.ref
         self._refs[name] = ref
         self._names_by_ref.setdefault(ref, {})[name] = None
-        ref.watch(self)
+        ref._add_watcher(self)
         if name not in self._refs:
             raise Down(ref, MISSING, "it was gone at once")
 
@@ -62,7 +62,7 @@ class Names:
     def hear(self, down: Down) -> None:
         """Handle the end of an instance: keep its names across a restart, free them if the actor ended for good."""
         if down.restarting:
-            down.ref.watch(self)
+            down.ref._add_watcher(self)
             return
         for name in self._names_by_ref.pop(down.ref, ()):
             del self._refs[name]

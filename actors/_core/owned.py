@@ -84,7 +84,7 @@ async def wait_for_room(cell: Cell, forwarded: Later, frame: Frame) -> None:
     assert isinstance(room, asyncio.Future), "only called for forwarded messages"
     assert to is not None, "as above"
     try:
-        to.check_cycle(cell)
+        to._check_cycle(cell)
     except AskCycle:
         room.cancel()
         cell.system.dead_letters.publish(to.path, frame, "full")

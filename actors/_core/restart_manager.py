@@ -159,7 +159,7 @@ class RestartManager:
         history = self._history if self._shares_limit else restart_state.history
         while history and now - history[0] >= self._intensity.within:
             history.popleft()
-        if self._intensity.exceeded(history, now):
+        if self._intensity._is_exceeded(history, now):
             return True
         history.append(now)
         return False
@@ -172,7 +172,7 @@ class RestartManager:
         if self._shares_limit:
             self._cell.end(final_exit)
         elif self._cell.parent is None:
-            cell.system.gave_up(cell, final_exit)
+            cell.system._handle_giving_up(cell, final_exit)
         return final_exit
 
     async def _wait_for_backoff(self, cells: list[Cell]) -> None:
@@ -181,7 +181,7 @@ class RestartManager:
         backoff, restart_state = first.spec.backoff, self._get_restart_state(first)
         if system.clock.monotonic() - first.started >= backoff.reset_seconds:
             restart_state.attempt = 0
-        seconds = backoff.seconds(restart_state.attempt, system.random)
+        seconds = backoff._compute_delay(restart_state.attempt, system.random)
         restart_state.attempt += 1
         if seconds > 0:
             await self._sleep_unless_stopped(cells, seconds)
@@ -211,7 +211,7 @@ class RestartManager:
         except StartFailed as failure:
             exit_ = Exit(CRASHED, failure.error)
             cell.fail_restart(exit_)
-            log.error("actor did not start", actor=cell.path, error=failure.error, exc_info=failure.trace)
+            log.error("actor did not start", actor=cell.path, error=failure.error, exc_info=failure._exc_info)
             return exit_
         return None
 

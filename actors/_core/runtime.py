@@ -123,11 +123,11 @@ class Runtime(ABC):
         """The living actor registered under ``name``, or else the one at that path."""
 
     @abstractmethod
-    def create(self, path: str) -> Cell | None:
+    def _create_keyed_cell(self, path: str) -> Cell | None:
         """Create the actor of a key for its first message; None if ``path`` is not below a ``Keyed``."""
 
     @abstractmethod
-    async def host(self, cell: Cell, spec: ChildSpec) -> ChildSpec | None:
+    async def _choose_host(self, cell: Cell, spec: ChildSpec) -> ChildSpec | None:
         """Claim a keyed actor for this node in the store that several nodes share, if there is one.
 
         Returns ``spec``, or the spec of a proxy if another node holds the actor, or None while the key moves.
@@ -135,11 +135,11 @@ class Runtime(ABC):
         """
 
     @abstractmethod
-    def make(self, cell: Cell) -> Instance:
+    def _create_instance(self, cell: Cell) -> Instance:
         """Create the next instance of ``cell``'s actor."""
 
     @abstractmethod
-    def gave_up(self, cell: Cell, exit_: Exit) -> None:
+    def _handle_giving_up(self, cell: Cell, exit_: Exit) -> None:
         """Called when an actor without a parent has exceeded its restart limit."""
 
     @abstractmethod
@@ -151,7 +151,7 @@ class Runtime(ABC):
         """Called when the actor of ``cell`` begins to stop."""
 
     @abstractmethod
-    def follow(self, asker: Cell, target: Cell) -> None:
+    def _follow_ask(self, asker: Cell, target: Cell) -> None:
         """Look for an ask cycle over several nodes, because ``target`` waits for an actor on another node."""
 
     @abstractmethod

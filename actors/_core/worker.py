@@ -60,7 +60,7 @@ class Workers:
         self._repairs = 0
         self._created_count = 0
         self._choose: Callable[[int], int] = getattr(
-            system.loop, "choose", int
+            system.loop, "_choose_step_count", int
         )  # lets a test loop vary ``_direct_asks_left``
         self._direct_asks_left = (
             0  # how many more asks may run their receiver immediately in this turn of the event loop

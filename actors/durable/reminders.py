@@ -259,7 +259,7 @@ class Reminders:
     def _postpone(self, name: str, record: ReminderRecord) -> None:
         system = self._cell.system
         now = system.clock.time()
-        retry_time = now + RETRY_BACKOFF.seconds(record.failures, system.random)
+        retry_time = now + RETRY_BACKOFF._compute_delay(record.failures, system.random)
         postponed = msgspec.structs.replace(record, set_time=now, failures=record.failures + 1, retry_time=retry_time)
         self._replace(name, postponed)
 

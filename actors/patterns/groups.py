@@ -10,6 +10,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Any
 
 from actors._core.cell import Cell, State
+from actors.deprecation.members import DeprecatedAlias, HasDeprecatedMembers
 from actors.exit import MISSING
 from actors.message import Tell
 from actors.ref import Down, Ref
@@ -26,7 +27,7 @@ class GroupChanged(Tell, wire_name="actors.groups.GroupChanged"):
     joined: tuple[Ref[Any], ...]
 
 
-class Groups:
+class Groups(HasDeprecatedMembers):
     """The groups of one system. A group exists while it has members or monitors."""
 
     def __init__(self, system: Runtime) -> None:
@@ -34,6 +35,7 @@ class Groups:
         self._members: dict[str, dict[Ref[Any], None]] = {}  # by group, in the order of joining
         self._groups_by_member: dict[Ref[Any], dict[str, None]] = {}  # the groups of each instance
         self._monitors: dict[str, dict[Ref[Any], _GroupMonitor]] = {}
+        self._watcher = _InstanceWatcher(self)
 
     def join(self, group: str, ref: Ref[Any]) -> None:
         """Add the instance at ``ref`` to ``group``. Raises ``Down`` if no instance is running.
@@ -52,7 +54,7 @@ class Groups:
         self._groups_by_member.setdefault(ref, {})[group] = None
         for monitor in self._monitors.get(group, {}).values():
             monitor.record_join(ref)
-        ref.watch(self)
+        ref._add_watcher(self._watcher)
         if ref not in members:
             raise Down(ref, MISSING, "it was gone at once")
 
@@ -77,13 +79,13 @@ class Groups:
         """The groups of one instance, in the order in which it joined them."""
         return tuple(self._groups_by_member.get(ref, ()))
 
-    def monitor(self, group: str, cell: Cell) -> tuple[Ref[Any], ...]:
+    def _add_monitor(self, group: str, cell: Cell) -> tuple[Ref[Any], ...]:
         """Signal later changes to ``cell`` until its instance ends. Returns the current members."""
         self._monitors.setdefault(group, {})[cell.ref] = _GroupMonitor(group, cell)
-        cell.watch(self)
+        cell.watch(self._watcher)
         return self.members(group)
 
-    def demonitor(self, group: str, ref: Ref[Any]) -> None:
+    def _remove_monitor(self, group: str, ref: Ref[Any]) -> None:
         """Stop signalling changes to the actor at ``ref``."""
         monitors = self._monitors.get(group, {})
         monitor = monitors.pop(ref, None)
@@ -92,17 +94,17 @@ class Groups:
             if not monitors:
                 del self._monitors[group]
 
-    def forget(self, ref: Ref[Any]) -> None:
+    def _leave_all(self, ref: Ref[Any]) -> None:
         """Remove an instance that has ended, or is being stopped, from all groups."""
         for group in self._groups_by_member.pop(ref, ()):
             self._remove_member(group, ref)
 
-    def hear(self, down: Down) -> None:
+    def _handle_down(self, down: Down) -> None:
         """Remove the memberships and monitors of an instance that has ended."""
         ref = down.ref
-        self.forget(ref)
+        self._leave_all(ref)
         for group in [group for group, monitors in self._monitors.items() if ref in monitors]:
-            self.demonitor(group, ref)
+            self._remove_monitor(group, ref)
 
     def _remove_member(self, group: str, ref: Ref[Any]) -> None:
         members = self._members[group]
@@ -111,6 +113,11 @@ class Groups:
             del self._members[group]
         for monitor in self._monitors.get(group, {}).values():
             monitor.record_leave(ref)
+
+    monitor = DeprecatedAlias("_add_monitor", "context.monitor")
+    demonitor = DeprecatedAlias("_remove_monitor", "context.demonitor")
+    forget = DeprecatedAlias("_leave_all", "leave")
+    hear = DeprecatedAlias("_handle_down")
 
 
 class _GroupMonitor:
@@ -154,3 +161,13 @@ def _pop_all(refs: dict[Ref[Any], None]) -> tuple[Ref[Any], ...]:
     popped = tuple(refs)
     refs.clear()
     return popped
+
+
+class _InstanceWatcher:
+    """Watches the members and monitors of ``groups``."""
+
+    def __init__(self, groups: Groups) -> None:
+        self._groups = groups
+
+    def hear(self, down: Down) -> None:
+        self._groups._handle_down(down)

@@ -25,7 +25,7 @@ async def ask_many(
     sender = current.actor.get()
     if sender is not None and current.is_in_handler(sender):
         for ref in targets:
-            ref.check_cycle(sender)
+            ref._check_cycle(sender)
     replies: list[Any] = await asyncio.gather(*(ref.ask(message, timeout) for ref in targets), return_exceptions=True)
     for reply in replies:
         if isinstance(reply, BaseException) and not isinstance(reply, ActorError):

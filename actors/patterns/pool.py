@@ -76,7 +76,7 @@ class Pool(Actor):
 
     def __init__(self, worker: Callable[..., Any] | ChildSpec, size: PoolSize | None = None) -> None:
         spec = worker if isinstance(worker, ChildSpec) else child(worker)
-        spec.check_arguments()  # Report wrong factory arguments now, not when the first worker starts.
+        spec._check_arguments()  # Report wrong factory arguments now, not when the first worker starts.
         self._spec = msgspec.structs.replace(spec, restart=temporary, name=None)
         self._size = size or PoolSize()
         self._idle: list[tuple[Ref[Any], float]] = []  # (worker, idle since); the last entry is used first
@@ -129,12 +129,14 @@ class Pool(Actor):
     def _record_idle_exit(self) -> float:
         """Count the end of a worker that had no job. Returns the delay before its replacement."""
         now, intensity = self.context.clock.monotonic(), self._size.intensity
-        exceeded = intensity.exceeded(self._idle_exit_times, now)
+        exceeded = intensity._is_exceeded(self._idle_exit_times, now)
         self._idle_exit_times.append(now)
         if len(self._idle_exit_times) > intensity.restarts:
             self._idle_exit_times.popleft()
         self._delayed_replacements = self._delayed_replacements + 1 if exceeded else 0
-        return self._spec.backoff.seconds(self._delayed_replacements - 1, self.context.random) if exceeded else 0.0
+        return (
+            self._spec.backoff._compute_delay(self._delayed_replacements - 1, self.context.random) if exceeded else 0.0
+        )
 
     def _report_tell_if_never_started(self, claim: asyncio.Future[Ref[Any]]) -> None:
         """Make the current message a dead letter if it is a tell and the pool ends before the job has a worker."""
@@ -177,8 +179,8 @@ class Pool(Actor):
                 self._release_worker(await self.context.spawn(self._build_worker_spec()))
                 return
             except StartFailed as failure:
-                self.context.log.error("a worker did not start", error=failure.error, exc_info=failure.trace)
-            delay_seconds = max(MIN_SECONDS, self._spec.backoff.seconds(failures, self.context.random))
+                self.context.log.error("a worker did not start", error=failure.error, exc_info=failure._exc_info)
+            delay_seconds = max(MIN_SECONDS, self._spec.backoff._compute_delay(failures, self.context.random))
             failures += 1
 
     def _build_worker_spec(self) -> ChildSpec:

@@ -89,7 +89,7 @@ class Dialer:
         except (OSError, TimeoutError) as error:
             self._record_failure(error)
         if self.peer is None:
-            await self._remoting.clock.sleep(self._backoff.seconds(self._attempt, self._random_source))
+            await self._remoting.clock.sleep(self._backoff._compute_delay(self._attempt, self._random_source))
             self._attempt += 1
 
     def _record_failure(self, error: Exception) -> None:

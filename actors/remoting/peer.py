@@ -270,7 +270,7 @@ class Peer:
         cell = system.cells.get(ref.path)
         waits = False
         if cell is None or cell.closed:
-            cell = system.create(ref.path)
+            cell = system._create_keyed_cell(ref.path)
         elif cell.ref is not ref and path in self._refs:
             self._refs[path] = cell.ref  # a successor at the same path
         if cell is None:
@@ -295,7 +295,7 @@ class Peer:
 
     def _relay_frame(self, ref: Ref[Any], frame: Frame, urgent: bool, size: int) -> None:
         """Relay a message to another node. Its credit is returned when it has been sent on or became a dead letter."""
-        accepted = ref.deliver(frame, urgent)
+        accepted = ref._deliver_frame(frame, urgent)
         if accepted is True or accepted is False:
             self._session.return_credit(size)
         else:
@@ -330,7 +330,7 @@ class Peer:
             return  # The reply is late.
         frame = self.redeliverable_frames.pop(correlation, None) if self.redeliverable_frames else None
         if frame is not None and status == DOWN and self._is_returned_unhandled(ref, body):
-            self._system.ref(ref.path).deliver(frame, isinstance(frame, UrgentFrame))
+            self._system.ref(ref.path)._deliver_frame(frame, isinstance(frame, UrgentFrame))
         else:
             self._system.asks.complete(correlation, status, body)
 

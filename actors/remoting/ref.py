@@ -118,7 +118,7 @@ class RemoteRef(Ref[P]):
             error = Refused("undecodable", f"{self._node} answered something else than expected: {mismatch}")
         raise error
 
-    def deliver(self, frame: Frame, urgent: bool = False) -> asyncio.Future[bool] | bool:
+    def _deliver_frame(self, frame: Frame, urgent: bool = False) -> asyncio.Future[bool] | bool:
         """Send an encoded frame on. The reply to an ask returns through this node."""
         correlation, deadline, trace = read_call(frame[1])
         peer = self._find_peer()
@@ -141,19 +141,19 @@ class RemoteRef(Ref[P]):
             peer.asked[correlation] = self
         return peer.send(data, urgent, True, None)
 
-    def watch(self, watcher: Watcher) -> None:
+    def _add_watcher(self, watcher: Watcher) -> None:
         peer = self._find_peer()
         if peer is None:
             watcher.hear(Down(self, DISCONNECTED, f"there is no connection to {self._node}"))
         else:
             peer.watching.add(self._encoded_path, self, watcher)
 
-    def unwatch(self, watcher: Watcher) -> None:
+    def _remove_watcher(self, watcher: Watcher) -> None:
         peer = self._find_peer()
         if peer is not None:
             peer.watching.remove(self._encoded_path, watcher)
 
-    def check_cycle(self, sender: Cell) -> None:
+    def _check_cycle(self, sender: Cell) -> None:
         """Does nothing: chases detect cycles over several nodes after the message is sent."""
 
     def _send_tell_to_peer(self, message: Any, urgent: bool, may_wait: bool) -> asyncio.Future[bool] | bool:

@@ -124,12 +124,12 @@ class IncomingWatches:
             self.send_down(number, DownPayload(REFUSED, f"the node keeps at most {MAX_WATCHES} watches of one peer"))
             return
         watched = self._watches[number] = IncomingWatch(self, number, ref)
-        ref.watch(watched)
+        ref._add_watcher(watched)
 
     def remove(self, number: int) -> None:
         watched = self._watches.pop(number, None)
         if watched is not None:
-            watched.ref.unwatch(watched)
+            watched.ref._remove_watcher(watched)
 
     def send_down(self, number: int, end: DownPayload) -> None:
         self._watches.pop(number, None)

@@ -12,6 +12,8 @@ import random
 from collections.abc import Coroutine
 from typing import Any, NoReturn, TypeVar
 
+from actors.deprecation.members import DeprecatedAlias, HasDeprecatedMembers
+
 T = TypeVar("T")
 
 EPOCH = 1_767_225_600.0
@@ -53,13 +55,13 @@ class _NoSelector:
         if timeout is None:
             raise Deadlock(self._loop.waiting_tasks())
         if timeout > 0:
-            self._loop.advance()
+            self._loop._advance_to_timer()
         return []
 
     def close(self) -> None: ...
 
 
-class DeterministicLoop(asyncio.BaseEventLoop):
+class DeterministicLoop(asyncio.BaseEventLoop, HasDeprecatedMembers):
     """An event loop in virtual time.
 
     With ``shuffle``, ``seed`` permutes the ready callbacks; otherwise they run in order.
@@ -89,7 +91,7 @@ class DeterministicLoop(asyncio.BaseEventLoop):
         """Unix time, based on virtual time."""
         return self._epoch + self._now
 
-    def advance(self) -> None:
+    def _advance_to_timer(self) -> None:
         """Advance to the earliest timer."""
         scheduled: list[asyncio.TimerHandle] = self._scheduled  # type: ignore[attr-defined]
         self._now = max(self._now, scheduled[0].when())
@@ -103,7 +105,7 @@ class DeterministicLoop(asyncio.BaseEventLoop):
         """Whether the seed permutes ready callbacks."""
         return self._choice is not None
 
-    def choose(self, most: int) -> int:
+    def _choose_step_count(self, most: int) -> int:
         """How many steps without a turn of the loop may follow each other: ``most``, or fewer as the seed decides."""
         return most if self._choice is None else self._choice.choice((0, 1, 2, most))
 
@@ -164,6 +166,9 @@ class DeterministicLoop(asyncio.BaseEventLoop):
     def close(self) -> None:
         super().close()
         self._selector.close()
+
+    advance = DeprecatedAlias("_advance_to_timer")
+    choose = DeprecatedAlias("_choose_step_count")
 
 
 def _get_callback_name(function: Any) -> str:

@@ -15,6 +15,7 @@ import ssl
 from collections.abc import Callable, Iterable
 from typing import Any
 
+from actors.deprecation.members import DeprecatedAlias, HasDeprecatedMembers
 from actors.remoting.network import Listener, ProtocolFactory
 
 RESEND_SECONDS = 0.2
@@ -26,7 +27,7 @@ FIN = None
 """Marks the end of the stream, in place of a packet's data."""
 
 
-class MemoryNetwork:
+class MemoryNetwork(HasDeprecatedMembers):
     """The hosts and links of one test. ``delay`` is the range of a packet's delay in seconds."""
 
     def __init__(
@@ -74,16 +75,16 @@ class MemoryNetwork:
         """The number of open connections."""
         return len(self._ends) // 2
 
-    def join(self, one: MemoryTransport, two: MemoryTransport) -> None:
+    def _connect_ends(self, one: MemoryTransport, two: MemoryTransport) -> None:
         """Connect two ends."""
         one.other, two.other = two, one
         self._ends[one] = self._ends[two] = None
 
-    def gone(self, end: MemoryTransport) -> None:
+    def _remove_end(self, end: MemoryTransport) -> None:
         """Remove an end that was closed."""
         self._ends.pop(end, None)
 
-    def carry(self, end: MemoryTransport, arrive: Callable[[], None], attempt: int = 0) -> None:
+    def _carry_packet(self, end: MemoryTransport, arrive: Callable[[], None], attempt: int = 0) -> None:
         """Deliver a packet from ``end`` to the other end after a delay, resending it if it is lost."""
         loop = asyncio.get_running_loop()
         assert end.other is not None, "packets are sent on connections"
@@ -97,7 +98,11 @@ class MemoryNetwork:
 
     def _resend_packet(self, end: MemoryTransport, arrive: Callable[[], None], attempt: int) -> None:
         if end in self._ends or (end.other is not None and end.other in self._ends):
-            self.carry(end, arrive, attempt)
+            self._carry_packet(end, arrive, attempt)
+
+    join = DeprecatedAlias("_connect_ends")
+    gone = DeprecatedAlias("_remove_end")
+    carry = DeprecatedAlias("_carry_packet")
 
 
 class MemoryHost:
@@ -131,7 +136,7 @@ class MemoryHost:
             MemoryTransport(network, self.name, remote_host),
             MemoryTransport(network, remote_host, self.name),
         )
-        network.join(local_end, remote_end)
+        network._connect_ends(local_end, remote_end)
         remote_end.attach(accept())
         local_end.attach(make())
 
@@ -193,7 +198,7 @@ class MemoryTransport(asyncio.Transport):
             asyncio.get_running_loop().call_soon(self._notify_connection_lost, None)
             other = self.other
             assert other is not None, "a connection has two ends"
-            self._network.carry(self, lambda: other.reset())
+            self._network._carry_packet(self, lambda: other.reset())
 
     def is_closing(self) -> bool:
         return self._closing
@@ -210,7 +215,7 @@ class MemoryTransport(asyncio.Transport):
         number, self._sent = self._sent, self._sent + 1
         other = self.other
         assert other is not None, "a connection has two ends"
-        self._network.carry(self, lambda: other.arrived(number, data))
+        self._network._carry_packet(self, lambda: other.arrived(number, data))
 
     def arrived(self, number: int, data: bytes | None) -> None:
         if number < self._awaited or number in self._out_of_order:
@@ -243,5 +248,5 @@ class MemoryTransport(asyncio.Transport):
             self._notify_connection_lost(ConnectionResetError("the other side is gone"))
 
     def _notify_connection_lost(self, error: Exception | None) -> None:
-        self._network.gone(self)
+        self._network._remove_end(self)
         self._protocol.connection_lost(error)

@@ -8,6 +8,7 @@ from typing import Any, TypeVar
 
 from actors.actor import Actor
 from actors.clock import Clock
+from actors.deprecation.members import DeprecatedAlias, HasDeprecatedMembers
 from actors.message import Ask
 from actors.ref import Ref
 from actors.system import System
@@ -18,7 +19,7 @@ MAX_MESSAGES = 4096
 """Messages kept by a probe; beyond that the oldest are dropped."""
 
 
-class Probe:
+class Probe(HasDeprecatedMembers):
     """Create with ``probe = await Probe.spawn(system)``, pass on ``probe.ref``, then ``await probe.get(Type)``."""
 
     def __init__(self) -> None:
@@ -68,10 +69,12 @@ class Probe:
                 return message
         return None
 
-    def took(self, message: Any) -> None:
+    def _record_message(self, message: Any) -> None:
         """Record a message."""
         self.messages.append(message)
         self._arrived.set()
+
+    took = DeprecatedAlias("_record_message")
 
 
 class Watch(Ask[None], wire_name="actors.testing.probe.Watch"):
@@ -89,5 +92,5 @@ class _ProbeActor(Actor):
         if isinstance(message, Watch):
             self.context.watch(message.ref)
             return None
-        self._probe.took(message)
+        self._probe._record_message(message)
         return self._reply

@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 from collections.abc import Sequence
 
+from actors.deprecation.members import DeprecatedAlias, HasDeprecatedMembers
 from actors.durable.store import Change, Holder, Stored
 from actors.errors import LeaseLost, StoreFailed
 
@@ -57,7 +58,7 @@ class MemoryStore:
             raise StoreFailed("in memory", self.broken)
 
 
-class SharedMemoryStore:
+class SharedMemoryStore(HasDeprecatedMembers):
     """A database in memory for several systems: ``System("a", store=store)``, ``System("b", store=store)``.
 
     Calls of the systems in ``cut`` fail, so that their leases end after ``lease_seconds``. A call takes ``seconds``.
@@ -80,7 +81,7 @@ class SharedMemoryStore:
         """The seconds that the next call takes."""
         return self.seconds
 
-    def expire(self) -> None:
+    def _end_expired_leases(self) -> None:
         """End the leases whose time is up."""
         now = asyncio.get_running_loop().time()
         for node, (_, end) in list(self.leases.items()):
@@ -91,6 +92,8 @@ class SharedMemoryStore:
         """End the lease of a system."""
         del self.leases[node]
         self.claims = {key: holder for key, holder in self.claims.items() if holder.node != node}
+
+    expire = DeprecatedAlias("_end_expired_leases")
 
 
 class MemorySession:
@@ -161,6 +164,6 @@ class MemorySession:
         await asyncio.sleep(store.delay())
         if self._node in store.cut:
             raise StoreFailed("in memory", f"{self._node} cannot reach it")
-        store.expire()
+        store._end_expired_leases()
         if leased and store.leases.get(self._node, (None,))[0] is not lease:
             raise LeaseLost("in memory", f"the lease of {self._node} is over")

@@ -7,6 +7,7 @@ from collections.abc import Awaitable, Callable, Mapping
 import msgspec
 
 from actors import Ref
+from actors.deprecation.members import DeprecatedAlias
 from orchestrator.client.cache import Cache, CacheStatistics, Index, MutableCache
 from orchestrator.client.client import Client
 from orchestrator.client.informer import Informer
@@ -78,7 +79,7 @@ class Informers:
         if feed is not None and feed.informer is not None:
             feed.informer.tell_nowait(RequestProgress())
 
-    hasten = request_progress  # The name in earlier releases.
+    hasten = DeprecatedAlias("request_progress")
 
     def is_subscribed(self, ref: Ref[Enqueue]) -> bool:
         """Whether ``ref`` has a subscription. An actor that finds one while it starts has been restarted."""

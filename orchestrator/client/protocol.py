@@ -13,6 +13,7 @@ from enum import StrEnum
 import msgspec
 
 from actors import Ask, Ref
+from actors.deprecation.modules import deprecate_names
 from orchestrator.apimachinery.encoded import EncodedObject
 from orchestrator.client.target import Target as Target
 from orchestrator.store.protocol import WatchControl, WatchFrame
@@ -48,8 +49,7 @@ class ResponseDetail(StrEnum):
     REVISION = "revision"
 
 
-Want = ResponseDetail
-"""The name of ``ResponseDetail`` in earlier releases."""
+deprecate_names(__name__, Want="ResponseDetail")
 
 
 class Options(msgspec.Struct, frozen=True, omit_defaults=True, gc=False):

@@ -10,6 +10,7 @@ from typing import Any, TypeVar
 
 import msgspec
 
+from actors.deprecation.members import DeprecatedAlias
 from orchestrator.apimachinery.encoded import EncodedObject, Object, decode_part
 from orchestrator.apimachinery.interned import intern_labels
 
@@ -240,7 +241,7 @@ class View:
         self._memoized = (derive, value, self._memoized)
         return value
 
-    facts = memoize  # The name in earlier releases.
+    facts = DeprecatedAlias("memoize")
 
     def __repr__(self) -> str:
         return f"View({self.key!r}, revision={self.revision})"

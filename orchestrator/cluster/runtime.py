@@ -505,17 +505,6 @@ class ClusterRuntime:
     def make_http_server(self, *args: Any, **options: Any) -> HttpServer:
         return HttpServer(*args, **options)
 
-    make_door = make_http_server  # The name in earlier releases.
-
-    def __init_subclass__(cls, **options: Any) -> None:
-        """Let a subclass override a renamed member under either of its names."""
-        super().__init_subclass__(**options)
-        for name, alias in (("make_http_server", "make_door"), ("http_server_type", "door_type")):
-            if name in vars(cls):
-                setattr(cls, alias, vars(cls)[name])
-            elif alias in vars(cls):
-                setattr(cls, name, vars(cls)[alias])
-
     def _build_component_spec(self, part: str, name: str) -> ChildSpec:
         """A component, or the actor that represents it here while it runs in a worker process."""
         component = f"{KUBELET_PREFIX}{name}" if part == "kubelets" else part

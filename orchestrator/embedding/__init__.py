@@ -2,8 +2,8 @@
 
 In reading order:
 
-- ``cluster`` (the public ``Cluster``), ``verbs`` (its methods), ``blocking`` and ``remote`` (for code on another
-  thread)
+- ``cluster`` (the public ``Cluster``), ``verbs`` (its methods), ``runtime`` (the wiring that it holds), ``released``
+  (its deprecated members), ``blocking`` and ``remote`` (for code on another thread)
 - ``fields``, ``kind_names``, ``manifests``, ``goal``, ``watching``, ``errors`` (arguments and results of the verbs)
 - ``unmet``, ``evidence``, ``unschedulable``, ``diagnosis`` (explain a failed wait or the state of an object)
 - ``https_setup``, ``https_server``, ``request_log``, ``webhooks`` (for HTTPS clients), ``system_pods``

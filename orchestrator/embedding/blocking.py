@@ -9,6 +9,7 @@ from collections.abc import Callable, Coroutine, Iterator
 from types import TracebackType
 from typing import TYPE_CHECKING, Any, TypeVar
 
+from actors.deprecation.members import DeprecatedAlias, DeprecatedAttribute, HasDeprecatedMembers
 from orchestrator.cluster.host.loop import create_event_loop
 from orchestrator.embedding.fields import Fields
 from orchestrator.embedding.goal import Goal
@@ -29,7 +30,7 @@ if TYPE_CHECKING:
 T = TypeVar("T")
 
 
-class BlockingCluster:
+class BlockingCluster(HasDeprecatedMembers):
     """A cluster with the verbs of ``Cluster``, each of which blocks its caller: ``with Cluster.start(nodes=3) as
     cluster``.
 
@@ -98,7 +99,7 @@ class BlockingCluster:
     def fork(self, at: int | str = 0, *, serve: bool = False) -> BlockingCluster:
         """A copy of the cluster that runs in its own thread: ``with cluster.fork() as copy``."""
         source: Any = self.cluster  # This is a ``Cluster``; importing that class here would be circular.
-        return BlockingCluster(self.call(source.copier(at, serve=serve)))
+        return BlockingCluster(self.call(source._prepare_fork(at, serve=serve)))
 
     @property
     def skipped(self) -> builtins.list[Skipped]:
@@ -149,7 +150,7 @@ class BlockingCluster:
     def list_requests(self, who: str = "*", *, verb: str = "*", path: str = "*") -> builtins.list[LoggedRequest]:
         return self.cluster.list_requests(who, verb=verb, path=path)
 
-    asked = list_requests  # The name in earlier releases.
+    asked = DeprecatedAlias("list_requests")
 
     def beside(self, program: Coroutine[Any, Any, Any], **options: Any) -> Guest:
         return self.call(self.cluster.beside(program, **options))
@@ -190,7 +191,7 @@ class BlockingCluster:
     fail_pull = make_blocking_fault_method(Faults.fail_pull)
     clock_skew = make_blocking_fault_method(Faults.clock_skew)
     run_plan = make_blocking_fault_method(Faults.run_plan)
-    suffer = run_plan  # The name in earlier releases.
+    suffer = DeprecatedAlias("run_plan")
     heal = make_blocking_fault_method(Faults.heal)
 
 
@@ -202,8 +203,9 @@ class BlockingFaults:
         self.injecting = faults
         self.off = faults.off
         self.history = faults.history
-        self.suffered = self.history  # The name in earlier releases.
         self.counts = faults.counts
+
+    suffered = DeprecatedAttribute("history")
 
     do = make_blocking_fault_method(Faults.do)
     kill = make_blocking_fault_method(Faults.kill)
@@ -220,7 +222,7 @@ class BlockingFaults:
     fail_pull = make_blocking_fault_method(Faults.fail_pull)
     clock_skew = make_blocking_fault_method(Faults.clock_skew)
     run_plan = make_blocking_fault_method(Faults.run_plan)
-    suffer = run_plan  # The name in earlier releases.
+    suffer = DeprecatedAlias("run_plan")
     heal = make_blocking_fault_method(Faults.heal)
 
 

@@ -1,4 +1,4 @@
-"""The public ``Cluster``: how it is created and started. Its methods are in ``verbs`` and ``injection``.
+"""The public ``Cluster``: how it is created and forked. Its methods are in ``verbs``, its wiring in ``runtime``.
 
 async with Cluster(nodes=3, clock="virtual") as cluster:
     await cluster.apply("web.yaml")
@@ -8,7 +8,7 @@ async with Cluster(nodes=3, clock="virtual") as cluster:
 from __future__ import annotations
 
 import time
-from collections.abc import AsyncIterator, Awaitable, Callable, Mapping, Sequence
+from collections.abc import AsyncIterator, Callable, Mapping, Sequence
 from contextlib import asynccontextmanager
 from datetime import UTC, datetime
 from functools import partial
@@ -17,6 +17,7 @@ from typing import TYPE_CHECKING, Any
 
 from actors import Clock
 from actors.clock import LoopClock
+from actors.deprecation.members import DeprecatedAlias, warn_about_patches
 from actors.system import Tap
 from actors.testing.loop import DeterministicLoop
 from orchestrator.apimachinery.encoded import Object
@@ -24,31 +25,21 @@ from orchestrator.apimachinery.quantity import Quantity
 from orchestrator.apimachinery.timestamps import parse_time
 from orchestrator.apiserver.flags import FlagError, check_cluster_flags
 from orchestrator.apiserver.reads.past import PastStoreClient
-from orchestrator.client.client import Client
-from orchestrator.client.kinds import LEASES, NODES, SERVICEACCOUNTS, Kind
-from orchestrator.client.mailbox import MailboxTransport
 from orchestrator.cluster.config import ClusterConfig
 from orchestrator.cluster.config import scheduler as read_scheduler
 from orchestrator.cluster.early_listener import EarlyListener
 from orchestrator.cluster.errors import ConfigError
-from orchestrator.cluster.host.gc_thresholds import EMBEDDED
-from orchestrator.cluster.identities import ADMIN_IDENTITY
-from orchestrator.cluster.membership import list_node_names
 from orchestrator.embedding import https_setup
 from orchestrator.embedding.blocking import BlockingCluster
 from orchestrator.embedding.errors import NotDeterministic
-from orchestrator.embedding.goal import find_condition
 from orchestrator.embedding.members import Membership
+from orchestrator.embedding.released import OverridableRuntime
 from orchestrator.embedding.verbs import ClusterVerbs
-from orchestrator.embedding.virtual_time.advancing_transport import TimeAdvancingTransport
 from orchestrator.embedding.virtual_time.clock import VirtualClock, running_loop
-from orchestrator.embedding.virtual_time.idle import QUIET_SECONDS, RECOVERY_SECONDS, IdleHeartbeats, IdlenessMonitor
-from orchestrator.keepalive import get_keep_alives
 from orchestrator.kubelet.node.skewed_clock import SkewedClock
 from orchestrator.kubelet.runtime.runtime import MachineInfo
 from orchestrator.kubelet.runtime.simulated import DEFAULT_MACHINE
 from orchestrator.store.archive.retention import ArchiveRetention
-from orchestrator.store.mvcc.retention import COMPACT_MAX_SECONDS, Retention
 
 if TYPE_CHECKING:
     from orchestrator.embedding.forks.forking import PodsByWorkload
@@ -56,21 +47,12 @@ if TYPE_CHECKING:
     from orchestrator.kubelet.runtime.behaviour import Rule
     from orchestrator.scheduler.configuration import SchedulerConfiguration
 
-VIRTUAL_TIME_RETENTION = Retention(check_seconds=COMPACT_MAX_SECONDS)
-"""The store's retention settings in virtual time. Checks are rare, because the virtual clock stops at each timer."""
 ARGUMENTS_BY_FLAG = {
     "emulated-version": "version",
     "feature-gates": "feature_gates",
     "runtime-config": "runtime_config",
 }
 """The argument of ``Cluster`` that sets each flag of kube-apiserver."""
-WEBHOOK_KINDS = tuple(
-    Kind("admissionregistration.k8s.io", "v1", resource, "", namespaced=False)
-    for resource in ("mutatingwebhookconfigurations", "validatingwebhookconfigurations")
-)
-START_POLL_SECONDS = 0.001
-START_SECONDS = 30.0
-"""How long a start waits for the nodes to register and for the default service account."""
 
 
 class Cluster(ClusterVerbs):
@@ -94,6 +76,8 @@ class Cluster(ClusterVerbs):
     ``feature_gates`` and ``runtime_config`` turn gates and APIs on or off: a mapping of names to booleans, or text as
     in the flags of kube-apiserver.
     """
+
+    _runtime_type = OverridableRuntime
 
     def __init__(
         self,
@@ -121,6 +105,7 @@ class Cluster(ClusterVerbs):
         feature_gates: Mapping[str, bool] | str = "",
         runtime_config: Mapping[str, bool] | str = "",
     ) -> None:
+        warn_about_patches(type(self))
         feature_flags = _build_feature_flags(version, feature_gates, runtime_config)
         seat = seat or Membership()
         reserved_listener = serve if isinstance(serve, EarlyListener) else None
@@ -142,10 +127,10 @@ class Cluster(ClusterVerbs):
             apiserver=feature_flags,
         )
         loop = running_loop()
-        self._injected_clock = _choose_clock(clock, loop, config, begin)
-        super().__init__(
+        self._runtime = self._runtime_type(
+            self,
             config,
-            clock=self._injected_clock,
+            clock=_choose_clock(clock, loop, config, begin),
             seed=_resolve_seed(seed, loop),
             tap=tap,
             pki=https_setup.prepare_pki(config, reserved_listener.folder if reserved_listener else None)
@@ -155,12 +140,10 @@ class Cluster(ClusterVerbs):
             peering=seat.peering,
             disk=seat.disk,
             listener=listener,
+            system_pods=system_pods,
+            rules=behaviours,
         )
         self.namespace = namespace
-        self._system_pods = system_pods
-        self._rules = tuple(behaviours)
-        if isinstance(self._injected_clock, VirtualClock):
-            self.retention = VIRTUAL_TIME_RETENTION
 
     @classmethod
     def start(cls, nodes: int = 1, **options: Any) -> BlockingCluster:
@@ -175,101 +158,28 @@ class Cluster(ClusterVerbs):
 
         ``async with cluster.fork() as copy``: nothing that is done to the copy affects this cluster.
         """
-        copy = (await self.copier(at, serve=serve))()
+        copy = (await self._prepare_fork(at, serve=serve))()
         async with copy:
             yield copy
 
-    async def copier(self, at: int | str, *, serve: bool) -> Callable[[], Fork]:
+    copier = DeprecatedAlias("_prepare_fork", "fork")
+
+    async def _prepare_fork(self, at: int | str, *, serve: bool) -> Callable[[], Fork]:
         from orchestrator.embedding.forks.forking import decode_store_objects
 
         if not str(at).isdecimal():
             raise ValueError(f"at: expected a revision, such as a resourceVersion, found {at!r}")
         at = int(at)
-        source = self.system.ref("server/recorder") if at and self.config.history else self.store
-        with self._request_time_context():
+        source = self.system.ref("server/recorder") if at and self.config.history else self._runtime.store
+        with self._runtime.request_time_context():
             dump = decode_store_objects((await PastStoreClient(source, at).range("")).values)
         now = datetime.fromtimestamp(self.system.clock.time(), UTC)
         shared_options: dict[str, Any] = {"namespace": self.namespace, "service_cidr": self.config.service_cidr}
         shared_options["load_balancer_addresses"] = self.config.load_balancer_addresses
         shared_options |= {name: self.config.apiserver.get(flag, "") for flag, name in ARGUMENTS_BY_FLAG.items()}
         return partial(
-            Fork, dump, self._rules, begin=now, serve=serve, scheduler=self.config.scheduler, **shared_options
+            Fork, dump, self._runtime.rules, begin=now, serve=serve, scheduler=self.config.scheduler, **shared_options
         )
-
-    async def __aenter__(self) -> Cluster:
-        with self._let_time_pass():
-            await super().__aenter__()
-        return self
-
-    async def _stop_components(self) -> None:
-        try:
-            with self._let_time_pass():
-                try:
-                    await self.guests.stop()
-                finally:
-                    await super()._stop_components()
-        finally:
-            if isinstance(self._injected_clock, VirtualClock):
-                EMBEDDED.restore_thresholds()
-
-    async def _start_components(self) -> None:
-        if isinstance(self._injected_clock, VirtualClock):
-            EMBEDDED.raise_thresholds()
-        if self._is_simulated_in_virtual_time():
-            keep_alives, monotonic = get_keep_alives(self.system), self.system.clock.monotonic
-            self._idle = IdleHeartbeats(self.node_factory.heartbeats, keep_alives, monotonic, self._can_pause)
-        await super()._start_components()
-        if self._idle is not None:
-            await self.system.spawn(IdlenessMonitor, self._idle, name="idleness")
-            self.informers.on_subscribe = self._wake_for_subscriber
-        admin_transport = self._wrap_in_waking(MailboxTransport(self.api, ADMIN_IDENTITY))
-        self.client = Client(TimeAdvancingTransport(admin_transport, self._request_time_context))
-        await self._wait_until_usable()
-
-    def _is_simulated_in_virtual_time(self) -> bool:
-        is_virtual = isinstance(self._injected_clock, VirtualClock) or isinstance(running_loop(), DeterministicLoop)
-        return is_virtual and self.node_factory.runtime == "simulated" and not self.config.member
-
-    def _wake_for_subscriber(self, kind: Kind) -> None:
-        if kind == LEASES and self._idle is not None:
-            self._idle.stay_awake(QUIET_SECONDS)
-
-    async def _can_pause(self) -> bool:
-        """Whether nothing can disturb the heartbeats, and only built-in controllers follow them."""
-        assert self._idle is not None
-        if not self.links.is_healthy or self.links.lags or (self._disk is not None and self._disk.slow_seconds):
-            self._idle.stay_awake(RECOVERY_SECONDS)
-            return False
-        for kind in WEBHOOK_KINDS:
-            if (await self.components.client.list(kind)).items:
-                return False
-        has_connections = self.http_server is not None and self.http_server.has_connections
-        subscribers = self.informers.list_subscribers(LEASES)
-        return not has_connections and all(path.startswith("control-plane/") for path in subscribers)
-
-    async def _wait_until_usable(self) -> None:
-        """Wait until every node is ready and pods can be created in the default namespace."""
-        await self._poll_until(self._is_usable)
-        if self._system_pods and self.config.nodes:
-            from orchestrator.embedding import system_pods
-
-            await self._poll_until(lambda: system_pods.can_create_pods(self.client))
-            await system_pods.create_workloads(self.client, list_node_names(self.config))
-            await self._poll_until(lambda: system_pods.are_all_running(self.client, self.config.nodes))
-        self.usable.set()
-
-    async def _poll_until(self, check: Callable[[], Awaitable[bool]]) -> None:
-        clock = self.system.clock
-        deadline = clock.monotonic() + START_SECONDS
-        while not await check() and clock.monotonic() < deadline:
-            await clock.sleep(START_POLL_SECONDS)
-
-    async def _is_usable(self) -> bool:
-        if not (await self.client.list(SERVICEACCOUNTS, "default")).items:
-            return False
-        nodes = (await self.client.list(NODES)).objects()
-        ready = [node for node in nodes if (find_condition(node, "Ready") or {}).get("status") == "True"]
-        return len(ready) >= self.config.nodes
 
 
 class Fork(Cluster):
@@ -293,7 +203,7 @@ class Fork(Cluster):
             self.skipped = await restore_in_place(self, self._dump)
             self.before = await read_workload_pods(self)
         except BaseException:
-            await self._stop_components()
+            await self._runtime.__aexit__(None, None, None)
             raise
         return self
 

@@ -6,6 +6,7 @@ from collections.abc import Awaitable, Callable
 from typing import assert_never
 
 from actors import Actor, Ask, Tell
+from actors.deprecation.modules import deprecate_names
 
 
 class Kill(Ask[bool], wire_name="orchestrator.embedding.faults.Kill"):
@@ -165,9 +166,7 @@ class Heal(Ask[bool], wire_name="orchestrator.embedding.faults.Heal"):
     """End all faults of links, disk, clocks and registry. Machines without power stay off."""
 
 
-# The names in earlier releases.
-Ambush = CrashAfterWrite
-Falter = FailStarts
+deprecate_names(__name__, Ambush="CrashAfterWrite", Falter="FailStarts")
 
 Fault = (
     Kill

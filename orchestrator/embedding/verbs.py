@@ -3,44 +3,50 @@
 from __future__ import annotations
 
 import builtins
+from collections import Counter
 from collections.abc import AsyncGenerator, Callable, Coroutine
-from contextlib import AbstractContextManager, aclosing, nullcontext
+from contextlib import aclosing
 from functools import cached_property
 from pathlib import Path
-from typing import Any
+from types import TracebackType
+from typing import TYPE_CHECKING, Any, Self
 
 import msgspec
 
-from actors import Clock
-from actors.testing.loop import DeterministicLoop
+from actors import Ref, System
+from actors.deprecation.members import DeprecatedAlias
 from orchestrator.api.files.refusals import explain_refusal
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.errors import StatusError, no_such_route
+from orchestrator.client.client import Client
 from orchestrator.client.errors import TransportError
 from orchestrator.client.kinds import CUSTOMRESOURCEDEFINITIONS, HORIZONTALPODAUTOSCALERS, LEASES, Kind
 from orchestrator.client.reflector import WatchQuery
+from orchestrator.cluster.config import ClusterConfig
 from orchestrator.cluster.identities import ADMIN_IDENTITY
 from orchestrator.embedding import kind_names, watching
 from orchestrator.embedding.errors import NotServed, TimeIsReal
 from orchestrator.embedding.evidence import gather_evidence
 from orchestrator.embedding.fields import Fields, wrap_as_fields
 from orchestrator.embedding.goal import Goal, build_goal_predicate, describe_goal, is_condition_goal
-from orchestrator.embedding.https_server import EmbeddedServer
 from orchestrator.embedding.https_setup import set_kubeconfig_namespace
-from orchestrator.embedding.injection.control_routes import ClusterControlRoutes
 from orchestrator.embedding.injection.fault_delegation import delegate_to_faults
-from orchestrator.embedding.injection.faulty_cluster import FaultyCluster
 from orchestrator.embedding.injection.injector import Faults
 from orchestrator.embedding.kind_names import UnknownKind
 from orchestrator.embedding.manifests import Manifest, ManifestError, load_manifests
+from orchestrator.embedding.released import ReleasedMembers
 from orchestrator.embedding.request_log import LoggedRequest
+from orchestrator.embedding.runtime import EmbeddedRuntime
 from orchestrator.embedding.unmet import Evidence, Unmet
-from orchestrator.embedding.virtual_time.clock import VirtualClock, running_loop
 from orchestrator.embedding.virtual_time.guest import Guest
 from orchestrator.embedding.virtual_time.wait_extension import WaitExtension
 from orchestrator.embedding.watching import WatchEvent
 from orchestrator.embedding.webhooks import WebhookServing
+from orchestrator.kubelet.runtime.behaviour import Rule
 from orchestrator.store.protocol import Range
+
+if TYPE_CHECKING:
+    from orchestrator.controllers.framework.controller import Controller
 
 POLL_SECONDS = 0.05
 """The longest pause between two checks of what ``wait`` waits for, on the cluster's clock."""
@@ -62,8 +68,22 @@ FIELD_MANAGER = "podium-embedder"
 NamespaceSelection = str | None
 
 
-class ClusterVerbs(FaultyCluster):
-    """The operations on a running cluster; ``Cluster`` adds how it is created and started."""
+def _expose_runtime_attribute(name: str, description: str) -> Any:
+    """A property that reads and writes the runtime's attribute ``name``."""
+
+    def read(cluster: ClusterVerbs) -> Any:
+        return getattr(cluster._runtime, name)
+
+    read.__doc__ = description
+    return property(
+        read,
+        lambda cluster, value: setattr(cluster._runtime, name, value),
+        lambda cluster: delattr(cluster._runtime, name),
+    )
+
+
+class ClusterVerbs(ReleasedMembers):
+    """The operations on a running cluster; ``Cluster`` adds how it is created."""
 
     namespace = "default"
     """The namespace for calls that name none."""
@@ -71,8 +91,20 @@ class ClusterVerbs(FaultyCluster):
     """The directory in which relative paths of manifests are looked up first."""
     replay = ""
     """The command that repeats this run; the message of a failed ``wait`` ends with it."""
-    _injected_clock: Clock | None
-    """The clock given by the embedder; None: the loop's own."""
+    client: Client = _expose_runtime_attribute("client", "The typed client, with an administrator's rights.")
+    system: System = _expose_runtime_attribute("system", "The actor system that runs the cluster's components.")
+    config: ClusterConfig = _expose_runtime_attribute("config", "The settings. Replace them only before the start.")
+    off: set[str] = _expose_runtime_attribute("off", "The nodes without power.")
+    counts: Counter[str] = _expose_runtime_attribute("counts", "How often each fault and each of its effects occurred.")
+
+    async def __aenter__(self) -> Self:
+        await self._runtime.__aenter__()
+        return self
+
+    async def __aexit__(
+        self, kind: type[BaseException] | None, error: BaseException | None, traceback: TracebackType | None
+    ) -> None:
+        await self._runtime.__aexit__(kind, error, traceback)
 
     @cached_property
     def _webhook_servings(self) -> builtins.list[WebhookServing]:
@@ -81,22 +113,7 @@ class ClusterVerbs(FaultyCluster):
     @cached_property
     def faults(self) -> Faults:
         """Makes parts of this cluster fail, and repairs them."""
-        return Faults(self, self._let_time_pass)
-
-    def make_http_server(self, *args: Any, **options: Any) -> EmbeddedServer:
-        server = super().make_http_server(*args, **options)
-        server.switches = ClusterControlRoutes(self)
-        return server
-
-    def _let_time_pass(self) -> AbstractContextManager[None]:
-        """Within this context virtual time advances; real time always does."""
-        clock = self._injected_clock
-        return clock.passing() if isinstance(clock, VirtualClock) else nullcontext()
-
-    def _request_time_context(self) -> AbstractContextManager[None]:
-        """The context for the API requests of verbs such as ``apply``. Virtual time advances in it as in
-        ``_let_time_pass``, unless the cluster serves HTTPS: its HTTPS clients run in real time."""
-        return nullcontext() if self.config.listen is not None else self._let_time_pass()
+        return Faults(self._runtime, self._runtime.let_time_pass)
 
     # The verbs of kubectl
 
@@ -124,7 +141,7 @@ class ClusterVerbs(FaultyCluster):
             obj = {**obj, "metadata": {"namespace": namespace, **obj["metadata"]}}
         clock = self.system.clock
         deadline = clock.monotonic() + RESTART_SECONDS
-        with self._request_time_context():
+        with self._runtime.request_time_context():
             while True:  # apply is idempotent
                 try:
                     return _as_fields(await self.client.apply(kind, obj, manager=FIELD_MANAGER))
@@ -160,13 +177,15 @@ class ClusterVerbs(FaultyCluster):
         kind, name = await self._resolve_kind_and_name(what, name)
         scope = (namespace or self.namespace) if kind.namespaced else ""
         now = self.system.clock.time()
-        with self._request_time_context():
-            reason = await find_reason(self.client, self.api, ADMIN_IDENTITY, kind, name, scope, now)
+        with self._runtime.request_time_context():
+            reason = await find_reason(self.client, self._runtime.api, ADMIN_IDENTITY, kind, name, scope, now)
         first_line = "" if reason is None else reason.line
         if not chain:
             return first_line
-        with self._request_time_context():
-            other_lines = await causal_chain_lines(self.api, self.config, kind, name, scope, self.system.clock.time())
+        with self._runtime.request_time_context():
+            other_lines = await causal_chain_lines(
+                self._runtime.api, self.config, kind, name, scope, self.system.clock.time()
+            )
         return "\n".join([first_line, *other_lines]).lstrip()
 
     async def list(
@@ -197,7 +216,7 @@ class ClusterVerbs(FaultyCluster):
         scope = (namespace or self.namespace) if namespace is not None and kind.namespaced else ""
         label_selector = _join_selectors(selector, labels)
         changes = watching.watch_changes(self.system, self.client, WatchQuery(kind, scope, label_selector), revision)
-        with self._request_time_context():
+        with self._runtime.request_time_context():
             async with aclosing(changes):
                 async for event in changes:
                     yield event
@@ -216,9 +235,9 @@ class ClusterVerbs(FaultyCluster):
         clock, is_met = self.system.clock, build_goal_predicate(goal)
         start_time = clock.monotonic()
         deadline = start_time + timeout
-        extension = WaitExtension(self.http_server, timeout)
+        extension = WaitExtension(self._runtime.http_server, timeout)
         first_pause = POLL_SECONDS if self.virtual else FIRST_POLL_SECONDS
-        with self._let_time_pass():
+        with self._runtime.let_time_pass():
             while True:
                 obj = await self._poll_object(kind, name, namespace or self.namespace)
                 if is_met(obj):
@@ -231,7 +250,7 @@ class ClusterVerbs(FaultyCluster):
                         deadline = now + timeout
                     continue
                 await clock.sleep(min(max(first_pause, POLL_SHARE * (now - start_time)), POLL_SECONDS))
-            evidence = await gather_evidence(self.client, self.store, kind, obj)
+            evidence = await gather_evidence(self.client, self._runtime.store, kind, obj)
         raise Unmet(kind_names.object_title(kind, name), describe_goal(goal), timeout, evidence, self.replay)
 
     async def _poll_object(self, kind: Kind, name: str, namespace: str) -> Fields | None:
@@ -246,15 +265,15 @@ class ClusterVerbs(FaultyCluster):
 
     def kubeconfig(self, *, namespace: str = "") -> str:
         """An administrator's kubeconfig, as text, for the cluster's namespace or another. Raises ``NotServed``."""
-        if self.pki is None:
+        if self._runtime.pki is None:
             raise NotServed
-        return set_kubeconfig_namespace(self.pki.kubeconfig, namespace or self.namespace)
+        return set_kubeconfig_namespace(self._runtime.pki.kubeconfig, namespace or self.namespace)
 
     def list_requests(self, who: str = "*", *, verb: str = "*", path: str = "*") -> builtins.list[LoggedRequest]:
         """The latest requests of HTTPS clients, oldest first. The patterns match as they do for faults."""
-        return list(self.request_log.find(who, verb, path))
+        return list(self._runtime.request_log.find(who, verb, path))
 
-    asked = list_requests  # The name in earlier releases.
+    asked = DeprecatedAlias("list_requests")
 
     async def beside(self, program: Coroutine[Any, Any, Any], *, end: Callable[[], object] | None = None) -> Guest:
         """Run ``program`` beside the cluster, on an event loop of its own that uses the cluster's clock.
@@ -265,7 +284,7 @@ class ClusterVerbs(FaultyCluster):
             program.close()
             raise NotServed
         guest = Guest(program, self.system.clock, end=end)
-        self.guests.add(guest)
+        self._runtime.guests.add(guest)
         return guest
 
     def webhooks(self, port: int = 0) -> WebhookServing:
@@ -277,7 +296,7 @@ class ClusterVerbs(FaultyCluster):
     async def kind(self, word: str) -> Kind:
         """The built-in or custom kind that ``word`` names. Raises ``UnknownKind``."""
         kind = kind_names.find_builtin_kind(word) or await self._find_custom_kind(word.lower())
-        if self.components.server_config.features.hides(kind.group, kind.version, kind.resource):
+        if self._runtime.components.server_config.features.hides(kind.group, kind.version, kind.resource):
             raise no_such_route()
         return kind
 
@@ -308,12 +327,30 @@ class ClusterVerbs(FaultyCluster):
             raise ValueError(f"expected a kind and a name such as deployment/web, found {kind_or_title!r}")
         return await self.kind(word), name or rest
 
+    # Nodes and controllers
+
+    def node_names(self) -> builtins.list[str]:
+        """The names of this cluster's nodes."""
+        return EmbeddedRuntime.node_names(self._runtime)
+
+    def behave(self, *rules: Rule) -> None:
+        """Set how containers behave from now on; the first matching rule applies."""
+        self._runtime.behave(*rules)
+
+    async def run(self, controller: type[Controller], name: str = "") -> Ref[Any]:
+        """Run the program's own controller beside the built-in ones. It has an administrator's rights."""
+        return await self._runtime.run(controller, name)
+
     # Time
+
+    def age(self) -> float:
+        """Seconds since the start, on the cluster's clock."""
+        return EmbeddedRuntime.age(self._runtime)
 
     @property
     def virtual(self) -> bool:
         """Whether the cluster runs in virtual time."""
-        return isinstance(self._injected_clock, VirtualClock) or isinstance(running_loop(), DeterministicLoop)
+        return self._runtime.is_virtual
 
     async def advance(
         self, seconds: float = 0.0, *, minutes: float = 0.0, hours: float = 0.0, days: float = 0.0
@@ -322,13 +359,13 @@ class ClusterVerbs(FaultyCluster):
         if not self.virtual:
             raise TimeIsReal("advance()")
         total = seconds + 60.0 * minutes + 3600.0 * hours + 86_400.0 * days
-        with self._let_time_pass():
+        with self._runtime.let_time_pass():
             await self.system.clock.sleep(total)
             await self.system.clock.sleep(INSTANT_SECONDS)
 
     async def pause(self, seconds: float) -> None:
         """Wait for ``seconds`` on the cluster's clock, real or virtual."""
-        with self._let_time_pass():
+        with self._runtime.let_time_pass():
             await self.system.clock.sleep(seconds)
 
     async def settle(self, *, quiet: float = QUIET_SECONDS, timeout: float = 600.0) -> None:
@@ -336,16 +373,18 @@ class ClusterVerbs(FaultyCluster):
         clock = self.system.clock
         deadline = clock.monotonic() + timeout
         before: dict[str, int] = {}
-        with self._let_time_pass():
-            while (current := await self.written()) != before:
+        with self._runtime.let_time_pass():
+            while (current := await self._read_revisions()) != before:
                 if clock.monotonic() >= deadline:
                     raise Unmet("the cluster", "to settle", timeout, Evidence(None), self.replay)
                 before = current
                 await clock.sleep(quiet)
 
-    async def written(self) -> dict[str, int]:
+    written = DeprecatedAlias("_read_revisions")
+
+    async def _read_revisions(self) -> dict[str, int]:
         """The revision of each key in the store except heartbeats."""
-        reply = await self.store.ask(Range(""))
+        reply = await self._runtime.store.ask(Range(""))
         return {value.key: value.mod_revision for value in reply.values if not value.key.startswith(LEASES.prefix)}
 
     # The methods of ``faults``, under their short names
@@ -365,8 +404,13 @@ class ClusterVerbs(FaultyCluster):
     fail_pull = delegate_to_faults(Faults.fail_pull)
     clock_skew = delegate_to_faults(Faults.clock_skew)
     run_plan = delegate_to_faults(Faults.run_plan)
-    suffer = run_plan  # The name in earlier releases.
+    suffer = DeprecatedAlias("run_plan")
     heal = delegate_to_faults(Faults.heal)
+
+
+def get_runtime(cluster: ClusterVerbs) -> EmbeddedRuntime:
+    """The internals of ``cluster``, for Podium's own tools."""
+    return cluster._runtime
 
 
 def _as_fields(obj: Object) -> Fields:

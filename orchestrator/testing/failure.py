@@ -13,6 +13,7 @@ from orchestrator.client.kinds import EVENTS, NODES, PODS
 from orchestrator.embedding.cluster import Cluster
 from orchestrator.embedding.kind_names import find_builtin_kind, title_of_key
 from orchestrator.embedding.unmet import Unmet, explain_unready_pod, format_pod_phase, unready_pods
+from orchestrator.embedding.verbs import get_runtime
 from orchestrator.kubelet.runtime.runtime import LogOptions, RunState
 from orchestrator.store.protocol import GetRecentValues, Parts
 
@@ -33,7 +34,7 @@ async def build_overview(cluster: Cluster) -> list[tuple[str, str]]:
         ("cluster", await _format_summary(cluster)),
         ("pods that are not ready", await _format_unready_pods(cluster)),
         ("logs of failed containers", "\n".join([line async for line in _iter_failed_container_logs(cluster)])),
-        ("faults", "\n".join(cluster.fault_history)),
+        ("faults", "\n".join(cluster.faults.history)),
         ("requests that failed", "\n".join(_list_failed_requests(cluster))),
         ("events", await _format_events(cluster)),
     ]
@@ -83,7 +84,7 @@ async def _iter_failed_container_logs(cluster: Cluster) -> AsyncIterator[str]:
     """The last lines of simulated containers that ended with an error, newest first."""
     failed = [
         (container.finished_at, runtime, pod, container)
-        for runtime in cluster.node_factory.simulated.values()
+        for runtime in get_runtime(cluster).node_factory.simulated.values()
         for pod in runtime.pods_nowait()
         for container in pod.containers
         if container.state is RunState.EXITED and container.exit_code
@@ -125,7 +126,9 @@ async def _format_changes(cluster: Cluster, failure: Unmet) -> str:
         return ""
     meta = last["metadata"]
     namespace_prefix = f"{meta['namespace']}/" if kind.namespaced else ""
-    values = await cluster.store.ask(GetRecentValues(f"{kind.prefix}{namespace_prefix}{meta['name']}", MAX_CHANGES + 1))
+    values = await get_runtime(cluster).store.ask(
+        GetRecentValues(f"{kind.prefix}{namespace_prefix}{meta['name']}", MAX_CHANGES + 1)
+    )
     objects = [(revision, _join_parts(revision, parts)) for revision, parts in values]
     lines: list[str] = []
     for (_, before), (revision, after) in pairwise(objects):

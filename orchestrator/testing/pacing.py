@@ -7,6 +7,7 @@ import time
 
 from orchestrator.embedding.cluster import Cluster
 from orchestrator.embedding.https_server import EmbeddedServer
+from orchestrator.embedding.verbs import get_runtime
 from orchestrator.embedding.virtual_time.clock import VirtualClock
 from orchestrator.embedding.virtual_time.pace import TimePacer
 
@@ -19,15 +20,15 @@ async def advance_time_for_clients(cluster: Cluster) -> None:
 
     Otherwise it follows real time, so that a script that sleeps or polls by short commands still gets on.
     """
-    clock, pace = cluster.system.clock, TimePacer()
+    runtime, clock, pace = get_runtime(cluster), cluster.system.clock, TimePacer()
     assert isinstance(clock, VirtualClock), "real time needs no help"
     while True:
         before = time.monotonic()
-        if cluster.http_server is not None:
-            cluster.http_server.pace = pace  # A server that was restarted is a new object.
+        if runtime.http_server is not None:
+            runtime.http_server.pace = pace  # A server that was restarted is a new object.
         await asyncio.sleep(PAUSE_SECONDS)
-        if cluster.http_server is not None:
-            await _advance_clock(clock, cluster.http_server, pace, time.monotonic() - before)
+        if runtime.http_server is not None:
+            await _advance_clock(clock, runtime.http_server, pace, time.monotonic() - before)
 
 
 async def _advance_clock(clock: VirtualClock, server: EmbeddedServer, pace: TimePacer, real_seconds: float) -> None:

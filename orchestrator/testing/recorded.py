@@ -3,9 +3,9 @@
 This module is the public import path of ``orchestrator.embedding.forks.recorded``.
 """
 
+from actors.deprecation.modules import deprecate_names
 from orchestrator.embedding.forks.recorded import AuditedWrite, Skipped, audited, load, replay, restore
 
-Act = AuditedWrite
-"""The released name of ``AuditedWrite``."""
+deprecate_names(__name__, Act="AuditedWrite")
 
-__all__ = ["Act", "AuditedWrite", "Skipped", "audited", "load", "replay", "restore"]
+__all__ = ["Act", "AuditedWrite", "Skipped", "audited", "load", "replay", "restore"]  # noqa: F822

@@ -109,7 +109,7 @@ async def test_a_frame_of_an_unknown_type_becomes_a_dead_letter() -> None:
     """SEMANTICS 1.7"""
     async with System() as system:
         ref = await system.spawn(Counter)
-        ref.deliver((msgpack.packb(("no.such.Type", None)), msgpack.packb(None), b"\x80"))
+        ref._deliver_frame((msgpack.packb(("no.such.Type", None)), msgpack.packb(None), b"\x80"))
         assert await ref.ask(Total()) == 0
         assert system.statistics().dead_letters == {"unknown type": 1}
 

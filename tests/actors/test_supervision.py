@@ -108,7 +108,7 @@ def test_jitter_only_adds_and_is_bounded() -> None:
     import random
 
     backoff = Backoff(1.0, 8.0, jitter=0.5)
-    delays = [backoff.seconds(attempt, random.Random(attempt)) for attempt in range(100)]
+    delays = [backoff._compute_delay(attempt, random.Random(attempt)) for attempt in range(100)]
     assert all(1.0 <= delay <= 12.0 for delay in delays)
     assert delays[50] >= 8.0
 

@@ -178,7 +178,7 @@ async def test_a_frame_of_a_type_that_cannot_be_decoded_here_does_not_harm_its_r
 
     async with System() as system:
         ref = await system.spawn(Loose)
-        ref.deliver((msgpack.packb((f"{__name__}.Draw", None)), msgpack.packb(None), b"\x80"))
+        ref._deliver_frame((msgpack.packb((f"{__name__}.Draw", None)), msgpack.packb(None), b"\x80"))
         await system.idle()
         assert system.statistics().dead_letters == {"undecodable": 1}
         assert system.statistics().crashes == 0

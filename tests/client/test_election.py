@@ -24,7 +24,7 @@ class SilenceableTransport(MailboxTransport):
     silent = False
 
     def __init__(self, cluster: Cluster) -> None:
-        super().__init__(cluster.api, ADMIN_IDENTITY)
+        super().__init__(cluster._runtime.api, ADMIN_IDENTITY)
         self._clock = cluster.system.clock
 
     async def request(self, request: Request) -> Response:

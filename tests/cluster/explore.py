@@ -1,5 +1,5 @@
-"""Simulates whole clusters under faults: ``python -m tests.cluster.explore --seeds N [--first K] [--tell] [--summary
-FILE]``."""
+"""Simulates whole clusters under faults: ``python -m tests.cluster.explore --seeds N [--first K] [--verbose]
+[--summary FILE]``."""
 
 from __future__ import annotations
 
@@ -24,7 +24,7 @@ def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--seeds", type=int, default=100)
     parser.add_argument("--first", type=int, default=0)
-    parser.add_argument("--tell", action="store_true", help="say what each seed stands for")
+    parser.add_argument("--verbose", "--tell", dest="tell", action="store_true", help="say what each seed stands for")
     parser.add_argument("--jobs", type=int, default=1, help="processes")
     parser.add_argument("--summary", type=Path, help="a file to go on from and to write; from seed 0 on, past failures")
     options = parser.parse_args()

@@ -26,7 +26,7 @@ async def test_a_healthy_cluster_has_no_degradations_after_a_short_outage(cluste
     await cluster.faults.outage(5)
     for _ in range(30):
         await cluster.advance(2)
-        assert cluster.components.list_degradations() == []
+        assert cluster._runtime.components.list_degradations() == []
 
 
 async def test_a_watch_that_keeps_failing_is_reported(cluster):
@@ -43,7 +43,7 @@ async def test_a_component_that_keeps_crashing_is_a_degradation(cluster):
     for _ in range(3):
         assert cluster.system.kill("control-plane/scheduler")
         await cluster.advance(2)
-    [degradation] = cluster.components.list_degradations()
+    [degradation] = cluster._runtime.components.list_degradations()
     assert degradation.problem == "a component keeps crashing (control-plane/scheduler: killed by order)"
 
 
@@ -74,7 +74,7 @@ async def test_an_election_that_cannot_write_its_lease_is_reported(cluster):
                 raise TransportError("lease", "no route")
             return await super().request(request)
 
-    transport = BreakableTransport(cluster.api, ADMIN_IDENTITY)
+    transport = BreakableTransport(cluster._runtime.api, ADMIN_IDENTITY)
     await cluster.system.spawn(lambda: LeaderElector(Client(transport), "default", "part", "one", child(Idle)))
     await cluster.advance(60)
     assert read_causes(cluster.system)["leader-election"].endswith("no route")

@@ -39,9 +39,9 @@ def test_put_off_causes_are_bounded() -> None:
 async def test_a_credit_of_nothing_asks_a_watch_for_progress() -> None:
     async with Cluster(nodes=0, seed=1) as cluster:
         probe = await Probe.spawn(cluster.system)
-        granted = await cluster.store.ask(Watch(probe.ref, prefix=CONFIGMAPS.prefix))
+        granted = await cluster._runtime.store.ask(Watch(probe.ref, prefix=CONFIGMAPS.prefix))
         await cluster.apply(service())
-        await cluster.store.tell(WatchCredit(granted.watch, 0))
+        await cluster._runtime.store.tell(WatchCredit(granted.watch, 0))
         frame = await probe.get(Changes, seconds=1.0)
         assert frame.events == []
         assert frame.revision > granted.revision
@@ -49,10 +49,10 @@ async def test_a_credit_of_nothing_asks_a_watch_for_progress() -> None:
 
 async def test_a_progress_request_updates_a_cache_though_nothing_of_its_kind_changes() -> None:
     async with Cluster(nodes=0, seed=1) as cluster:
-        cache = await cluster.informers.synced(NODES)
+        cache = await cluster._runtime.informers.synced(NODES)
         await cluster.apply(service())
         target = (await cluster.client.list(SERVICES)).revision
         assert cache.revision < target
-        cluster.informers.request_progress(NODES)
+        cluster._runtime.informers.request_progress(NODES)
         await cluster.pause(0.1)
         assert cache.revision >= target

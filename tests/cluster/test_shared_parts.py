@@ -25,7 +25,7 @@ async def test_store_informer_and_kubelet_hold_the_very_same_bytes_of_a_running_
         live = store._replica.machine.live
         kubelets = get_kubelet_pod_parts(cluster)
         assert len(kubelets) == 6
-        cache = await cluster.informers.cache(PODS)
+        cache = await cluster._runtime.informers.cache(PODS)
         for title, parts in kubelets.items():
             stored = live[f"core/pods/{title}"].parts
             assert [part is stored_part for part, stored_part in zip(parts, stored, strict=True)] == [True] * 3, title

@@ -20,8 +20,8 @@ class StoredCause(msgspec.Struct, frozen=True, array_like=True):
 
 async def read_change_records(cluster: Cluster) -> list[ChangeRecord]:
     """All revisions in order, from the entries of the log in memory."""
-    assert cluster.memory is not None, "the cluster keeps its log in memory"
-    recovered = await cluster.memory.open()
+    assert cluster._runtime.memory is not None, "the cluster keeps its log in memory"
+    recovered = await cluster._runtime.memory.open()
     machine = StateMachine()
     for entry in recovered.entries:
         if entry.payload:

@@ -130,11 +130,13 @@ async def test_a_user_learns_nothing_of_what_they_may_not_read(cluster: Cluster)
     await cluster.advance(seconds=5)
     (name,) = [item.metadata.name for item in await cluster.list("pods", app="web")]
     web, large = Subject(PODS, "default", name), Subject(PODS, "default", "large")
-    with cluster._let_time_pass():
-        response = await build_chain_response(cluster.api, JANE, web, cluster.components.explain_placement)
+    with cluster._runtime.let_time_pass():
+        response = await build_chain_response(
+            cluster._runtime.api, JANE, web, cluster._runtime.components.explain_placement
+        )
         cause, waiting = (
-            await build_why_response(cluster.api, JANE, web),
-            await build_why_response(cluster.api, JANE, large),
+            await build_why_response(cluster._runtime.api, JANE, web),
+            await build_why_response(cluster._runtime.api, JANE, large),
         )
     assert {step["object"] for step in response["steps"]} == {web.title}
     assert response["placement"]["sentence"] == "cannot be told: you may not list all nodes"
@@ -150,7 +152,7 @@ async def test_the_chain_outlives_the_history_of_the_store(tmp_path: Path) -> No
         await cluster.wait("deployment/web", "Available")
         name = await get_only_pod_name(cluster)
         before = normalize_chain(await cluster.why("pod", name, chain=True))
-        await cluster.store.ask(Compact((await cluster.store.ask(Get([]))).revision))
+        await cluster._runtime.store.ask(Compact((await cluster._runtime.store.ask(Get([]))).revision))
         assert normalize_chain(await cluster.why("pod", name, chain=True)) == before
     assert before[0] == "system:admin created deployment/web"
     assert "2 of 2 nodes fit, and it was drawn from the 2 with the highest score" in before[-3]
@@ -188,7 +190,7 @@ async def test_the_server_compares_versions_outside_the_event_loop() -> None:
         with closing(Offloader(LoopClock())) as offloader:
             sys.setprofile(lambda frame, *_: calls_on_loop.add(frame.f_code))
             try:
-                chain = await build_chain_response(cluster.api, admin, subject, None, offloader=offloader)
+                chain = await build_chain_response(cluster._runtime.api, admin, subject, None, offloader=offloader)
             finally:
                 sys.setprofile(None)
     assert chain["steps"][-1]["fields"] == ["data.color: red -> blue"]

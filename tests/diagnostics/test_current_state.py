@@ -36,8 +36,8 @@ async def test_a_user_who_may_not_create_pods_gets_the_dated_report_of_the_contr
     await cluster.apply(READS_PODS.replace('[""]', '["", apps]').replace("[pods,", "[deployments, replicasets, pods,"))
     await cluster.apply(workload(template="priorityClassName: absent"))
     await cluster.advance(seconds=5)
-    with cluster._let_time_pass():
-        response = await build_why_response(cluster.api, JANE, Subject(DEPLOYMENTS, "default", "web"))
+    with cluster._runtime.let_time_pass():
+        response = await build_why_response(cluster._runtime.api, JANE, Subject(DEPLOYMENTS, "default", "web"))
     assert "you may not check whether they are still refused" in response["sentence"]
     assert "no PriorityClass with name absent" in response["sentence"]
 

@@ -47,8 +47,8 @@ async def test_the_missing_permission_is_named(cluster, kind, manifest, text):
     await cluster.apply([build_cluster_role("get", ["get"], [kind.resource]), build_binding("get", "default")])
     await cluster.apply(manifest)
     await cluster.advance(seconds=10)
-    with cluster._let_time_pass():
-        response = await build_why_response(cluster.api, BOB, Subject(kind, "default", "web"))
+    with cluster._runtime.let_time_pass():
+        response = await build_why_response(cluster._runtime.api, BOB, Subject(kind, "default", "web"))
     assert text in response["sentence"]
 
 

@@ -73,8 +73,10 @@ async def simulate_stories() -> States:
         await cluster.advance(seconds=90)
         states = {}
         for story in STORIES:
-            with cluster._let_time_pass():
-                history = await cluster.api.ask(ReadHistory(ADMIN_IDENTITY, PODS.target("default", story.name), 200))
+            with cluster._runtime.let_time_pass():
+                history = await cluster._runtime.api.ask(
+                    ReadHistory(ADMIN_IDENTITY, PODS.target("default", story.name), 200)
+                )
             states[story.name] = truncate_states(story, [summarize_pod(version.object) for version in history.versions])
         return states
 

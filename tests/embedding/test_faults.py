@@ -23,7 +23,7 @@ async def get_current_revision(cluster: Cluster) -> int:
 
 
 async def test_a_cache_behind_a_slow_watch_catches_up(cluster: Cluster) -> None:
-    pods = await cluster.informers.synced(PODS)
+    pods = await cluster._runtime.informers.synced(PODS)
     await cluster.do(Lag(30.0, "pods"))
     await cluster.apply(POD)
     await cluster.advance(0.01)
@@ -34,7 +34,7 @@ async def test_a_cache_behind_a_slow_watch_catches_up(cluster: Cluster) -> None:
 
 
 async def test_a_watch_that_is_cut_after_a_compaction_lists_again(cluster: Cluster) -> None:
-    pods = await cluster.informers.synced(PODS)
+    pods = await cluster._runtime.informers.synced(PODS)
     assert await cluster.do(CutWatches("pods", who="system:admin"))
     await cluster.apply(POD)
     assert await cluster.do(Compact())
@@ -47,7 +47,7 @@ async def test_a_watch_that_is_cut_after_a_compaction_lists_again(cluster: Clust
 
 
 async def test_a_silently_cut_watch_is_detected(cluster: Cluster) -> None:
-    pods = await cluster.informers.synced(PODS)
+    pods = await cluster._runtime.informers.synced(PODS)
     await cluster.do(CutWatches("pods", silent=True, who="system:admin"))
     await cluster.apply(POD)
     await cluster.advance(30)

@@ -81,9 +81,9 @@ async def test_controllers_settle_when_their_status_fields_are_dropped():
         await cluster.advance(600)
         pods = await cluster.list("pods", app="db")
         assert [pod["spec"]["containers"][0]["image"] for pod in pods] == ["db:2"] * 3
-        before = await cluster.written()
+        before = await cluster._read_revisions()
         await cluster.advance(600)
-        changed = {key for key, revision in (await cluster.written()).items() if revision != before.get(key)}
+        changed = {key for key, revision in (await cluster._read_revisions()).items() if revision != before.get(key)}
         assert changed <= {"core/nodes/node-1"}  # the heartbeat
 
 
@@ -102,7 +102,7 @@ async def test_stored_objects_keep_their_features_in_an_earlier_version(tmp_path
         await cluster.wait("pod/p", "Ready")
         await cluster.delete("namespace/owner")
         await cluster.wait("apiservices/v1.storagemigration.k8s.io", "deleted")
-        rules = await cluster.informers.synced(DEVICETAINTRULES)
+        rules = await cluster._runtime.informers.synced(DEVICETAINTRULES)
         await wait_until(lambda: not rules.list())
     async with Cluster(data_dir=tmp_path) as cluster:
         assert await cluster.list("devicetaintrules") == []

@@ -5,8 +5,11 @@ from __future__ import annotations
 import importlib
 import inspect
 from collections.abc import Iterator
+from functools import cached_property
 from types import ModuleType
 from typing import Any
+
+from tools.public_api.members import is_own, list_public_members
 
 ACTOR_PACKAGES = ("actors", "actors.metrics", "actors.spans", "actors.remoting", "actors.testing")
 CLUSTER_PACKAGES = (
@@ -19,26 +22,6 @@ INTERNAL_BASES = "orchestrator.embedding."
 """A class is documented with the members that it inherits from the classes of this package."""
 ACTOR_CALLBACKS = ("start", "receive", "stop", "on_child_exit")
 """Callbacks of actors, which are documented only at ``Actor``."""
-INTERNAL_MEMBERS = {
-    "Backoff": {"seconds"},
-    "ChildSpec": {"kind", "check_arguments"},
-    "Cluster": {"client_for", "copier", "end_node", "inject", "make_door", "make_http_server", "written"},
-    "DeterministicLoop": {
-        *("advance", "call_soon_threadsafe", "choose", "close", "create_connection", "create_server", "getaddrinfo"),
-        *("run_in_executor", "subprocess_exec", "subprocess_shell"),
-    },
-    "Groups": {"monitor", "demonitor", "forget", "hear"},
-    "Intensity": {"exceeded"},
-    "MemoryNetwork": {"join", "gone", "carry"},
-    "MemoryStore": {"apply"},
-    "Probe": {"took"},
-    "Ref": {"deliver", "check_cycle", "watch", "unwatch"},
-    "SharedMemoryStore": {"delay", "expire"},
-    "StartFailed": {"trace"},
-    "System": {"spawn_under", "follow", "forwarded", "make", "create", "host", "gave_up"},
-    "Tls": {"context", "list_peer_names"},
-}
-"""Members that only the library calls, by class. They stay callable, but the reference leaves them out."""
 INTERNAL_CONSTRUCTORS = ("Context", "Faults", "BlockingCluster", "BlockingFaults", "Groups", "Ref", "Stream", "Timer")
 """Classes whose objects only the library creates."""
 
@@ -57,14 +40,21 @@ def public_names(module: ModuleType) -> list[str]:
 
 
 def public_members(cls: type) -> Iterator[tuple[str, Any]]:
-    """The public methods and properties that ``cls`` defines itself or inherits from an internal base class."""
+    """The public methods and properties that ``cls`` defines itself or inherits from an internal base class.
+
+    Omitted are those that implement the interface of a foreign base class, such as asyncio's event loop.
+    """
+    listed = list_public_members(cls)
+    foreign_bases = [base for base in cls.__mro__ if not is_own(base)]
     owners = [base for base in reversed(cls.__mro__) if base is cls or base.__module__.startswith(INTERNAL_BASES)]
     for name, value in {name: value for owner in owners for name, value in vars(owner).items()}.items():
         inherited = name in ACTOR_CALLBACKS and cls.__name__ != "Actor"
-        if name.startswith("_") or inherited or name in INTERNAL_MEMBERS.get(cls.__name__, ()):
+        if name not in listed or name[0] == "_" or inherited or any(name in vars(base) for base in foreign_bases):
             continue
         if isinstance(value, property):
             yield name, value.fget
+        elif isinstance(value, cached_property):
+            yield name, value.func
         elif inspect.isfunction(value) or isinstance(value, classmethod | staticmethod):
             yield name, getattr(value, "__func__", value)
 
@@ -101,7 +91,7 @@ def _unquote_annotation(annotation: Any) -> Any:
 
 
 def _is_property(cls: type, name: str) -> bool:
-    return isinstance(inspect.getattr_static(cls, name), property)
+    return isinstance(inspect.getattr_static(cls, name), property | cached_property)
 
 
 def render_page(packages: tuple[str, ...] = ACTOR_PACKAGES) -> str:

@@ -9,6 +9,7 @@ import pkgutil
 import re
 import sys
 import tomllib
+import warnings
 from collections.abc import Iterator
 from functools import cached_property
 from pathlib import Path
@@ -16,8 +17,8 @@ from types import ModuleType, SimpleNamespace
 from typing import Any
 
 from actors.message import Message
+from tools.public_api.members import PACKAGES, is_own, list_deprecated_members, list_public_members
 
-PACKAGES = ("actors", "orchestrator", "podium")
 PUBLIC_MODULES = (
     *PACKAGES,
     "actors.metrics",
@@ -30,16 +31,6 @@ PUBLIC_MODULES = (
     "orchestrator.testing",
 )
 """The modules whose exported names are public, whether or not the docs mention them."""
-SPECIAL_METHODS = (
-    "__aenter__",
-    "__aexit__",
-    "__aiter__",
-    "__call__",
-    "__enter__",
-    "__exit__",
-    "__getitem__",
-    "__iter__",
-)
 IMPORT = re.compile(rf"from (?:{'|'.join(PACKAGES)})[\w.]* import (?:\([^)]*\)|\w+(?:, \w+)*)")
 DOTTED_PATH = re.compile(rf"(?<![\w./-])(?:{'|'.join(PACKAGES)})(?:\.\w+)+")
 MISSING = object()
@@ -88,25 +79,22 @@ def _find_imports(text: str) -> Iterator[str]:
 
 def _resolve_path(path: str) -> Any:
     try:
-        return pkgutil.resolve_name(path)
+        with warnings.catch_warnings(action="ignore", category=DeprecationWarning):
+            return pkgutil.resolve_name(path)
     except (ImportError, AttributeError, ValueError):
         return MISSING
 
 
 def _list_exports(module: ModuleType, mentions: str) -> list[str]:
     """List the names that a module exports; without such a list, its own messages and documented classes."""
-    if (
-        exports := getattr(module, "__all__", None)
-        or getattr(module, "PUBLIC", None)
-        or getattr(module, "PLACES", None)
-    ):
+    if exports := vars(module).get("__all__") or getattr(module, "PUBLIC", None) or getattr(module, "PLACES", None):
         return list(exports)
     classes = [cls for _, cls in inspect.getmembers(module, inspect.isclass) if cls.__module__ == module.__name__]
     return [cls.__name__ for cls in classes if issubclass(cls, Message) or cls.__name__ in mentions]
 
 
 def _describe_arguments(path: str, function: Any) -> Iterator[str]:
-    if not callable(function) or not _is_own(function):
+    if not callable(function) or not is_own(function):
         return
     try:
         signature = inspect.signature(function)
@@ -127,10 +115,10 @@ def _describe_arguments(path: str, function: Any) -> Iterator[str]:
 
 def _describe_members(path: str, cls: type, attribute_chains: set[str]) -> Iterator[str]:
     """Describe the public members of a class, its documented instance attributes, and the types of its properties."""
-    for name in _list_members(cls):
+    for name in _list_released_members(cls):
         yield from _describe_member(path, cls, name)
         if (property_type := _find_property_type(cls, name)) is not None:
-            inner_names = _list_members(property_type)
+            inner_names = _list_released_members(property_type)
             if any(f"{name}.{inner_name}" in attribute_chains for inner_name in inner_names):
                 for inner_name in inner_names:
                     yield from _describe_member(f"{path}.{name}", property_type, inner_name)
@@ -147,17 +135,18 @@ def _describe_members(path: str, cls: type, attribute_chains: set[str]) -> Itera
 
 def _describe_member(path: str, cls: type, name: str) -> Iterator[str]:
     yield f"member {path}.{name}"
+    if name in list_deprecated_members(cls):
+        yield f"deprecated {path}.{name}"
     if inspect.isroutine(member := getattr(cls, name, None)):
         yield from _describe_arguments(f"{path}.{name}", member)
 
 
-def _list_members(cls: type) -> set[str]:
-    names = {name for base in cls.__mro__ if _is_own(base) for name in (*vars(base), *inspect.get_annotations(base))}
-    return {name for name in names if not name.startswith("_") or name in SPECIAL_METHODS}
+def _list_released_members(cls: type) -> set[str]:
+    return list_public_members(cls) | list_deprecated_members(cls)
 
 
 def _list_instance_attributes(cls: type) -> set[str]:
-    constructors = [base.__init__ for base in cls.__mro__ if _is_own(base)]  # type: ignore[misc]
+    constructors = [base.__init__ for base in cls.__mro__ if is_own(base)]  # type: ignore[misc]
     instructions = [step for init in constructors if inspect.isfunction(init) for step in dis.get_instructions(init)]
     return {step.argval for step in instructions if step.opname == "STORE_ATTR" and not step.argval.startswith("_")}
 
@@ -170,7 +159,3 @@ def _find_property_type(cls: type, name: str) -> type | None:
     annotation = str(inspect.get_annotations(getter).get("return"))
     property_type = getattr(sys.modules[getter.__module__], annotation, None)
     return property_type if inspect.isclass(property_type) else None
-
-
-def _is_own(value: Any) -> bool:
-    return str(getattr(value, "__module__", "")).partition(".")[0] in PACKAGES

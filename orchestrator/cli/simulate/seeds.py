@@ -16,7 +16,11 @@ def add_arguments(parser: argparse._ArgumentGroup) -> None:
     parser.add_argument("--first", type=int, default=0, metavar="SEED", help="the first seed (default 0)")
     parser.add_argument("--jobs", type=int, default=1, metavar="N", help="number of processes (default 1)")
     parser.add_argument(
-        "--tell", action="store_true", help="first print what is drawn from each seed: cluster, actions and faults"
+        "--verbose",
+        "--tell",
+        dest="tell",
+        action="store_true",
+        help="first print what is drawn from each seed: cluster, actions and faults",
     )
 
 
@@ -27,5 +31,5 @@ def run(options: argparse.Namespace) -> int:
 
     for seed in range(options.first, options.first + options.seeds) if options.tell else ():
         print_scenario(seed)
-    replay = "podium simulate --first {seed} --seeds 1 --tell"
+    replay = "podium simulate --first {seed} --seeds 1 --verbose"
     return explore_seeds(options.first, options.seeds, SeedTally(), replay=replay, jobs=options.jobs)

@@ -6,6 +6,7 @@ In reading order: ``access`` (the result), ``files`` (finds and merges the files
 ``plugin`` (runs credential plugins), ``proxy`` (selects a proxy), ``connector`` (the only module that imports aiohttp).
 """
 
+from actors.deprecation.modules import deprecate_names
 from orchestrator.client.kubeconfig.access import ClusterAccess
 from orchestrator.client.kubeconfig.files import list_kubeconfig_paths
 from orchestrator.client.kubeconfig.reader import (
@@ -15,8 +16,7 @@ from orchestrator.client.kubeconfig.reader import (
     parse_kubeconfig,
 )
 
-load = load_kubeconfig
-"""The name of ``load_kubeconfig`` in earlier releases."""
+deprecate_names(__name__, load="load_kubeconfig")
 
 __all__ = [
     "SERVERS_EXTENSION",

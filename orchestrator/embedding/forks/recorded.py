@@ -25,7 +25,7 @@ from orchestrator.client.kinds import NAMESPACES, Kind
 from orchestrator.client.protocol import PatchType
 from orchestrator.embedding.kind_names import builtin_kinds_by_name
 from orchestrator.embedding.manifests import load_objects
-from orchestrator.embedding.verbs import ClusterVerbs
+from orchestrator.embedding.verbs import ClusterVerbs, get_runtime
 
 SERVER_FIELDS = ("uid", "resourceVersion", "generation", "creationTimestamp", "managedFields", "selfLink")
 """Metadata that the new server sets itself."""
@@ -157,7 +157,7 @@ async def apply_objects(cluster: ClusterVerbs, objects: Iterable[Object]) -> lis
             await cluster.apply({"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": namespace}})
         if obj["kind"] == "Namespace":
             known.add(obj["metadata"]["name"])
-        if obj["kind"] == "Node" and cluster.node_factory.runtime != "simulated":
+        if obj["kind"] == "Node" and get_runtime(cluster).node_factory.runtime != "simulated":
             skipped.append(Skipped(f"Node /{obj['metadata']['name']}", "only a simulated cluster can run it"))
             continue
         try:

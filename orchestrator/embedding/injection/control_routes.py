@@ -8,7 +8,7 @@
 from __future__ import annotations
 
 import inspect
-from collections.abc import Callable, Sequence
+from collections.abc import Callable
 from typing import Any, Protocol, get_type_hints
 
 import msgspec
@@ -28,7 +28,7 @@ NEEDS_VIRTUAL_TIME_MESSAGE = (
 FAULT_METHODS = tuple(
     name
     for name, member in vars(Faults).items()
-    if inspect.iscoroutinefunction(member) and name[0] != "_" and name not in ("do", "run_plan", "suffer")
+    if inspect.iscoroutinefunction(member) and name[0] != "_" and name not in ("do", "run_plan")
 )
 """The methods of ``Faults`` whose arguments are plain values."""
 
@@ -52,9 +52,6 @@ class ControlledCluster(Protocol):
     def faults(self) -> Faults: ...
 
     @property
-    def fault_history(self) -> Sequence[str]: ...
-
-    @property
     def virtual(self) -> bool: ...
 
     async def advance(self, seconds: float = 0.0) -> None: ...
@@ -74,7 +71,7 @@ class ClusterControlRoutes:
             "time": rfc3339(cluster.system.clock.time()),
             "virtual": cluster.virtual,
             "off": sorted(cluster.faults.off),
-            "suffered": [line.strip() for line in cluster.fault_history],
+            "suffered": [line.strip() for line in cluster.faults.history],
         }
 
     async def handle_post(self, path: str, body: bytes) -> Object:
@@ -106,7 +103,7 @@ class ClusterControlRoutes:
         if values.get("times", 1) < 1:  # In Python 0 stands for an argument that was left out.
             raise ValueError(f"times: expected 1 or more, found {values['times']}; without it a fault stays until heal")
         done = await method(**values)
-        description = self._cluster.fault_history[-1].split("  ")[-1]
+        description = self._cluster.faults.history[-1].split("  ")[-1]
         if request.fault == "kill" and values["what"] in self._cluster.faults.off:
             description += " and taint it as out of service"
         return {"done": done is not False, "fault": description}

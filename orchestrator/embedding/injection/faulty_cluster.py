@@ -110,7 +110,6 @@ class FaultyCluster(ClusterRuntime):
         """Nodes without power."""
         self.fault_history: deque[str] = deque(maxlen=MAX_RECENT_FAULTS)
         """The newest faults, a line each: when and what."""
-        self.suffered = self.fault_history  # The name in earlier releases.
         self._start_time = 0.0
         self.counts: Counter[str] = Counter()
         """How often each fault was injected, and how often each of its effects occurred."""
@@ -119,7 +118,8 @@ class FaultyCluster(ClusterRuntime):
         self._machine = machine
         self._failing_starts: Counter[str] = Counter()
         """How many of the next starts of each actor fail."""
-        self._rules: tuple[Rule, ...] = ()
+        self.rules: tuple[Rule, ...] = ()
+        """How containers behave, as ``behave`` has set it."""
         self._pull_failure_rules: dict[str, Rule] = {}
         self._disk = disk or (SimulatedDisk() if config.data_dir is None else None)
         if self._disk is not None:
@@ -140,7 +140,7 @@ class FaultyCluster(ClusterRuntime):
             self._disk.attach(system.clock, system.random_for("disk"), self.counts)
         if self._machine is not None:
             self.node_factory.world.machine = self._machine
-        if self._rules:
+        if self.rules:
             self._set_behaviours()
         self._fault_actor = await system.spawn(FaultActor, self._apply_fault, name=FAULT_ACTOR_PATH)
         await super()._start_components()
@@ -207,11 +207,11 @@ class FaultyCluster(ClusterRuntime):
 
     def behave(self, *rules: Rule) -> None:
         """Set how containers behave from now on; the first matching rule applies."""
-        self._rules = rules
+        self.rules = rules
         self._set_behaviours()
 
     def _set_behaviours(self) -> None:
-        rules = (*self._pull_failure_rules.values(), *self._rules, *self.node_factory.rules)
+        rules = (*self._pull_failure_rules.values(), *self.rules, *self.node_factory.rules)
         self.node_factory.world.behaviours = Behaviours(rules)
 
     async def inject(self, fault: Fault) -> bool:

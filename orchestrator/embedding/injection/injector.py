@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Sequence
 
+from actors.deprecation.members import DeprecatedAlias, DeprecatedAttribute
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.errors import StatusError
 from orchestrator.client.kinds import NODES
@@ -34,7 +35,6 @@ class Faults:
         """Nodes without power."""
         self.history = cluster.fault_history
         """The newest faults, a line each: when and what."""
-        self.suffered = self.history  # The name in earlier releases.
         self.counts = cluster.counts
         """How often each fault was injected, and how often each of its effects occurred."""
 
@@ -169,7 +169,8 @@ class Faults:
             await inject(faults.Heal())
         return lines
 
-    suffer = run_plan  # The name in earlier releases.
+    suffer = DeprecatedAlias("run_plan")
+    suffered = DeprecatedAttribute("history")
 
     def _pick_actor_path(self, share: float) -> str:
         """The path of a running actor, chosen by ``share`` (0: the first, near 1: the last). Never the injector."""

@@ -17,6 +17,8 @@ from orchestrator.embedding.cluster import Cluster
 from orchestrator.embedding.faults import Fault
 from orchestrator.embedding.injection.disk import SimulatedDisk
 from orchestrator.embedding.members import Membership
+from orchestrator.embedding.released import OverridableRuntime
+from orchestrator.embedding.verbs import get_runtime
 from orchestrator.kubelet.runtime.behaviour import Behaviour, Rule
 from orchestrator.kubelet.runtime.simulated import SimulatedRuntime
 from orchestrator.testing.swarm.scenario import NODE_CPU, Scenario, node_count
@@ -28,14 +30,19 @@ SEED_MULTIPLIER = 8
 """The multiplier that combines a scenario's seed, a member's number and its start count into one seed."""
 
 
+class MemberRuntime(OverridableRuntime):
+    cluster: MemberCluster
+
+    async def _start_components(self) -> None:
+        self.node_factory.latency_seconds = self.cluster.latency_seconds
+        await super()._start_components()
+
+
 class MemberCluster(Cluster):
     """One control plane with its nodes, whose runtimes take up to ``latency_seconds`` for an operation."""
 
+    _runtime_type = MemberRuntime
     latency_seconds = 0.0
-
-    async def _start_components(self) -> None:
-        self.node_factory.latency_seconds = self.latency_seconds
-        await super()._start_components()
 
 
 class SwarmCluster:
@@ -89,7 +96,9 @@ class SwarmCluster:
 
     def runtimes(self) -> dict[str, SimulatedRuntime]:
         return {
-            name: runtime for member in self.members.values() for name, runtime in member.node_factory.simulated.items()
+            name: runtime
+            for member in self.members.values()
+            for name, runtime in get_runtime(member).node_factory.simulated.items()
         }
 
     def logs(self) -> list[SimulatedDisk]:
@@ -128,7 +137,7 @@ class SwarmCluster:
         self._partition_member(number)
         self._network.reset(format_system_name(number))
         member = self.members.pop(number)
-        for runtime in member.node_factory.simulated.values():
+        for runtime in get_runtime(member).node_factory.simulated.values():
             runtime.power_off()
         self._past_counts += member.counts
         self._past_counts["member lost"] += 1

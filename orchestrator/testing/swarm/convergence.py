@@ -18,6 +18,7 @@ from orchestrator.client.kinds import (
     Kind,
 )
 from orchestrator.embedding.cluster import Cluster
+from orchestrator.embedding.verbs import get_runtime
 from orchestrator.testing.swarm.cluster import SwarmCluster
 from orchestrator.testing.swarm.manifests import CROWDED_NAMESPACE, TIGHT_NAMESPACE
 from orchestrator.testing.swarm.observers import is_ready
@@ -173,9 +174,9 @@ def _check_actor_tree(node: Node) -> Iterator[str]:
 async def find_stale_caches(cluster: Cluster) -> list[str]:
     """Informer caches that differ from the server although nothing changes."""
     differences = []
-    followed = cluster.informers.kinds()
+    followed = get_runtime(cluster).informers.kinds()
     for kind in (candidate for candidate in CHECKED_KINDS if candidate in followed):
-        cache = await cluster.informers.cache(kind)
+        cache = await get_runtime(cluster).informers.cache(kind)
         listed = {item.decode_metadata()["uid"]: item.revision for item in (await cluster.client.list(kind)).items}
         cached = {view.uid: view.revision for view in cache.list()}
         if listed != cached:

@@ -72,7 +72,7 @@ async def test_a_member_on_another_node_leaves_when_it_ends_and_when_the_connect
     async with two_nodes(network) as (a, b):
         far = [a.ref((await b.spawn(Server, name=name)).path, "b") for name in ("one", "two")]
         probe = await Probe.spawn(a)
-        a.groups.monitor("servers", a.cells[probe.ref.path])
+        a.groups._add_monitor("servers", a.cells[probe.ref.path])
         for ref in far:
             a.groups.join("servers", ref)
         await asyncio.sleep(0.1)

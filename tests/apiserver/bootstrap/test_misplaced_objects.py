@@ -47,14 +47,14 @@ async def test_a_released_data_directory_loses_only_its_misplaced_objects(tmp_pa
         archive.extractall(tmp_path, filter="data")
     for _ in ("first start", "second start"):
         async with Cluster(data_dir=tmp_path, nodes=2) as cluster:
-            assert not MISPLACED_KEYS & {value.key for value in (await cluster.store.ask(Range(""))).values}
+            assert not MISPLACED_KEYS & {value.key for value in (await cluster._runtime.store.ask(Range(""))).values}
             for item in json.loads((tmp_path / "objects.json").read_text()):
                 name = f"{item['kind']}/{item['metadata']['name']}"
                 stored = await cluster.get(name, namespace=item["metadata"].get("namespace", ""))
                 assert stable_fields(dict(stored)) == stable_fields(item), name
             for namespace, code in (("mine", 200), ("", 403)):
                 message = ApiRequest(Identity("ann"), request(Verb.LIST, "secrets", namespace=namespace))
-                assert (await cluster.api.ask(message)).code == code
+                assert (await cluster._runtime.api.ask(message)).code == code
     [path] = (tmp_path / DIRECTORY).iterdir()
     assert path.stat().st_mode & 0o777 == 0o600
     saved = [f"{entry['namespace']}/{entry['object']['metadata']['name']}" for entry in json.loads(path.read_text())]

@@ -27,7 +27,7 @@ def config_map(name: str, value: int = 0) -> dict:
 
 
 async def describe_changes(cluster: Cluster, identity: Identity = ADMIN, **query) -> list[str]:
-    timeline = await cluster.api.ask(ReadTimeline(identity, **query))
+    timeline = await cluster._runtime.api.ask(ReadTimeline(identity, **query))
     return [f"{change.verb} {change.kind} {change.target.name}" for change in timeline.changes]
 
 
@@ -47,7 +47,9 @@ async def test_pages_have_each_change_once(cluster: Cluster) -> None:
     ]
     listed_revisions, before = [], 0
     while True:
-        page = await cluster.api.ask(ReadTimeline(ADMIN, "default", written_revisions[9], before, 70, components=False))
+        page = await cluster._runtime.api.ask(
+            ReadTimeline(ADMIN, "default", written_revisions[9], before, 70, components=False)
+        )
         listed_revisions += [change.revision for change in page.changes]
         if not (before := page.next):
             break

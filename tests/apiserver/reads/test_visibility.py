@@ -50,17 +50,19 @@ async def move_out(cluster):
 
 async def read(cluster, identity, target, **options):
     request = Request(Verb.GET if target.name else Verb.LIST, target, options=Options(**options))
-    return await cluster.api.ask(ApiRequest(identity, request))
+    return await cluster._runtime.api.ask(ApiRequest(identity, request))
 
 
 async def list_teams(cluster, identity, target, **options):
-    history = await cluster.api.ask(ReadHistory(identity, target, **options))
+    history = await cluster._runtime.api.ask(ReadHistory(identity, target, **options))
     assert history.status is None
     return {version.object["metadata"]["labels"]["team"] for version in history.versions}
 
 
 async def list_changed_names(cluster, identity):
-    return {change.target.name for change in (await cluster.api.ask(ReadTimeline(identity, limit=1000))).changes}
+    return {
+        change.target.name for change in (await cluster._runtime.api.ask(ReadTimeline(identity, limit=1000))).changes
+    }
 
 
 async def test_a_former_namespace_needs_cluster_wide_permission(cluster):
@@ -72,8 +74,8 @@ async def test_a_former_namespace_needs_cluster_wide_permission(cluster):
         assert await list_teams(cluster, BOB, target, before=then + 1) == set()
     assert await list_changed_names(cluster, BOB) & {"former", "present", "kube-system"} == {"present"}
     former = Subject(SECRETS, "staging", "former")
-    assert "does not exist" in (await build_why_response(cluster.api, BOB, former))["sentence"]
-    assert (await build_chain_response(cluster.api, BOB, former, None))["steps"] == []
+    assert "does not exist" in (await build_why_response(cluster._runtime.api, BOB, former))["sentence"]
+    assert (await build_chain_response(cluster._runtime.api, BOB, former, None))["steps"] == []
     assert len((await read(cluster, BOB, ALL_SECRETS, at=now)).items) == 2
     reads = [
         *((target, {"at": then}) for target in (DB, STAGING, ALL_SECRETS)),
@@ -131,8 +133,8 @@ async def test_the_history_before_the_examined_versions_of_a_namespace_is_hidden
 async def test_keys_that_do_not_fit_the_scope_of_their_kind_are_left_out(cluster):
     misplaced = {"apiVersion": "scheduling.k8s.io/v1", "kind": "PriorityClass", "metadata": {"name": "misplaced"}}
     key = "scheduling.k8s.io/priorityclasses/default/misplaced"
-    await cluster.store.ask(Batch([Change(key, encode(misplaced).parts())]))
-    now = (await cluster.store.ask(Get([]))).revision
+    await cluster._runtime.store.ask(Batch([Change(key, encode(misplaced).parts())]))
+    now = (await cluster._runtime.store.ask(Get([]))).revision
     assert "misplaced" not in await list_changed_names(cluster, ADMIN)
     for limit in (0, 1):
         response = await read(cluster, ADMIN, PRIORITYCLASSES.target(""), at=now, limit=limit)

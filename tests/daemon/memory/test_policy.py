@@ -11,6 +11,7 @@ import pytest
 
 from orchestrator import Cluster
 from orchestrator.cluster.host.gc_thresholds import CPYTHON_THRESHOLDS, EMBEDDED_THRESHOLDS, EmbeddedMemoryPolicy
+from orchestrator.embedding.runtime import EmbeddedRuntime
 
 
 @pytest.fixture
@@ -18,7 +19,7 @@ def own(monkeypatch: pytest.MonkeyPatch) -> Iterator[tuple[int, int, int]]:
     """The thresholds of a fresh interpreter; this test session has raised its own."""
     before = gc.get_threshold()
     gc.set_threshold(*CPYTHON_THRESHOLDS[0])
-    monkeypatch.setattr("orchestrator.embedding.cluster.EMBEDDED", EmbeddedMemoryPolicy())
+    monkeypatch.setattr("orchestrator.embedding.runtime.EMBEDDED", EmbeddedMemoryPolicy())
     yield CPYTHON_THRESHOLDS[0]
     gc.set_threshold(*before)
 
@@ -48,7 +49,7 @@ async def test_a_cluster_that_fails_to_start_restores_the_thresholds(
     async def fail(cluster: Cluster) -> None:
         raise RuntimeError("it cannot be used")
 
-    monkeypatch.setattr(Cluster, "_wait_until_usable", fail)
+    monkeypatch.setattr(EmbeddedRuntime, "_wait_until_usable", fail)
     with pytest.raises(RuntimeError, match="it cannot be used"):
         async with Cluster(clock="virtual"):
             pytest.fail("it has not started")

@@ -1,0 +1,153 @@
+"""The runtime that a ``Cluster`` holds: it starts in real or virtual time, and waits until the cluster is usable."""
+
+from __future__ import annotations
+
+from collections.abc import Awaitable, Callable, Sequence
+from contextlib import AbstractContextManager, nullcontext
+from typing import Any
+
+from actors import Clock
+from actors.testing.loop import DeterministicLoop
+from orchestrator.client.client import Client
+from orchestrator.client.kinds import LEASES, NODES, SERVICEACCOUNTS, Kind
+from orchestrator.client.mailbox import MailboxTransport
+from orchestrator.cluster.config import ClusterConfig
+from orchestrator.cluster.host.gc_thresholds import EMBEDDED
+from orchestrator.cluster.identities import ADMIN_IDENTITY
+from orchestrator.cluster.membership import list_node_names
+from orchestrator.embedding.goal import find_condition
+from orchestrator.embedding.https_server import EmbeddedServer
+from orchestrator.embedding.injection.control_routes import ClusterControlRoutes, ControlledCluster
+from orchestrator.embedding.injection.faulty_cluster import FaultyCluster
+from orchestrator.embedding.virtual_time.advancing_transport import TimeAdvancingTransport
+from orchestrator.embedding.virtual_time.clock import VirtualClock, running_loop
+from orchestrator.embedding.virtual_time.idle import QUIET_SECONDS, RECOVERY_SECONDS, IdleHeartbeats, IdlenessMonitor
+from orchestrator.keepalive import get_keep_alives
+from orchestrator.kubelet.runtime.behaviour import Rule
+from orchestrator.store.mvcc.retention import COMPACT_MAX_SECONDS, Retention
+
+VIRTUAL_TIME_RETENTION = Retention(check_seconds=COMPACT_MAX_SECONDS)
+"""The store's retention settings in virtual time. Checks are rare, because the virtual clock stops at each timer."""
+WEBHOOK_KINDS = tuple(
+    Kind("admissionregistration.k8s.io", "v1", resource, "", namespaced=False)
+    for resource in ("mutatingwebhookconfigurations", "validatingwebhookconfigurations")
+)
+START_POLL_SECONDS = 0.001
+START_SECONDS = 30.0
+"""How long a start waits for the nodes to register and for the default service account."""
+
+
+class EmbeddedRuntime(FaultyCluster):
+    """The wiring of ``cluster``, which answers the HTTPS routes for time and faults. None of it is public API."""
+
+    def __init__(
+        self,
+        cluster: ControlledCluster,
+        config: ClusterConfig,
+        *,
+        clock: Clock | None,
+        system_pods: bool,
+        rules: Sequence[Rule],
+        **options: Any,
+    ) -> None:
+        self.cluster = cluster
+        super().__init__(config, clock=clock, **options)
+        self.injected_clock = clock
+        """The clock given by the embedder; None: the loop's own."""
+        self._system_pods = system_pods
+        self.rules = tuple(rules)
+        if isinstance(clock, VirtualClock):
+            self.retention = VIRTUAL_TIME_RETENTION
+
+    async def __aenter__(self) -> EmbeddedRuntime:
+        with self.let_time_pass():
+            await super().__aenter__()
+        return self
+
+    @property
+    def is_virtual(self) -> bool:
+        return isinstance(self.injected_clock, VirtualClock) or isinstance(running_loop(), DeterministicLoop)
+
+    def make_http_server(self, *args: Any, **options: Any) -> EmbeddedServer:
+        server = super().make_http_server(*args, **options)
+        server.switches = ClusterControlRoutes(self.cluster)
+        return server
+
+    def let_time_pass(self) -> AbstractContextManager[None]:
+        """Within this context virtual time advances; real time always does."""
+        clock = self.injected_clock
+        return clock.passing() if isinstance(clock, VirtualClock) else nullcontext()
+
+    def request_time_context(self) -> AbstractContextManager[None]:
+        """The context for the API requests of verbs such as ``apply``. Virtual time advances in it as in
+        ``let_time_pass``, unless the cluster serves HTTPS: its HTTPS clients run in real time."""
+        return nullcontext() if self.config.listen is not None else self.let_time_pass()
+
+    async def _stop_components(self) -> None:
+        try:
+            with self.let_time_pass():
+                try:
+                    await self.guests.stop()
+                finally:
+                    await super()._stop_components()
+        finally:
+            if isinstance(self.injected_clock, VirtualClock):
+                EMBEDDED.restore_thresholds()
+
+    async def _start_components(self) -> None:
+        if isinstance(self.injected_clock, VirtualClock):
+            EMBEDDED.raise_thresholds()
+        if self._is_simulated_in_virtual_time():
+            keep_alives, monotonic = get_keep_alives(self.system), self.system.clock.monotonic
+            self._idle = IdleHeartbeats(self.node_factory.heartbeats, keep_alives, monotonic, self._can_pause)
+        await super()._start_components()
+        if self._idle is not None:
+            await self.system.spawn(IdlenessMonitor, self._idle, name="idleness")
+            self.informers.on_subscribe = self._wake_for_subscriber
+        admin_transport = self._wrap_in_waking(MailboxTransport(self.api, ADMIN_IDENTITY))
+        self.client = Client(TimeAdvancingTransport(admin_transport, self.request_time_context))
+        await self._wait_until_usable()
+
+    def _is_simulated_in_virtual_time(self) -> bool:
+        return self.is_virtual and self.node_factory.runtime == "simulated" and not self.config.member
+
+    def _wake_for_subscriber(self, kind: Kind) -> None:
+        if kind == LEASES and self._idle is not None:
+            self._idle.stay_awake(QUIET_SECONDS)
+
+    async def _can_pause(self) -> bool:
+        """Whether nothing can disturb the heartbeats, and only built-in controllers follow them."""
+        assert self._idle is not None
+        if not self.links.is_healthy or self.links.lags or (self._disk is not None and self._disk.slow_seconds):
+            self._idle.stay_awake(RECOVERY_SECONDS)
+            return False
+        for kind in WEBHOOK_KINDS:
+            if (await self.components.client.list(kind)).items:
+                return False
+        has_connections = self.http_server is not None and self.http_server.has_connections
+        subscribers = self.informers.list_subscribers(LEASES)
+        return not has_connections and all(path.startswith("control-plane/") for path in subscribers)
+
+    async def _wait_until_usable(self) -> None:
+        """Wait until every node is ready and pods can be created in the default namespace."""
+        await self._poll_until(self._is_usable)
+        if self._system_pods and self.config.nodes:
+            from orchestrator.embedding import system_pods
+
+            await self._poll_until(lambda: system_pods.can_create_pods(self.client))
+            await system_pods.create_workloads(self.client, list_node_names(self.config))
+            await self._poll_until(lambda: system_pods.are_all_running(self.client, self.config.nodes))
+        self.usable.set()
+
+    async def _poll_until(self, check: Callable[[], Awaitable[bool]]) -> None:
+        clock = self.system.clock
+        deadline = clock.monotonic() + START_SECONDS
+        while not await check() and clock.monotonic() < deadline:
+            await clock.sleep(START_POLL_SECONDS)
+
+    async def _is_usable(self) -> bool:
+        if not (await self.client.list(SERVICEACCOUNTS, "default")).items:
+            return False
+        nodes = (await self.client.list(NODES)).objects()
+        ready = [node for node in nodes if (find_condition(node, "Ready") or {}).get("status") == "True"]
+        return len(ready) >= self.config.nodes
