@@ -8,6 +8,7 @@ from typing import Any, NamedTuple
 
 from orchestrator.cluster.degradation import RENEWAL_PROBLEM, Degradation
 from orchestrator.daemon.progress import format_duration
+from orchestrator.health import describe_actor
 
 Object = dict[str, Any]
 HEALTHY, DEGRADED, DOWN = "●", "◐", "○"
@@ -27,6 +28,7 @@ BACKLOG_SECONDS = 1.0
 
 def render_status(status: Object, width: int) -> list[str]:
     """The lines, each at most ``width`` characters long."""
+    status = {**status, "tree": name_actors_for_people(status["tree"])}
     unready = format_unready_nodes(status.get("unready") or [], width)
     lines = [
         format_summary(status),
@@ -42,6 +44,12 @@ def render_status(status: Object, width: int) -> list[str]:
         *format_actor_tree(status["tree"], width),
     ]
     return [line if len(line) <= width else line[: width - 1] + "…" for line in lines]
+
+
+def name_actors_for_people(tree: Object) -> Object:
+    """The tree with the names that text uses for the actors at its top level."""
+    children = [{**branch, "name": describe_actor(branch["name"])} for branch in tree.get("children") or ()]
+    return {**tree, "children": children}
 
 
 def format_summary(status: Object) -> str:

@@ -1,9 +1,12 @@
 """The options and exit codes of ``podium simulate``. The examples in ``examples/simulation`` test whole runs."""
 
+import argparse
+
 import pytest
 import structlog
 
 from orchestrator.cli.main import main
+from orchestrator.cli.simulate import seeds
 
 NODES = "--nodes count=1,cpu=1,memory=1Gi"
 
@@ -47,3 +50,10 @@ def test_pods_that_fit_no_node_are_reported(nodes, tmp_path, capsys):
     assert "0 of 3" in output.out
     assert output.err == "row 2 (<big>): 3 pods cannot run: no node is large enough for cpu=64, memory=1Gi\n"
     assert "row 2 (&lt;big&gt;)" in (tmp_path / "r.html").read_text()
+
+
+@pytest.mark.parametrize(("arguments", "expected"), [([], False), (["--verbose"], True), (["--tell"], True)])
+def test_verbose_and_tell_are_the_same_flag(arguments, expected):
+    parser = argparse.ArgumentParser()
+    seeds.add_arguments(parser)
+    assert parser.parse_args(arguments).tell is expected

@@ -15,7 +15,13 @@ from orchestrator.cli.down import was_killed
 from orchestrator.cli.errors import CommandError
 from orchestrator.cli.hints import format_podium_command
 from orchestrator.cli.status import STATUS_PATH, list_recorded_degradations
-from orchestrator.cli.status_view import compute_health, format_member_problems, format_restarts, is_renewal_degraded
+from orchestrator.cli.status_view import (
+    compute_health,
+    format_member_problems,
+    format_restarts,
+    is_renewal_degraded,
+    name_actors_for_people,
+)
 from orchestrator.daemon import datadir, kubeconfig_files
 from orchestrator.daemon.api_port import find_reusable_port, read_last_port
 from orchestrator.daemon.datadir import DaemonRecord, DataDirKind
@@ -118,7 +124,7 @@ def check_status(status: Object, data_dir: Path) -> Iterator[Finding]:
         yield report_error(f"node {node['name']}", node["message"], f"run `podium why node/{node['name']}`")
     for line in format_member_problems(status):
         yield report_error("control plane", line.partition(" ")[2], "start the missing members with `podium up`")
-    health = compute_health(status["tree"])
+    health = compute_health(name_actors_for_people(status["tree"]))
     if health.alive < health.total:
         yield report_error("components", f"{health.total - health.alive} actors are not running", f"read `{logs}`")
     elif health.worst is not None:

@@ -9,7 +9,7 @@ from orchestrator.cli.remote.connection import TABLE, ApiError
 from orchestrator.cli.remote.session import CommandSession
 from orchestrator.cli.show.usage import build_metrics_path, format_usage, parse_usage
 from orchestrator.cli.status import STATUS_PATH as STATUS
-from orchestrator.cli.status_view import format_count, format_summary, iter_tree_rows
+from orchestrator.cli.status_view import format_count, format_summary, iter_tree_rows, name_actors_for_people
 from orchestrator.client.target import Target
 
 Object = dict[str, Any]
@@ -105,7 +105,7 @@ def _build_row_key(metadata: Object) -> str:
 
 def build_actor_page(tree: Object) -> TablePage:
     def iter_rows() -> Iterator[Row]:
-        for number, (name, cells) in enumerate(iter_tree_rows(tree, "", "")):
+        for number, (name, cells) in enumerate(iter_tree_rows(name_actors_for_people(tree), "", "")):
             yield Row(str(number), (name, *cells))
 
     return TablePage(("Actor", "Mailbox", "Messages/s", "Handled", "Restarts"), tuple(iter_rows()))

@@ -56,8 +56,8 @@ class GuardedLoop(DeterministicLoop):
         super().__init__(seed, shuffle=True)
         self._turns = 0
 
-    def advance(self) -> None:
-        super().advance()
+    def _advance_to_timer(self) -> None:
+        super()._advance_to_timer()
         self._turns = 0
 
     def _run_once(self) -> None:

@@ -83,16 +83,17 @@ function Branch({ node, depth, path }: { node: ActorNode; depth: number; path: s
   const [open, setOpen] = useState(depth < 2);
   const [all, setAll] = useState(false);
   const shown = all ? node.children : node.children.slice(0, SHOWN);
+  const name = depth === 1 && node.name === "door" ? "HTTP server" : node.name;
   return (
     <>
       <tr>
         <td style={{ paddingLeft: `${depth * 1.2 + 0.5}rem` }}>
           {node.children.length ? (
             <button type="button" class="fold" aria-expanded={open} onClick={() => setOpen(!open)}>
-              {open ? "▾" : "▸"} {node.name}
+              {open ? "▾" : "▸"} {name}
             </button>
           ) : (
-            <span class="leaf">{node.name}</span>
+            <span class="leaf">{name}</span>
           )}{" "}
           <span class="quiet">{node.kind}</span> {node.state !== "running" && <span class="badge busy">{node.state}</span>}
         </td>
